@@ -10,10 +10,45 @@
 #include <ext/standard/php_string.h>
 #include <zend_smart_str.h>
 
+/* Measures a DateInterval from now in UTC, where every day has 24 hours. Returns false for any
+ * other value, and after an exception. */
+static bool read_interval(zval *value, double *seconds_out)
+{
+    zval start, end;
+    int64_t seconds;
+    uint32_t microseconds;
+    if (Z_TYPE_P(value) != IS_OBJECT ||
+        !instanceof_function(Z_OBJCE_P(value), php_date_get_interval_ce())) {
+        return false;
+    }
+    const int64_t now = time(NULL);
+    php_jobq_time_from_ms(&start, now * 1000);
+    zend_call_method_with_1_params(Z_OBJ(start), NULL, NULL, "add", &end, value);
+    const bool ok = !EG(exception) && php_jobq_time_read(&end, &seconds, &microseconds);
+    if (ok) {
+        *seconds_out = (double)seconds - (double)now + microseconds / 1e6;
+    }
+    zval_ptr_dtor(&start);
+    zval_ptr_dtor(&end);
+    return ok;
+}
+
+void php_jobq_accept_interval(zend_execute_data *execute_data, uint32_t position)
+{
+    double seconds;
+    zval *argument = ZEND_CALL_ARG(execute_data, position);
+    if (position <= ZEND_NUM_ARGS() && read_interval(argument, &seconds)) {
+        zend_object *interval = Z_OBJ_P(argument);
+        ZVAL_DOUBLE(argument, seconds);
+        OBJ_RELEASE(interval);
+    }
+}
+
 static jobq_token token_of(zval *value)
 {
     int64_t seconds;
     uint32_t microseconds;
+    double duration;
     switch (Z_TYPE_P(value)) {
     case IS_NULL:
         return (jobq_token){.kind = JOBQ_NIL};
@@ -35,6 +70,9 @@ static jobq_token token_of(zval *value)
         return (jobq_token){.kind = JOBQ_TIME,
                             .as.time = {.seconds = seconds, .nanoseconds = microseconds * 1000}};
     }
+    if (read_interval(value, &duration)) {
+        return (jobq_token){.kind = JOBQ_DOUBLE, .as.number = duration};
+    }
     return (jobq_token){.kind = JOBQ_MAP}; /* which no option accepts */
 }
 
@@ -43,6 +81,9 @@ zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
     const char *expected;
     ZVAL_DEREF(value);
     jobq_token token = token_of(value);
+    if (Z_TYPE_P(value) == IS_OBJECT && token.kind == JOBQ_DOUBLE && strcmp(name, "at") == 0) {
+        return php_jobq_throw_type("at: expected a time, got a DateInterval; use delay");
+    }
     /* Numbers often come from the environment, as strings. */
     int rc = jobq_conf_set_value(conf, name, &token, /* numeric_strings */ true, &expected);
     if (rc == 0 && token.kind == JOBQ_LIST) {

@@ -290,6 +290,9 @@ const char *php_jobq_option_name(const zend_string *name);
 jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except);
 /* Converts seconds to milliseconds. Rejects negative values and NaN. */
 zend_result php_jobq_seconds(double seconds, const char *name, int64_t *ms_out);
+/* Replaces the argument at `position` (from 1) by its seconds if it is a DateInterval. Call it
+ * before the arguments are parsed. */
+void php_jobq_accept_interval(zend_execute_data *execute_data, uint32_t position);
 
 /* Parses a bool parameter without type coercion, regardless of strict_types. */
 #define PHP_JOBQ_PARAM_FLAG(dest)                                  \

@@ -31,6 +31,7 @@ ZEND_METHOD(JobQueue_RetryAfter, __construct)
     zval *seconds, *previous = NULL;
     zend_string *message = NULL;
     int64_t ms;
+    php_jobq_accept_interval(execute_data, 1);
     ZEND_PARSE_PARAMETERS_START(1, 3)
         Z_PARAM_NUMBER(seconds)
         Z_PARAM_OPTIONAL

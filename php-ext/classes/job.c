@@ -205,6 +205,7 @@ ZEND_METHOD(JobQueue_Job, release)
     double delay = 0;
     zend_object *error = NULL;
     int64_t ms;
+    php_jobq_accept_interval(execute_data, 1);
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
         Z_PARAM_DOUBLE(delay)
@@ -271,6 +272,7 @@ ZEND_METHOD(JobQueue_Job, retry)
     bool delay_is_null = true;
     zend_object *error = NULL;
     int64_t ms = PHP_JOBQ_NO_DELAY;
+    php_jobq_accept_interval(execute_data, 1);
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
         Z_PARAM_DOUBLE_OR_NULL(delay, delay_is_null)

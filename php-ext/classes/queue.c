@@ -161,6 +161,7 @@ ZEND_METHOD(JobQueue_Queue, reserve)
     double lease = 30;
     int64_t lease_ms;
     php_jobq_names names;
+    php_jobq_accept_interval(execute_data, 2);
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
         Z_PARAM_ARRAY_HT_OR_STR(list, comma_list)

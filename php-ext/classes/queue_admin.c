@@ -62,6 +62,7 @@ static zend_result read_duration(const jobq_parameter *p, uint32_t position, zva
     char name[32];
     double seconds;
     bool is_null;
+    php_jobq_accept_interval(EG(current_execute_data), position);
     if (zend_parse_parameter(0, position, value, p->is_nullable ? "d!" : "d", &seconds, &is_null) ==
         FAILURE) {
         return FAILURE;

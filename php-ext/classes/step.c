@@ -398,6 +398,7 @@ ZEND_METHOD(JobQueue_Job, sleep)
     double seconds;
     int64_t ms;
     jobq_step step;
+    php_jobq_accept_interval(execute_data, 2);
     ZEND_PARSE_PARAMETERS_START(2, 2)
         Z_PARAM_PATH(name, n)
         Z_PARAM_DOUBLE(seconds)
@@ -435,6 +436,7 @@ ZEND_METHOD(JobQueue_Job, waitFor)
 {
     zend_string *name;
     zval *timeout = NULL;
+    php_jobq_accept_interval(execute_data, 2);
     ZEND_PARSE_PARAMETERS_START(1, 2)
         Z_PARAM_PATH_STR(name)
         Z_PARAM_OPTIONAL
@@ -448,6 +450,7 @@ ZEND_METHOD(JobQueue_Job, waitForAny)
     HashTable *list;
     zval *timeout = NULL, value;
     php_jobq_names names;
+    php_jobq_accept_interval(execute_data, 2);
     ZEND_PARSE_PARAMETERS_START(1, 2)
         Z_PARAM_ARRAY_HT(list)
         Z_PARAM_OPTIONAL
@@ -567,6 +570,7 @@ ZEND_METHOD(JobQueue_Job, call)
     size_t n;
     zval *child, *payload = &EG(uninitialized_zval), *within = NULL, items, results;
     HashTable *options = php_jobq_named_arguments(execute_data);
+    php_jobq_accept_interval(execute_data, 4);
     ZEND_PARSE_PARAMETERS_START(2, 4)
         Z_PARAM_PATH(name, n)
         Z_PARAM_ZVAL(child)
@@ -607,6 +611,7 @@ ZEND_METHOD(JobQueue_Job, callAll)
     char *name;
     size_t n;
     zval *jobs, *within = NULL, items, results;
+    php_jobq_accept_interval(execute_data, 3);
     ZEND_PARSE_PARAMETERS_START(2, 3)
         Z_PARAM_PATH(name, n)
         Z_PARAM_ITERABLE(jobs)

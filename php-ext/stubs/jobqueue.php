@@ -288,7 +288,7 @@ class RetryAfter extends QueueException
 {
     public readonly int|float $seconds;
 
-    public function __construct(int|float $seconds, string $message = "", ?\Throwable $previous = null) {}
+    public function __construct(\DateInterval|int|float $seconds, string $message = "", ?\Throwable $previous = null) {}
 }
 
 /** The error of a step whose result or cursor cannot be stored. A retry would only repeat the step's effects. */
@@ -437,7 +437,7 @@ final class Job
      * With $error, the attempt has failed instead: it uses a try, and $error becomes the job's last
      * error. This is for code that catches an exception and chooses the delay of the retry itself.
      */
-    public function release(int|float $delay = 0, ?\Throwable $error = null): void {}
+    public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void {}
 
     /** Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error. */
     public function fail(string|\Throwable $reason): void {}
@@ -536,26 +536,26 @@ final class Job
      * @param callable $function receives a Step if it has a required parameter
      * @phpstan-param (callable(): mixed)|(callable(Step): mixed) $function
      * @param int|null $tries replaces the job's option for this step; 0 is unlimited
-     * @param int|float|array|string|null $backoff replaces the job's option for this step
-     * @phpstan-param int|float|list<int|float>|string|null $backoff
+     * @param \DateInterval|int|float|array|string|null $backoff replaces the job's option for this step
+     * @phpstan-param \DateInterval|int|float|list<\DateInterval|int|float>|string|null $backoff
      * @throws StepFailed also if the result cannot be stored (InvalidStepValue)
      * @throws PayloadException the job has too many steps
      */
-    public function step(string $name, callable $function, ?int $tries = null, int|float|array|string|null $backoff = null): mixed {}
+    public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null): mixed {}
 
     /**
      * Suspends the job until $seconds after it first reached this step. A suspended job holds no process and uses no try.
      * Its handler then runs again from the top. A suspension runs finally blocks, but no catch block.
      */
-    public function sleep(string $name, int|float $seconds): void {}
+    public function sleep(string $name, \DateInterval|int|float $seconds): void {}
 
     /**
      * Returns the value of the oldest unused signal with this name (see Queue::signal()), and suspends the job until there is one.
      *
-     * @param int|float|null $timeout seconds from when the job first reached this step; null waits without a limit
+     * @param \DateInterval|int|float|null $timeout seconds from when the job first reached this step; null waits without a limit
      * @throws SignalTimedOut
      */
-    public function waitFor(string $name, int|float|null $timeout = null): mixed {}
+    public function waitFor(string $name, \DateInterval|int|float|null $timeout = null): mixed {}
 
     /**
      * Like waitFor(), for the first signal with one of these names. Returns its name and value.
@@ -564,20 +564,20 @@ final class Job
      * @phpstan-return array{string, mixed}
      * @throws SignalTimedOut
      */
-    public function waitForAny(array $names, int|float|null $timeout = null): array {}
+    public function waitForAny(array $names, \DateInterval|int|float|null $timeout = null): array {}
 
     /**
      * Pushes a child job once, suspends this job until the child job has ended, and returns the child job's result. The
      * options are those of a member of Queue::batch(), and the default queue is this job's queue.
      *
      * @param string|object $job the child job's name, or an object of a class with #[AsJob]
-     * @param int|float|null $within seconds after which the child job is cancelled and ChildFailed is thrown; null is no limit
+     * @param \DateInterval|int|float|null $within seconds after which the child job is cancelled and ChildFailed is thrown; null is no limit
      * @param ?string $queue default queue for pushing and processing jobs (default default)
      * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
-     * @param int|float|null $timeout maximum run time of one attempt (default 60)
-     * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
-     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
-     * @param int|float|null $delay delay before the job becomes ready, measured by the store (default 0)
+     * @param \DateInterval|int|float|null $timeout maximum run time of one attempt (default 60)
+     * @param \DateInterval|int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
+     * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
+     * @param \DateInterval|int|float|null $delay delay before the job becomes ready, measured by the store (default 0)
      * @param ?\DateTimeInterface $at time at which the job becomes ready on the store clock; a past time means immediately
      * @param ?int $priority jobs with a higher priority run first within their queue (default 0)
      * @param ?int $version version of the payload format, used to select the handler (default 1)
@@ -585,8 +585,8 @@ final class Job
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
      * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
-     * @param \DateTimeInterface|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
-     * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
+     * @param \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
+     * @param \DateTimeInterface|\DateInterval|int|float|string|null $expires deadline for starting the job; an expired job is not run
      * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
      * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
@@ -594,7 +594,7 @@ final class Job
      * @phpstan-param array<string, string> $context
      * @throws ChildFailed
      */
-    public function call(string $name, string|object $job, mixed $payload = null, int|float|null $within = null, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array $context = []): mixed {}
+    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array $context = []): mixed {}
 
     /**
      * Like call(), for child jobs that run at the same time. Waits until all have ended, and returns their results under the
@@ -606,7 +606,7 @@ final class Job
      * @phpstan-return array<TKey, mixed>
      * @throws ChildFailed
      */
-    public function callAll(string $name, iterable $jobs, int|float|null $within = null): array {}
+    public function callAll(string $name, iterable $jobs, \DateInterval|int|float|null $within = null): array {}
 
     /**
      * Returns the result of $function, or null if a step ends the run inside it. Use isSuspended() to tell them apart.
@@ -695,10 +695,10 @@ final class Job
      * Records a failed attempt of a job obtained from Queue::reserve(). The job is retried if it
      * has tries left.
      *
-     * @param int|float|null $delay seconds; null uses the backoff
+     * @param \DateInterval|int|float|null $delay seconds; null uses the backoff
      * @throws LeaseLost
      */
-    public function retry(int|float|null $delay = null, ?\Throwable $error = null): void {}
+    public function retry(\DateInterval|int|float|null $delay = null, ?\Throwable $error = null): void {}
 }
 
 /**
@@ -905,19 +905,19 @@ final class Queue implements QueueInterface
      *
      * @param string|object $job the job's name, or an object of a class with #[AsJob]
      * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt, Bytes
-     * @param int|float|null $delay seconds until the job is ready
+     * @param \DateInterval|int|float|null $delay seconds until the job is ready
      * @param \DateTimeInterface|null $at the time at which the job is ready; cannot be combined with $delay
      * @param string|null $id a custom id; the default is a UUIDv7
      * @param int|null $tries the maximum number of attempts, or 0 for unlimited; like $timeout and $backoff, it
      *     overrides the handler's and the worker's setting
-     * @param int|float|null $timeout seconds that an attempt may run, or 0 for unlimited
-     * @param int|float|array|string|null $backoff seconds before a retry, a list with one value per retry, or "exponential:BASE,CAP"
+     * @param \DateInterval|int|float|null $timeout seconds that an attempt may run, or 0 for unlimited
+     * @param \DateInterval|int|float|array|string|null $backoff seconds before a retry, a list with one value per retry, or "exponential:BASE,CAP"
      * @param int|null $priority 0 to 9, higher first within its queue
      * @param string|null $unique deduplication key; if a waiting or running job in the queue has the same key,
      *     its id is returned and nothing is stored (see onDuplicate)
      * @param array $context string metadata stored with the job, such as trace ids
      * @phpstan-param array<string, string> $context
-     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
@@ -925,12 +925,12 @@ final class Queue implements QueueInterface
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
      * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
      * @phpstan-param 'keep'|'replace'|'error'|null $onDuplicate
-     * @param int|float|null $maxWait with on_duplicate=replace: maximum delay since the first push with this key (default 0)
+     * @param \DateInterval|int|float|null $maxWait with on_duplicate=replace: maximum delay since the first push with this key (default 0)
      * @param ?bool $idempotent do nothing if a job or flow with this id already exists; requires an id (default false)
-     * @param int|float|null $idempotentFor how long an idempotent id is remembered after the job has finished (default 3600)
+     * @param \DateInterval|int|float|null $idempotentFor how long an idempotent id is remembered after the job has finished (default 3600)
      * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
-     * @param \DateTimeInterface|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
-     * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
+     * @param \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
+     * @param \DateTimeInterface|\DateInterval|int|float|string|null $expires deadline for starting the job; an expired job is not run
      * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
      * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
@@ -942,7 +942,7 @@ final class Queue implements QueueInterface
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string {}
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string {}
 
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
@@ -985,7 +985,7 @@ final class Queue implements QueueInterface
      * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
      * [], so that pushing from a generator uses constant memory.
      *
-     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: int|float|null, backoff?: int|float|non-empty-list<int|float>|string|null, delay?: int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: int|float|null, idempotent?: ?bool, idempotentFor?: int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|int|float|string|null, expires?: \DateTimeInterface|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
      * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
@@ -1003,7 +1003,7 @@ final class Queue implements QueueInterface
      *     failed_key, failed_name and failed_error
      * @param string|array|object|null $finally a job to enqueue when no more members can run
      * @param string|null $onFailure "cancel" cancels the flow when a member fails (default "continue")
-     * @param int|float|null $keepFor seconds for which the finished flow is retained (default 86400)
+     * @param \DateInterval|int|float|null $keepFor seconds for which the finished flow is retained (default 86400)
      * @param string|null $id your own id for the flow, which prevents creating it twice while it is retained
      * @param bool|null $idempotent if a flow has that id, store nothing and return what its creation returned
      * @throws DuplicateJob a flow has that id, and $idempotent is not set or that flow was abandoned
@@ -1014,7 +1014,7 @@ final class Queue implements QueueInterface
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
+    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
 
     /**
      * Creates a flow in which each job runs after the previous one is done, and returns its id. See batch() for the arguments.
@@ -1025,7 +1025,7 @@ final class Queue implements QueueInterface
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
+    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
 
     /**
      * Creates a flow from a map of keys to jobs, and returns its id. A job such as ['merge', null, 'after' => ['a', 'b']] runs
@@ -1038,7 +1038,7 @@ final class Queue implements QueueInterface
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
+    public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
 
     /**
      * Returns the status of a flow, or null if it does not exist.
@@ -1086,9 +1086,9 @@ final class Queue implements QueueInterface
      *
      * @param array|string $queues in priority order, "high,default" or a list; defaults to the connection's queue
      * @phpstan-param list<string>|string $queues
-     * @param int|float $lease seconds until the reservation expires
+     * @param \DateInterval|int|float $lease seconds until the reservation expires
      */
-    public function reserve(array|string $queues = [], int|float $lease = 30): ?Job {}
+    public function reserve(array|string $queues = [], \DateInterval|int|float $lease = 30): ?Job {}
 
     /**
      * Returns the statistics of one queue. All counts are 0 for an unknown queue.
@@ -1133,13 +1133,13 @@ final class Queue implements QueueInterface
      *
      * For the id of a flow, waits until no more members can run and returns a FlowInfo. Throws JobDead unless all are done.
      *
-     * @param int|float $timeout seconds; 0 checks once without waiting
+     * @param \DateInterval|int|float $timeout seconds; 0 checks once without waiting
      * @throws JobDead the job is dead
      * @throws WaitTimeout the job did not finish in time
      * @throws NotFound the job does not exist or was not retained (push it with track: true)
      * @throws PayloadException the result could not be stored
      */
-    public function wait(string $id, int|float $timeout): mixed {}
+    public function wait(string $id, \DateInterval|int|float $timeout): mixed {}
 
     /**
      * Returns a page of the jobs of one queue in one state, in the order in which they will run.
@@ -1155,11 +1155,11 @@ final class Queue implements QueueInterface
      * Returns a page of dead (permanently failed or cancelled) jobs, newest first.
      *
      * @param string|null $reason attempts_exhausted, timed_out, crashed, ...
-     * @param int|float|null $olderThan minimum number of seconds since the job died
+     * @param \DateInterval|int|float|null $olderThan minimum number of seconds since the job died
      * @return array
      * @phpstan-return list<JobInfo>
      */
-    public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array {}
+    public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array {}
 
     /**
      * Requeues dead jobs, selected by id or by filter, and resets their counters.
@@ -1173,20 +1173,20 @@ final class Queue implements QueueInterface
      * @throws NotFound if some ids do not belong to a retained dead job, after the others were retried
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      */
-    public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false): int {}
+    public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false): int {}
 
     /**
      * Deletes dead jobs and returns their number. The arguments are as in retry().
      *
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
-    public function forget(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
+    public function forget(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
 
     /**
      * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan
      * seconds. Returns the number of dead jobs deleted. $dryRun only counts them.
      */
-    public function prune(bool $dryRun = false, int|float|null $olderThan = null): int {}
+    public function prune(bool $dryRun = false, \DateInterval|int|float|null $olderThan = null): int {}
 
     /**
      * Cancels a job. A waiting job becomes dead with the reason "cancelled". For a running job,
@@ -1235,12 +1235,12 @@ final class Queue implements QueueInterface
      *     "shop:*" each group with that prefix separately. Each option comes from the longest match.
      * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
      * @param ?int $rate maximum number of jobs that start in any period, including retries
-     * @param int|float|null $per length of the period for the rate (default 1)
+     * @param \DateInterval|int|float|null $per length of the period for the rate (default 1)
      * @param ?int $weight a group's share of the job starts, relative to the other groups that have waiting jobs (default 1)
      * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
      * @throws \ValueError no option is given, or the options contradict each other
      */
-    public function limit(string $queue, ?string $group = null, ?int $concurrency = null, ?int $rate = null, int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
+    public function limit(string $queue, ?string $group = null, ?int $concurrency = null, ?int $rate = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
 
     /**
      * Removes the limit that was set for $queue and $group. Returns false if there was none.
@@ -1267,17 +1267,17 @@ final class Queue implements QueueInterface
      * @param mixed $payload as in push(); at most 64 KiB
      * @param ?string $queue default queue for pushing and processing jobs (default default)
      * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
-     * @param int|float|null $timeout maximum run time of one attempt (default 60)
-     * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
-     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param \DateInterval|int|float|null $timeout maximum run time of one attempt (default 60)
+     * @param \DateInterval|int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
+     * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
      * @param ?string $cron cron expression that says when the job is pushed, such as 30 2 * * *
-     * @param int|float|null $every interval at which the job is pushed, instead of a cron expression
+     * @param \DateInterval|int|float|null $every interval at which the job is pushed, instead of a cron expression
      * @param ?string $timezone time zone of the cron expression (default UTC)
      * @param ?string $missed after runs were missed: push one job for all of them, none, or one for each (at most 100) (default once)
      * @phpstan-param 'once'|'skip'|'all'|null $missed
      * @param ?string $overlap whether a job is pushed while the previous one is waiting or running (default allow)
      * @phpstan-param 'allow'|'skip'|null $overlap
-     * @param int|float|null $delay delay before the job becomes ready, measured by the store (default 0)
+     * @param \DateInterval|int|float|null $delay delay before the job becomes ready, measured by the store (default 0)
      * @param ?int $priority jobs with a higher priority run first within their queue (default 0)
      * @param ?int $version version of the payload format, used to select the handler (default 1)
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
@@ -1287,8 +1287,8 @@ final class Queue implements QueueInterface
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
      * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
-     * @param \DateTimeInterface|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
-     * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
+     * @param \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
+     * @param \DateTimeInterface|\DateInterval|int|float|string|null $expires deadline for starting the job; an expired job is not run
      * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
      * @param array $context string metadata stored with each job
@@ -1296,7 +1296,7 @@ final class Queue implements QueueInterface
      * @return bool false if the schedule already existed with this definition
      * @throws \ValueError the cron expression is invalid or the time zone is unknown
      */
-    public function schedule(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?string $cron = null, int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null, int|float|null $delay = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?string $unique = null, ?string $uniqueScope = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): bool {}
+    public function schedule(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?string $cron = null, \DateInterval|int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null, \DateInterval|int|float|null $delay = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?string $unique = null, ?string $uniqueScope = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): bool {}
 
     /**
      * Stops a schedule from pushing jobs. The runs that fall into the pause are not made up.
@@ -1353,15 +1353,15 @@ final class Queue implements QueueInterface
      * @return array
      * @phpstan-return list<\DateTimeImmutable>
      */
-    public static function previewSchedule(?string $cron = null, int|float|null $every = null, ?string $timezone = null, int $count = 5, ?\DateTimeInterface $after = null): array {}
+    public static function previewSchedule(?string $cron = null, \DateInterval|int|float|null $every = null, ?string $timezone = null, int $count = 5, ?\DateTimeInterface $after = null): array {}
 
     /**
      * Stops workers from reserving jobs of the queue. Jobs can still be pushed.
      *
      * @param string|null $queue null sets a global pause, independent of per-queue pauses
-     * @param int|float $ttl seconds; 0 pauses until resume() is called
+     * @param \DateInterval|int|float $ttl seconds; 0 pauses until resume() is called
      */
-    public function pause(?string $queue = null, int|float $ttl = 0): void {}
+    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0): void {}
 
     /**
      * Ends a queue's pause, or the global pause if $queue is null.
@@ -1419,7 +1419,7 @@ final class Queue implements QueueInterface
      *
      * @throws QueueException the store is not memory:
      */
-    public function advanceTime(int|float $seconds): void {}
+    public function advanceTime(\DateInterval|int|float $seconds): void {}
 
     /**
      * For Testing\InteractsWithJobs: makes every Queue object act as $queue, until it is called with null.
@@ -1455,19 +1455,19 @@ interface QueueInterface
      *
      * @param string|object $job the job's name, or an object of a class with #[AsJob]
      * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt, Bytes
-     * @param int|float|null $delay seconds until the job is ready
+     * @param \DateInterval|int|float|null $delay seconds until the job is ready
      * @param \DateTimeInterface|null $at the time at which the job is ready; cannot be combined with $delay
      * @param string|null $id a custom id; the default is a UUIDv7
      * @param int|null $tries the maximum number of attempts, or 0 for unlimited; like $timeout and $backoff, it
      *     overrides the handler's and the worker's setting
-     * @param int|float|null $timeout seconds that an attempt may run, or 0 for unlimited
-     * @param int|float|array|string|null $backoff seconds before a retry, a list with one value per retry, or "exponential:BASE,CAP"
+     * @param \DateInterval|int|float|null $timeout seconds that an attempt may run, or 0 for unlimited
+     * @param \DateInterval|int|float|array|string|null $backoff seconds before a retry, a list with one value per retry, or "exponential:BASE,CAP"
      * @param int|null $priority 0 to 9, higher first within its queue
      * @param string|null $unique deduplication key; if a waiting or running job in the queue has the same key,
      *     its id is returned and nothing is stored (see onDuplicate)
      * @param array $context string metadata stored with the job, such as trace ids
      * @phpstan-param array<string, string> $context
-     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
@@ -1475,12 +1475,12 @@ interface QueueInterface
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
      * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
      * @phpstan-param 'keep'|'replace'|'error'|null $onDuplicate
-     * @param int|float|null $maxWait with on_duplicate=replace: maximum delay since the first push with this key (default 0)
+     * @param \DateInterval|int|float|null $maxWait with on_duplicate=replace: maximum delay since the first push with this key (default 0)
      * @param ?bool $idempotent do nothing if a job or flow with this id already exists; requires an id (default false)
-     * @param int|float|null $idempotentFor how long an idempotent id is remembered after the job has finished (default 3600)
+     * @param \DateInterval|int|float|null $idempotentFor how long an idempotent id is remembered after the job has finished (default 3600)
      * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
-     * @param \DateTimeInterface|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
-     * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
+     * @param \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
+     * @param \DateTimeInterface|\DateInterval|int|float|string|null $expires deadline for starting the job; an expired job is not run
      * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
      * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
@@ -1492,7 +1492,7 @@ interface QueueInterface
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string;
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string;
 
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
@@ -1529,7 +1529,7 @@ interface QueueInterface
      * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
      * [], so that pushing from a generator uses constant memory.
      *
-     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: int|float|null, backoff?: int|float|non-empty-list<int|float>|string|null, delay?: int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: int|float|null, idempotent?: ?bool, idempotentFor?: int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|int|float|string|null, expires?: \DateTimeInterface|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
      * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
@@ -1547,7 +1547,7 @@ interface QueueInterface
      *     failed_key, failed_name and failed_error
      * @param string|array|object|null $finally a job to enqueue when no more members can run
      * @param string|null $onFailure "cancel" cancels the flow when a member fails (default "continue")
-     * @param int|float|null $keepFor seconds for which the finished flow is retained (default 86400)
+     * @param \DateInterval|int|float|null $keepFor seconds for which the finished flow is retained (default 86400)
      * @param string|null $id your own id for the flow, which prevents creating it twice while it is retained
      * @param bool|null $idempotent if a flow has that id, store nothing and return what its creation returned
      * @throws DuplicateJob a flow has that id, and $idempotent is not set or that flow was abandoned
@@ -1558,7 +1558,7 @@ interface QueueInterface
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
+    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
 
     /**
      * Creates a flow in which each job runs after the previous one is done, and returns its id. See batch() for the arguments.
@@ -1569,7 +1569,7 @@ interface QueueInterface
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
+    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
 
     /**
      * Creates a flow from a map of keys to jobs, and returns its id. A job such as ['merge', null, 'after' => ['a', 'b']] runs
@@ -1582,7 +1582,7 @@ interface QueueInterface
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
+    public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
 
     /**
      * Sends a signal, which the job receives from Job::waitFor(). It is stored, so it may be sent before the job waits.
@@ -1614,13 +1614,13 @@ interface QueueInterface
      *
      * For the id of a flow, waits until no more members can run and returns a FlowInfo. Throws JobDead unless all are done.
      *
-     * @param int|float $timeout seconds; 0 checks once without waiting
+     * @param \DateInterval|int|float $timeout seconds; 0 checks once without waiting
      * @throws JobDead the job is dead
      * @throws WaitTimeout the job did not finish in time
      * @throws NotFound the job does not exist or was not retained (push it with track: true)
      * @throws PayloadException the result could not be stored
      */
-    public function wait(string $id, int|float $timeout): mixed;
+    public function wait(string $id, \DateInterval|int|float $timeout): mixed;
 
     /**
      * Returns the status of a flow, or null if it does not exist.
@@ -1741,13 +1741,13 @@ final class Worker
 {
     /**
      * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
-     * @param int|float|null $timeout maximum run time of one attempt (default 60)
-     * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
-     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param \DateInterval|int|float|null $timeout maximum run time of one attempt (default 60)
+     * @param \DateInterval|int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
+     * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
      * @param ?int $processes number of child processes that run jobs (default 1)
      * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
      * @param ?int $maxJobs stop after this many jobs (default 0)
-     * @param int|float|null $maxTime stop after running for this long, including idle time (default 0)
+     * @param \DateInterval|int|float|null $maxTime stop after running for this long, including idle time (default 0)
      * @param ?int $memory replace a child after its current job if its private memory has grown by more than this since the application loaded; in Python the default is 0 (default 128)
      * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
      * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
@@ -1761,24 +1761,24 @@ final class Worker
      * @param array|string|null $retryOn the only exception classes that are retried; any other marks the job dead
      * @phpstan-param non-empty-list<string>|string|null $retryOn
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
-     * @param int|float|null $keepDone how long completed jobs are retained (default 0)
-     * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
+     * @param \DateInterval|int|float|null $keepDone how long completed jobs are retained (default 0)
+     * @param \DateInterval|int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
-     * @param int|float|null $scaleDownAfter idle time after which autoscaling removes a child process (default 30)
+     * @param \DateInterval|int|float|null $scaleDownAfter idle time after which autoscaling removes a child process (default 30)
      * @param array|string|null $weights take jobs from the queues in this ratio instead of in strict order
      * @phpstan-param non-empty-list<int>|string|null $weights
-     * @param int|float|null $longWait log a warning and emit queue.long_wait when the next job of a queue has waited this long (default 60)
-     * @param int|float|null $timeoutGrace time between the timeout exception and killing the process (default 5)
-     * @param int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
-     * @param int|float|null $sleep maximum polling interval when the store cannot notify the worker (default 1)
-     * @param int|float|null $rest pause after each job (default 0)
+     * @param \DateInterval|int|float|null $longWait log a warning and emit queue.long_wait when the next job of a queue has waited this long (default 60)
+     * @param \DateInterval|int|float|null $timeoutGrace time between the timeout exception and killing the process (default 5)
+     * @param \DateInterval|int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
+     * @param \DateInterval|int|float|null $sleep maximum polling interval when the store cannot notify the worker (default 1)
+     * @param \DateInterval|int|float|null $rest pause after each job (default 0)
      * @param ?int $recycleJobs replace a child after this many jobs (default 0)
-     * @param int|float|null $recycleTime replace a child after it has run for this long (default 0)
-     * @param int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
-     * @param int|float|null $drain how long running jobs may continue after a stop request (default 0)
+     * @param \DateInterval|int|float|null $recycleTime replace a child after it has run for this long (default 0)
+     * @param \DateInterval|int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
+     * @param \DateInterval|int|float|null $drain how long running jobs may continue after a stop request (default 0)
      * @param ?bool $rollingRestart on a restart request or HUP, start the new code at once while running jobs finish (default false)
      * @param ?int $maxReserveFailures consecutive failed store calls after which the worker stops (default 0)
-     * @param int|float|null $unknownHandlerTimeout how long a job waits for a worker with a matching handler before it is marked dead (default 3600)
+     * @param \DateInterval|int|float|null $unknownHandlerTimeout how long a job waits for a worker with a matching handler before it is marked dead (default 3600)
      * @param ?string $errors store the full exception of a failed job, or only its class name (default full)
      * @phpstan-param 'full'|'class'|null $errors
      * @param ?string $name worker name, shown next to its id
@@ -1794,7 +1794,7 @@ final class Worker
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \ValueError an option is unknown, is not a worker option, or is out of range
      */
-    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $longWait = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
+    public function __construct(Queue $queue, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
 
     /**
      * Registers the handler for a job name and version.
@@ -1807,9 +1807,9 @@ final class Worker
      * @param string $name a job name, or a class with #[AsJob], which then supplies the name, version, options and schedule
      * @phpstan-param callable|class-string $handler
      * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
-     * @param int|float|null $timeout maximum run time of one attempt (default 60)
-     * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
-     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param \DateInterval|int|float|null $timeout maximum run time of one attempt (default 60)
+     * @param \DateInterval|int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
+     * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
      * @param ?string $maps PHP: decode payload maps as arrays or as objects (default array)
      * @phpstan-param 'array'|'object'|null $maps
      * @param ?int $maxCrashes number of process crashes after which the job is marked dead (default 3)
@@ -1819,13 +1819,13 @@ final class Worker
      * @param array|string|null $retryOn the only exception classes that are retried; any other marks the job dead
      * @phpstan-param non-empty-list<string>|string|null $retryOn
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
-     * @param int|float|null $keepDone how long completed jobs are retained (default 0)
-     * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
+     * @param \DateInterval|int|float|null $keepDone how long completed jobs are retained (default 0)
+     * @param \DateInterval|int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
      * @param ?callable $failed the failure hook, called with (JobInfo, ?\Throwable) when a job of this handler becomes dead
      * @throws \ValueError the name and version are registered already, or the worker has started
      */
-    public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?string $maps = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, ?callable $failed = null): static {}
+    public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?string $maps = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, int|float|null $jitter = null, ?callable $failed = null): static {}
 
     /**
      * Registers job classes that have the #[AsJob] attribute, and the schedules that they declare.
@@ -1906,13 +1906,13 @@ final class Worker
      * @param array|string $queues in priority order; defaults to the connection's queue
      * @phpstan-param list<string>|string $queues
      * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
-     * @param int|float|null $timeout maximum run time of one attempt (default 60)
-     * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
-     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param \DateInterval|int|float|null $timeout maximum run time of one attempt (default 60)
+     * @param \DateInterval|int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
+     * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
      * @param ?int $processes number of child processes that run jobs (default 1)
      * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
      * @param ?int $maxJobs stop after this many jobs (default 0)
-     * @param int|float|null $maxTime stop after running for this long, including idle time (default 0)
+     * @param \DateInterval|int|float|null $maxTime stop after running for this long, including idle time (default 0)
      * @param ?int $memory replace a child after its current job if its private memory has grown by more than this since the application loaded; in Python the default is 0 (default 128)
      * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
      * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
@@ -1926,24 +1926,24 @@ final class Worker
      * @param array|string|null $retryOn the only exception classes that are retried; any other marks the job dead
      * @phpstan-param non-empty-list<string>|string|null $retryOn
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
-     * @param int|float|null $keepDone how long completed jobs are retained (default 0)
-     * @param int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
+     * @param \DateInterval|int|float|null $keepDone how long completed jobs are retained (default 0)
+     * @param \DateInterval|int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
-     * @param int|float|null $scaleDownAfter idle time after which autoscaling removes a child process (default 30)
+     * @param \DateInterval|int|float|null $scaleDownAfter idle time after which autoscaling removes a child process (default 30)
      * @param array|string|null $weights take jobs from the queues in this ratio instead of in strict order
      * @phpstan-param non-empty-list<int>|string|null $weights
-     * @param int|float|null $longWait log a warning and emit queue.long_wait when the next job of a queue has waited this long (default 60)
-     * @param int|float|null $timeoutGrace time between the timeout exception and killing the process (default 5)
-     * @param int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
-     * @param int|float|null $sleep maximum polling interval when the store cannot notify the worker (default 1)
-     * @param int|float|null $rest pause after each job (default 0)
+     * @param \DateInterval|int|float|null $longWait log a warning and emit queue.long_wait when the next job of a queue has waited this long (default 60)
+     * @param \DateInterval|int|float|null $timeoutGrace time between the timeout exception and killing the process (default 5)
+     * @param \DateInterval|int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
+     * @param \DateInterval|int|float|null $sleep maximum polling interval when the store cannot notify the worker (default 1)
+     * @param \DateInterval|int|float|null $rest pause after each job (default 0)
      * @param ?int $recycleJobs replace a child after this many jobs (default 0)
-     * @param int|float|null $recycleTime replace a child after it has run for this long (default 0)
-     * @param int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
-     * @param int|float|null $drain how long running jobs may continue after a stop request (default 0)
+     * @param \DateInterval|int|float|null $recycleTime replace a child after it has run for this long (default 0)
+     * @param \DateInterval|int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
+     * @param \DateInterval|int|float|null $drain how long running jobs may continue after a stop request (default 0)
      * @param ?bool $rollingRestart on a restart request or HUP, start the new code at once while running jobs finish (default false)
      * @param ?int $maxReserveFailures consecutive failed store calls after which the worker stops (default 0)
-     * @param int|float|null $unknownHandlerTimeout how long a job waits for a worker with a matching handler before it is marked dead (default 3600)
+     * @param \DateInterval|int|float|null $unknownHandlerTimeout how long a job waits for a worker with a matching handler before it is marked dead (default 3600)
      * @param ?string $errors store the full exception of a failed job, or only its class name (default full)
      * @phpstan-param 'full'|'class'|null $errors
      * @param ?string $name worker name, shown next to its id
@@ -1959,7 +1959,7 @@ final class Worker
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \LogicException a worker is already running in this process, or the caller is inside a Fiber
      */
-    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $keepDead = null, int|float|null $jitter = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $longWait = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, int|float|null $stopWhenEmptyFor = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
+    public function run(array|string $queues = [], ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
 
     /**
      * Runs at most one job in this process, without output, and returns whether there was one.

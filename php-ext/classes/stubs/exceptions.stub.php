@@ -124,7 +124,7 @@ class RetryAfter extends QueueException
 {
     public readonly int|float $seconds;
 
-    public function __construct(int|float $seconds, string $message = "", ?\Throwable $previous = null) {}
+    public function __construct(\DateInterval|int|float $seconds, string $message = "", ?\Throwable $previous = null) {}
 }
 
 /** The error of a step whose result or cursor cannot be stored. A retry would only repeat the step's effects. */

@@ -65,7 +65,7 @@ final class Job
      * With $error, the attempt has failed instead: it uses a try, and $error becomes the job's last
      * error. This is for code that catches an exception and chooses the delay of the retry itself.
      */
-    public function release(int|float $delay = 0, ?\Throwable $error = null): void {}
+    public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void {}
 
     /** Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error. */
     public function fail(string|\Throwable $reason): void {}
@@ -164,26 +164,26 @@ final class Job
      * @param callable $function receives a Step if it has a required parameter
      * @phpstan-param (callable(): mixed)|(callable(Step): mixed) $function
      * @param int|null $tries replaces the job's option for this step; 0 is unlimited
-     * @param int|float|array|string|null $backoff replaces the job's option for this step
-     * @phpstan-param int|float|list<int|float>|string|null $backoff
+     * @param \DateInterval|int|float|array|string|null $backoff replaces the job's option for this step
+     * @phpstan-param \DateInterval|int|float|list<\DateInterval|int|float>|string|null $backoff
      * @throws StepFailed also if the result cannot be stored (InvalidStepValue)
      * @throws PayloadException the job has too many steps
      */
-    public function step(string $name, callable $function, ?int $tries = null, int|float|array|string|null $backoff = null): mixed {}
+    public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null): mixed {}
 
     /**
      * Suspends the job until $seconds after it first reached this step. A suspended job holds no process and uses no try.
      * Its handler then runs again from the top. A suspension runs finally blocks, but no catch block.
      */
-    public function sleep(string $name, int|float $seconds): void {}
+    public function sleep(string $name, \DateInterval|int|float $seconds): void {}
 
     /**
      * Returns the value of the oldest unused signal with this name (see Queue::signal()), and suspends the job until there is one.
      *
-     * @param int|float|null $timeout seconds from when the job first reached this step; null waits without a limit
+     * @param \DateInterval|int|float|null $timeout seconds from when the job first reached this step; null waits without a limit
      * @throws SignalTimedOut
      */
-    public function waitFor(string $name, int|float|null $timeout = null): mixed {}
+    public function waitFor(string $name, \DateInterval|int|float|null $timeout = null): mixed {}
 
     /**
      * Like waitFor(), for the first signal with one of these names. Returns its name and value.
@@ -192,18 +192,18 @@ final class Job
      * @phpstan-return array{string, mixed}
      * @throws SignalTimedOut
      */
-    public function waitForAny(array $names, int|float|null $timeout = null): array {}
+    public function waitForAny(array $names, \DateInterval|int|float|null $timeout = null): array {}
 
     /**
      * Pushes a child job once, suspends this job until the child job has ended, and returns the child job's result. The
      * options are those of a member of Queue::batch(), and the default queue is this job's queue.
      *
      * @param string|object $job the child job's name, or an object of a class with #[AsJob]
-     * @param int|float|null $within seconds after which the child job is cancelled and ChildFailed is thrown; null is no limit
+     * @param \DateInterval|int|float|null $within seconds after which the child job is cancelled and ChildFailed is thrown; null is no limit
      * @param mixed $options push options by name
      * @throws ChildFailed
      */
-    public function call(string $name, string|object $job, mixed $payload = null, int|float|null $within = null, mixed ...$options): mixed {}
+    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, mixed ...$options): mixed {}
 
     /**
      * Like call(), for child jobs that run at the same time. Waits until all have ended, and returns their results under the
@@ -215,7 +215,7 @@ final class Job
      * @phpstan-return array<TKey, mixed>
      * @throws ChildFailed
      */
-    public function callAll(string $name, iterable $jobs, int|float|null $within = null): array {}
+    public function callAll(string $name, iterable $jobs, \DateInterval|int|float|null $within = null): array {}
 
     /**
      * Returns the result of $function, or null if a step ends the run inside it. Use isSuspended() to tell them apart.
@@ -304,8 +304,8 @@ final class Job
      * Records a failed attempt of a job obtained from Queue::reserve(). The job is retried if it
      * has tries left.
      *
-     * @param int|float|null $delay seconds; null uses the backoff
+     * @param \DateInterval|int|float|null $delay seconds; null uses the backoff
      * @throws LeaseLost
      */
-    public function retry(int|float|null $delay = null, ?\Throwable $error = null): void {}
+    public function retry(\DateInterval|int|float|null $delay = null, ?\Throwable $error = null): void {}
 }

@@ -39,19 +39,19 @@ final class Queue implements QueueInterface
      *
      * @param string|object $job the job's name, or an object of a class with #[AsJob]
      * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt, Bytes
-     * @param int|float|null $delay seconds until the job is ready
+     * @param \DateInterval|int|float|null $delay seconds until the job is ready
      * @param \DateTimeInterface|null $at the time at which the job is ready; cannot be combined with $delay
      * @param string|null $id a custom id; the default is a UUIDv7
      * @param int|null $tries the maximum number of attempts, or 0 for unlimited; like $timeout and $backoff, it
      *     overrides the handler's and the worker's setting
-     * @param int|float|null $timeout seconds that an attempt may run, or 0 for unlimited
-     * @param int|float|array|string|null $backoff seconds before a retry, a list with one value per retry, or "exponential:BASE,CAP"
+     * @param \DateInterval|int|float|null $timeout seconds that an attempt may run, or 0 for unlimited
+     * @param \DateInterval|int|float|array|string|null $backoff seconds before a retry, a list with one value per retry, or "exponential:BASE,CAP"
      * @param int|null $priority 0 to 9, higher first within its queue
      * @param string|null $unique deduplication key; if a waiting or running job in the queue has the same key,
      *     its id is returned and nothing is stored (see onDuplicate)
      * @param array $context string metadata stored with the job, such as trace ids
      * @phpstan-param array<string, string> $context
-     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
      * @param mixed $options the other push options by name (doc/reference/configuration.md), and guard
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
      * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is in use
@@ -59,7 +59,7 @@ final class Queue implements QueueInterface
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], mixed ...$options): string {}
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], mixed ...$options): string {}
 
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
@@ -120,7 +120,7 @@ final class Queue implements QueueInterface
      *     failed_key, failed_name and failed_error
      * @param string|array|object|null $finally a job to enqueue when no more members can run
      * @param string|null $onFailure "cancel" cancels the flow when a member fails (default "continue")
-     * @param int|float|null $keepFor seconds for which the finished flow is retained (default 86400)
+     * @param \DateInterval|int|float|null $keepFor seconds for which the finished flow is retained (default 86400)
      * @param string|null $id your own id for the flow, which prevents creating it twice while it is retained
      * @param bool|null $idempotent if a flow has that id, store nothing and return what its creation returned
      * @throws DuplicateJob a flow has that id, and $idempotent is not set or that flow was abandoned
@@ -131,7 +131,7 @@ final class Queue implements QueueInterface
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
+    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
 
     /**
      * Creates a flow in which each job runs after the previous one is done, and returns its id. See batch() for the arguments.
@@ -142,7 +142,7 @@ final class Queue implements QueueInterface
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
+    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
 
     /**
      * Creates a flow from a map of keys to jobs, and returns its id. A job such as ['merge', null, 'after' => ['a', 'b']] runs
@@ -155,7 +155,7 @@ final class Queue implements QueueInterface
      * @phpstan-param array<mixed>|object|string|null $finally
      * @phpstan-param 'continue'|'cancel'|null $onFailure
      */
-    public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
+    public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string {}
 
     /**
      * Returns the status of a flow, or null if it does not exist.
@@ -207,9 +207,9 @@ final class Queue implements QueueInterface
      *
      * @param array|string $queues in priority order, "high,default" or a list; defaults to the connection's queue
      * @phpstan-param list<string>|string $queues
-     * @param int|float $lease seconds until the reservation expires
+     * @param \DateInterval|int|float $lease seconds until the reservation expires
      */
-    public function reserve(array|string $queues = [], int|float $lease = 30): ?Job {}
+    public function reserve(array|string $queues = [], \DateInterval|int|float $lease = 30): ?Job {}
 
     /**
      * Returns the statistics of one queue. All counts are 0 for an unknown queue.
@@ -258,13 +258,13 @@ final class Queue implements QueueInterface
      *
      * For the id of a flow, waits until no more members can run and returns a FlowInfo. Throws JobDead unless all are done.
      *
-     * @param int|float $timeout seconds; 0 checks once without waiting
+     * @param \DateInterval|int|float $timeout seconds; 0 checks once without waiting
      * @throws JobDead the job is dead
      * @throws WaitTimeout the job did not finish in time
      * @throws NotFound the job does not exist or was not retained (push it with track: true)
      * @throws PayloadException the result could not be stored
      */
-    public function wait(string $id, int|float $timeout): mixed {}
+    public function wait(string $id, \DateInterval|int|float $timeout): mixed {}
 
     /**
      * Returns a page of the jobs of one queue in one state, in the order in which they will run.
@@ -281,12 +281,12 @@ final class Queue implements QueueInterface
      * Returns a page of dead (permanently failed or cancelled) jobs, newest first.
      *
      * @param string|null $reason attempts_exhausted, timed_out, crashed, ...
-     * @param int|float|null $olderThan minimum number of seconds since the job died
+     * @param \DateInterval|int|float|null $olderThan minimum number of seconds since the job died
      * @return array
      * @phpstan-return list<JobInfo>
      * @implementation-alias jobqueue_administer
      */
-    public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array {}
+    public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array {}
 
     /**
      * Requeues dead jobs, selected by id or by filter, and resets their counters.
@@ -301,7 +301,7 @@ final class Queue implements QueueInterface
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      * @implementation-alias jobqueue_administer
      */
-    public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false): int {}
+    public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false): int {}
 
     /**
      * Deletes dead jobs and returns their number. The arguments are as in retry().
@@ -309,14 +309,14 @@ final class Queue implements QueueInterface
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @implementation-alias jobqueue_administer
      */
-    public function forget(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
+    public function forget(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
 
     /**
      * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan
      * seconds. Returns the number of dead jobs deleted. $dryRun only counts them.
      * @implementation-alias jobqueue_administer
      */
-    public function prune(bool $dryRun = false, int|float|null $olderThan = null): int {}
+    public function prune(bool $dryRun = false, \DateInterval|int|float|null $olderThan = null): int {}
 
     /**
      * Cancels a job. A waiting job becomes dead with the reason "cancelled". For a running job,
@@ -467,16 +467,16 @@ final class Queue implements QueueInterface
      * @return array
      * @phpstan-return list<\DateTimeImmutable>
      */
-    public static function previewSchedule(?string $cron = null, int|float|null $every = null, ?string $timezone = null, int $count = 5, ?\DateTimeInterface $after = null): array {}
+    public static function previewSchedule(?string $cron = null, \DateInterval|int|float|null $every = null, ?string $timezone = null, int $count = 5, ?\DateTimeInterface $after = null): array {}
 
     /**
      * Stops workers from reserving jobs of the queue. Jobs can still be pushed.
      *
      * @param string|null $queue null sets a global pause, independent of per-queue pauses
-     * @param int|float $ttl seconds; 0 pauses until resume() is called
+     * @param \DateInterval|int|float $ttl seconds; 0 pauses until resume() is called
      * @implementation-alias jobqueue_administer
      */
-    public function pause(?string $queue = null, int|float $ttl = 0): void {}
+    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0): void {}
 
     /**
      * Ends a queue's pause, or the global pause if $queue is null.
@@ -541,7 +541,7 @@ final class Queue implements QueueInterface
      * @throws QueueException the store is not memory:
      * @implementation-alias jobqueue_administer
      */
-    public function advanceTime(int|float $seconds): void {}
+    public function advanceTime(\DateInterval|int|float $seconds): void {}
 
     /**
      * For Testing\InteractsWithJobs: makes every Queue object act as $queue, until it is called with null.

@@ -12,17 +12,17 @@ namespace JobQueue;
  */
 interface QueueInterface
 {
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], mixed ...$options): string;
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], mixed ...$options): string;
 
     public function using(\PDO|callable $connection, ?callable $inTransaction = null): QueueInterface;
 
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array;
 
-    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
+    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
 
-    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
+    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
 
-    public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
+    public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
 
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void;
 
@@ -30,7 +30,7 @@ interface QueueInterface
 
     public function find(string $id): ?JobInfo;
 
-    public function wait(string $id, int|float $timeout): mixed;
+    public function wait(string $id, \DateInterval|int|float $timeout): mixed;
 
     public function findFlow(string $id): ?FlowInfo;
 

@@ -144,7 +144,7 @@ final class TracedQueue implements QueueInterface
         return $this->target->find($id);
     }
 
-    public function wait(string $id, int|float $timeout): mixed
+    public function wait(string $id, \DateInterval|int|float $timeout): mixed
     {
         return $this->target->wait($id, $timeout);
     }

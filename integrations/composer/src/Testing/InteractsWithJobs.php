@@ -101,7 +101,7 @@ trait InteractsWithJobs
      * Moves the queue's clock forward, so that delays, backoffs, sleeps and signal timeouts elapse and schedules come
      * due. PHP's own clock is not affected.
      */
-    protected function advanceTime(int|float $seconds): void
+    protected function advanceTime(\DateInterval|int|float $seconds): void
     {
         $this->jobWorker()->storeSchedules();
         $this->jobQueue()->advanceTime($seconds);
