@@ -625,3 +625,8 @@ def test_job_cannot_be_constructed_or_modified(queue: Queue) -> None:
     job.done()
     assert run_one(queue, lambda job, payload: None) is None
     assert sys.getrefcount(job) < 5
+
+
+def test_a_duration_is_not_accepted_as_a_time(queue: Queue) -> None:
+    with pytest.raises(TypeError, match="at: expected a time"):
+        queue.push("a", at=timedelta(hours=1))  # type: ignore[arg-type]

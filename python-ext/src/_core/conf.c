@@ -55,6 +55,17 @@ static void add_celery_hint(jobq_conf *conf, const char *name)
     }
 }
 
+static bool read_timedelta(const char *name, PyObject *value, jobq_token *out)
+{
+    if (strcmp(name, "at") == 0) { /* the seconds would be taken for a Unix time */
+        return core_reject_type(name, value, "a time (use delay for a duration)");
+    }
+    PyObject *seconds = PyObject_CallMethod(value, "total_seconds", NULL);
+    *out = (jobq_token){.kind = JOBQ_DOUBLE, .as.number = seconds ? PyFloat_AsDouble(seconds) : 0};
+    Py_XDECREF(seconds);
+    return !PyErr_Occurred();
+}
+
 /* The string of a token is borrowed from `value`. */
 static bool read_token(core_state *state, const char *name, PyObject *value, jobq_token *out)
 {
@@ -77,10 +88,7 @@ static bool read_token(core_state *state, const char *name, PyObject *value, job
     } else if (PyList_Check(value) || PyTuple_Check(value)) {
         *out = (jobq_token){.kind = JOBQ_LIST, .as.count = (size_t)PySequence_Size(value)};
     } else if (PyObject_IsInstance(value, core_imported(state, CORE_TIMEDELTA)) == 1) {
-        PyObject *seconds = PyObject_CallMethod(value, "total_seconds", NULL);
-        *out =
-            (jobq_token){.kind = JOBQ_DOUBLE, .as.number = seconds ? PyFloat_AsDouble(seconds) : 0};
-        Py_XDECREF(seconds);
+        return read_timedelta(name, value, out);
     } else if (core_is_datetime(state, value) && !core_time_read(state, value, out) &&
                PyErr_ExceptionMatches(PyExc_ValueError)) {
         PyErr_Format(PyExc_ValueError, "%s: a naive datetime is not allowed; add a time zone",
