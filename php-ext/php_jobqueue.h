@@ -206,7 +206,8 @@ static inline HashTable *php_jobq_named_arguments(zend_execute_data *execute_dat
     return EX_CALL_INFO() & ZEND_CALL_HAS_EXTRA_NAMED_PARAMS ? EX(extra_named_params) : NULL;
 }
 
-/* Return the native part of the object. Throw and return NULL if its constructor was not called. After Queue::replaceAll(), a Queue stands for the test's queue. */
+/* Return the native part of the object. Throw and return NULL if its constructor was not called.
+ * After Queue::replaceAll(), a Queue stands for the test's queue. */
 php_jobq_queue *php_jobq_queue_get(zval *object);
 /* The same for the push methods, which use a view instead of its parent. */
 php_jobq_queue *php_jobq_queue_get_pusher(zval *object);
@@ -583,7 +584,8 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
 bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status);
 /* Runs `body` as a protected call and applies its status as above. */
 bool php_jobq_attempt_call(php_jobq_attempt *a, void (*body)(void *argument), void *argument);
-/* Calls php_jobq_handler_find() as a protected call, and tests the named connections. Returns whether a handler may run. */
+/* Calls php_jobq_handler_find() as a protected call, and tests the named connections. Returns
+ * whether a handler may run. */
 bool php_jobq_attempt_find_handler(php_jobq_attempt *a);
 /* Call after the handler. A handler that caught JobTimeout or JobStop has not finished its work, so
  * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. A

@@ -69,7 +69,8 @@ php_jobq_worker *php_jobq_worker_get(zval *object)
     }
     if (UNEXPECTED(php_jobq_queue_is_replaced(php_jobq_queue_from(Z_OBJ(worker->queue))))) {
         php_jobq_throw_logic(
-            "this Worker is older than the test's queue, so it would use another store; create a new one in each test, after any call of useJobStore()");
+            "this Worker is older than the test's queue, so it would use another store; "
+            "create a new one in each test, after any call of useJobStore()");
         return NULL;
     }
     return worker;
