@@ -11,15 +11,26 @@
 static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location,
                                       zval *out);
 
-/* Rejects an object with state that its constructor would not restore, such as an entity's id. */
+static bool differs_from_default(const zend_object *object, int property)
+{
+    zval *initial = &CE_DEFAULT_PROPERTIES_TABLE(object->ce)[property];
+    zval *value = (zval *)OBJ_PROP_NUM(object, property);
+    ZVAL_DEREF(value);
+    return !Z_ISUNDEF_P(initial) && !zend_is_identical(value, initial);
+}
+
+/* Rejects an object with state that its constructor would not restore, such as an entity's id. The
+ * job object may have other properties, unless one would silently return to its default. */
 static zend_result check_properties(const zend_object *object, const php_jobq_path *location)
 {
     const zend_class_entry *ce = object->ce;
+    const bool is_job = location->depth == 0;
     const char *extra = NULL;
     for (int i = 0; i < ce->default_properties_count && !extra; i++) {
         const zend_property_info *info = ce->properties_info_table[i];
         const char *name = info ? zend_get_unmangled_property_name(info->name) : NULL;
-        extra = name && !php_jobq_has_parameter(ce, name, strlen(name)) ? name : NULL;
+        const bool has_state = name && (!is_job || differs_from_default(object, i));
+        extra = has_state && !php_jobq_has_parameter(ce, name, strlen(name)) ? name : NULL;
     }
     if (object->properties) {
         zend_string *name;
@@ -32,10 +43,11 @@ static zend_result check_properties(const zend_object *object, const php_jobq_pa
     if (!extra) {
         return SUCCESS;
     }
-    return php_jobq_reject_value(location,
-                                 "property $%s of %s is not a constructor parameter and would be "
-                                 "lost; pass an id instead, or implement JobQueue\\PayloadValue",
-                                 extra, ZSTR_VAL(ce->name));
+    return php_jobq_reject_value(
+        location, "property $%s of %s is not a constructor parameter and would be lost; %s", extra,
+        ZSTR_VAL(ce->name),
+        is_job ? "make it one, or give it a type and no default if the constructor computes it"
+               : "pass an id instead, or implement JobQueue\\PayloadValue");
 }
 
 static zend_result flatten_object(zend_object *object, php_jobq_class_kind kind,
@@ -202,7 +214,8 @@ zend_result php_jobq_as_job_flatten(zend_object *object, zval *out)
 {
     const php_jobq_path top = {0};
     ZVAL_NULL(out);
-    if (flatten_parameters(object, &top, out) == FAILURE) {
+    if (flatten_parameters(object, &top, out) == FAILURE ||
+        check_properties(object, &top) == FAILURE) {
         zval_ptr_dtor(out);
         return FAILURE;
     }
