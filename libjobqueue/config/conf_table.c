@@ -111,7 +111,7 @@ const jobq__option jobq__options[] = {
     {"fail_on_timeout", JOBQ__TYPE_BOOL, W | H, ADVANCED, FIELD(fail_on_timeout),
      FORMAT("true or false"), "false", NULL, NULL,
      "mark a job dead after a timeout instead of retrying it"},
-    {"keep_done", JOBQ__TYPE_SECONDS, W | H, ADVANCED, FIELD(keep_done_ms),
+    {"keep_done", JOBQ__TYPE_SECONDS, C | W | H, ADVANCED, FIELD(keep_done_ms),
      RANGE_0(0, 315619200, "none"), "0", NULL, NULL, "how long completed jobs are retained"},
     {"keep_dead", JOBQ__TYPE_SECONDS, C | W | H, ADVANCED, FIELD(keep_dead_ms),
      RANGE_0(0, 315619200, "forever"), "0", NULL, NULL,

@@ -279,6 +279,8 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
         worker->run_conf->s.preload = JOBQ__PRELOAD_AUTO;
     if (!jobq__conf_is_set(worker->run_conf, max_crashes))
         worker->run_conf->s.max_crashes = connection->s.max_crashes;
+    if (!jobq__conf_is_set(worker->run_conf, keep_done_ms))
+        worker->run_conf->s.keep_done_ms = connection->s.keep_done_ms;
     if (!jobq__conf_is_set(worker->run_conf, keep_dead_ms))
         worker->run_conf->s.keep_dead_ms = connection->s.keep_dead_ms;
     return 0;

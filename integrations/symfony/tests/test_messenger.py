@@ -167,3 +167,16 @@ def test_a_message_that_a_batch_handler_holds_is_not_delivered_again(make_app):
         app.proceed()
         first.output()
         assert app.notes() == ["started", "a", "b"]
+
+
+@pytest.mark.parametrize("worker", [TRANSPORT, POOL])
+def test_keep_done_retains_a_handled_message(make_app, worker):  # rule D1
+    with make_app(worker) as app:
+        app.store += "?keep_done=3600"
+        app.configure(redeliver_timeout=3600)
+        [id] = app.send("")
+        app.work_until_empty("async")
+        assert (
+            app.run(f"return $this->transports->get('async')->store->find('{id}')->state->name")
+            == "Done"
+        )
