@@ -91,6 +91,13 @@ final class CompilerPass implements CompilerPassInterface
         ) {
             /** @var list<array{alias?: string, is_failure_transport?: bool}> $tags */
             $tags = array_merge(...array_values($container->findTaggedServiceIds('messenger.receiver')));
+            // The services do not show whether a failure_transport is the transport's own setting or the default.
+            /** @var array{messenger?: array{transports?: array<string, string|array<mixed>>}} $config */
+            $config = array_replace_recursive([], ...$container->getExtensionConfig('framework'));
+            $explicit = array_filter(
+                $config['messenger']['transports'] ?? [],
+                static fn(mixed $transport) => isset($transport['failure_transport']),
+            );
             $container
                 ->getDefinition('jobqueue.transports')
                 ->addArgument(
@@ -99,7 +106,8 @@ final class CompilerPass implements CompilerPassInterface
                         'alias',
                     ),
                 )
-                ->addArgument($container->getDefinition($sender)->getArgument(0));
+                ->addArgument($container->getDefinition($sender)->getArgument(0))
+                ->addArgument(array_keys($explicit));
         }
     }
 

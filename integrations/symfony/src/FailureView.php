@@ -20,7 +20,7 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
 /**
  * A jobqueue transport that is configured as a failure transport. It lists the dead jobs of the transports that it
  * serves, and stores no copy of them. Messages from other kinds of transport have no dead job, so they wait in its own
- * queue.
+ * queue. So do all failed messages if this transport has the setting failure_transport itself.
  */
 final class FailureView implements
     TransportInterface,
@@ -51,19 +51,10 @@ final class FailureView implements
         return $stamp?->dead || $stamp?->failure ? $envelope : $this->own->send($envelope);
     }
 
-    /** @return list<Envelope> at most one. A dead job is not reserved: OutcomeListener requeues it. */
+    /** @return list<Envelope> at most one, and never a dead job */
     public function get(int $fetchSize = 1): array
     {
-        if ($envelopes = $this->own->get()) {
-            return $envelopes;
-        }
-        foreach ($this->deadJobs() as $name => [$source, $info]) {
-            if ($info->reason !== 'cancelled') {
-                return [self::envelopeOf($name, $source, $info)];
-            }
-        }
-
-        return [];
+        return $this->own->get();
     }
 
     /** @internal */

@@ -122,6 +122,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.transports', Transports::class)
             ->args([service('messenger.receiver_locator')])
+            ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'checkConsumeCommand'])
             ->set('jobqueue.serve_command', ServeCommand::class)
             ->args([service('jobqueue.transports')])
             ->tag('console.command')

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use Symfony\Component\Console\Event\ConsoleCommandEvent;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Transport\CloseableTransportInterface;
 use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
@@ -34,11 +35,13 @@ final class Transports
      * @param ServiceProviderInterface<object> $receivers
      * @param list<string> $failureNames the names of the failure transports
      * @param ServiceProviderInterface<object>|null $failureTransports by the name of the transport that they serve
+     * @param list<string> $withOwnFailureTransport the names of the transports that have the setting failure_transport
      */
     public function __construct(
         private readonly ServiceProviderInterface $receivers,
         private readonly array $failureNames = [],
         private readonly ?ServiceProviderInterface $failureTransports = null,
+        private readonly array $withOwnFailureTransport = [],
     ) {}
 
     /** Records a new transport, and returns the object that Messenger uses for it. */
@@ -145,25 +148,51 @@ final class Transports
     }
 
     /**
-     * Returns whether the transport has a failure transport of another kind, which stores a copy of each failed
-     * message.
+     * Returns whether the transport's failure transport stores a copy of each failed message. A jobqueue transport does
+     * so only if it has the setting failure_transport itself, which shows that it is meant to be consumed.
      */
     public function copiesFailuresOf(string $name): bool
     {
-        $failureName = $this->failureNameOf($name);
+        $failureName = $this->failureNameOf($name) ?? $name;
 
-        return $failureName !== null && !$this->find($failureName);
+        return $failureName !== $name &&
+            (!$this->find($failureName) || in_array($failureName, $this->withOwnFailureTransport, true));
     }
 
-    /** @return array<string, Transport> by name, one for each queue, including that of the failure transport itself */
+    /** @throws InvalidArgumentException if a worker would not receive the messages that the transport lists */
+    public function checkConsumable(string $name): void
+    {
+        foreach (in_array($name, $this->failureNames, true) ? $this->servedBy($name) : [] as $source => $_) {
+            if ($source !== $name && !$this->copiesFailuresOf($source)) {
+                throw new InvalidArgumentException(
+                    "Cannot consume the failure transport \"$name\", which lists the dead jobs of \"$source\". " .
+                        'Retry them with messenger:failed:retry. To consume later failures, ' .
+                        "add \"failure_transport: $name\" (or the transport for messages that fail again) " .
+                        "under framework.messenger.transports.$name.",
+                );
+            }
+        }
+    }
+
+    public function checkConsumeCommand(ConsoleCommandEvent $event): void
+    {
+        if ($event->getCommand()?->getName() === 'messenger:consume') {
+            /** @var list<string> $names */
+            $names = $event->getInput()->getArgument('receivers');
+            array_map($this->checkConsumable(...), $names);
+        }
+    }
+
+    /**
+     * @return array<string, Transport> by name, one for each queue. It includes the failure transport itself, unless
+     *     that names another one for its own failures.
+     */
     private function servedBy(string $failureName): array
     {
         $sources = $queues = [];
         foreach ([...array_keys($this->failureTransports?->getProvidedServices() ?? []), $failureName] as $name) {
-            if (
-                ($name === $failureName || $this->failureNameOf($name) === $failureName) &&
-                ($source = $this->find($name))
-            ) {
+            $servesItself = $name === $failureName && !in_array($name, $this->withOwnFailureTransport, true);
+            if (($servesItself || $this->failureNameOf($name) === $failureName) && ($source = $this->find($name))) {
                 $sources[($queues[$source->storeKey][$source->queue] ??= $name)] ??= $source;
             }
         }

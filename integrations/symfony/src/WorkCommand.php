@@ -265,6 +265,7 @@ final class WorkCommand
     {
         $pools = $own = [];
         foreach (array_unique($settings->transports) as $name) {
+            $this->receivers->checkConsumable($name);
             if (!(($transport = $this->receivers->receiver($name)) instanceof Transport)) {
                 $pools["$pool.$name"] = $settings->with([
                     'transports' => [$name],

@@ -3,7 +3,7 @@
 import subprocess
 
 import pytest
-from symfony_app import POOL, TRANSPORT, wait_until
+from symfony_app import POOL, TRANSPORT, differential, wait_until
 
 FAIL = "throw new Exception\\UnrecoverableMessageHandlingException('boom')"
 FAIL_ONCE = f"if ($this->first()) {FAIL}; $this->note('retried')"
@@ -46,15 +46,13 @@ def test_the_failure_transport_lists_the_dead_job(app):
     assert app.failed_ids() == []
 
 
-@pytest.mark.parametrize("where", ["store", "command", "consumer"])
+@pytest.mark.parametrize("where", ["store", "command"])
 def test_a_retried_message_runs_once(app, where):
     ids = fail(app, FAIL_ONCE)
     if where == "store":
         app.run(RETRY_IN_STORE)
-    elif where == "command":
-        retry(app, *ids).output()
     else:
-        app.console("messenger:consume", "failed", "--limit=1").output()
+        retry(app, *ids).output()
     assert app.failed_ids() == []
     app.work_until_empty("async")
     assert app.notes() == ["retried"]
@@ -103,12 +101,23 @@ def test_the_interactive_retry_offers_each_message_once(pool):
     assert skipped in ids and pool.count("async") == 1
 
 
-def test_a_consumer_of_the_failure_transport_requeues_a_job_once_unless_it_was_cancelled(pool):
-    fail(pool, f"$this->note('ran'); {FAIL}")
-    [cancelled] = pool.send("$this->note('cancelled')")
-    pool.run(f"{STORE}->cancel('{cancelled}')")
-    pool.console("messenger:consume", "async", "failed", "--sleep=0.1", "--time-limit=1").output()
-    assert (pool.notes(), pool.count("failed")) == (["ran", "ran"], 2)
+def test_a_worker_refuses_a_failure_transport_that_only_lists_dead_jobs(app):
+    assert "framework.messenger.transports.failed" in app.work("async", "failed").output(1)
+
+
+@differential
+def test_a_consumed_failure_transport_has_its_own_retries_and_failure_transport(app):
+    app.send("throw new RuntimeException()", to="first")
+    app.work_until_empty("first", "second")
+    assert [event[0] for event in app.events("Failed")] == ["first", "second", "second"]
+    assert (app.count("second"), app.count("third")) == (0, 1)
+
+
+def test_a_message_that_fails_in_the_last_failure_transport_is_kept(app):
+    app.send(FAIL, to="second")
+    app.work_until_empty("second", "third")
+    assert [event[0] for event in app.events("Failed")] == ["second", "third"]
+    assert app.count("third") == 1
 
 
 def test_jobs_that_crashed_or_cannot_be_decoded_are_listed_and_removed(app):
@@ -140,11 +149,10 @@ def test_a_message_of_another_kind_of_transport_is_kept_until_it_succeeds(pool):
     pool.send(f"$this->note('ran'); if (! getenv('FIXED')) {FAIL}", to="doctrine")
     pool.console("messenger:consume", "doctrine", "--limit=1").output()
     retry(pool, stdin=subprocess.PIPE).output()
-    pool.console("messenger:consume", "failed", "--limit=1").output()
-    assert (pool.notes(), pool.count("failed")) == (["ran"] * 3, 1)
+    assert (pool.notes(), pool.count("failed")) == (["ran"] * 2, 1)
     pool.env["FIXED"] = "1"
-    pool.console("messenger:consume", "failed", "--limit=2").output()
-    assert pool.notes() == ["ran"] * 4
+    retry(pool, *pool.failed_ids()).output()
+    assert pool.notes() == ["ran"] * 3
     assert_nothing_is_left(pool)
 
 
