@@ -27,6 +27,7 @@ use Symfony\Component\EventDispatcher\EventDispatcherInterface;
 use Symfony\Component\Messenger\EventListener\ResetServicesListener;
 use Symfony\Component\Messenger\EventListener\StopWorkerOnFailureLimitListener;
 use Symfony\Component\Messenger\RoutableMessageBus;
+use Symfony\Component\Messenger\Transport\Receiver\KeepaliveReceiverInterface;
 use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
 use Symfony\Contracts\Service\ServiceProviderInterface;
 
@@ -57,6 +58,7 @@ final class WorkCommand
     /**
      * @param list<string> $receivers
      * @param list<string> $excludeReceivers
+     * @param list<string> $queues
      */
     public function __invoke(
         SymfonyStyle $io,
@@ -101,6 +103,9 @@ final class WorkCommand
         ?string $readyFile = null,
         #[Option('After messenger:stop-workers, start the new code at once while running messages finish')]
         bool $rollingRestart = false,
+        #[Option('Has no effect: a jobqueue transport always keeps its running messages reserved')]
+        bool|string $keepalive = false,
+        #[Option('Not supported: name one transport for each queue')] array $queues = [],
     ): int {
         TransportFactory::requireExtension();
         $given =
@@ -135,6 +140,11 @@ final class WorkCommand
                 '--all cannot be combined with names of transports, and --exclude-receivers needs --all.',
             );
         }
+        if ($queues) {
+            throw new InvalidOptionException(
+                '--queues is not supported. Name one transport for each queue, or use messenger:consume.',
+            );
+        }
         $configured = !$all && !$receivers;
         $unopened = array_filter($this->connections->all(), static fn(Connection $db) => !$db->isConnected());
         $pools = $workers = [];
@@ -152,11 +162,11 @@ final class WorkCommand
                     as $part => $settings
                 ) {
                     $pools[$part] = $settings;
-                    $queues = array_map(
+                    $queueNames = array_map(
                         fn(string $name) => $this->receivers->find($name)->queue ?? PollStore::NAME,
                         $settings->transports,
                     );
-                    $workers[$part] = ['queues' => $queues] + $settings->workerOptions();
+                    $workers[$part] = ['queues' => $queueNames] + $settings->workerOptions();
                 }
             } catch (InvalidArgumentException $e) {
                 throw $configured ? new InvalidArgumentException("jobqueue.pools.$name: {$e->getMessage()}") : $e;
@@ -168,6 +178,11 @@ final class WorkCommand
             );
         }
         $polls = array_filter($pools, fn(PoolSettings $pool) => !$this->receivers->find($pool->transports[0]));
+        foreach ($keepalive === false ? [] : array_column($polls, 'transports') as [$name]) {
+            if ($this->receivers->receiver($name) instanceof KeepaliveReceiverInterface) {
+                $io->getErrorStyle()->warning("--keepalive has no effect on \"$name\". Use messenger:consume for it.");
+            }
+        }
         $stores = $polls ? array_column($this->receivers->onePerStore(), 'store') : [];
         // Messenger's Doctrine and Redis transports may connect when they are created, which would prevent preloading.
         $this->receivers->close();

@@ -261,3 +261,16 @@ def test_a_long_wait_is_an_event_even_if_every_child_is_busy(pool):
 def test_invalid_transport_options_are_explained(pool, query, error):
     pool.env["TEST_DSN"] = f"jobqueue:{pool.store}?{query}&queue="
     assert error in pool.work("async").output(1)
+
+
+@pytest.mark.parametrize("option", ["--keepalive", "--keepalive=5", "--memory-limit=1.5G"])
+def test_an_option_of_messenger_consume_is_accepted(pool, option):
+    assert "WARNING" not in pool.work_until_empty("async", option)
+
+
+def test_keepalive_warns_about_a_transport_that_needs_it(pool):
+    assert 'no effect on "doctrine"' in pool.work_until_empty("doctrine", "--keepalive")
+
+
+def test_queues_is_refused_with_advice(pool):
+    assert "Name one transport for each queue" in pool.work("async", "--queues=a").output(1)

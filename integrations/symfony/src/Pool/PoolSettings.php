@@ -55,7 +55,7 @@ final class PoolSettings
     /** @return array<string, mixed> the options of JobQueue\Worker */
     public function workerOptions(): array
     {
-        if (!preg_match('/^(\d+[KMG]?)B?$/i', (string) $this->memoryLimit, $memory)) {
+        if (!preg_match('/^(\d+(?:\.\d+)?)([KMG]?)B?$/i', (string) $this->memoryLimit, $memory)) {
             throw new InvalidOptionException(
                 "The memory limit must be a number of bytes with an optional K, M or G, got \"$this->memoryLimit\".",
             );
@@ -70,7 +70,7 @@ final class PoolSettings
                 'timeout' => $this->timeout,
                 'recycleJobs' => $this->limit,
                 'recycleTime' => $this->timeLimit,
-                'memory' => (int) ceil(ini_parse_quantity($memory[1]) / (1 << 20)),
+                'memory' => (int) ceil(((float) $memory[1] * ini_parse_quantity("1$memory[2]")) / (1 << 20)),
                 'stopWhenEmpty' => $this->stopWhenEmpty,
                 'sleep' => $this->sleep,
                 'drain' => $this->drain,
