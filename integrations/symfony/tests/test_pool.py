@@ -274,3 +274,10 @@ def test_keepalive_warns_about_a_transport_that_needs_it(pool):
 
 def test_queues_is_refused_with_advice(pool):
     assert "Name one transport for each queue" in pool.work("async", "--queues=a").output(1)
+
+
+def test_another_kind_of_transport_needs_no_writable_temporary_directory(pool):
+    pool.send("$this->note('ran')", to="doctrine")
+    pool.env["TMPDIR"] = "/proc"
+    pool.work_until_empty("doctrine")
+    assert pool.notes() == ["ran"]

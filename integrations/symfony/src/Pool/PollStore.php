@@ -26,10 +26,10 @@ final class PollStore
     public function __construct()
     {
         $this->owner = posix_getpid();
-        (new Filesystem())->mkdir(
-            $this->directory = sys_get_temp_dir() . '/jobqueue-' . bin2hex(random_bytes(8)),
-            0700,
-        );
+        $name = '/jobqueue-' . bin2hex(random_bytes(8));
+        // A container with a read-only root file system can still write to /dev/shm.
+        $this->directory = (@mkdir(sys_get_temp_dir() . $name, 0700) ? sys_get_temp_dir() : '/dev/shm') . $name;
+        (new Filesystem())->mkdir($this->directory, 0700);
         $this->queue = new Queue("sqlite:$this->directory/poll.db?synchronous=normal", [
             'queue' => self::NAME,
             'maxCrashes' => 0,
