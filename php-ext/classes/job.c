@@ -334,6 +334,15 @@ ZEND_METHOD(JobQueue_Job, keepAlive)
     }
 }
 
+ZEND_METHOD(JobQueue_Job, resetTimeout)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    php_jobq_job *job = require_active(ZEND_THIS);
+    if (job) {
+        jobq_job_reset_timeout(job->job);
+    }
+}
+
 ZEND_METHOD(JobQueue_Job, isCancelled)
 {
     ZEND_PARSE_PARAMETERS_NONE();

@@ -281,12 +281,20 @@ void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
     jobq_job_record_outcome(job, JOBQ_OUTCOME_SUSPENDED, /* delay_ms */ -1);
 }
 
-void jobq__job_reset_limits(jobq_job *job)
+void jobq_job_reset_timeout(jobq_job *job)
 {
-    jobq__retry_reset_counters(&job->counters);
+    if (!job || !job->ops)
+        return;
     job->limits_reset_mono_ms = jobq__clock_mono_ms();
     if (job->ops->reset_limits)
         job->ops->reset_limits(job);
+}
+
+void jobq__job_reset_limits(jobq_job *job)
+{
+    jobq__retry_reset_counters(&job->counters);
+    job->has_reset_counters = true;
+    jobq_job_reset_timeout(job);
 }
 
 bool jobq_job_is_suspended(const jobq_job *job)

@@ -83,7 +83,8 @@ struct jobq_job {
     int64_t suspended_mono_us, suspended_for_ms;
     jobq__job_error suspension_error; /* of the step that will be retried; in the arena */
     bool has_concurrent_wait;         /* the job fails with suspension_error instead of waiting */
-    int64_t limits_reset_mono_ms;     /* see jobq__job_reset_limits; 0 = never */
+    int64_t limits_reset_mono_ms;     /* see jobq_job_reset_timeout; 0 = never */
+    bool has_reset_counters;          /* see jobq__job_reset_limits */
 };
 
 /* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`

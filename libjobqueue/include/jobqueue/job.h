@@ -112,6 +112,9 @@ JOBQ_API bool jobq_job_is_lost(const jobq_job *job);
 JOBQ_API bool jobq_job_is_cancelled(const jobq_job *job);
 /* Returns true if the worker was asked to stop, so that a long job can end early. */
 JOBQ_API bool jobq_job_is_stopping(const jobq_job *job);
+/* Counts the timeout of a running job from now. Unlike a stored step, it renews no tries.
+ * @since 0.1 */
+JOBQ_API void jobq_job_reset_timeout(jobq_job *job);
 
 /* ---- progress, results and fenced statements ------------------------------------------------- */
 

@@ -155,7 +155,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (!delivery_number)
         return jobq__error_set(JOBQ_EINVAL, "job %s is already settled", job->id);
     atomic_store(&run_of(job)->delivery_number, 0);
-    result.has_reset_limits = job->limits_reset_mono_ms != 0;
+    result.has_reset_limits = job->has_reset_counters;
     result.has_done_statement =
         atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
     if (jobq__outcome_was_started(outcome)) {
@@ -214,7 +214,8 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
 /* The master need not be woken, because it reads the deadline again when the old one is due. */
 static void reset_limits(jobq_job *job)
 {
-    atomic_store(&run_of(job)->reset_limits_delivery, delivery_of(job));
+    if (job->has_reset_counters)
+        atomic_store(&run_of(job)->reset_limits_delivery, delivery_of(job));
     if (job->policy.timeout_ms)
         atomic_store(&run_of(job)->deadline_ms, job->limits_reset_mono_ms + job->policy.timeout_ms);
 }

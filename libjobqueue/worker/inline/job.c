@@ -376,7 +376,8 @@ static void reset_limits(jobq_job *job)
     struct jobq__inline *state = state_of(job);
     const int64_t now_ms = job->limits_reset_mono_ms;
 
-    jobq__retry_reset_counters(&state->current->delivery->counters);
+    if (job->has_reset_counters)
+        jobq__retry_reset_counters(&state->current->delivery->counters);
     if (state->deadline_ms == 0)
         return;
     state->deadline_ms = now_ms + job->policy.timeout_ms;

@@ -139,6 +139,9 @@ final class Job
     /** Returns the seconds until the timeout, or null if the job has no timeout. */
     public function remaining(): ?float {}
 
+    /** Counts the timeout from now, for a handler that gives each part of its work the full time. */
+    public function resetTimeout(): void {}
+
     /** Returns the hexadecimal SHA-256 of the name, version and payload. The id is not included. */
     public function fingerprint(): string {}
 
