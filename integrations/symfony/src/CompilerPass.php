@@ -14,6 +14,7 @@ use Symfony\Component\DependencyInjection\Compiler\CompilerPassInterface;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
 use Symfony\Component\DependencyInjection\ContainerInterface;
 use Symfony\Component\DependencyInjection\Reference;
+use Symfony\Component\Messenger\Handler\BatchHandlerInterface;
 
 /**
  * Connects the bundle to the application's buses, failure transports and Doctrine connections. It must run before the
@@ -42,6 +43,7 @@ final class CompilerPass implements CompilerPassInterface
                     ->addArgument(new Reference('.inner'));
             }
         }
+        $container->getDefinition('jobqueue.work_command')->addArgument(self::hasBatchHandlers($container));
         $this->addFailureTransports($container);
         $this->addConnections($container);
         if (function_exists('Sentry\withScope')) {
@@ -82,6 +84,16 @@ final class CompilerPass implements CompilerPassInterface
     private static function positionsOf(string $name, array $middleware): array
     {
         return array_keys(array_intersect(array_column($middleware, 'id'), [$name, "messenger.middleware.$name"]));
+    }
+
+    private static function hasBatchHandlers(ContainerBuilder $container): bool
+    {
+        return (bool) array_filter(
+            array_keys($container->findTaggedServiceIds('messenger.message_handler')),
+            static fn(string $id) => $container
+                ->getReflectionClass($container->getDefinition($id)->getClass(), false)
+                ?->implementsInterface(BatchHandlerInterface::class) ?? false,
+        );
     }
 
     private function addFailureTransports(ContainerBuilder $container): void

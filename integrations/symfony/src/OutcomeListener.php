@@ -52,7 +52,7 @@ final class OutcomeListener implements EventSubscriberInterface
             $event->shouldHandle(false);
             $this->transports->view($event->getReceiverName())?->visit($stamp);
         } elseif ($stamp && !$event->shouldHandle()) {
-            $stamp->transport->postpone($stamp);
+            $stamp->transport->release($stamp, $stamp->transport->redeliverTimeout);
         }
     }
 

@@ -114,10 +114,7 @@ final class Transport implements
         ) {
             // The job itself is retried, so it keeps its id, history, unique key and place in its group. The store has
             // counted an abort.
-            $this->settle(
-                $stamp,
-                static fn() => $job->release($delay, $stamp->abort ? null : self::causeOf($stamp->retrying)),
-            );
+            $this->release($stamp, $delay, $stamp->abort ? null : self::causeOf($stamp->retrying));
 
             return $envelope;
         }
@@ -335,7 +332,7 @@ final class Transport implements
         );
     }
 
-    /** Returns the error of earlier attempts that ended their process, unless Messenger has seen it. */
+    /** Returns the error of earlier attempts that ended their process or their Batch, unless Messenger has seen it. */
     private function abortOf(Job $job, ?JobInfo $info): ?\Throwable
     {
         if ($this->maxCrashes && $job->crashes >= $this->maxCrashes) {
@@ -349,8 +346,11 @@ final class Transport implements
         ]);
 
         return match (end($outcomes)) {
-            'timed_out' => new AttemptAbortedException('The handler exceeded the timeout of jobqueue:work.'),
+            'timed_out' => new AttemptAbortedException(AttemptAbortedException::TIMED_OUT),
             'exited' => new AttemptAbortedException('The handler ended its process, for example with exit().'),
+            'failed' => ($info->lastError['class'] ?? null) === AttemptAbortedException::class
+                ? new AttemptAbortedException($info->lastError['message'] ?? '')
+                : null,
             default => null,
         };
     }
@@ -405,10 +405,10 @@ final class Transport implements
         $this->ack($envelope);
     }
 
-    /** @internal Gives back a message that a listener has skipped. */
-    public function postpone(JobStamp $stamp): void
+    /** @internal Returns a message to its queue, unless it has an outcome. With $error, the attempt has failed. */
+    public function release(JobStamp $stamp, float $delay, ?\Throwable $error = null): void
     {
-        $this->settle($stamp, fn() => $stamp->job?->release($this->redeliverTimeout));
+        $this->settle($stamp, static fn() => $stamp->job?->release($delay, $error));
     }
 
     /** @internal Settles a job that a step has suspended. Its next run skips the handlers that have a HandledStamp. */

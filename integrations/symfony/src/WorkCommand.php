@@ -53,6 +53,7 @@ final class WorkCommand
         private readonly ?ServiceProviderInterface $rateLimiters,
         private readonly array $configuredPools,
         private readonly string $projectDirectory,
+        private readonly bool $hasBatchHandlers,
     ) {}
 
     /**
@@ -99,6 +100,8 @@ final class WorkCommand
                 'instead of booting it in each child',
         )]
         ?bool $preload = null,
+        #[Option('Reserve messages in advance (if omitted, unless the application has a batch handler)')]
+        ?bool $prefetch = null,
         #[Option('A file that exists while the worker accepts messages, for readiness probes')]
         ?string $readyFile = null,
         #[Option('After messenger:stop-workers, start the new code at once while running messages finish')]
@@ -126,6 +129,7 @@ final class WorkCommand
                     'bus',
                     'reset',
                     'preload',
+                    'prefetch',
                     'readyFile',
                 ),
                 static fn(mixed $value) => $value !== null,
@@ -156,11 +160,10 @@ final class WorkCommand
                     : $this->configuredPools)
             as $name => $pool
         ) {
+            // A batch would overtake the prefetched messages.
+            $defaults = new PoolSettings($pool['transports'], prefetch: !$this->hasBatchHandlers);
             try {
-                foreach (
-                    $this->split((string) $name, (new PoolSettings($pool['transports']))->with($pool)->with($given))
-                    as $part => $settings
-                ) {
+                foreach ($this->split((string) $name, $defaults->with($pool)->with($given)) as $part => $settings) {
                     $pools[$part] = $settings;
                     $queueNames = array_map(
                         fn(string $name) => $this->receivers->find($name)->queue ?? PollStore::NAME,
@@ -218,6 +221,10 @@ final class WorkCommand
     private function work(SymfonyStyle $io, PoolSettings $settings, array $options, array $stores): int
     {
         $this->mode->killsChildren = $settings->timeout > 0 || $settings->drain > 0;
+        if ($this->hasBatchHandlers) {
+            // An unused Acknowledger throws when it is destroyed. A stack trace would delay that until another message.
+            ini_set('zend.exception_ignore_args', true);
+        }
         $receivers = array_combine(
             $settings->transports,
             array_map($this->receivers->receiver(...), $settings->transports),

@@ -70,6 +70,8 @@ class Application:
         directory.mkdir()
         self.project, self.directory, self.worker = project, directory, worker
         self.commands = []
+        # Most applications prefetch. This one would not, because it has a batch handler.
+        self.worker_options = ["--prefetch"] if worker == POOL else []
         self.php_options = [
             f"-dextension={os.environ['JOBQUEUE_EXTENSION']}",
             "-dopcache.enable_cli=1",
@@ -158,7 +160,7 @@ class Application:
             on_boot += f"""; $this->events->addSubscriber(
                 new Symfony\\Component\\Messenger\\EventListener\\StopWorkerOnMessageLimitListener({stop_after}))"""
         name = "jobqueue:work" if self.worker == POOL else "messenger:consume"
-        return self.console(name, "--sleep=0.1", *arguments, on_boot=on_boot)
+        return self.console(name, "--sleep=0.1", *self.worker_options, *arguments, on_boot=on_boot)
 
     def work_until_empty(self, *arguments, on_boot=""):
         """Runs the worker until no message is ready, and returns its output."""

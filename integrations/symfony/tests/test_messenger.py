@@ -156,14 +156,15 @@ def test_a_long_message_is_not_delivered_again(make_app, worker, options):
         assert (app.notes(), app.dead_reasons()) == (["started"], [])
 
 
-def test_a_message_that_a_batch_handler_holds_is_not_delivered_again(make_app):
-    with make_app(TRANSPORT) as app:
+@pytest.mark.parametrize("worker", [TRANSPORT, POOL])
+def test_a_message_that_a_batch_handler_holds_is_not_delivered_again(make_app, worker):
+    with make_app(worker) as app:
         app.configure(redeliver_timeout=2)
         app.run("foreach (['a', 'b'] as $note) $this->bus->dispatch(new Batched($note))")
         app.send("$this->note('started'); if ($this->first()) $this->await()")
         first = app.work("async", stop_after=3)
         wait_until(app.notes)
-        app.work("async", "--time-limit=6").output()
+        app.console("messenger:consume", "async", "--sleep=0.1", "--time-limit=6").output()
         app.proceed()
         first.output()
         assert app.notes() == ["started", "a", "b"]

@@ -191,13 +191,6 @@ def test_the_memory_limit_replaces_a_child_without_stopping_the_pool(pool):
     assert len(set(pool.notes())) == 2
 
 
-def test_a_batch_handler_gets_one_message_at_a_time(pool):
-    pool.run("foreach (['a', 'b'] as $note) $this->bus->dispatch(new Batched($note))")
-    pool.work("async", "--stop-when-empty").output()
-    assert pool.notes() == ["a", "b"]
-    assert len(pool.events("Handled")) == 2
-
-
 def test_the_queue_is_named_after_the_transport_and_accepts_large_messages(pool):
     code = """$transport = $this->transports->get('plain');
         $transport->send(new Symfony\\Component\\Messenger\\Envelope(new Run(str_repeat('x', 2 << 20))));

@@ -120,8 +120,9 @@ def test_a_worker_without_a_jobqueue_transport_is_left_alone(make_app):
         assert labels(app) == ["a"]
 
 
-def test_a_batch_that_ends_inside_a_transaction_fails(make_app):
-    with make_app(TRANSPORT) as app:
+@pytest.mark.parametrize("worker", [TRANSPORT, POOL])
+def test_a_batch_that_ends_inside_a_transaction_fails(make_app, worker):
+    with make_app(worker) as app:
         app.run(
             f"""{CREATE};
             foreach (['a', 'b'] as $note) $this->bus->dispatch(new Batched($note, leavesTransactionOpen: true))"""

@@ -38,14 +38,14 @@ final class Inbox implements ReceiverInterface
     /** Symfony 8.1 also acknowledges a failed message that is due for a retry. Earlier versions reject it. */
     public function ack(Envelope $envelope): void
     {
-        if ($envelope->getMessage() !== $this->events->unsentMessage) {
+        if (!in_array($envelope->getMessage(), $this->events->unsentMessages, true)) {
             $this->transport->ack($envelope);
         }
     }
 
     public function reject(Envelope $envelope): void
     {
-        if ($envelope->getMessage() !== $this->events->unsentMessage) {
+        if (!in_array($envelope->getMessage(), $this->events->unsentMessages, true)) {
             $this->transport->reject($envelope);
         }
     }

@@ -23,17 +23,17 @@ use Symfony\Component\Messenger\EventListener\SendFailedMessageToFailureTranspor
  */
 final class IsolatingDispatcher implements EventDispatcherInterface
 {
-    /** Why Messenger could not send the current message for its retry. */
+    /** Why Messenger could not send a message of this turn for its retry. */
     public ?\Throwable $retryError = null;
 
-    /** The message that $retryError concerns, which its transport must keep. */
-    public ?object $unsentMessage = null;
+    /** @var list<object> the messages that could not be sent, which their transport must keep */
+    public array $unsentMessages = [];
 
     private bool $started = false;
 
     public function __construct(
         private readonly Listeners $events,
-        private readonly SingleMessageBus $bus,
+        private readonly WorkerBus $bus,
         private readonly LoggerInterface $logger,
     ) {}
 
@@ -91,6 +91,6 @@ final class IsolatingDispatcher implements EventDispatcherInterface
     private function keep(WorkerMessageFailedEvent $event, \Throwable $e): void
     {
         $this->retryError = $e;
-        $this->unsentMessage = $event->getEnvelope()->getMessage();
+        $this->unsentMessages[] = $event->getEnvelope()->getMessage();
     }
 }

@@ -36,6 +36,8 @@ final class Pool
 
     private readonly NativeWorker $native;
 
+    private readonly Batch $batch;
+
     private ?PollStore $pollStore = null;
 
     /** @var array<string, string> transport names by queue, highest priority first */
@@ -67,6 +69,7 @@ final class Pool
         private readonly array $otherStores,
     ) {
         $this->transportNames = array_combine(array_column($transports, 'queue'), array_keys($transports));
+        $this->batch = new Batch($transports, $messenger, $settings, $logger);
         $this->startedAt = microtime(true);
         $this->restartRequestedInOtherStores();
         $store = $transports ? reset($transports)->store : ($this->pollStore = new PollStore())->queue;
@@ -146,8 +149,7 @@ final class Pool
     /** Returns the result of a child message. */
     private function handleJob(Job $job): mixed
     {
-        // End the process without unwinding, so that no catch block, finally block or destructor commits partial work.
-        $job->onInterrupt(static fn() => posix_kill(posix_getpid(), self::SIGKILL));
+        $job->onInterrupt($this->interrupt(...));
         $this->waiting = false;
         if (!$this->transports) {
             $this->restartRequestedInOtherStores() ? $this->native->restart() : $this->poll($job);
@@ -163,6 +165,9 @@ final class Pool
             $stamp = Transport::stampOf($envelope);
             $stamp->inPool = true;
             $this->step(fn() => $this->messenger->handle($name, $envelope));
+            if (!$stamp->settled) {
+                $this->step(fn() => $this->batch->complete($job, $stamp));
+            }
 
             return $stamp->result;
         } catch (\Throwable $e) {
@@ -173,6 +178,16 @@ final class Pool
             ]);
 
             throw $e;
+        }
+    }
+
+    /** Ends the process without unwinding, so that no catch block, finally block or destructor commits partial work. */
+    private function interrupt(bool $timedOut): void
+    {
+        try {
+            $this->batch->interrupt($timedOut);
+        } finally {
+            posix_kill(posix_getpid(), self::SIGKILL);
         }
     }
 

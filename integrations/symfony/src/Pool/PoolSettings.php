@@ -38,6 +38,7 @@ final class PoolSettings
         public readonly ?bool $preload = null,
         public readonly ?string $readyFile = null,
         public readonly bool $rollingRestart = false,
+        public readonly bool $prefetch = true,
     ) {}
 
     /** @param array<string, mixed> $changes by name, in camelCase or snake_case */
@@ -76,6 +77,7 @@ final class PoolSettings
                 'drain' => $this->drain,
                 'longWait' => $this->longWait,
                 'preload' => $this->preload ?? 'auto',
+                'prefetch' => $this->prefetch ? null : 0,
                 'readyFile' => $this->readyFile,
                 'rollingRestart' => $this->rollingRestart,
                 'name' => $this->rollingRestart ? StopWorkersListener::WORKER_NAME : null,

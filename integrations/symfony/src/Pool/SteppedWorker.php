@@ -32,7 +32,7 @@ final class SteppedWorker
 
     /** @var array<string, Inbox> by transport name */
     private readonly array $inboxes;
-    private readonly SingleMessageBus $bus;
+    private readonly WorkerBus $bus;
     public readonly IsolatingDispatcher $events;
 
     /**
@@ -46,7 +46,7 @@ final class SteppedWorker
         LoggerInterface $logger,
         array $rateLimiters,
     ) {
-        $this->bus = new SingleMessageBus($bus);
+        $this->bus = new WorkerBus($bus, $logger);
         $this->events = new IsolatingDispatcher($events, $this->bus, $logger);
         $this->inboxes = array_map(
             fn(ReceiverInterface $transport) => new Inbox($transport, $this->events),
@@ -86,7 +86,7 @@ final class SteppedWorker
         return $received;
     }
 
-    /** Dispatches the WorkerRunningEvent of an idle worker. */
+    /** Flushes the batch handlers, or else dispatches the WorkerRunningEvent of an idle worker. */
     public function idle(): void
     {
         $this->turn([]);
@@ -117,7 +117,7 @@ final class SteppedWorker
         } catch (EndOfTurn) {
         } finally {
             [$error, $this->events->retryError] = [$this->events->retryError, null];
-            $this->events->unsentMessage = null;
+            $this->events->unsentMessages = [];
         }
         if ($error) {
             throw $error;

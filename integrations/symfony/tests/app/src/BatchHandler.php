@@ -11,7 +11,7 @@ use Symfony\Component\Messenger\Handler\Acknowledger;
 use Symfony\Component\Messenger\Handler\BatchHandlerInterface;
 use Symfony\Component\Messenger\Handler\BatchHandlerTrait;
 
-/** Records the note of each message, in batches. */
+/** Records the note of each message, in batches. Some notes make it fail. */
 #[AsMessageHandler]
 final class BatchHandler implements BatchHandlerInterface
 {
@@ -26,13 +26,20 @@ final class BatchHandler implements BatchHandlerInterface
 
     private function process(array $jobs): void
     {
+        Ledger::write('batch', array_column(array_column($jobs, 0), 'note'));
         foreach ($jobs as [$message, $ack]) {
             if ($message->leavesTransactionOpen) {
                 $this->db->beginTransaction();
                 $this->db->insert('entries', ['id' => $message->note, 'label' => $message->note]);
             }
             Ledger::write('note', $message->note);
-            $ack->ack();
+            match ($message->note) {
+                'nack' => $ack->nack(new \RuntimeException('rejected')),
+                'throw' => throw new \RuntimeException('thrown'),
+                'hang' => sleep(3600),
+                'crash' => posix_kill(getmypid(), SIGKILL),
+                default => $ack->ack(),
+            };
         }
     }
 }

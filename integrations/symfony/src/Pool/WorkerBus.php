@@ -1,0 +1,41 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Pool;
+
+use Psr\Log\LoggerInterface;
+use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\MessageBusInterface;
+use Symfony\Component\Messenger\Stamp\FlushBatchHandlersStamp;
+
+/**
+ * The message bus of the Messenger worker in a child process.
+ *
+ * @internal
+ */
+final class WorkerBus implements MessageBusInterface
+{
+    /** If set, dispatch() throws this instead of calling the handlers. */
+    public ?\Throwable $failure = null;
+
+    public function __construct(private readonly MessageBusInterface $bus, private readonly LoggerInterface $logger) {}
+
+    public function dispatch(object $message, array $stamps = []): Envelope
+    {
+        $envelope = Envelope::wrap($message, $stamps);
+        if (!$envelope->last(FlushBatchHandlersStamp::class)) {
+            return $this->failure ? throw $this->failure : $this->bus->dispatch($envelope);
+        }
+        try {
+            // A batch cannot outlast the job in which it was collected, so the handler may not postpone the flush.
+            return $this->bus->dispatch($envelope->with(new FlushBatchHandlersStamp(true)));
+        } catch (\Throwable $e) {
+            // Messenger would retry the last message with a HandledStamp, so that the retry skips the handler.
+            $this->logger->error('A batch handler failed: {error}', ['error' => $e->getMessage(), 'exception' => $e]);
+
+            return $envelope;
+        }
+    }
+}
