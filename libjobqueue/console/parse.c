@@ -97,6 +97,13 @@ static int reject_option(jobq__cli *cli, const char *name)
 
 /* ---- parsing --------------------------------------------------------------------------------- */
 
+/* Options of Laravel's queue:work that Supervisor files pass, and that have no meaning here. */
+static bool is_ignored(const jobq__cli *cli, const char *arg)
+{
+    return cli->command && strcmp(cli->command->name, "work") == 0 &&
+           jobq__str_list_contains("--daemon --force --no-interaction -n --ansi --no-ansi -v -vv -vvv", arg, strlen(arg));
+}
+
 /* Accepts --delay, which is Laravel's former name for the worker's --backoff. */
 static const char *resolve_option_alias(const jobq__cli *cli, const char *name)
 {
@@ -186,6 +193,8 @@ static int parse_option(jobq__cli *cli, const char *arg, const char *next, bool 
     *consumed_next_out = false;
     if (strcmp(arg, "--version") == 0 && !cli->command)
         return parse_command(cli, "version");
+    if (is_ignored(cli, arg))
+        return 0;
     if (arg[1] == '-')
         return parse_long_option(cli, arg + 2, next, consumed_next_out);
     if (strcmp(arg, "-h") == 0)
