@@ -80,7 +80,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     AC_MSG_ERROR([jobqueue: pkg-config is missing, so no library can be found (Debian: apt-get install pkg-config)])
   fi
   command -v "${MAKE:-make}" >/dev/null 2>&1 || AC_MSG_ERROR([jobqueue: make is missing (Debian: apt-get install make)])
-  jobqueue_sources="jobqueue.c error.c options.c \
+  jobqueue_sources="jobqueue.c environment.c error.c options.c \
     classes/as_job.c classes/as_job_build.c classes/as_job_flatten.c classes/as_job_types.c \
     classes/console.c classes/dashboard.c classes/event.c classes/exceptions.c \
     classes/job.c classes/job_info.c classes/next.c classes/step.c \

@@ -67,6 +67,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     if (jobq_worker_is_spawned()) {
         jobq_mask_process_title();
     }
+    php_jobq_environment_register();
     php_jobq_register_exceptions();
     php_jobq_register_value_types();
     php_jobq_register_state();

@@ -45,6 +45,7 @@ jobq_reader *reader;       /* shared, because decoding is never re-entered */
 struct php_jobq_queue *queues;
 jobq_connection_cache *connections; /* persistent connections; outlives the request */
 bool worker_running;                /* only one worker may run per process */
+bool dsn_selected;                  /* "work CONNECTION" has set $JOBQUEUE_DSN */
 zval as_jobs;                       /* cache: class name -> its AsJob object */
 zval test_queue, run_test_jobs;     /* the arguments of Queue::replaceAll(), if they are objects */
 uint32_t files_reported;            /* included files already reported to `work --reload` */
@@ -245,6 +246,10 @@ void php_jobq_recorded_make(zval *out, const jobq_info *info);
 void php_jobq_event_make(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
                          const php_jobq_queue *connection, zval *data);
 void php_jobq_state_make(zval *out, jobq_state state);
+
+/* ---- environment.c --------------------------------------------------------------------------- */
+
+void php_jobq_environment_register(void);
 
 /* ---- error.c --------------------------------------------------------------------------------- */
 

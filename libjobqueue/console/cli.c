@@ -5,12 +5,12 @@
  */
 #include "console/cli.h"
 
-#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "console/format/print.h"
 #include "core/queue.h"
+#include "driver/store.h"
 #include "worker/worker.h"
 
 /* Whether the store's file is missing from an existing directory. The driver reports a missing
@@ -23,7 +23,8 @@ static bool store_is_missing(jobq__cli *cli)
         slash ? jobq__arena_copy(&cli->arena, file, slash > file ? (size_t)(slash - file) : 1)
               : NULL;
 
-    return directory && access(file, F_OK) != 0 && errno == ENOENT && access(directory, X_OK) == 0;
+    return directory && jobq__store_file_is_missing(cli->queue->store) &&
+           access(directory, X_OK) == 0;
 }
 
 /* Applies cli->if_missing if the store is a file that does not exist. Read-only commands must not
@@ -32,23 +33,29 @@ static bool store_is_missing(jobq__cli *cli)
  * healthy. */
 static int handle_missing_store(jobq__cli *cli)
 {
-    const char *dsn = jobq_queue_dsn(cli->queue);
+    const jobq__store *store = cli->queue->store;
+    const char *dsn;
 
     cli->store_missing = cli->if_missing != JOBQ__IF_MISSING_CREATE && store_is_missing(cli);
     if (!cli->store_missing)
         return 0;
-    if (cli->if_missing == JOBQ__IF_MISSING_WARN) {
-        if (cli->queue->conf->s.migrate) /* otherwise the driver reports an error */
+    dsn = jobq__cli_format(cli, "%s:%s", store->driver->name, store->file);
+    if (cli->if_missing == JOBQ__IF_MISSING_WARN ||
+        (cli->if_missing == JOBQ__IF_MISSING_FAIL_IF_DEFAULT && !store->is_default)) {
+        if (store->config.migrate && !store->is_default) /* otherwise the store reports it */
             jobq__cli_notice(cli, "creating a new store at %s", dsn);
         cli->store_missing = false;
         return 0;
     }
-    if (cli->if_missing == JOBQ__IF_MISSING_FAIL) /* treated as a wrong --dsn */
-        return jobq__cli_usage(cli, "there is no store at %s", dsn);
+    if (cli->if_missing != JOBQ__IF_MISSING_EMPTY) /* treated as a wrong --dsn */
+        return jobq__cli_usage(cli,
+                               "there is no store at %s; select another with JOBQUEUE_DSN, "
+                               "or create it with \"%s migrate\"",
+                               dsn, cli->program);
     jobq__cli_notice(cli,
                      "there is no store at %s; create it with \"%s migrate\" or by pushing a job",
                      dsn, cli->program);
-    cli->display_dsn = jobq__cli_format(cli, "%s", dsn);
+    cli->display_dsn = dsn;
     if (cli->owns_queue)
         jobq_queue_free(cli->queue);
     cli->owns_queue = jobq_queue_new("memory:", NULL, &cli->queue) == 0;

@@ -24,7 +24,8 @@ typedef enum {
     JOBQ__IF_MISSING_CREATE,
     JOBQ__IF_MISSING_WARN,
     JOBQ__IF_MISSING_EMPTY,
-    JOBQ__IF_MISSING_FAIL
+    JOBQ__IF_MISSING_FAIL,
+    JOBQ__IF_MISSING_FAIL_IF_DEFAULT /* otherwise WARN: a service may start before the workers */
 } jobq__if_missing;
 
 typedef struct {

@@ -101,7 +101,9 @@ static int reject_option(jobq__cli *cli, const char *name)
 static bool is_ignored(const jobq__cli *cli, const char *arg)
 {
     return cli->command && strcmp(cli->command->name, "work") == 0 &&
-           jobq__str_list_contains("--daemon --force --no-interaction -n --ansi --no-ansi -v -vv -vvv", arg, strlen(arg));
+           jobq__str_list_contains(
+               "--daemon --force --no-interaction -n --ansi --no-ansi -v -vv -vvv", arg,
+               strlen(arg));
 }
 
 /* Accepts --delay, which is Laravel's former name for the worker's --backoff. */

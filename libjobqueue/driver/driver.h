@@ -41,6 +41,8 @@ const char *jobq__store_masked_dsn(const jobq__store *store); /* password masked
 const char *jobq__store_connection(const jobq__store *store); /* its name, such as "default" */
 /* Returns the absolute path of the store's file, or NULL if it has none. */
 const char *jobq__store_file(const jobq__store *store);
+/* Whether the store is a file that does not exist yet. */
+bool jobq__store_file_is_missing(const jobq__store *store);
 
 /* These wrap the operations in driver/interface.h. All may be called in a forked child. */
 int jobq__store_schema(jobq__store *store);

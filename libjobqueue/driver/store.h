@@ -19,6 +19,7 @@ struct jobq__store {
     void *handle;            /* driver handle, NULL if not open */
     int64_t fork_generation; /* jobq__fork_generation() at opening; differs after a fork */
     bool schema_done;        /* this handle has checked the schema */
+    bool is_default;         /* neither the caller nor the environment gave a DSN */
     bool is_view;            /* only `driver` and `handle` are set (core/client/view.c) */
     jobq_database database;  /* as views last saw it; outlives the connection */
     struct {

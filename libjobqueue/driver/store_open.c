@@ -8,6 +8,7 @@
 
 #include "driver/store.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +22,13 @@
 #define DSN_VARIABLE "JOBQUEUE_DSN"
 
 enum { CONNECTION_NAME_MAX = 64 };
+
+static jobq_environment host = {.get_variable = getenv};
+
+void jobq_environment_set(jobq_environment environment)
+{
+    host = environment;
+}
 
 static bool is_connection_name(const char *s)
 {
@@ -39,7 +47,7 @@ static int resolve_connection_name(const char *name, const char **dsn_out)
     for (const char *c = name; *c; c++)
         variable[used++] = (char)(*c >= 'a' && *c <= 'z' ? *c - 'a' + 'A' : *c == '-' ? '_' : *c);
     variable[used] = '\0';
-    value = getenv(variable);
+    value = host.get_variable(variable);
     if (!value || !*value)
         return jobq__error_config(
             "connection \"%s\" is not configured: set %s, or pass a DSN such as sqlite:FILE", name,
@@ -50,16 +58,23 @@ static int resolve_connection_name(const char *name, const char **dsn_out)
 
 static int resolve_dsn(jobq__store *store, const char *dsn, const char **dsn_out)
 {
-    const char *value = getenv(DSN_VARIABLE);
-
     store->connection = "default";
-    if (!dsn)
-        dsn = value && *value ? value : DEFAULT_DSN;
+    if (!dsn) {
+        dsn = host.get_variable(DSN_VARIABLE);
+        store->is_default = !dsn || !*dsn;
+        dsn = store->is_default ? DEFAULT_DSN : dsn;
+    }
+    if (store->is_default && host.is_web_server)
+        return jobq__error_config(
+            "JOBQUEUE_DSN is not set, and a web request cannot use the default file jobqueue.db; "
+            "set it before the queue is created, or pass a DSN such as "
+            "sqlite:/srv/app/var/queue.db");
     *dsn_out = dsn;
     if (!is_connection_name(dsn))
         return 0;
     store->connection = jobq__arena_copy(&store->arena, dsn, strlen(dsn));
-    return store->connection ? resolve_connection_name(dsn, dsn_out) : jobq__error_nomem();
+    return store->connection ? resolve_connection_name(store->connection, dsn_out)
+                             : jobq__error_nomem();
 }
 
 /* Collects the options of a DSN's query string. */
@@ -272,6 +287,11 @@ static int resolve_file(jobq__store *store)
         config->path = jobq__slice(full, n + 1 + config->path.n);
         store->file = full;
     }
+    if (host.is_web_server && jobq__store_file_is_missing(store))
+        return jobq__error_config(
+            "%s: a web request cannot create %s from a relative path; use an absolute path "
+            "outside the document root",
+            driver->name, full);
     return full ? 0 : jobq__error_nomem();
 }
 
@@ -334,6 +354,7 @@ int jobq__store_new(const char *dsn, jobq_conf *conf, jobq__store **store_out)
 static int copy_location(jobq__store *copy, const jobq__store *store)
 {
     copy->connection = copy_string(copy, store->connection);
+    copy->is_default = store->is_default;
     if (store->file) {
         copy->file = copy_string(copy, store->file);
         copy->config.path = jobq__slice(copy->file, strlen(store->file));
@@ -378,4 +399,9 @@ const char *jobq__store_connection(const jobq__store *store)
 const char *jobq__store_file(const jobq__store *store)
 {
     return store->file;
+}
+
+bool jobq__store_file_is_missing(const jobq__store *store)
+{
+    return store->file && access(store->file, F_OK) != 0 && errno == ENOENT;
 }

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <jobqueue/inspect.h>
 #include <jobqueue/sys/array.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -100,6 +101,10 @@ static int open_handle(jobq__store *store)
     if (jobq__store_is_open(store))
         return 0;
     jobq__store_disconnect(store);
+    /* Nobody chose this file, so its jobs could otherwise go unnoticed. */
+    if (store->is_default && store->config.migrate && jobq__store_file_is_missing(store))
+        dprintf(STDERR_FILENO, "jobqueue: JOBQUEUE_DSN is not set; creating the store %s\n",
+                store->file);
     rc = check_files(store);
     rc = rc ? rc : store->driver->open(&store->config, &store->handle);
     if (rc < 0)

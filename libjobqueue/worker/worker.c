@@ -46,11 +46,9 @@ static int check_scope(const jobq_conf *conf, int scope, const char *operation)
 static void read_restart_mark(jobq_worker *worker)
 {
     jobq_control params = {.action = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
-    const char *file = jobq__store_file(worker->queue->store);
 
-    /* The queue has no explicit DSN (base_conf is set), so `work CONNECTION` may still select
-     * another store. Do not create the default database file by reading from it. */
-    if (worker->queue->base_conf && file && access(file, F_OK) != 0 && errno == ENOENT) {
+    /* Reading would create the file, although the command may only inspect or select a store. */
+    if (jobq__store_file_is_missing(worker->queue->store)) {
         worker->restart_mark = (jobq_restart_mark){0, 0};
         return;
     }

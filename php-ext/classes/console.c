@@ -54,6 +54,7 @@ static void select_dsn(const char *dsn)
 {
     if (dsn) {
         setenv("JOBQUEUE_DSN", dsn, 1);
+        JQG(dsn_selected) = true;
     }
 }
 

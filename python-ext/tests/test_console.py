@@ -115,7 +115,7 @@ def test_work_uses_the_dsn_argument(directory: Path, dsn: str) -> None:
 def test_reload_restarts_when_a_module_changes(directory: Path, dsn: str) -> None:
     """--reload also watches the modules that the application imports, here settings.py."""
     queue = Queue(dsn)
-    console(directory, dsn, "ping")
+    console(directory, dsn, "migrate")
     (directory / "settings.py").write_text("MESSAGE = 'before'\n")
     (directory / "live.py").write_text(
         "import settings\nfrom jobqueue import Queue, Worker\n"

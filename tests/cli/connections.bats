@@ -184,15 +184,17 @@ assert_reports_missing_store() {
     assert_reports_missing_store 1 prune --older-than=1
     assert_reports_missing_store 1 cancel a
     assert_reports_missing_store 2 monitor a:1
+    assert_reports_missing_store 2 ping
+    assert_reports_missing_store 2 doctor
     run_jobqueue 0 stats --quiet --json
     assert_silent
     [ ! -e missing.db ]
 }
 
-@test "control and diagnostic commands create a missing store and say so" {
+@test "control commands create a missing store and say so" {
     export JOBQUEUE_DSN=sqlite:$TEST_DIR/missing.db
     # shellcheck disable=SC2086
-    for command in ping doctor 'doctor --json' 'pause a' 'resume a' 'capacity a 3' restart; do
+    for command in 'pause a' 'resume a' 'capacity a 3' restart; do
         rm -f missing.db*
         run_jobqueue 0 $command
         assert_stderr_contains "creating a new store at $JOBQUEUE_DSN"
@@ -206,7 +208,32 @@ assert_reports_missing_store() {
 }
 
 @test "migrate=false prevents the creation of a missing store" {
-    run_jobqueue 2 doctor --dsn="sqlite:$TEST_DIR/missing.db?migrate=false"
+    run_jobqueue 2 restart --dsn="sqlite:$TEST_DIR/missing.db?migrate=false"
     assert_stderr_contains 'the file does not exist'
     refute_stderr_contains 'creating a new store'
+}
+
+# Rule B11.
+@test "creating the default store prints its path once" {
+    unset JOBQUEUE_DSN
+    # shellcheck disable=SC2086
+    for command in 'push a' migrate 'pause a' 'work --exec=true --stop-when-empty'; do
+        rm -f jobqueue.db*
+        run_jobqueue 0 $command
+        [ "$(grep -c "creating .*$(pwd -P)/jobqueue.db" stderr.txt)" = 1 ]
+        run_jobqueue 0 $command
+        refute_stderr_contains creating
+    done
+}
+
+@test "serve does not create the default store" {
+    unset JOBQUEUE_DSN
+    run_jobqueue 2 serve
+    assert_stderr_contains "there is no store at sqlite:$(pwd -P)/jobqueue.db"
+}
+
+@test "work accepts the command line of an old Laravel worker" {
+    JOBQUEUE_DSN_REDIS=$JOBQUEUE_DSN run_jobqueue 0 queue:work redis --daemon --force -n -vvv \
+        --no-interaction --no-ansi --queue=a,b --sleep=3 --tries=3 --delay=0 --memory=128 --rest=0 \
+        --timeout=0 --max-jobs=0 --max-time=3600 --name=default --quiet --exec=true --stop-when-empty
 }

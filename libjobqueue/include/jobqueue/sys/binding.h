@@ -50,6 +50,18 @@ JOBQ_API bool jobq_conf_describe(size_t i, jobq_option_info *info_out);
 
 /* ---- queues ---------------------------------------------------------------------------------- */
 
+/* How the host program's DSNs are resolved. */
+typedef struct {
+    /* Replaces getenv for $JOBQUEUE_DSN and $JOBQUEUE_DSN_<NAME>. It is called by jobq_queue_new,
+     * and its result must stay valid until its next call in that thread. */
+    char *(*get_variable)(const char *name);
+    /* The working directory is a web server's, which workers do not share. The default store is
+     * refused, and so is a relative path of a file that does not exist. */
+    bool is_web_server;
+} jobq_environment;
+/* Applies to the whole process. Call it before the first queue is created. @since 0.1 */
+JOBQ_API void jobq_environment_set(jobq_environment environment);
+
 /* Points a handle that was created without a DSN at another connection (a name or a DSN), keeping
  * its options. The handle must not be in use by a thread, a running worker or a reserved job.
  * Returns JOBQ_EINVAL if it was created with a DSN, or an error of jobq_queue_new; the handle is
