@@ -125,10 +125,10 @@ typedef struct {
     /* muted: the output callable must not be called. output_fatal: that callable had a fatal error,
      * so the process ends as soon as the library returns. */
     bool muted, output_fatal;
-    int exit_status; /* status that user code passed to exit() in inline mode */
-    bool child;      /* this process is a child of the master */
-    bool started;    /* an inline run has fired child.started */
-    bool runs_jobs;  /* this process is a child, or is in an inline run */
+    int exit_status;            /* status that user code passed to exit() in inline mode */
+    bool child;                 /* this process is a child of the master */
+    uint32_t started_listeners; /* the listeners of child.started that have succeeded */
+    bool runs_jobs;             /* this process is a child, or is in an inline run */
     struct php_jobq_connection *connections; /* from addConnection(); see worker/transaction.c */
     zend_object std;
 } php_jobq_worker;
@@ -534,10 +534,13 @@ static inline zval *php_jobq_listeners(zval *listeners, const char *name)
                : NULL;
 }
 /* Calls an event's listeners in order, and rolls back the transactions that each has left open.
- * Their exceptions are logged, except that one from job.processing ends the calls and stays
- * pending. `job`, `queue` and `data` may be NULL. Releases `data`, and does not return FATAL. */
+ * An exception from job.processing, looping or child.started ends the calls, and THREW is returned.
+ * The first stays pending, and the other two make the worker back off. Other exceptions are
+ * logged. `job`, `queue` and `data` may be NULL. Releases `data`, and does not return FATAL. */
 php_jobq_call_status php_jobq_fire(php_jobq_worker *worker, const char *name, zval *job,
                                    const char *queue, size_t queue_n, zval *data);
+/* Calls jobq_worker_back_off() with a description of the exception. */
+bool php_jobq_back_off(php_jobq_worker *worker, zend_object *exception);
 /* Calls the listeners of job.pushed, and logs their exceptions. Releases `data`. */
 void php_jobq_fire_producer(php_jobq_queue *producer, const char *queue, zval *data);
 

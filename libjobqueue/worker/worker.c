@@ -6,7 +6,6 @@
  */
 #include "worker/worker.h"
 
-#include <errno.h>
 #include <jobqueue/sys/pools.h>
 #include <string.h>
 #include <unistd.h>

@@ -502,6 +502,16 @@ ZEND_METHOD(JobQueue_Worker, restart)
     }
 }
 
+ZEND_METHOD(JobQueue_Worker, backOff)
+{
+    zend_object *cause;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJ_OF_CLASS(cause, zend_ce_throwable)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
+    RETURN_BOOL(worker && php_jobq_back_off(worker, cause));
+}
+
 ZEND_METHOD(JobQueue_Worker, ready)
 {
     ZEND_PARSE_PARAMETERS_NONE();

@@ -36,14 +36,46 @@ static void call_listener(void *argument)
     zval_ptr_dtor(&result);
 }
 
+bool php_jobq_back_off(php_jobq_worker *worker, zend_object *exception)
+{
+    zval rv;
+    char cause[1024];
+    const zval *message = php_jobq_exception_property(exception, ZEND_STR_MESSAGE, &rv);
+    snprintf(cause, sizeof(cause), "%s: %s", ZSTR_VAL(exception->ce->name),
+             Z_TYPE_P(message) == IS_STRING ? Z_STRVAL_P(message) : "");
+    return jobq_worker_back_off(worker->worker, cause);
+}
+
+/* Handles a listener's exception. Returns RETURNED if the remaining listeners are to be called. */
+static php_jobq_call_status handle_exception(php_jobq_worker *worker, const char *name)
+{
+    char source[64];
+    if (strcmp(name, "job.processing") == 0) {
+        return PHP_JOBQ_THREW;
+    }
+    if (strcmp(name, "looping") == 0 || strcmp(name, "child.started") == 0) {
+        php_jobq_back_off(worker, EG(exception));
+        zend_clear_exception();
+        return PHP_JOBQ_THREW;
+    }
+    snprintf(source, sizeof(source), "a listener of %s", name);
+    php_jobq_report_exception(source);
+    return PHP_JOBQ_RETURNED;
+}
+
 /* Takes ownership of `event`. `worker` is NULL for a Queue's event. */
 static php_jobq_call_status call_all(php_jobq_worker *worker, zval *found, zval *event,
                                      const char *name)
 {
     zval list, *callable;
     php_jobq_call_status call_status = PHP_JOBQ_RETURNED;
+    const bool is_start = worker && strcmp(name, "child.started") == 0;
+    uint32_t position = 0;
     ZVAL_COPY(&list, found); /* a listener may add another */
     ZEND_HASH_FOREACH_VAL (Z_ARRVAL(list), callable) {
+        if (is_start && position++ < worker->started_listeners) {
+            continue;
+        }
         call c = {callable, event, false};
         call_status = worker ? php_jobq_worker_call(worker, call_listener, &c)
                              : php_jobq_protected_call(call_listener, &c);
@@ -58,14 +90,14 @@ static php_jobq_call_status call_all(php_jobq_worker *worker, zval *found, zval 
                 php_jobq_transactions_roll_back(worker, /* after_job */ false), "a listener of",
                 name);
         }
-        if (call_status == PHP_JOBQ_THREW && strcmp(name, "job.processing") != 0) {
-            char source[64];
-            snprintf(source, sizeof(source), "a listener of %s", name);
-            php_jobq_report_exception(source);
-            call_status = PHP_JOBQ_RETURNED;
+        if (call_status == PHP_JOBQ_THREW) {
+            call_status = handle_exception(worker, name);
         }
         if (call_status != PHP_JOBQ_RETURNED) {
             break;
+        }
+        if (is_start) {
+            worker->started_listeners++;
         }
     }
     ZEND_HASH_FOREACH_END();

@@ -79,6 +79,20 @@ static bool fire(php_jobq_worker *worker, const char *name, zval *data)
     return php_jobq_fire(worker, name, NULL, NULL, 0, data) == PHP_JOBQ_EXITED;
 }
 
+/* Repeats a listener that throws until the worker stops. Returns true if one called exit(). */
+static bool fire_child_started(php_jobq_worker *worker)
+{
+    php_jobq_call_status call_status;
+    jobq_job *job;
+    jobq_event *event;
+    do {
+        call_status = php_jobq_fire(worker, "child.started", NULL, NULL, 0, NULL);
+        php_jobq_reload_report();
+    } while (call_status == PHP_JOBQ_THREW &&
+             jobq_worker_next(worker->worker, &job, &event) == JOBQ_STEP_EVENT);
+    return call_status == PHP_JOBQ_EXITED;
+}
+
 /* The event is skipped after an interrupted job, which may have left objects half updated. */
 static void fire_child_stopping(php_jobq_worker *worker)
 {
@@ -205,10 +219,9 @@ static void run_child(php_jobq_worker *worker)
         php_jobq_process_disown_inherited();
     }
     php_jobq_transactions_begin_run(worker);
-    if (fire(worker, "child.started", NULL)) {
+    if (fire_child_started(worker)) {
         jobq_worker_retire(worker->worker, ZEND_STRL("a listener of child.started called exit()"));
     }
-    php_jobq_reload_report();
     loop(worker, &exited, &jobs);
     const bool interrupted = jobq_worker_begin_exit(worker->worker);
     fire_child_stopping(worker);
@@ -262,17 +275,12 @@ static int rethrow_exit(int status)
 
 static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_out)
 {
-    bool exited = false;
     if (worker->output_fatal) {
         php_jobq_fatal(worker);
     }
     php_jobq_transactions_begin_run(worker);
-    if (!single_job || !worker->started) {
-        worker->started = true;
-        exited = fire(worker, "child.started", NULL);
-        worker->exit_status = EG(exit_status);
-    }
-    php_jobq_reload_report();
+    bool exited = fire_child_started(worker);
+    worker->exit_status = EG(exit_status);
     int rc = exited ? 0 : loop(worker, &exited, jobs_out);
     int status = worker->exit_status;
     if (rc < 0) {
@@ -353,6 +361,7 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
 {
     int code = 0, status = EG(exit_status);
     JQG(worker_running) = true;
+    worker->started_listeners = 0;
     if (!jobq_worker_is_spawned() && fire(worker, "worker.starting", NULL)) {
         JQG(worker_running) = false;
         return rethrow_exit(EG(exit_status));

@@ -21,8 +21,6 @@ $worker->handle('record', fn (Job $job) => record($dsn, "run $job->id"));
 foreach (['looping', 'idle'] as $name) {
     $worker->on($name, fn (Event $e) => record($dsn, $e->name . ' ' . var_export($e->job, true) . ' ' . json_encode($e->data)));
 }
-$worker->on('looping', fn () => throw new Exception('an exception is not a veto'));
-ini_set('error_log', '/dev/null');
 // This part needs an idle event. With stopWhenEmpty, the worker could stop before its child fires
 // one, so the idle listener stops the worker instead.
 $worker->on('idle', fn () => in_array('run three', ledger($dsn), true) && $worker->stop());

@@ -618,13 +618,14 @@ def test_synchronous_middleware_sees_an_async_handlers_error(queue: Queue) -> No
 
 def test_job_events(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
     """Rules M1, M2: an exception from a job.processing listener fails the job. Exceptions from the
-    listeners of other events are only logged."""
+    listeners of other job events are only logged."""
     events: list[tuple[str, Any]] = []
     worker = Worker(queue, processes=0, tries=1)
 
     def listen(event: Event) -> None:
         events.append((event.name, event.data))
-        raise ValueError(f"listener of {event.name}")
+        if event.name != "child.started":
+            raise ValueError(f"listener of {event.name}")
 
     def veto(event: Event) -> None:
         if event.job and event.job.payload == "veto":

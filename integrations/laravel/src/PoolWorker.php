@@ -113,12 +113,12 @@ final class PoolWorker extends Worker
         $this->pool = (new NativeWorker($this->driver->native(), ...$this->nativeOptions($poolOptions)))
             ->resolver(static fn(string $name) => str_starts_with($name, Queue::PREFIX) ? $handler : null)
             ->on('child.started', fn() => $this->betweenJobs($this->startChild(...)))
-            ->on('idle', fn() => $this->betweenJobs($this->prepareForJob(...)))
+            ->on('idle', fn() => rescue(fn() => $this->betweenJobs($this->prepareForJob(...)), report: false))
             ->on('looping', fn() => $this->betweenJobs($this->prepareForJob(...)))
             ->on('worker.scaled', $onScaled)
             ->on('job.crashed', $this->reportCrash(...))
             ->on('queue.long_wait', $this->raiseLongWait(...))
-            ->on('child.stopping', fn() => $this->betweenJobs($this->stopChild(...)));
+            ->on('child.stopping', fn() => $this->betweenJobs(fn() => rescue($this->stopChild(...))));
         if ($this->driver->tracing) {
             WorkerTracing::flushWith($this->pool);
         }
@@ -241,7 +241,7 @@ final class PoolWorker extends Worker
     {
         if ($this->stopCause ??= $this->findStopCause()) {
             // The next child would not notice it.
-            $this->childStartedAtNs && rescue($this->passOnRestart(...), report: false);
+            rescue($this->passOnRestart(...), report: false);
 
             exit(); // In a listener this makes the pool replace the child, unless the pool is stopping.
         }
@@ -258,11 +258,23 @@ final class PoolWorker extends Worker
         if ($this->resetScope) {
             ($this->resetScope)();
         }
+        $this->readPauseFlags();
         $this->getNextJob($probe = new PopProbe($this->connectionName), $this->queueNames);
         $this->awaitingJob = true;
         $this->preparedUntilNs = $probe->popped ? hrtime(true) + self::PREPARED_FOR_NS : 0;
 
         return $probe->popped;
+    }
+
+    /** Reads the flags ahead of getNextJob(), which would report every failure of the cache and sleep. */
+    private function readPauseFlags(): void
+    {
+        $queues = explode(',', $this->queueNames);
+        if (method_exists(parent::class, 'getPausedQueues')) {
+            $this->getPausedQueues($this->connectionName, $queues);
+        } elseif (method_exists(parent::class, 'queuePaused')) {
+            array_map(fn(string $queue) => $this->queuePaused($this->connectionName, $queue), $queues);
+        }
     }
 
     /**
@@ -449,7 +461,8 @@ final class PoolWorker extends Worker
             ($this->findStopCause() ?? [
                 self::EXIT_SUCCESS,
                 match (true) {
-                    $this->restartRequested || rescue(fn() => parent::queueShouldRestart($this->lastRestart))
+                    $this->restartRequested ||
+                        rescue(fn() => parent::queueShouldRestart($this->lastRestart), report: false)
                         => 'restart_signal',
                     (bool) $this->workerOptions->stopWhenEmpty => 'empty',
                     ($this->workerOptions->stopWhenEmptyFor ?? 0) > 0 => 'empty_for',
@@ -464,18 +477,17 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Runs a step between jobs. If it throws, for example during an outage of the cache, this child starts no job until
-     * the step succeeds. A child that has run jobs is replaced, because one of them may have caused the error.
+     * Runs a step between jobs. If it throws, for example during an outage of the cache, the pool backs off and
+     * repeats it.
      */
     private function betweenJobs(\Closure $step): mixed
     {
         try {
             return $step();
         } catch (\Throwable $e) {
-            $this->stopCause ??= $this->jobsProcessed > 0 ? [self::EXIT_ERROR, null] : null;
-            rescue(fn() => $this->exceptions->report($e), report: false);
+            $this->pool->backOff($e) && rescue(fn() => $this->exceptions->report($e), report: false);
 
-            return false;
+            throw $e;
         } finally {
             $this->app->make(TransactionGuard::class)->rollBackAndReport();
         }

@@ -221,10 +221,12 @@ def test_an_error_between_jobs_only_delays_the_next_job(pool):
     )
     pool.php("dispatch(job('a', fn () => mkdir(storage_path('outage')))); dispatch(job('b'));")
     pool.start_worker()
-    wait_until(lambda: pool.log().count("ERROR") >= 3, "repeated errors")
+    wait_until(lambda: "ERROR" in pool.log(), "the error")
+    wait_until(lambda: pool.events().count("WorkerStarting") == 2, "a new child")
     assert pool.notes() == ["a 1"]
     (pool.storage / "outage").rmdir()
     pool.wait_for("b 1")
+    assert pool.log().count("ERROR") == 1
 
 
 def test_rolling_restart_takes_jobs_while_an_old_job_finishes(pool):
@@ -373,9 +375,7 @@ def test_an_outage_of_the_store_and_the_cache_does_not_stop_the_pool(pool):
         pool.wait_for("a 1")
         subprocess.check_call([*server, "stop", directory])
         pool.open_gate()
-        wait_until(
-            lambda: pool.events().count("WorkerStopping") >= 3, "new children to fail as well"
-        )
+        wait_until(lambda: "WorkerStopping" in pool.events(), "a child to be replaced")
         subprocess.check_call([*server, "restart", directory], stdout=subprocess.DEVNULL)
         pool.php("dispatch(job('b'));")
         wait_until(lambda: {"a 2", "b 1"} <= set(pool.notes()), "both jobs")

@@ -31,7 +31,8 @@ def test_a_listener_that_throws_does_not_stop_the_pool(pool, event, handler, run
 @pytest.mark.smoke
 def test_services_are_reset_although_an_earlier_listener_throws(pool):
     pool.send(*["$this->state[] = 1; $this->note(count($this->state))"] * 2)
-    throw = "$this->events->addListener(Event\\WorkerRunningEvent::class, fn () => throw new LogicException())"
+    throw = """$this->events->addListener(Event\\WorkerRunningEvent::class,
+        fn ($event) => $event->isWorkerIdle() || throw new LogicException())"""
     pool.work_until_empty("async", on_boot=throw)
     assert pool.notes() == [1, 1]
 
@@ -80,3 +81,39 @@ def test_the_outcome_survives_an_outage_of_the_store(make_app, worker, ending, n
             wait_until(lambda: "locked" in command.log.read_text())
         wait_until(lambda: app.events("Handled") and app.run(f"return ! {STORE}->find('{id}')"))
         assert (app.notes(), command.poll()) == (["ran"] * notes, None)
+
+
+@pytest.mark.parametrize(
+    "transport, event",
+    [("async", "Started"), ("async", "Running"), ("doctrine", "Running"), ("limited", None)],
+)
+def test_an_outage_is_reported_once_and_only_delays_messages(pool, transport, event):
+    """Rule M2."""
+    down, ready = pool.directory / "down", pool.directory / "ready"
+    listen = (
+        f"$this->events->addListener(Event\\Worker{event}Event::class, App\\Outage::check(...))"
+    )
+    down.touch()
+    worker = pool.work(transport, f"--ready-file={ready}", on_boot=listen if event else "")
+    wait_until(lambda: not event or pool.ledger("outage"))
+    pool.send("$this->note('ran')", to=transport)
+    wait_until(lambda: len(pool.ledger("outage")) >= 4 and not ready.exists())
+    assert pool.notes() == []
+    down.unlink()
+    wait_until(lambda: pool.notes() and "recovered" in worker.log.read_text())
+    assert worker.log.read_text().count("Cannot consume") == 1
+    assert not pool.events("Failed")
+
+
+def test_a_transport_of_another_kind_that_is_down_is_reported(pool):
+    pool.env["TEST_FAILURE_DSN"] = "doctrine://default?auto_setup=false"
+    assert 'Cannot consume from "failed"' in pool.work("failed", "--stop-when-empty").output(1)
+
+
+def test_a_transport_of_another_kind_is_polled_until_it_recovers(pool):
+    pool.env["TEST_FAILURE_DSN"] = "doctrine://default?auto_setup=false"
+    worker = pool.work("failed")
+    wait_until(lambda: len(pool.ledger("idle")) >= 3)
+    pool.console("messenger:setup-transports", "failed").output()
+    wait_until(lambda: "recovered" in worker.log.read_text())
+    assert worker.log.read_text().count("Cannot consume") == 1

@@ -172,6 +172,7 @@ static void complete_startup(jobq_worker *worker)
     jobq__memory_start(&child->memory, worker->run_conf->s.memory_mb * 1024);
     jobq__stdio_guard_init(&worker->stdio);
     atomic_store(&child->slot->started, 1);
+    atomic_store(&worker->shared.control_block->child_started, 1);
     atomic_compare_exchange_strong(&child->slot->state, &starting, JOBQ__SLOT_LIVE);
     jobq__child_wake_dispatcher(worker);
 }
@@ -209,10 +210,18 @@ static int emit_looping_before_job(jobq_worker *worker, jobq_event **event_out)
 static void publish_veto(const jobq_worker *worker)
 {
     jobq__slot *slot = worker->child->slot;
+    const jobq__loop *loop = &worker->loop;
+    const uint32_t veto = loop->failed   ? JOBQ__VETO_FAILED
+                          : loop->vetoed ? JOBQ__VETO_REQUESTED
+                                         : 0;
 
-    if (worker->loop.wants_looping &&
-        atomic_exchange(&slot->vetoed, worker->loop.vetoed) != (uint32_t)worker->loop.vetoed)
+    if (!loop->wants_looping)
+        return;
+    if (atomic_exchange(&slot->vetoed, veto) != veto || loop->failed)
         jobq__child_wake_dispatcher(worker);
+    /* The cause may be in this process, such as a connection that does not reconnect. */
+    if (loop->failures > 1 && loop->has_succeeded)
+        jobq__child_recycle(worker, "a listener keeps failing");
 }
 
 /* Returns JOBQ_STEP_EVENT if the `idle` or the periodic `looping` event is due, otherwise 0. */
@@ -309,9 +318,7 @@ static void sleep_idle(jobq_worker *worker, uint32_t seen)
     if (hooks->idle_enter)
         hooks->idle_enter(hooks->user_data);
     jobq__slot_sleep(worker->child->slot, seen,
-                     jobq__loop_wait_ms(worker,
-                                        worker->loop.wants_looping ? jobq__clock_mono_ms() : 0,
-                                        IDLE_SLEEP_MS));
+                     jobq__loop_wait_ms(worker, jobq__clock_mono_ms(), IDLE_SLEEP_MS));
     /* The kernel normally kills this child when the master dies (PR_SET_PDEATHSIG), but it clears
      * that setting when a handler changes the user id. So after each sleep that timed out, check
      * that the master is still the parent. */
@@ -341,6 +348,23 @@ static int end_step(jobq_worker *worker)
     return 0;
 }
 
+/* Waits for the backoff after a failed `child.started` listener. */
+static int retry_start(jobq_worker *worker, jobq_event **event_out)
+{
+    jobq__slot *slot = worker->child->slot;
+
+    jobq__fd_wake(worker->shared.dispatcher_wakeup[1]); /* it logs the failure */
+    for (;;) {
+        const uint32_t seen = atomic_load(&slot->wakeup);
+
+        if (should_exit(worker) || atomic_load(&slot->retiring))
+            return JOBQ_STEP_STOP;
+        if (jobq__loop_retry_start(worker, &worker->child->event, event_out))
+            return JOBQ_STEP_EVENT;
+        sleep_idle(worker, seen);
+    }
+}
+
 int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out)
 {
     struct jobq__child *child = worker->child;
@@ -348,6 +372,8 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
     uint32_t seen;
     int rc;
 
+    if (jobq__loop_start_failed(&worker->loop))
+        return retry_start(worker, event_out);
     if ((rc = end_step(worker)) < 0)
         return rc;
     end_poll(worker);
@@ -356,6 +382,7 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
             return JOBQ_STEP_STOP;
         complete_startup(worker);
     }
+    jobq__loop_end_step(worker);
     publish_veto(worker);
     for (;;) {
         seen = atomic_load(&slot->wakeup);

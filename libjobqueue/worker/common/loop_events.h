@@ -11,10 +11,21 @@
 typedef struct {
     bool wants_looping, wants_idle; /* the event has a listener */
     bool looping_emitted;           /* `looping` was emitted since the last job or sleep */
-    bool vetoed;       /* a `looping` listener has called jobq_worker_veto: start no job */
-    bool idle_emitted; /* since the last job */
-    int64_t at_ms;     /* when the next periodic `looping` event is due */
+    bool vetoed;        /* a `looping` listener has called jobq_worker_veto: start no job */
+    bool idle_emitted;  /* since the last job */
+    int64_t at_ms;      /* when the next periodic `looping` event is due */
+    bool started;       /* the `child.started` listeners have succeeded */
+    bool in_job;        /* a job has started since the last event */
+    bool failed;        /* backing off until at_ms; implies `vetoed` */
+    bool has_succeeded; /* the `looping` listeners have, at least once */
+    int64_t failures;   /* in a row */
+    int64_t checked_ms; /* when `looping` was emitted, or 0 once its result is recorded */
 } jobq__loop;
+
+static inline bool jobq__loop_start_failed(const jobq__loop *loop)
+{
+    return loop->failed && !loop->started;
+}
 
 void jobq__loop_listen(jobq_worker *worker, const char *event);
 int jobq__loop_before_job(jobq_worker *worker, jobq_event *event, int64_t now_ms,
@@ -25,5 +36,13 @@ int jobq__loop_idle(jobq_worker *worker, jobq_event *event, jobq_event **event_o
 void jobq__loop_job_started(jobq_worker *worker); /* call when a job starts */
 /* Limits wait_ms to the time until the next `looping` event. */
 int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wait_ms);
+/* Records the result of the listeners that ran since the previous step. */
+void jobq__loop_end_step(jobq_worker *worker);
+/* Emits `child.started` again, once the backoff after its failure is over. */
+int jobq__loop_retry_start(jobq_worker *worker, jobq_event *event, jobq_event **event_out);
+/* Makes the worker not ready. Returns false if an outage has begun already. */
+bool jobq__loop_begin_outage(jobq_worker *worker, const char *cause);
+/* Whether the worker is meant to end by itself, and so must not wait for an outage to end. */
+bool jobq__loop_is_finite(const jobq_worker *worker);
 
 #endif

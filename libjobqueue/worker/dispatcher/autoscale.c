@@ -106,7 +106,8 @@ static void grow(jobq__autoscale *state, jobq__scheduler *scheduler)
     const bool waited_before = state->jobs_waited;
 
     if (size >= max || child_lacks_job || input->fetch.vetoed || !jobq__policy_may_fetch(input) ||
-        !jobq__scheduler_is_connected(scheduler)) {
+        !jobq__scheduler_is_connected(scheduler) ||
+        atomic_load(&scheduler->control_block->app_outage.since_ms)) {
         state->jobs_waited = false;
         return;
     }

@@ -195,7 +195,9 @@ static void refresh_state(dispatcher_state *dispatcher)
 static void publish_state(const jobq__scheduler *scheduler)
 {
     const bool connected = jobq__scheduler_is_connected(scheduler),
-               ready = is_active(&scheduler->input) && !scheduler->input.control.all_paused &&
+               ready = !jobq__outage_check_application(scheduler) &&
+                       atomic_load(&scheduler->control_block->child_started) &&
+                       is_active(&scheduler->input) && !scheduler->input.control.all_paused &&
                        connected;
     const bool newly_registered = connected && !atomic_load(&scheduler->control_block->registered);
 

@@ -113,11 +113,12 @@ static void refresh_state(struct jobq__inline *state)
     check_memory(state);
     jobq__control_tick(scheduler);
     jobq__scheduler_update_input(scheduler);
-    input->fetch.vetoed = scheduler->worker->loop.vetoed;
-    input->fetch.demand = input->fetch.idle_children = !input->fetch.vetoed;
+    input->fetch.vetoed = scheduler->worker->loop.vetoed && !scheduler->worker->loop.failed;
+    input->fetch.demand = input->fetch.idle_children = !scheduler->worker->loop.vetoed;
     if (jobq__scheduler_is_connected(scheduler))
         atomic_store(&scheduler->control_block->registered, 1);
-    jobq__ready_set(scheduler->worker, input->control.stop == JOBQ__SHUTDOWN_NONE &&
+    jobq__ready_set(scheduler->worker, !jobq__outage_check_application(scheduler) &&
+                                           input->control.stop == JOBQ__SHUTDOWN_NONE &&
                                            !input->control.paused && !input->control.all_paused &&
                                            jobq__scheduler_is_connected(scheduler));
     state->notify_at_ms =
@@ -213,6 +214,20 @@ static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
     return rc;
 }
 
+/* Waits for the backoff after a failed `child.started` listener. No other listener may run yet. */
+static int retry_start(jobq_worker *worker, jobq_event **event_out)
+{
+    struct jobq__inline *state = worker->inline_state;
+
+    while (!run_round(state)) {
+        while (state->scheduler->events->first)
+            jobq__event_queue_drop(state->scheduler);
+        if (jobq__loop_retry_start(worker, &state->event, event_out))
+            return JOBQ_STEP_EVENT;
+    }
+    return JOBQ_STEP_STOP;
+}
+
 int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -222,6 +237,12 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
         return jobq__error_set(JOBQ_EINVAL, "job %s must be settled before the next step",
                                worker->job.id);
     jobq__hook_close(worker);
+    jobq__loop_end_step(worker);
+    if (worker->loop.failed && state->scheduler->control->single_job)
+        return jobq__error_set(JOBQ_ECALLBACK, "cannot start a job: %s",
+                               worker->shared.control_block->app_outage.cause);
+    if (jobq__loop_start_failed(&worker->loop))
+        return retry_start(worker, event_out);
     jobq__signals_reset_timers_and_mask();
     jobq__signals_reset_handlers(/* all */ false);
     for (;;) {

@@ -34,6 +34,7 @@ enum {
     X(CONNECTION, "a database connection is no longer usable")                 \
     X(CLEANUP, "a deferred cleanup failed")                                    \
     X(EXITED, "a handler called exit")                                         \
+    X(LISTENER, "a listener keeps failing")                                    \
     X(NO_CHILD, "children keep failing at startup")
 #define JOBQ__STOP_ENUM(name, format) JOBQ__STOP_##name,
 enum { JOBQ__STOP_LIST(JOBQ__STOP_ENUM) JOBQ__STOPS };
@@ -84,7 +85,15 @@ typedef struct {
     jobq__atomic_u32 spare; /* 1 while an event needs an additional child (scheduler/long_wait.c) */
     jobq__atomic_i64 next_delivery;
     jobq__atomic_i64 counters[JOBQ__COUNTERS];
-    jobq__atomic_i64 jobs_run; /* handlers that ran (compared with the worker's job limit) */
+    jobq__atomic_i64 jobs_run;      /* handlers that ran (compared with the worker's job limit) */
+    jobq__atomic_u32 child_started; /* child: one has completed its startup */
+    /* any process: an outage of something that the application needs (common/loop_events.c) */
+    struct {
+        jobq__atomic_i64 since_ms;   /* 0 if there is none */
+        jobq__atomic_i64 min_end_ms; /* an earlier success does not end it */
+        jobq__atomic_u32 unlogged;   /* set once `cause` is written */
+        char cause[512];
+    } app_outage;
     /* master */
     jobq__atomic_u32 replaced; /* a restart has begun; the ready_file is the next worker's */
     jobq__atomic_u32 dispatcher_starts;

@@ -104,6 +104,9 @@ typedef struct {
     char bytes[JOBQ__PROGRESS_SIZE]; /* encoded like a result */
 } jobq__progress_report;
 
+/* Values of `vetoed`: a `looping` listener has returned false, or has failed. */
+enum { JOBQ__VETO_REQUESTED = 1, JOBQ__VETO_FAILED };
+
 /* Values of `sleeping`. ASLEEP_ON_FD: the child runs an event loop and is woken through the slot's
  * pipe. */
 enum { JOBQ__AWAKE, JOBQ__ASLEEP, JOBQ__ASLEEP_ON_FD };
@@ -123,7 +126,7 @@ typedef struct {
     jobq__atomic_u32 wakeup;           /* futex, incremented by any process to wake the child */
     jobq__atomic_u32 sleeping;         /* child; a wakeup by pipe resets it to AWAKE */
     jobq__atomic_u32 exit_requested;   /* dispatcher or master: exit after the running job */
-    jobq__atomic_u32 vetoed;           /* child: a `looping` listener has vetoed new jobs */
+    jobq__atomic_u32 vetoed;           /* child: JOBQ__VETO_*, or 0 if it accepts jobs */
     jobq__atomic_u32 retiring;         /* child: will exit after the running job */
     jobq__atomic_i64 exiting_since_ms; /* child: when it began to run its exit handlers, or 0 */
     /* child or master: the child will retire soon, so its replacement is forked in advance */

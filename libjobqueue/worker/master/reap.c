@@ -55,6 +55,11 @@ void jobq__master_record_failed_start(jobq__master *master)
     if (++master->failed_starts < MAX_FAILED_STARTS || has_started_child(master) ||
         atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
         return;
+    /* The application could be loaded before, so something that it needs is probably down. */
+    if (master->had_child && !jobq__loop_is_finite(master->worker)) {
+        jobq__loop_begin_outage(master->worker, "children keep failing at startup");
+        return;
+    }
     jobq__logger_error(master->logger, "children keep failing at startup: %s", master->last_death);
     if (master->spawn_reason[0])
         jobq__logger_error(master->logger,
@@ -108,7 +113,8 @@ static void classify_exit(jobq__master *master, const jobq__child_process *proce
         jobq__str_one_line(master->last_death, sizeof(master->last_death), slot->fatal, n);
     else
         describe_status(status, master->last_death, sizeof(master->last_death));
-    if (!atomic_load(&slot->started) && !process->killed)
+    if (!atomic_load(&slot->started) && !process->killed &&
+        !atomic_load(&master->control_block->settled))
         jobq__master_record_failed_start(master);
     else if (died_early_without_cause(master, process, slot))
         record_early_exit(master);

@@ -107,6 +107,9 @@ static const char *describe_readiness(const jobq__control_block *control_block)
         return "stopping";
     if (atomic_load(&control_block->paused))
         return "paused by USR2";
+    if (atomic_load(&control_block->app_outage.since_ms) ||
+        (atomic_load(&control_block->registered) && !atomic_load(&control_block->child_started)))
+        return "not ready: its children cannot start jobs";
     return atomic_load(&control_block->registered)
                ? "not ready: its queues are paused or the store is unavailable"
                : "not ready: not connected to the store yet";

@@ -258,7 +258,9 @@ static bool is_vetoed(const jobq__scheduler *scheduler)
     size_t vetoed = 0, others = 0;
 
     for (size_t i = 0; i < scheduler->child_count; i++) {
-        vetoed += scheduler->children[i].vetoed;
+        /* A failure does not make the queues count as empty. */
+        vetoed += scheduler->children[i].vetoed &&
+                  atomic_load(&scheduler->children[i].slot->vetoed) == JOBQ__VETO_REQUESTED;
         others += scheduler->children[i].open || scheduler->children[i].stuck;
     }
     return vetoed > 0 && others == 0;

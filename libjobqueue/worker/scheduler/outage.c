@@ -136,3 +136,22 @@ bool jobq__outage_is_backing_off(const jobq__scheduler *scheduler)
     return scheduler->input.outage.failures > 0 &&
            scheduler->now_ms < scheduler->input.outage.retry_at_ms;
 }
+
+bool jobq__outage_check_application(const jobq__scheduler *scheduler)
+{
+    jobq__control_block *block = scheduler->control_block;
+    jobq__outage *outage = scheduler->outage;
+
+    if (atomic_exchange(&block->app_outage.unlogged, 0)) {
+        jobq__logger_error(scheduler->logger, "cannot start jobs, retrying: %s",
+                           block->app_outage.cause);
+        outage->app_since_ms = scheduler->now_ms;
+    }
+    if (atomic_load(&block->app_outage.since_ms))
+        return true;
+    if (outage->app_since_ms)
+        jobq__logger_note(scheduler->logger, "recovered after %.1f s; starting jobs again",
+                          (double)(scheduler->now_ms - outage->app_since_ms) / 1000);
+    outage->app_since_ms = 0;
+    return false;
+}

@@ -16,6 +16,7 @@ typedef struct jobq__outage {
     bool logged;   /* the current outage has been logged */
     int exit_code; /* if the worker gives up: 1, or 2 for a configuration error */
     struct jobq_error last_error;
+    int64_t app_since_ms; /* when the application's current outage was logged, or 0 */
 } jobq__outage;
 
 /* Records a failed store call and returns rc. */
@@ -25,5 +26,7 @@ void jobq__outage_record_success(jobq__scheduler *scheduler, int64_t store_ms);
 /* Records a successful call without ending an outage. */
 void jobq__outage_record_contact(jobq__scheduler *scheduler, int64_t store_ms);
 bool jobq__outage_is_backing_off(const jobq__scheduler *scheduler);
+/* Returns whether the application has an outage (common/loop_events.c). Logs its start and end. */
+bool jobq__outage_check_application(const jobq__scheduler *scheduler);
 
 #endif

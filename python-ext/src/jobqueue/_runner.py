@@ -17,7 +17,7 @@ from . import _core
 from ._callbacks import await_result, check_result, generator_error, is_awaitable
 from ._core import Job
 from ._process import exit_fork
-from ._reporting import log_exception
+from ._reporting import class_name, log_exception, message_of
 from .records import Event
 
 Callback = Callable[..., Any]
@@ -154,8 +154,8 @@ class Runner:
         """Calls the listeners in order.
 
         SystemExit, or any exception if `stop_on_error` is set, skips the remaining listeners and
-        is returned. Other exceptions are logged. A listener of the `looping` event that returns
-        False keeps jobs from starting.
+        is returned. So is one from `looping` or `child.started`, which makes the worker back off.
+        Others are logged. A `looping` listener that returns False keeps jobs from starting.
         """
         steps = self._each_listener(listeners, event, stop_on_error)
         try:
@@ -208,6 +208,12 @@ class Runner:
                     self._core.veto()
             elif stop_on_error or isinstance(value, SystemExit):
                 error: BaseException = value
+                return error
+            elif event.name in ("looping", "child.started"):
+                error = value
+                cause = f"{class_name(type(error))}: {message_of(error)}"
+                if self._core.back_off(cause.encode(errors="replace")):
+                    log_exception(f"a listener of {event.name}", error)
                 return error
             else:
                 log_exception(f"a listener of {event.name}", value)

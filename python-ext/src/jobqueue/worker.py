@@ -91,7 +91,7 @@ class Worker:
         self._stopped = False  # by stop() in this process, not by a signal
         self._is_child = False
         self._on_attempt_end: Callable[[Attempt], None] | None = None  # set by JobTester
-        self._started = False  # an inline run has already fired child.started
+        self._started_listeners = 0  # the listeners of child.started that have succeeded
         if isinstance(tasks, str) or not hasattr(tasks, "__iter__"):
             raise TypeError(f"tasks: expected an iterable of tasks, got {type(tasks).__name__}")
         self.register(*tasks)
@@ -373,8 +373,21 @@ class Worker:
             self._core.abandon_connection()
         return rollback.explicit or (result if ok else None)
 
-    def _fire_child_started(self) -> BaseException | None:
-        error = self._fire("child.started")
+    def _fire_child_started(self, resume: bool = False) -> BaseException | None:
+        """Repeats a listener that raises until the worker stops. `resume` skips completed ones."""
+        error = None
+        listeners = self._listeners.get("child.started", [])
+        if not resume:
+            self._started_listeners = 0
+        elif self._started_listeners == len(listeners):
+            return None
+        event = Event("child.started", connection=self.queue.connection, data={})
+        while self._started_listeners < len(listeners):
+            error = self._runner.fire([listeners[self._started_listeners]], event)
+            if error is None:
+                self._started_listeners += 1
+            elif isinstance(error, SystemExit) or self._core.next()[0] != _core.STEP_EVENT:
+                break
         self._transactions.note_setup()
         self._end_listener_transactions()
         return error
@@ -460,15 +473,12 @@ class Worker:
 
     def _run_inline(self, single_job: bool) -> tuple[int, int, int | None]:
         """Returns (exit code, number of jobs run, status passed to sys.exit() or None)."""
-        error: BaseException | None = None
         jobs, exit_status = 0, None
         self._save_directory()
         try:
             Transactions.active = self._transactions
             self._transactions.note_caller()
-            if not single_job or not self._started:
-                self._started = True
-                error = self._fire_child_started()
+            error = self._fire_child_started(resume=single_job)
             if isinstance(error, SystemExit):
                 exit_status = _process.exit_status(error)
             else:

@@ -11,6 +11,7 @@ use Psr\Log\LoggerInterface;
 use Symfony\Component\EventDispatcher\EventDispatcherInterface as Listeners;
 use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
 use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
+use Symfony\Component\Messenger\Event\WorkerRunningEvent;
 use Symfony\Component\Messenger\Event\WorkerStartedEvent;
 use Symfony\Component\Messenger\EventListener\SendFailedMessageForRetryListener;
 use Symfony\Component\Messenger\EventListener\SendFailedMessageToFailureTransportListener;
@@ -29,7 +30,14 @@ final class IsolatingDispatcher implements EventDispatcherInterface
     /** @var list<object> the messages that could not be sent, which their transport must keep */
     public array $unsentMessages = [];
 
-    private bool $started = false;
+    /** The first exception from a listener of WorkerRunningEvent. It concerns no message, so Pool handles it. */
+    public ?\Throwable $loopError = null;
+
+    /** Whether a message of the pool's current job has passed the rate limiter. */
+    public bool $received = false;
+
+    /** Whether the listeners of WorkerStartedEvent have succeeded. */
+    public bool $started = false;
 
     public function __construct(
         private readonly Listeners $events,
@@ -41,15 +49,23 @@ final class IsolatingDispatcher implements EventDispatcherInterface
     {
         if ($event instanceof WorkerStartedEvent) {
             // Messenger's worker dispatches this in every turn.
-            [$first, $this->started] = [!$this->started, true];
+            if (!$this->started) {
+                $this->events->dispatch($event);
+            }
+            $this->started = true;
 
-            return $first ? $this->events->dispatch($event) : $event;
+            return $event;
         }
+        $this->received = $this->received || $event instanceof WorkerMessageReceivedEvent;
         /** @var callable $listener */
         foreach ($this->events->getListeners($event::class) as $listener) {
             try {
                 $listener($event, $event::class, $this->events);
             } catch (\Throwable $e) {
+                if ($event instanceof WorkerRunningEvent) {
+                    $this->loopError ??= $e;
+                    continue;
+                }
                 $this->logger->error('A listener of {event} failed: {error}', [
                     'event' => $event::class,
                     'error' => $e->getMessage(),

@@ -15,6 +15,7 @@ use JobQueue\Worker as NativeWorker;
 use Psr\Cache\CacheItemPoolInterface;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\EventListener\StopWorkerOnRestartSignalListener;
+use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Exception\TransportException;
 
 /**
@@ -125,32 +126,55 @@ final class Pool
             $this->restartRequested() && $this->messenger->worker->stop();
             $this->step($this->messenger->start(...));
         } catch (\Throwable $e) {
-            // This error concerns no message, and also ends messenger:consume.
-            $this->messenger->stopped = true;
-            $this->native->stop(1);
-            $this->logger->critical('Stopping jobqueue:work after an error: {error}', [
+            $this->backOff($e);
+
+            throw $e;
+        }
+    }
+
+    /** The pool calls this before each job, and periodically while idle. Returns whether this child may start a job. */
+    private function beforeNextJob(Event $event): bool
+    {
+        // After a failure, an idle turn shows whether the listeners also fail without a message.
+        $error = $this->messenger->takeLoopError();
+        $isDue = ($this->waiting && $this->transports) || $error || isset($event->data['outage']);
+        $this->waiting = true;
+        try {
+            if ($isDue && !$this->messenger->stopped) {
+                $this->step($this->messenger->idle(...));
+            }
+            if ($idleError = $this->messenger->takeLoopError()) {
+                $this->backOff($idleError);
+            } elseif ($error) {
+                $this->logger->error('A listener of WorkerRunningEvent failed: {error}', [
+                    'error' => $error->getMessage(),
+                    'exception' => $error,
+                ]);
+            }
+        } catch (\Throwable $e) {
+            $this->backOff($e);
+        }
+
+        return !$this->messenger->stopped;
+    }
+
+    /** Handles an error that concerns no message, such as an outage of a cache or a lock store. */
+    private function backOff(\Throwable $e): void
+    {
+        if ($this->native->backOff($e)) {
+            $this->logger->error('Cannot consume from "{name}": {error}', [
+                'name' => implode('", "', $this->settings->transports),
                 'error' => $e->getMessage(),
                 'exception' => $e,
             ]);
         }
     }
 
-    /** The pool calls this before each job, and periodically while idle. Returns whether this child may start a job. */
-    private function beforeNextJob(): bool
-    {
-        if ($this->waiting && $this->transports && !$this->messenger->stopped) {
-            $this->step($this->messenger->idle(...));
-        }
-        $this->waiting = true;
-
-        return !$this->messenger->stopped;
-    }
-
     /** Returns the result of a child message. */
     private function handleJob(Job $job): mixed
     {
         $job->onInterrupt($this->interrupt(...));
-        $this->waiting = false;
+        $this->waiting = $this->messenger->events->received = false;
         if (!$this->transports) {
             $this->restartRequestedInOtherStores() ? $this->native->restart() : $this->poll($job);
 
@@ -171,6 +195,12 @@ final class Pool
 
             return $stamp->result;
         } catch (\Throwable $e) {
+            if (isset($stamp) && !$this->messenger->events->received) {
+                $this->backOff($e); // The rate limiter has failed.
+                $job->release(0);
+
+                return null;
+            }
             $this->logger->error('Message {id} will be delivered again: {error}', [
                 'id' => $job->id,
                 'error' => $e->getMessage(),
@@ -201,6 +231,12 @@ final class Pool
                 }
             });
         } catch (\Throwable $e) {
+            if (!$this->messenger->events->received && !($e instanceof MessageDecodingFailedException)) {
+                $this->backOff($e);
+                $this->settings->stopWhenEmpty ? $this->native->stop(1) : $job->release(0);
+
+                return;
+            }
             $this->logger->error('The transport "{name}" failed: {error}', [
                 'name' => $this->settings->transports[0],
                 'error' => $e->getMessage(),

@@ -92,10 +92,18 @@ final class SteppedWorker
         $this->turn([]);
     }
 
+    /** Returns and forgets the exception of a WorkerRunningEvent listener. */
+    public function takeLoopError(): ?\Throwable
+    {
+        [$error, $this->events->loopError] = [$this->events->loopError, null];
+
+        return $error;
+    }
+
     /** Dispatches WorkerStoppedEvent, unless the worker has stopped already. */
     public function stop(): void
     {
-        if (!$this->stopped) {
+        if (!$this->stopped && $this->events->started) {
             $this->worker->stop();
             $this->turn(null);
         }

@@ -66,6 +66,14 @@ JOBQ_API int jobq_worker_listen(jobq_worker *worker, const char *event);
  * queues count as empty, and a worker with the option `stop_when_empty` exits. Has no effect at
  * other times. @since 0.1 */
 JOBQ_API void jobq_worker_veto(jobq_worker *worker);
+/* Reports that something which this process needs for all jobs has failed, such as a `looping`
+ * listener (rule M2). It starts no job until the next `looping` event, which follows a backoff.
+ *
+ * Before the first step, this means that a `child.started` listener has failed. The next step is
+ * then either JOBQ_STEP_EVENT, to call that listener again, or JOBQ_STEP_STOP.
+ *
+ * Returns true for the first failure of an outage in the whole worker. @since 0.1 */
+JOBQ_API bool jobq_worker_back_off(jobq_worker *worker, const char *cause);
 
 /* A binding's callbacks for forks, interruptions and waits. Any of them may be NULL. */
 typedef struct {

@@ -225,6 +225,12 @@ static PyObject *worker_veto(core_worker *self, PyObject *Py_UNUSED(args))
     Py_RETURN_NONE;
 }
 
+static PyObject *worker_back_off(core_worker *self, PyObject *cause)
+{
+    const char *text = PyBytes_AsString(cause);
+    return text ? PyBool_FromLong(jobq_worker_back_off(self->worker, text)) : NULL;
+}
+
 static PyObject *worker_stop(core_worker *self, PyObject *Py_UNUSED(args))
 {
     if (self->starting) {
@@ -336,6 +342,7 @@ static PyMethodDef methods[] = {
     {"is_in_call", METHOD(worker_is_in_call), METH_NOARGS, NULL},
     {"abandon_connection", METHOD(worker_abandon_connection), METH_NOARGS, NULL},
     {"retire", METHOD(worker_retire), METH_O, NULL},
+    {"back_off", METHOD(worker_back_off), METH_O, NULL},
     {"veto", METHOD(worker_veto), METH_NOARGS, NULL},
     {"received_interrupt", METHOD(core_worker_received_interrupt), METH_NOARGS, NULL},
     {"needs_restart", METHOD(worker_needs_restart), METH_NOARGS, NULL},

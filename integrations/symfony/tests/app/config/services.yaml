@@ -29,7 +29,7 @@ framework:
     cache:
         directory: '%env(TEST_DIRECTORY)%/cache'
     rate_limiter:
-        slow: { policy: fixed_window, limit: 1, interval: 3 seconds, lock_factory: null }
+        slow: { policy: fixed_window, limit: 1, interval: 3 seconds, lock_factory: null, storage_service: App\Outage }
     messenger:
         failure_transport: failed
         default_bus: messenger.bus.default
