@@ -54,11 +54,17 @@ const KINDS = [
     'number' => ['int|float|null', 'int|float|null'],
     'seconds' => ['\DateInterval|int|float|null', '\DateInterval|int|float|null'],
     'boolean' => ['?bool', '?bool'],
-    'backoff' => ['\DateInterval|int|float|array|string|null', '\DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null'],
+    'backoff' => [
+        '\DateInterval|int|float|array|string|null',
+        '\DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null',
+    ],
     'names' => ['array|string|null', 'non-empty-list<string>|string|null'],
     'weights' => ['array|string|null', 'non-empty-list<int>|string|null'],
     'time' => ['?\DateTimeInterface', '?\DateTimeInterface'],
-    'deadline' => ['\DateTimeInterface|\DateInterval|int|float|string|null', '\DateTimeInterface|\DateInterval|int|float|string|null'],
+    'deadline' => [
+        '\DateTimeInterface|\DateInterval|int|float|string|null',
+        '\DateTimeInterface|\DateInterval|int|float|string|null',
+    ],
 ];
 
 function fail(string $message): never
