@@ -470,10 +470,12 @@ void jobq_worker_abandon_connection(jobq_worker *worker)
     if (jobq__worker_is_forked(worker) || (!worker->child && !worker->inline_state))
         return;
     worker->abandoned_connection = true;
-    if (worker->child)
+    if (worker->child) {
+        atomic_store(&worker->child->slot->lost_connection, 1);
         jobq__child_recycle(worker, "a database connection is no longer usable");
-    else
+    } else {
         jobq__inline_abandon_connection(worker);
+    }
 }
 
 void jobq_worker_reset_signals(jobq_worker *worker)

@@ -127,6 +127,7 @@ typedef struct {
     jobq__atomic_u32 sleeping;         /* child; a wakeup by pipe resets it to AWAKE */
     jobq__atomic_u32 exit_requested;   /* dispatcher or master: exit after the running job */
     jobq__atomic_u32 vetoed;           /* child: JOBQ__VETO_*, or 0 if it accepts jobs */
+    jobq__atomic_u32 lost_connection;  /* child: see jobq_worker_abandon_connection */
     jobq__atomic_u32 retiring;         /* child: will exit after the running job */
     jobq__atomic_i64 exiting_since_ms; /* child: when it began to run its exit handlers, or 0 */
     /* child or master: the child will retire soon, so its replacement is forked in advance */

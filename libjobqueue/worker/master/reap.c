@@ -87,8 +87,9 @@ static bool died_early_without_cause(const jobq__master *master, const jobq__chi
 {
     return master->now_ms - process->forked_ms < EARLY_EXIT_MS && !process->killed &&
            atomic_load(&master->control_block->stop) == JOBQ__SHUTDOWN_NONE &&
-           !atomic_load(&slot->retiring) && !atomic_load(&slot->exit_requested) &&
-           !atomic_load(&slot->jobs_run) && !jobq__slot_running(slot);
+           (!atomic_load(&slot->retiring) || atomic_load(&slot->lost_connection)) &&
+           !atomic_load(&slot->exit_requested) && !atomic_load(&slot->jobs_run) &&
+           !jobq__slot_running(slot);
 }
 
 /* Backs off, and logs the 1st, 2nd, 4th, 8th ... consecutive occurrence. */
@@ -111,6 +112,8 @@ static void classify_exit(jobq__master *master, const jobq__child_process *proce
 
     if (n && n <= JOBQ__FATAL_SIZE)
         jobq__str_one_line(master->last_death, sizeof(master->last_death), slot->fatal, n);
+    else if (atomic_load(&slot->lost_connection))
+        jobq__format(master->last_death, sizeof(master->last_death), "its database did not answer");
     else
         describe_status(status, master->last_death, sizeof(master->last_death));
     if (!atomic_load(&slot->started) && !process->killed &&
