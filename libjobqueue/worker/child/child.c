@@ -365,6 +365,21 @@ static int retry_start(jobq_worker *worker, jobq_event **event_out)
     }
 }
 
+/* Publishes what the listeners have decided. Returns false if the child retired during start-up. */
+static bool begin_step(jobq_worker *worker)
+{
+    const jobq__slot *slot = worker->child->slot;
+
+    if (!atomic_load(&slot->started)) {
+        if (atomic_load(&slot->retiring))
+            return false;
+        complete_startup(worker);
+    }
+    jobq__loop_end_step(worker);
+    publish_veto(worker);
+    return true;
+}
+
 int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out)
 {
     struct jobq__child *child = worker->child;
@@ -377,13 +392,8 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
     if ((rc = end_step(worker)) < 0)
         return rc;
     end_poll(worker);
-    if (!atomic_load(&slot->started)) {
-        if (atomic_load(&slot->retiring))
-            return JOBQ_STEP_STOP;
-        complete_startup(worker);
-    }
-    jobq__loop_end_step(worker);
-    publish_veto(worker);
+    if (!begin_step(worker))
+        return JOBQ_STEP_STOP;
     for (;;) {
         seen = atomic_load(&slot->wakeup);
         if (atomic_load(&slot->retiring))
