@@ -34,7 +34,7 @@ static bool store_is_missing(jobq__cli *cli)
 static int handle_missing_store(jobq__cli *cli)
 {
     const jobq__store *store = cli->queue->store;
-    const char *dsn;
+    const char *dsn, *message;
 
     cli->store_missing = cli->if_missing != JOBQ__IF_MISSING_CREATE && store_is_missing(cli);
     if (!cli->store_missing)
@@ -47,14 +47,13 @@ static int handle_missing_store(jobq__cli *cli)
         cli->store_missing = false;
         return 0;
     }
-    if (cli->if_missing != JOBQ__IF_MISSING_EMPTY) /* treated as a wrong --dsn */
-        return jobq__cli_usage(cli,
+    message = jobq__cli_format(cli,
                                "there is no store at %s; select another with JOBQUEUE_DSN, "
                                "or create it with \"%s migrate\"",
                                dsn, cli->program);
-    jobq__cli_notice(cli,
-                     "there is no store at %s; create it with \"%s migrate\" or by pushing a job",
-                     dsn, cli->program);
+    if (cli->if_missing != JOBQ__IF_MISSING_EMPTY) /* treated as a wrong --dsn */
+        return jobq__cli_usage(cli, "%s", message);
+    jobq__cli_notice(cli, "%s", message);
     cli->display_dsn = dsn;
     if (cli->owns_queue)
         jobq_queue_free(cli->queue);

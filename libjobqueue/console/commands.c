@@ -252,7 +252,7 @@ static const jobq__command commands[] = {
                    "set by --all is separate from the pauses of individual queues.",
         .options = JOBQ__OPTS_ALL_QUEUES | JOBQ__OPTS_TTL,
         .max_args = -1,
-        .if_missing = JOBQ__IF_MISSING_WARN,
+        .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_pause,
     },
     {
@@ -262,7 +262,7 @@ static const jobq__command commands[] = {
         .summary = "resume paused queues",
         .options = JOBQ__OPTS_ALL_QUEUES,
         .max_args = -1,
-        .if_missing = JOBQ__IF_MISSING_WARN,
+        .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_resume,
     },
     {
@@ -273,7 +273,7 @@ static const jobq__command commands[] = {
                    "code at once. Other workers exit after their running jobs, and a process "
                    "manager such as systemd or Supervisor must start them again.",
         .options = JOBQ__OPTS_WORKERS,
-        .if_missing = JOBQ__IF_MISSING_WARN,
+        .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_restart,
     },
     {

@@ -217,7 +217,7 @@ assert_reports_missing_store() {
 @test "creating the default store prints its path once" {
     unset JOBQUEUE_DSN
     # shellcheck disable=SC2086
-    for command in 'push a' migrate 'pause a' 'work --exec=true --stop-when-empty'; do
+    for command in 'push a' migrate 'capacity default 5' 'work --exec=true --stop-when-empty'; do
         rm -f jobqueue.db*
         run_jobqueue 0 $command
         [ "$(grep -c "creating .*$(pwd -P)/jobqueue.db" stderr.txt)" = 1 ]
@@ -236,4 +236,12 @@ assert_reports_missing_store() {
     JOBQUEUE_DSN_REDIS=$JOBQUEUE_DSN run_jobqueue 0 queue:work redis --daemon --force -n -vvv \
         --no-interaction --no-ansi --queue=a,b --sleep=3 --tries=3 --delay=0 --memory=128 --rest=0 \
         --timeout=0 --max-jobs=0 --max-time=3600 --name=default --quiet --exec=true --stop-when-empty
+}
+
+@test "commands for running workers do not create the default store (rule B11)" {
+    unset JOBQUEUE_DSN
+    run_jobqueue 2 restart
+    run_jobqueue 2 pause default
+    run_jobqueue 2 resume default
+    [ ! -e jobqueue.db ]
 }
