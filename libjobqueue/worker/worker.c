@@ -115,6 +115,7 @@ void jobq_worker_free(jobq_worker *worker)
         jobq_worker_finish(worker);
     for (size_t i = 0; i < worker->handler_count; i++) {
         jobq__free(worker->handlers[i].name);
+        jobq__free(worker->handlers[i].queue);
         jobq_conf_free(worker->handlers[i].conf);
     }
     jobq__free(worker->handlers);
@@ -189,6 +190,11 @@ int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int64_t 
     return 0;
 }
 
+void jobq_worker_set_handler_queue(jobq_worker *worker, const char *queue)
+{
+    worker->handlers[worker->handler_count - 1].queue = jobq__strdup(queue);
+}
+
 void jobq_worker_set_resolver(jobq_worker *worker, bool has_resolver)
 {
     worker->has_resolver = has_resolver;
@@ -248,6 +254,7 @@ static int set_queues(jobq_worker *worker, const char *const *queues, size_t cou
     int rc = 0;
 
     free_queues(worker);
+    worker->queues_given = count > 0;
     if (!count) {
         queues = &default_queue;
         count = 1;

@@ -239,6 +239,9 @@ static zend_result add_class_handler(php_jobq_worker *worker, zend_class_entry *
                     Z_LVAL_P(PHP_JOBQ_AS(entry, VERSION)), callable, as_job, conf);
     }
     jobq_conf_free(conf);
+    if (!EG(exception) && Z_TYPE_P(PHP_JOBQ_AS(entry, QUEUE)) == IS_STRING) {
+        jobq_worker_set_handler_queue(worker->worker, Z_STRVAL_P(PHP_JOBQ_AS(entry, QUEUE)));
+    }
     return EG(exception) ? FAILURE : php_jobq_as_job_declare(worker->worker, ce, entry);
 }
 

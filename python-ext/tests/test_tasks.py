@@ -168,3 +168,11 @@ def test_celery_names_get_a_hint_everywhere(queue: Queue) -> None:
     ):
         with pytest.raises((ValueError, AttributeError), match=hint):
             call()
+
+
+def test_worker_notes_a_task_whose_queue_it_does_not_serve(
+    queue: Queue, capfd: pytest.CaptureFixture[str]
+) -> None:
+    """Rule G4."""
+    Worker(queue, tasks=[task("send", queue="mail")(lambda: None)]).run(stop_when_empty=True)
+    assert '"send" goes to the queue "mail"' in capfd.readouterr().err

@@ -23,6 +23,7 @@ typedef struct {
     size_t name_n;
     int32_t version;
     jobq_conf *conf; /* handler options */
+    char *queue;     /* see jobq_worker_set_handler_queue; may be NULL */
 } jobq__handler;
 
 /* A log destination that was set through the API. With NONE, the `output` option applies. */
@@ -56,6 +57,7 @@ struct jobq_worker {
     bool sink_overridden; /* run() was given an `output` option */
     char **queues;        /* being served */
     size_t queue_count;
+    bool queues_given;   /* otherwise it serves the default queue */
     jobq__shared shared; /* shared memory; inline mode uses only its control block */
     int role;            /* JOBQ_ROLE_* once started, -1 before */
     uint32_t slot;       /* child: the index of its area in the shared memory */

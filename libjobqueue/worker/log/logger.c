@@ -341,12 +341,32 @@ void jobq__logger_check_queues(jobq__logger *logger)
                              logger->worker->queue_count, log_unknown_queue, logger);
 }
 
+static void note_unserved_queue(jobq__logger *logger)
+{
+    const jobq_worker *worker = logger->worker;
+
+    for (size_t i = 0; i < worker->handler_count && !worker->queues_given; i++) {
+        const jobq__handler *handler = &worker->handlers[i];
+
+        if (handler->queue && strcmp(handler->queue, worker->queues[0]) != 0) {
+            jobq__logger_note(
+                logger,
+                "the job \"%.*s\" goes to the queue \"%s\", which this worker does not "
+                "serve; name the worker's queues, as in --queue=%s,%s",
+                (int)handler->name_n, handler->name, handler->queue, handler->queue,
+                worker->queues[0]);
+            return;
+        }
+    }
+}
+
 void jobq__logger_starting(jobq__logger *logger)
 {
     if (!is_enabled(logger))
         return;
     logger->formatter->starting(logger);
     write_line_now(logger, &logger->out);
+    note_unserved_queue(logger);
 }
 
 static void format_message(jobq__buf *b, const char *fmt, va_list ap)

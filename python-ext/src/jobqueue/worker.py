@@ -117,7 +117,8 @@ class Worker:
         function = task.function if task else handler
         given = {**(task.options if task else {}), **options}
         failed, concurrent, library_options = split_options(name, function, given)
-        self._core.handle(name, version, library_options)
+        queue = task._declared.fixed.get("queue") if task else None
+        self._core.handle(name, version, library_options, queue)
         self._handlers.append(_Handler(name, call, failed, concurrent, is_async(function), task))
         if task is not None and task.schedule_options:
             job: Message = (name, {}, {**task._push_options({}), "version": version})

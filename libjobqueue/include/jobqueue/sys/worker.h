@@ -30,6 +30,9 @@ JOBQ_API void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mar
 /* Replaces the handle that was given to jobq_worker_new. The worker must not be running.
  * @since 0.1 */
 JOBQ_API void jobq_worker_set_queue(jobq_worker *worker, jobq_queue *queue);
+/* Names the queue to which the jobs of the last registered handler are pushed, for a note in the
+ * log (rule G4). Call it at most once after jobq_worker_handle has succeeded. @since 0.1 */
+JOBQ_API void jobq_worker_set_handler_queue(jobq_worker *worker, const char *queue);
 /* Declares that handlers from the resolver have options of their own. The caller must then call
  * jobq_worker_set_resolved_options each time the resolver finds a handler. Call this before the
  * worker starts. @since 0.1 */

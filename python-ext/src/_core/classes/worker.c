@@ -118,19 +118,23 @@ static void worker_dealloc(core_worker *self)
 
 /* ---- handlers -------------------------------------------------------------------------------- */
 
-/* handle(name, version, {option: value}): handlers are numbered from 0 in the order given */
+/* handle(name, version, {option: value}, queue): handlers are numbered from 0 in this order */
 static PyObject *worker_handle(core_worker *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
     core_int_arg version = {"version", 1};
     PyObject *options;
-    if (!PyArg_ParseTuple(args, "O&O&O!:handle", core_str_arg_read, &name, core_int_arg_read,
-                          &version, &PyDict_Type, &options)) {
+    const char *queue;
+    if (!PyArg_ParseTuple(args, "O&O&O!z:handle", core_str_arg_read, &name, core_int_arg_read,
+                          &version, &PyDict_Type, &options, &queue)) {
         return NULL;
     }
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
     const int rc =
         conf ? jobq_worker_handle(self->worker, name.p, name.n, version.value, conf) : -1;
+    if (rc >= 0 && queue) {
+        jobq_worker_set_handler_queue(self->worker, queue);
+    }
     PyObject *result = core_none_or_raise(self->state, rc);
     jobq_conf_free(conf);
     return result;
