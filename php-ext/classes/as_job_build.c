@@ -126,9 +126,10 @@ static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
         if (!php_jobq_has_parameter(ce, ZSTR_VAL(key), ZSTR_LEN(key)) &&
             zend_hash_add_empty_element(&b->ignored, key)) {
             php_jobq_report(
-                "jobqueue: ignoring the payload key \"%.200s\": the constructor of %s has "
+                "jobqueue: job %s: ignoring the payload key \"%.200s\": the constructor of %s has "
                 "no such parameter",
-                ZSTR_VAL(key), ZSTR_VAL(ce->name));
+                JQG(attempt) ? jobq_job_id(JQG(attempt)->job) : "unknown", ZSTR_VAL(key),
+                ZSTR_VAL(ce->name));
         }
     }
     ZEND_HASH_FOREACH_END();

@@ -25,8 +25,8 @@ $queue->push('bill', [
 ]);
 (new Worker($queue, processes: 0))->register(Bill::class)->runNext();
 ?>
---EXPECT--
-jobqueue: ignoring the payload key "locale": the constructor of Bill has no such parameter
-jobqueue: ignoring the payload key "unit": the constructor of Line has no such parameter
-jobqueue: ignoring the payload key "note": the constructor of TaxedLine has no such parameter
+--EXPECTF--
+jobqueue: job %x-%s: ignoring the payload key "locale": the constructor of Bill has no such parameter
+jobqueue: job %x-%s: ignoring the payload key "unit": the constructor of Line has no such parameter
+jobqueue: job %x-%s: ignoring the payload key "note": the constructor of TaxedLine has no such parameter
 {"lines":[{"price":1},{"price":2}],"total":{"price":3,"tax":7}}
