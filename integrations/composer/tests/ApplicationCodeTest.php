@@ -136,6 +136,18 @@ final class ApplicationCodeTest extends TestCase
         $this->assertSame([1, 1, 1, 1], array_column($this->pushedJobs(), 'payload'));
     }
 
+    public function testJobsOfAnEarlierTestAreDeleted(): void
+    {
+        $this->useJobStore($dsn = 'sqlite:' . tempnam('.', 'shop'))->chain(
+            [['double', 1], ['double', 2]],
+            catch: ['double', 3],
+        );
+        $this->jobQueue()->push('double', 1, queue: 'mail');
+        $this->useJobStore($dsn);
+
+        $this->assertSame(0, $this->runPendingJobs());
+    }
+
     public function testTheInterfaceCanBeMocked(): void
     {
         $queue = $this->createMock(QueueInterface::class);

@@ -44,8 +44,8 @@ trait InteractsWithJobs
      * Replaces the test's queue, and returns the new one. Call it before you create a worker.
      *
      * With the DSN of your test database, pushes and doneStatement() commit or roll back with your
-     * transactions. Guards and executeFenced() need Redis. Such a store is not emptied, and
-     * advanceTime() throws.
+     * transactions. Guards and executeFenced() need Redis. The waiting and dead jobs of the store are
+     * deleted first. Only "memory:" supports advanceTime().
      *
      * @param array<string, mixed> $options as for the constructor of Queue
      */
@@ -55,6 +55,11 @@ trait InteractsWithJobs
         $this->jobQueue = $queue = new Queue($dsn, $options + ['persistent' => false]);
         Queue::replaceAll($queue, $this->runPendingJobs(...));
         $queue->migrate(); // A transaction of the test would block it later.
+        array_map($queue->clear(...), $queue->queues());
+        while ($callback = $queue->reserve($queue->queues())) {
+            $callback->done(); // of a flow whose members were just cleared
+        }
+        $queue->forget(all: true);
 
         return $queue->on('job.pushed', fn(Event $event) => ($this->pushedJobs[] = $this->findPushedJob($event)));
     }
