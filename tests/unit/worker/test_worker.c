@@ -196,7 +196,7 @@ static void test_creation_with_unreachable_store(void **state)
     jobq_worker *worker;
 
     (void)state;
-    assert_ok(jobq_queue_new("sqlite:/no/such/directory/q.db", NULL, &queue));
+    assert_ok(jobq_queue_new("sqlite:/dev/null/q.db", NULL, &queue));
     assert_ok(jobq_worker_new(queue, NULL, &worker));
     assert_int_equal(worker->restart_mark.generation, -1);
     assert_int_equal(jobq_error_code(jobq_error_last()), 0);
