@@ -7,6 +7,7 @@ from the client library, which is looked up in sys.modules and never imported.
 from __future__ import annotations
 
 import enum
+import select
 import sys
 import weakref
 from collections.abc import Callable, Iterator
@@ -101,6 +102,10 @@ class _Psycopg(_Client):
     def ping(self) -> None:
         db = self.db
         if db.closed or self.state() or _is(db, "psycopg", "AsyncConnection"):
+            return
+        socket = select.poll()
+        socket.register(db.fileno(), select.POLLIN)
+        if not socket.poll(0):  # a server that closes the connection makes it readable
             return
         autocommit, db.autocommit = db.autocommit, True  # so that no transaction begins
         with db.cursor() as cursor:
