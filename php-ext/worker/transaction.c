@@ -14,6 +14,7 @@
 enum { PDO_ATTR_AUTOCOMMIT = 0, PDO_ATTR_DRIVER_NAME = 16 };
 enum { PGSQL_TRANSACTION_IDLE = 0, PGSQL_TRANSACTION_ACTIVE = 1 };
 
+enum { CR_COMMANDS_OUT_OF_SYNC = 2014 }; /* an error number of the MySQL client */
 enum { MAX_NESTING = 100 }; /* rollBack() of a subclass may end only the innermost transaction */
 
 /* An entry is reused after its connection was destroyed, and freed only with the worker. User code
@@ -102,6 +103,25 @@ static bool roll_back(zend_object *db)
     return false;
 }
 
+/* Returns whether the last statement failed only because an earlier result is still being read, and
+ * then discards its exception. */
+static bool has_unread_result(zend_object *mysql)
+{
+    zend_object *pending = EG(exception);
+    zval info;
+    EG(exception) = NULL;
+    call(mysql, "errorInfo", NULL, &info);
+    zval *code = Z_TYPE(info) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL(info), 1) : NULL;
+    const bool is_unread = code && zval_get_long(code) == CR_COMMANDS_OUT_OF_SYNC;
+    zval_ptr_dtor(&info);
+    zend_clear_exception();
+    EG(exception) = pending;
+    if (is_unread) {
+        zend_clear_exception();
+    }
+    return is_unread;
+}
+
 /* Returns whether a statement fails on an idle connection to a server. Neither statement begins a
  * transaction or leaves a result to be read. */
 static bool is_lost(const connection *c, zend_object *db)
@@ -117,7 +137,7 @@ static bool is_lost(const connection *c, zend_object *db)
     const bool failed = EG(exception) || Z_TYPE(result) == IS_FALSE;
     zval_ptr_dtor(&result);
     zval_ptr_dtor(&sql);
-    return failed;
+    return failed && !(is_mysql && has_unread_result(db));
 }
 
 /* The drivers for PostgreSQL and SQLite have no such attribute, and would raise an error. */
