@@ -263,11 +263,11 @@ print(*(container["args"] if sys.argv[1] == "args" else container[sys.argv[1]]["
     mapfile -t startup < <(manifest_command startupProbe)
     mapfile -t readiness < <(manifest_command readinessProbe)
     run ! "${readiness[@]}"
-    PATH=$APP:$PATH "${startup[@]}"
 
     ./jobqueue "${arguments[@]}" >log 2>&1 3>&- &
     background=$!
     retry_until "${readiness[@]}"
+    PATH=$APP:$PATH "${startup[@]}"
     kill -TERM "$background"
     wait "$background"
     background=
