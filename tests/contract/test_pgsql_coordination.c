@@ -223,7 +223,7 @@ static const char *first_key(void)
 static void accumulate_deleted_rows(void)
 {
     run_sql(application, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT txid_current()");
-    execute("INSERT INTO jobqueue_blocked SELECT jobqueue_now_ms() - 1000, -i, 19, 'q', 'g' "
+    execute("INSERT INTO jobqueue_blocked SELECT jobqueue_now_ms() - 3600000, -i, 19, 'q', 'g' "
             "FROM generate_series(1, 30000) i; "
             "INSERT INTO jobqueue_kv SELECT 'q', 'r5'::bytea || int4send(i), '' "
             "FROM generate_series(1, 30000) i; "
