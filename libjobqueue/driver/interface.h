@@ -497,7 +497,8 @@ typedef struct {
     /* queue, id or NULL, data; sets `mark` to the current time, and wakes a worker after the
      * commit */
     const char *message_add;
-    /* id, id; returns the queue of a job that is not done, or of a message with that id */
+    /* id, id; returns the queue of a job that is not done, or of a message with that id, and
+     * then 1 if the job is dead, otherwise 0 */
     const char *job_queue_get;
 
     /* The application's transaction blocks all other writers, including the store's own connection.

@@ -106,7 +106,9 @@ static int send_signal(jobq__request *request)
         return jobq__request_fail(request, 400, "invalid_argument",
                                   "the signal's value must be JSON: %s",
                                   jobq_error_message(jobq_error_last()));
-    return jobq__api_reply_ok(request, rc);
+    if (rc >= 0)
+        jobq__json_bool(request->json, "ok", rc != JOBQ_SIGNAL_JOB_ENDED);
+    return rc < 0 ? rc : 0;
 }
 
 const jobq__route jobq__api_step_routes[] = {

@@ -651,7 +651,8 @@ ZEND_METHOD(JobQueue_Queue, signal)
     php_jobq_queue *queue = php_jobq_queue_get_pusher(ZEND_THIS);
     zend_string *encoded = queue ? php_jobq_encode_string(value, "payload") : NULL;
     if (encoded) {
-        php_jobq_check(jobq_queue_signal(queue->queue, id, name, value_of(encoded), key));
+        const int rc = jobq_queue_signal(queue->queue, id, name, value_of(encoded), key);
+        RETVAL_BOOL(php_jobq_check(rc) == SUCCESS && rc != JOBQ_SIGNAL_JOB_ENDED);
         zend_string_release(encoded);
     }
     if (EG(exception) && EG(exception)->ce == php_jobq_ce_not_found) {

@@ -323,6 +323,23 @@ def test_workers_apply_pushes(db: Database, program: Program) -> None:
     assert program.wait(process).records()[-1] == "last"
 
 
+@pytest.mark.parametrize("is_joined", [False, True])
+def test_keyed_signal_reports_an_ended_job(db: Database, queue: Queue, is_joined: bool) -> None:
+    """Rule S7."""
+    done, deleted = queue.push("a", track=True), queue.push("a")
+    queue.signal(done, "go", key="event")
+    worker = Worker(queue, processes=0)
+    worker.handle("a", lambda job, payload: None)
+    assert worker.run_next() and worker.run_next()
+    queue.cancel(cancelled := queue.push("a"))
+    ready = queue.push("a")
+    sender = queue.using(db.connection) if is_joined else queue
+    ids = done, deleted, cancelled, ready, ready
+    assert [sender.signal(id, "go", key="event") for id in ids] == [False] * 3 + [True] * 2
+    db.connection.commit()
+    assert len(queue.steps(cancelled)) == len(queue.steps(ready)) == 1
+
+
 def test_signals_follow_the_transaction(db: Database, queue: Queue) -> None:
     view = queue.using(db.connection)
     seen: list[Any] = []

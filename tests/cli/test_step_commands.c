@@ -103,7 +103,9 @@ static void test_show_lists_steps_and_signal_ends_the_wait(void **state)
     run(0, "signal j approved {\"by\":7}");
     assert_output("j: signal \"approved\" sent");
     run(0, "signal j other --json --key=event");
-    assert_output("{\"id\":\"j\",\"signal\":\"other\"}");
+    assert_output("{\"id\":\"j\",\"signal\":\"other\",\"ok\":true}");
+    run(0, "signal nobody other --key=event");
+    assert_output("came after the job had ended");
     reserve();
     assert_ok(jobq_job_wait_for_any(job, (const char *[]){"approved"}, 1, 60000, &step, NULL));
     run(0, "show j --json");

@@ -56,6 +56,11 @@ def test_jobs_are_found_by_the_signal_they_await(
         assert [job["id"] for job in Api(server).get("jobs", signal=signal)["jobs"]] == expected
 
 
+def test_a_keyed_signal_reports_an_ended_job(server: Server, waiting: str) -> None:
+    assert Api(server).post(SIGNAL, waiting, name="a", key="event")["ok"] is True
+    assert Api(server).post(SIGNAL, "gone", name="a", key="event")["ok"] is False
+
+
 def test_a_signal_ends_the_wait(server: Server, queue: Queue, waiting: str) -> None:
     api = Api(server)
     for query in ({}, {"name": "approved", "body": b"{by"}, {"name": "a\n"}):

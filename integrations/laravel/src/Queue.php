@@ -234,17 +234,24 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      *
      * @param string $id the result of the job's jobId()
      * @param string|null $key makes the job ignore later signals with the same key
-     * @throws NotFound the job does not exist or is done
+     * @return bool false if the job has ended. A dead job still receives the signal if it is retried.
+     * @throws NotFound there is no key, and the job does not exist or is done
      */
-    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
     {
         $send = fn() => $this->send(
             fn(Native $producer) => $producer->signal($id, $name, $value, key: $key),
             traced: false,
         );
-        $this->shouldDispatchAfterCommit(null) && $this->container->bound('db.transactions')
-            ? $this->container['db.transactions']->addCallback($send)
-            : $this->defer($send) || $send();
+        if ($this->shouldDispatchAfterCommit(null) && $this->container->bound('db.transactions')) {
+            $this->container['db.transactions']->addCallback(static function () use ($send, &$result): void {
+                $result = $send();
+            });
+
+            return $result ?? true;
+        }
+
+        return $this->defer($send) || $send();
     }
 
     /**

@@ -23,9 +23,11 @@ final class QueueFake extends Base
     }
 
     /** Records the signal instead of sending it. */
-    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
     {
         $this->signals[] = compact('id', 'name', 'value');
+
+        return true;
     }
 
     /** @param (callable(mixed): bool)|null $accepts must return true for the signal's value */

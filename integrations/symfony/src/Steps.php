@@ -174,9 +174,11 @@ final class Steps
      *
      * @param string|Envelope $message the message's id, or the envelope that dispatch() returned
      * @param string|null $key makes the signal idempotent: a repetition with the same key is ignored
-     * @throws NotFound no jobqueue transport has the message, for example because it has been handled
+     * @return bool false if the message has been handled, has failed for good or was cancelled. A signal that waits for
+     *     a commit returns true.
+     * @throws NotFound there is no key, and no jobqueue transport has the message
      */
-    public function signal(string|Envelope $message, string $name, mixed $value = null, ?string $key = null): void
+    public function signal(string|Envelope $message, string $name, mixed $value = null, ?string $key = null): bool
     {
         $id = $message instanceof Envelope ? $message->last(TransportMessageIdStamp::class)?->getId() : $message;
         if (!is_string($id)) {
@@ -191,33 +193,36 @@ final class Steps
                 : ($now[$transport->storeKey] = $transport);
         }
         $send = static fn(Transport $transport) => $transport->signal($id, $name, $value, $key);
-        if ($error = self::sendToFirst(array_diff_key($now, $later), $send)) {
-            $later
-                ? $this->connections->afterCommit(
-                    static fn() => ($error = self::sendToFirst($later, $send)) && throw $error,
-                )
-                : throw $error;
+        $result = self::sendToFirst(array_diff_key($now, $later), $send);
+        // With a key, false can also mean that the message is in another store.
+        if ($later && ($key === null ? $result instanceof \Exception : $result !== true)) {
+            $result = true; // Outside a transaction, the callback replaces this at once.
+            $this->connections->afterCommit(static function () use ($later, $send, &$result): void {
+                is_bool($result = self::sendToFirst($later, $send)) || throw $result;
+            });
         }
+
+        return is_bool($result) ? $result : throw $result;
     }
 
     /**
-     * Returns null once a store has accepted the signal, and otherwise the error.
+     * Returns true once a store has returned true. Returns an error only if every store has thrown one.
      *
      * @param array<Transport> $transports
      */
-    private static function sendToFirst(array $transports, \Closure $send): ?\Exception
+    private static function sendToFirst(array $transports, \Closure $send): bool|\Exception
     {
         foreach ($transports as $transport) {
             try {
-                $send($transport);
-
-                return null;
+                if ($result = (bool) $send($transport)) {
+                    break;
+                }
             } catch (NotFound $error) {
-                continue;
+                $result ??= $error;
             }
         }
 
-        return $error ?? new LogicException('No transport has a DSN that starts with "jobqueue:".');
+        return $result ?? new LogicException('No transport has a DSN that starts with "jobqueue:".');
     }
 
     private function runsInPlace(): bool

@@ -304,3 +304,16 @@ def test_a_wait_takes_any_of_its_signals_and_a_key_drops_repetitions(app):
     )
     app.work_until_empty("async")
     assert app.notes() == [["no", 0], ["no", 2]]
+
+
+def test_a_keyed_signal_searches_every_store_and_does_not_throw(make_app):
+    with make_app(TRANSPORT) as app:
+        app.env["TEST_PLAIN_DSN"] += "?after_commit=true"
+        assert (
+            app.run(
+                """$send = fn ($to) => $this->steps->signal($to, 'go', key: 'event');
+            $sent = $this->bus->dispatch(new Run(''), [new Stamp\\TransportNamesStamp('plain')]);
+            return [$send($sent), $send('gone'), $this->db->transactional(fn () => $send('gone'))]"""
+            )
+            == [True, False, True]
+        )

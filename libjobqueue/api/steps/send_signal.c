@@ -17,15 +17,17 @@ static int defer_signal(jobq_queue *view, const char *id, const char *name, jobq
                         int64_t token)
 {
     jobq__buf message = {0};
+    bool is_dead = false;
     int rc = jobq__check_id(id, strlen(id)) < 0
                  ? JOBQ_ENOTFOUND
                  : jobq__deferred_encode_signal(&message, id, name, value, token);
 
     if (rc == 0)
-        rc = jobq__view_add_message(view, jobq__slice_text(id), jobq__slice(message.p, message.n));
+        rc = jobq__view_add_message(view, jobq__slice_text(id), jobq__slice(message.p, message.n),
+                                    &is_dead);
     jobq__buf_free(&message);
     if (rc != JOBQ_ENOTFOUND)
-        return rc;
+        return rc == 0 && is_dead ? JOBQ_SIGNAL_JOB_ENDED : rc;
     return jobq__error_set_subject(rc, id, strlen(id), "job \"%.200s\" does not exist or is done",
                                    id);
 }
@@ -45,10 +47,15 @@ int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_
         return rc;
     if (key && !*key)
         return jobq__error_invalid("key", "the key of signal \"%s\" must not be empty", name);
-    if (queue->parent)
-        return defer_signal(queue, id, name, value, token);
-    rc = jobq__deferred_await(queue->store, jobq__slice(NULL, 0));
-    rc = rc < 0 ? rc
-                : jobq__signal_deliver(queue->store, id, name, value, token, /* no_wait */ false);
-    return jobq__count_if_failed(queue, rc);
+    if (queue->parent) {
+        rc = defer_signal(queue, id, name, value, token);
+    } else {
+        if ((rc = jobq__deferred_await(queue->store, jobq__slice(NULL, 0))) >= 0)
+            rc = jobq__signal_deliver(queue->store, id, name, value, token, /* no_wait */ false);
+        jobq__count_if_failed(queue, rc);
+    }
+    if (rc != JOBQ_ENOTFOUND || !key)
+        return rc;
+    jobq__error_clear(); /* the sender may be repeating the signal that let the job finish */
+    return JOBQ_SIGNAL_JOB_ENDED;
 }

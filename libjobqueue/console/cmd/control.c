@@ -221,7 +221,7 @@ int jobq__cmd_cancel(jobq__cli *cli)
 
 /* ---- signal ---------------------------------------------------------------------------------- */
 
-static int send_signal(jobq__cli *cli, jobq_writer *writer)
+static int send_signal(jobq__cli *cli, jobq_writer *writer, bool *has_ended_out)
 {
     const jobq__arg_list *args = &cli->parsed.args;
     const char *json = args->count > 2 ? args->items[2] : "null";
@@ -234,10 +234,10 @@ static int send_signal(jobq__cli *cli, jobq_writer *writer)
                                jobq_error_message(jobq_error_last()));
     if ((code = jobq__cli_open(cli)) != 0)
         return code;
-    return jobq_queue_signal(cli->queue, args->items[0], args->items[1], value,
-                             cli->parsed.signal_key) < 0
-               ? jobq__cli_fail(cli)
-               : JOBQ__EXIT_OK;
+    code = jobq_queue_signal(cli->queue, args->items[0], args->items[1], value,
+                             cli->parsed.signal_key);
+    *has_ended_out = code == JOBQ_SIGNAL_JOB_ENDED;
+    return code < 0 ? jobq__cli_fail(cli) : JOBQ__EXIT_OK;
 }
 
 int jobq__cmd_signal(jobq__cli *cli)
@@ -245,17 +245,20 @@ int jobq__cmd_signal(jobq__cli *cli)
     enum { MAX_BYTES = 64 << 20 }; /* the library rejects oversized values */
     const char *const *args = cli->parsed.args.items;
     jobq_writer *writer = jobq_writer_new(MAX_BYTES);
-    const int code = writer ? send_signal(cli, writer) : jobq__cli_out_of_memory(cli);
+    bool has_ended = false;
+    const int code = writer ? send_signal(cli, writer, &has_ended) : jobq__cli_out_of_memory(cli);
 
     jobq_writer_free(writer);
     if (code == 0 && jobq__cli_prints_text(cli))
-        printf("%s: signal \"%s\" sent\n", jobq__cli_sanitize(cli, args[0]),
-               jobq__cli_sanitize(cli, args[1]));
+        printf("%s: signal \"%s\" %s\n", jobq__cli_sanitize(cli, args[0]),
+               jobq__cli_sanitize(cli, args[1]),
+               has_ended ? "came after the job had ended" : "sent");
     if (code == 0 && jobq__cli_prints_json(cli)) {
         jobq__json j = jobq__json_begin(stdout);
 
         jobq__json_string(&j, "id", args[0]);
         jobq__json_string(&j, "signal", args[1]);
+        jobq__json_bool(&j, "ok", !has_ended);
         jobq__json_close(&j, '}');
     }
     return code;

@@ -579,7 +579,7 @@ int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jo
     return end(&op);
 }
 
-int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message)
+int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message, bool *is_dead_out)
 {
     jobq_slice queue;
     operation op;
@@ -591,6 +591,7 @@ int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message
     run(&op, op.view->sql->job_queue_get);
     queue = value_at(&op, 0);
     if (queue.p && jobq__is_queue_name(queue)) {
+        *is_dead_out = integer_at(&op, 1) != 0;
         add_text(&op, queue);
         add_text(&op, id);
         add_bytes(&op, message);

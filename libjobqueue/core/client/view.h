@@ -25,6 +25,6 @@ int jobq__view_swap_key(jobq_queue *view, jobq_slice queue, jobq_kv change, jobq
 
 /* Appends a message with this id to the journal of the job's queue. Returns 0, JOBQ_ENOTFOUND
  * without an error message if the job is unknown or done, or another error code. */
-int jobq__view_add_message(jobq_queue *view, jobq_slice id, jobq_slice message);
+int jobq__view_add_message(jobq_queue *view, jobq_slice id, jobq_slice message, bool *is_dead_out);
 
 #endif

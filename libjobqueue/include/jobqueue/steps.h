@@ -104,10 +104,15 @@ JOBQ_API bool jobq_job_is_suspended(const jobq_job *job);
 
 /* ---- outside a handler ----------------------------------------------------------------------- */
 
+enum { JOBQ_SIGNAL_JOB_ENDED = 1 };
 /* Stores a signal for the job, before or during its wait. If the job has received a signal with
- * this name and idempotency `key` (NULL = none), nothing is stored. Returns 0, JOBQ_ENOTFOUND if
- * the job is unknown or done, JOBQ_ELIMIT, JOBQ_EPAYLOAD, JOBQ_EINVAL or a store error. @since
- * 0.1 */
+ * this name and idempotency `key` (NULL = none), nothing is stored. Returns 0, or:
+ *
+ *     JOBQ_SIGNAL_JOB_ENDED  the job is dead, and receives the signal only if it is retried; or
+ *                            there is a key, and the job is unknown or done
+ *     JOBQ_ENOTFOUND         there is no key, and the job is unknown or done
+ *
+ * Also returns JOBQ_ELIMIT, JOBQ_EPAYLOAD, JOBQ_EINVAL or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name,
                                jobq_step_value value, const char *key);
 

@@ -120,6 +120,8 @@ int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
 
         rc = jobq__signal_read_job(store, id, &batch, &job);
         rc = rc < 0 ? rc : try_delivery(store, &job, name, value, token, no_wait);
+        if (rc == 0 && (batch.first->state == JOBQ_DEAD || batch.first->state == JOBQ_DONE))
+            rc = JOBQ_SIGNAL_JOB_ENDED;
         jobq__batch_free(&batch);
     } while (rc == JOBQ_EEXISTS);
     return rc;

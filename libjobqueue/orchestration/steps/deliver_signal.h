@@ -13,8 +13,8 @@
  * or a store error. */
 int jobq__signal_read_job(jobq__store *store, const char *id, jobq_batch *batch,
                           jobq_attachments *out);
-/* Stores a valid signal for the job, and returns like jobq_queue_signal. Unless `token` is 0,
- * further calls with it store nothing. With `no_wait`, a locked job is JOBQ_EBUSY. */
+/* Stores a valid signal for the job, and returns like jobq_queue_signal without a key. Unless
+ * `token` is 0, further calls with it store nothing. With `no_wait`, a locked job is JOBQ_EBUSY. */
 int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
                          jobq_step_value value, int64_t token, bool no_wait);
 

@@ -333,10 +333,11 @@ final class Queue implements QueueInterface
      *
      * @param mixed $value any value that a payload can contain
      * @param string|null $key an idempotency key; repeating the signal with it has no effect
-     * @throws NotFound the job does not exist or is done
+     * @return bool false if the job has ended. A dead job still receives the signal if it is retried.
+     * @throws NotFound there is no key, and the job does not exist or is done
      * @throws PayloadException the value cannot be stored, or the job has too many unused signals
      */
-    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void {}
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool {}
 
     /**
      * Returns the job's stored steps in the order in which they began, and its unused signals. The job is waiting for the

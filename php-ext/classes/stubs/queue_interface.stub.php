@@ -24,7 +24,7 @@ interface QueueInterface
 
     public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
 
-    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void;
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool;
 
     public function cancel(string $id, bool $hard = false): bool;
 

@@ -83,8 +83,8 @@ class View:
     def _create_flow(self, flow: _Flow) -> str:
         return self.native()._store_flow(*flow, None, False)
 
-    def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> None:
-        self.native()._signal(id, name, value, key)
+    def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> bool:
+        return self.native()._signal(id, name, value, key)
 
     # These methods of Queue rely only on those above, and on _thread().call().
     push_many: Any = Queue.push_many

@@ -61,13 +61,13 @@ class JobHandle(str, Generic[R]):
         """Cancels the job; see Queue.cancel()."""
         return self._queue.cancel(self.id, hard)
 
-    def signal(self, name: str, value: Any = None, *, key: str | None = None) -> None:
+    def signal(self, name: str, value: Any = None, *, key: str | None = None) -> bool:
         """Sends a signal for the job's wait_for(name); see Queue.signal()."""
-        self._queue.signal(self.id, name, value, key=key)
+        return self._queue.signal(self.id, name, value, key=key)
 
-    async def asignal(self, name: str, value: Any = None, *, key: str | None = None) -> None:
+    async def asignal(self, name: str, value: Any = None, *, key: str | None = None) -> bool:
         """signal() for asyncio."""
-        await self._queue.asignal(self.id, name, value, key=key)
+        return await self._queue.asignal(self.id, name, value, key=key)
 
     def _require_tracked(self) -> None:
         if not self._tracked:

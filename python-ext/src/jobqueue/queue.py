@@ -497,18 +497,20 @@ class Queue(AdminMethods):
 
     # ---- durable steps -----------------------------------------------------------------------
 
-    def signal(self, id: str, name: str, value: Any = None, *, key: str | None = None) -> None:
+    def signal(self, id: str, name: str, value: Any = None, *, key: str | None = None) -> bool:
         """Stores a signal for Job.wait_for(name), before or during the wait, and wakes the job.
 
         The value is a payload value, or an instance of a type that tasks accept, such as a
-        dataclass. Raises NotFound if the job is unknown or done, and PayloadError if the value is
-        too large or the job has too many unused signals.
+        dataclass. Raises PayloadError if it is too large or the job has too many unused signals.
+
+        Returns False if the job has ended. A dead job still receives the signal if it is retried.
+        Without a `key`, an unknown or done job raises NotFound instead.
 
         A signal that repeats the name and `key` of an earlier one for this job is ignored.
         """
         if type(value).__module__ != "builtins":
             value = Conversion(f'signal "{name}"', "value", type(value), Scope(Queue)).encode(value)
-        self._signal(id, name, value, key)
+        return self._signal(id, name, value, key)
 
     # ---- asyncio -----------------------------------------------------------------------------
 

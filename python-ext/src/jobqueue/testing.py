@@ -149,9 +149,9 @@ class JobTester:
         self.worker.store_schedules()
         self.queue._advance_time(seconds)
 
-    def signal(self, id: str, name: str, value: Any = None, *, key: str | None = None) -> None:
+    def signal(self, id: str, name: str, value: Any = None, *, key: str | None = None) -> bool:
         """Sends a signal to a job, as Queue.signal() does. This runs no jobs."""
-        self.queue.signal(id, name, value, key=key)
+        return self.queue.signal(id, name, value, key=key)
 
     def run_pending(self, *, raise_errors: bool = True) -> int:
         """Runs the ready jobs of all queues, and the jobs that they push. Returns their number.

@@ -129,9 +129,9 @@ final class TracedQueue implements QueueInterface
         return $this->createFlow($this->target->graph(...), $jobs, $options);
     }
 
-    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): void
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
     {
-        $this->target->signal($id, $name, $value, $key);
+        return $this->target->signal($id, $name, $value, $key);
     }
 
     public function cancel(string $id, bool $hard = false): bool

@@ -255,5 +255,5 @@ PyObject *core_queue_signal(core_queue *self, PyObject *args)
     const jobq_step_value value = value_of(bytes);
     CORE_CALL(self, rc, jobq_queue_signal(self->queue, id.p, name.p, value, key));
     Py_DECREF(bytes);
-    return core_none_or_raise(self->state, rc);
+    return core_check(self->state, rc) ? PyBool_FromLong(rc != JOBQ_SIGNAL_JOB_ENDED) : NULL;
 }

@@ -158,15 +158,15 @@ class TransactionAwareQueue(Queue):
         self._on_commit(lambda: self._store_flow(*flow, id, False))
         return id
 
-    def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> None:
+    def _signal(self, id: str, name: str, value: Any, key: str | None, /) -> bool:
         # Outside a transaction, the Queue's own connection can report an unknown job.
         is_joined = self._joins and _in_transaction(connections[self._database])
         send = (self._target() if is_joined else super())._signal
         if self._must_wait():
             value = _core.decode(_core.encode(value))
             self._on_commit(lambda: send(id, name, value, key))
-        else:
-            send(id, name, value, key)
+            return True
+        return bool(send(id, name, value, key))
 
     # Django's transactions belong to a thread. sync_to_async() runs these methods in the thread
     # that called async_to_sync(), whereas Queue's async methods would use a thread of their own.

@@ -141,9 +141,9 @@ INSERT INTO ~.jobqueue_journal (queue, kind, mark, job_id, data)
 VALUES (?, {JOURNAL_MESSAGE}, {now}, ?, UNHEX(SUBSTRING(?, 3)));
 
 -- name: tx_job_queue_get
-SELECT CONVERT(queue USING utf8mb4) AS queue FROM ~.jobqueue_job
-WHERE id = ? AND state_or_worker <> {STATE_DONE}
+SELECT CONVERT(queue USING utf8mb4) AS queue, state_or_worker = {STATE_DEAD} AS is_dead
+FROM ~.jobqueue_job WHERE id = ? AND state_or_worker <> {STATE_DONE}
 UNION ALL
-SELECT CONVERT(queue USING utf8mb4) FROM ~.jobqueue_journal FORCE INDEX (jobqueue_journal_job)
+SELECT CONVERT(queue USING utf8mb4), 0 FROM ~.jobqueue_journal FORCE INDEX (jobqueue_journal_job)
 WHERE kind = {JOURNAL_MESSAGE} AND job_id = ?
 LIMIT 1;

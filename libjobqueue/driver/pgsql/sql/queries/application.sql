@@ -73,7 +73,7 @@ SELECT result FROM @.add_message(:queue::text, :id::text, :data::text::bytea);
 
 -- name: tx_job_queue_get
 -- params: id, message_id
-SELECT queue FROM @.job WHERE id = :id::text AND state <> {DONE}
+SELECT queue, (state = {DEAD})::int AS is_dead FROM @.job WHERE id = :id::text AND state <> {DONE}
 UNION ALL
-SELECT queue FROM @.journal WHERE kind = {JOURNAL_MESSAGE} AND id = :message_id::text
+SELECT queue, 0 FROM @.journal WHERE kind = {JOURNAL_MESSAGE} AND id = :message_id::text
 LIMIT 1;

@@ -101,8 +101,9 @@ INSERT INTO jobqueue_journal (queue, kind, mark, job_id, data) VALUES (
 
 -- name: tx_job_queue_get
 -- params: id, message_id
-SELECT name FROM jobqueue_queue WHERE id IN (
-    SELECT queue FROM jobqueue_job WHERE id = CAST(:id AS TEXT) AND state <> {DONE}
+SELECT (SELECT name FROM jobqueue_queue WHERE id = found.queue) AS name, is_dead FROM (
+    SELECT queue, state = {DEAD} AS is_dead FROM jobqueue_job
+    WHERE id = CAST(:id AS TEXT) AND state <> {DONE}
     UNION ALL
-    SELECT queue FROM jobqueue_journal
-    WHERE kind = {JOURNAL_MESSAGE} AND job_id = CAST(:message_id AS TEXT));
+    SELECT queue, 0 FROM jobqueue_journal
+    WHERE kind = {JOURNAL_MESSAGE} AND job_id = CAST(:message_id AS TEXT)) AS found;
