@@ -66,7 +66,10 @@ trait HasSteps
         $run = static fn(Step $step) => StepValue::pack($takesStep ? $function($step) : $function());
         $job = Job::of($this);
 
-        return StepValue::unpack($job ? $job->step($name, $run, $tries, $backoff) : InPlaceSteps::step($name, $run));
+        return StepValue::unpack(
+            $name,
+            $job ? $job->step($name, $run, $tries, $backoff) : InPlaceSteps::step($name, $run),
+        );
     }
 
     /**
@@ -154,7 +157,7 @@ trait HasSteps
             [$children[$key], $isLaravel[$key]] = [$parent?->child($name, $job) ?? $job, is_object($job)];
         }
         $unpack = static fn(array $results) => collect($results)
-            ->map(fn($value, $key) => $isLaravel[$key] ? StepValue::unpack($value) : $value)
+            ->map(fn($value, $key) => $isLaravel[$key] ? StepValue::unpack($name, $value) : $value)
             ->all();
         try {
             return $unpack(

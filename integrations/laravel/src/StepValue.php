@@ -5,11 +5,15 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use GuzzleHttp\Psr7;
 use Illuminate\Broadcasting\PendingBroadcast;
 use Illuminate\Foundation\Bus\PendingDispatch;
+use Illuminate\Http\Client\ConnectionException;
+use Illuminate\Http\Client\RequestException;
+use Illuminate\Http\Client\Response;
 use Illuminate\Mail\SentMessage;
+use Illuminate\Process\ProcessResult;
 use Illuminate\Support\Collection;
-use JobQueue\InvalidStepValue;
 
 /**
  * Converts the result of a step or child to and from its stored form. Plain values stay readable, and objects are
@@ -21,49 +25,89 @@ use JobQueue\InvalidStepValue;
 final class StepValue
 {
     private const KEY = 'laravel:serialized';
+    private const UNSTORED = 'laravel:unstored';
 
-    public static function pack(mixed $value): mixed
+    /** A download must not use up the space for a job's steps. */
+    private const MAX_BODY_BYTES = 2 << 20;
+
+    /** An instance is stored instead of an object that unpack() has to construct again. */
+    private function __construct(private readonly string $class, private readonly array $arguments) {}
+
+    /** Never throws, because the step has succeeded. */
+    public static function pack(mixed $result): mixed
     {
-        $value = self::withoutMessages($value);
         try {
-            return self::isPlain($value) ? $value : [self::KEY => base64_encode(serialize($value))];
-        } catch (\Exception $e) {
-            throw new InvalidStepValue(
-                'A result of type ' .
-                    get_debug_type($value) .
-                    " cannot be stored: {$e->getMessage()}. Return an id instead.",
-            );
+            if (self::isPlain($value = self::map($result, self::reduce(...)))) {
+                return $value;
+            }
+            // These would be stored with the request's credentials, and without a body.
+            if (preg_match('/O:\d+:"GuzzleHttp.Psr7.(Request|Response|Stream)"/', $serialized = serialize($value))) {
+                throw new \DomainException('an HTTP response can only be in an array or collection');
+            }
+
+            return [self::KEY => base64_encode($serialized)];
+        } catch (\Throwable $e) {
+            return [self::UNSTORED => get_debug_type($result) . ": {$e->getMessage()}"];
         }
     }
 
     /** Only for what pack() has returned. A signal or the result of a named job could instantiate any class. */
-    public static function unpack(mixed $stored): mixed
+    public static function unpack(string $step, mixed $stored): mixed
     {
-        return is_array($stored) && isset($stored[self::KEY])
-            ? unserialize(base64_decode($stored[self::KEY]))
-            : $stored;
+        return match (true) {
+            isset($stored[self::KEY]) => self::map(unserialize(base64_decode($stored[self::KEY])), self::restore(...)),
+            isset($stored[self::UNSTORED]) => new UnstoredResult($step, $stored[self::UNSTORED]),
+            default => $stored,
+        };
     }
 
     private static function isPlain(mixed $value): bool
     {
         return is_array($value)
-            ? !isset($value[self::KEY]) && collect($value)->every(self::isPlain(...))
+            ? collect($value)->every(fn($item, $key) => !str_starts_with("$key", 'laravel:') && self::isPlain($item))
             : !is_object($value);
     }
 
-    /**
-     * A pending object sends when it is destroyed, and so would each restored copy. A sent mail holds its attachments.
-     */
-    private static function withoutMessages(mixed $value): mixed
+    private static function map(mixed $value, \Closure $convert): mixed
     {
         return match (true) {
-            $value instanceof PendingDispatch,
-            $value instanceof PendingBroadcast,
-            $value instanceof SentMessage
-                => null,
-            $value instanceof Collection => (clone $value)->transform(self::withoutMessages(...)),
-            is_array($value) => array_map(self::withoutMessages(...), $value),
+            $value instanceof Collection => (clone $value)->transform(fn($item) => self::map($item, $convert)),
+            is_array($value) => array_map(fn($item) => self::map($item, $convert), $value),
+            default => $convert($value),
+        };
+    }
+
+    private static function reduce(mixed $value): mixed
+    {
+        return match (true) {
+            // A pending object sends when it is destroyed, and so would each restored copy.
+            $value instanceof PendingDispatch, $value instanceof PendingBroadcast => null,
+            $value instanceof SentMessage => null, // It holds its attachments.
+            $value instanceof ProcessResult => new StoredProcessResult(
+                $value->exitCode(),
+                $value->output(),
+                $value->errorOutput(),
+            ),
+            // Http::pool() returns its exceptions.
+            $value instanceof ConnectionException => new self(ConnectionException::class, [$value->getMessage()]),
+            $value instanceof RequestException => new self(RequestException::class, [self::reduce($value->response)]),
+            $value instanceof Response => new self(Response::class, [self::reduce($value->toPsrResponse())]),
+            $value instanceof Psr7\Response => new self(Psr7\Response::class, [
+                $value->getStatusCode(),
+                $value->getHeaders(),
+                $value->getBody()->isSeekable() && $value->getBody()->getSize() <= self::MAX_BODY_BYTES
+                    ? (string) $value->getBody()
+                    : throw new \LengthException('the body is streamed or larger than 2 MiB'),
+                $value->getProtocolVersion(),
+                $value->getReasonPhrase(),
+            ]),
+            is_resource($value) => throw new \DomainException('a resource cannot be serialized'),
             default => $value,
         };
+    }
+
+    private static function restore(mixed $value): mixed
+    {
+        return $value instanceof self ? new $value->class(...array_map(self::restore(...), $value->arguments)) : $value;
     }
 }

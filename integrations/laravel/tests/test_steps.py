@@ -191,18 +191,18 @@ def test_misuse_and_timeouts_fail_clearly(app):
         """
         dispatch(durable('transaction', fn ($job) => DB::transaction(fn () => $job->step('s', fn () => record('ran'))), tries: 1));
         dispatch(durable('queue', fn ($job) => $job->call('c', 'label.print'), tries: 1));
-        dispatch(durable('value', fn ($job) => $job->step('s', fn () => STDIN), tries: 3));
+        dispatch(durable('value', fn ($job) => $job->step('s', fn () => STDIN)->read(), tries: 3));
         dispatch(durable('timeout', fn ($job) => $job->waitFor('never', timeout: 0), tries: 3));
         """
     )
     work_until(app, "timeout failed: SignalTimedOut")
 
     assert "ran" not in app.notes() and "timeout 2" not in app.notes()
-    assert "value failed: StepFailed" in app.notes() and "value 2" not in app.notes()
+    assert "value failed: InvalidStepValue" in app.notes() and "value 2" not in app.notes()
     assert app.failed_jobs() == [
         "LogicException",
         "InvalidArgumentException",
-        "StepFailed",
+        "InvalidStepValue",
         "SignalTimedOut",
     ]
     assert "transaction" in app.query("SELECT exception FROM failed_jobs")[0].splitlines()[0]

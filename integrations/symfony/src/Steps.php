@@ -95,7 +95,7 @@ final class Steps
         };
 
         /** @var T */
-        return $values->unpack($this->job()->step($name, $run, $tries ?? 0, $backoff));
+        return $values->unpack($name, $this->job()->step($name, $run, $tries ?? 0, $backoff));
     }
 
     /** Suspends the message until $seconds after it first reached this step. */
@@ -160,9 +160,9 @@ final class Steps
             }
         };
         try {
-            return self::unpack($this->job()->callAll($name, $children(), $within), $transports);
+            return self::unpack($name, $this->job()->callAll($name, $children(), $within), $transports);
         } catch (ChildFailed $e) {
-            $e->results = self::unpack($e->results, $transports);
+            $e->results = self::unpack($name, $e->results, $transports);
 
             throw $e;
         }
@@ -283,10 +283,10 @@ final class Steps
      * @param array<Transport> $transports those of the children, by key
      * @return array<TKey, mixed>
      */
-    private static function unpack(array $results, array $transports): array
+    private static function unpack(string $name, array $results, array $transports): array
     {
         foreach ($results as $key => $result) {
-            $results[$key] = $transports[$key]->stepValues()->unpack($result);
+            $results[$key] = $transports[$key]->stepValues()->unpack($name, $result);
         }
 
         return $results;

@@ -6,7 +6,6 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use JobQueue\DuplicateJob;
-use JobQueue\InvalidStepValue;
 use JobQueue\Job;
 use JobQueue\JobInfo;
 use JobQueue\LeaseLost;
@@ -391,7 +390,7 @@ final class Transport implements
                 $stamp->inPool => $job->delete(),
                 default => $job->done($stamp->result),
             };
-        } catch (PayloadException | InvalidStepValue $e) {
+        } catch (PayloadException $e) {
             $job->fail($e);
         }
     }

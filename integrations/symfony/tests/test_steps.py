@@ -125,7 +125,7 @@ def test_misuse_fails_with_a_clear_error(make_app):
         f"{message(CHARGE)}, new Stamp\\BusNameStamp('transactional')": "without the middleware doctrine_transaction",
         message("$this->steps->sleep('a', 0)", CHARGE): "only one handler of a message",
         message(deferred): 'Step "mail" cannot dispatch App\\Run with DispatchAfterCurrentBusStamp',
-        message("$this->steps->step('file', fn () => STDIN)"): 'step "file" ran, but its value',
+        message("$this->steps->step('file', fn () => STDIN)->read()"): 'Step "file" succeeded, but',
         child("sync"): 'is routed to "sync"',
         child("plain"): "with the same store as its parent",
     }
@@ -317,3 +317,10 @@ def test_a_keyed_signal_searches_every_store_and_does_not_throw(make_app):
             )
             == [True, False, True]
         )
+
+
+def test_a_handler_can_ignore_a_result_that_cannot_be_stored(make_app):
+    handler = "$this->note($this->steps->step('a', fn () => [7, fn () => 1])[0])"
+    with make_app(TRANSPORT) as app:
+        in_memory(app, f"$send({message(handler)}); $this->runner->run()")
+        assert (app.notes(), errors(app)) == ([7], [])

@@ -5,7 +5,6 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Steps;
 
-use JobQueue\InvalidStepValue;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
@@ -19,19 +18,26 @@ use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
 final class StepValues
 {
     private const OBJECT = 'symfony:object';
+    private const UNSTORED = 'symfony:unstored';
 
-    /** Marks an array of the application that has one of these two keys, so that outside data is never unserialized. */
+    /** Marks an array of the application that has one of these keys, so that outside data is never unserialized. */
     private const ESCAPED = 'symfony:array';
+
+    /** The Serializer component would call their getters, which return the request's headers and the environment. */
+    private const REFUSED = ['Symfony\Contracts\HttpClient\ResponseInterface', 'Symfony\Component\Process\Process'];
 
     public function __construct(private readonly SerializerInterface $serializer) {}
 
-    /** @throws InvalidStepValue the serializer refuses an object */
+    /** Never throws, because the step has succeeded. */
     public function pack(mixed $value): mixed
     {
         if (is_array($value)) {
             $value = array_map($this->pack(...), $value);
 
-            return isset($value[self::OBJECT]) || isset($value[self::ESCAPED]) ? [self::ESCAPED => $value] : $value;
+            return preg_grep('/^symfony:/', array_keys($value)) ? [self::ESCAPED => $value] : $value;
+        }
+        if (is_resource($value) || array_filter(self::REFUSED, static fn(string $class) => $value instanceof $class)) {
+            return [self::UNSTORED => get_debug_type($value) . ' cannot be serialized'];
         }
         try {
             return is_object($value)
@@ -41,21 +47,20 @@ final class StepValues
                 ]
                 : $value;
         } catch (\Throwable $e) {
-            throw new InvalidStepValue(
-                sprintf('Cannot store a result of type %s: %s', get_debug_type($value), $e->getMessage()),
-                0,
-                $e,
-            );
+            return [self::UNSTORED => get_debug_type($value) . ": {$e->getMessage()}"];
         }
     }
 
-    public function unpack(mixed $value): mixed
+    public function unpack(string $step, mixed $value): mixed
     {
         if (!is_array($value)) {
             return $value;
         }
+        if (is_string($value[self::UNSTORED] ?? null)) {
+            return new UnstoredResult($step, $value[self::UNSTORED]);
+        }
         if (!isset($value[self::OBJECT])) {
-            return array_map($this->unpack(...), (array) ($value[self::ESCAPED] ?? $value));
+            return array_map(fn($item) => $this->unpack($step, $item), (array) ($value[self::ESCAPED] ?? $value));
         }
         /** @var array{body: string, headers?: array<string, string>} $encoded */
         $encoded = $value[self::OBJECT];
