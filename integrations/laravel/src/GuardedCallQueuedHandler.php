@@ -9,6 +9,7 @@ use Illuminate\Contracts\Bus\Dispatcher;
 use Illuminate\Contracts\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Contracts\Queue\ShouldBeUniqueUntilProcessing;
+use Illuminate\Database\Eloquent\ModelNotFoundException;
 use Illuminate\Queue\CallQueuedHandler;
 
 /**
@@ -24,15 +25,15 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         Dispatcher $dispatcher,
         Container $container,
         private readonly TransactionGuard $transactions,
+        private readonly Job $job,
     ) {
         parent::__construct($dispatcher, $container);
         // The call of the bus is the only step that Laravel takes between the middleware and handle().
-        $this->dispatcher = new class ($dispatcher, $transactions) {
-            public Job $job;
-
+        $this->dispatcher = new class ($dispatcher, $transactions, $job) {
             public function __construct(
                 private readonly Dispatcher $bus,
                 private readonly TransactionGuard $transactions,
+                private readonly Job $job,
             ) {}
 
             public function __call(string $method, array $arguments): mixed
@@ -50,9 +51,41 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         };
     }
 
+    /** A step may have deleted a model. The job continues with that property unset, so that reading it throws. */
+    protected function getCommand(array $data)
+    {
+        try {
+            return parent::getCommand($data);
+        } catch (ModelNotFoundException $e) {
+            throw_unless(method_exists($data['commandName'], 'restoreModel') && $this->job->hasStoredSteps(), $e);
+        }
+        $serialized = str_starts_with($data['command'], 'O:') ? $data['command'] : decrypt($data['command']);
+        $command = (new \ReflectionClass($data['commandName']))->newInstanceWithoutConstructor();
+        // Without its class name, the object is the array that SerializesModels has made.
+        foreach (unserialize(preg_replace('/^O:\d+:"[^"]+"/', 'a', $serialized)) as $key => $value) {
+            try {
+                $command->__unserialize([$key => $value]);
+            } catch (ModelNotFoundException) {
+                $property = new \ReflectionProperty($command, last(explode("\0", $key)));
+                $unset = function (string $name): void {
+                    unset($this->$name);
+                };
+                $unset->bindTo($command, $property->class)($property->name);
+                logger()->warning("$property->class::\$$property->name is unset, because its model has been deleted.");
+            }
+        }
+
+        return $command;
+    }
+
+    /** deleteWhenMissingModels must not discard a job that has done a part of its work. */
+    protected function handleModelNotFound(JobContract $job, $e)
+    {
+        return $this->job->hasStoredSteps() ? $job->fail($e) : parent::handleModelNotFound($job, $e);
+    }
+
     protected function dispatchThroughMiddleware(JobContract $job, $command)
     {
-        $this->dispatcher->job = $job;
         $result = parent::dispatchThroughMiddleware($job, $command);
         $job->checkTransactions();
 
@@ -65,9 +98,13 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
      */
     protected function ensureUniqueJobLockIsReleased($command)
     {
-        $job =
-            $command instanceof ShouldBeUniqueUntilProcessing && Job::hasSteps($command) ? $command->job ?? null : null;
-        if (!($job instanceof Job) || !$job->hasStoredSteps()) {
+        if (
+            !(
+                $command instanceof ShouldBeUniqueUntilProcessing &&
+                Job::hasSteps($command) &&
+                $this->job->hasStoredSteps()
+            )
+        ) {
             parent::ensureUniqueJobLockIsReleased($command);
         }
     }

@@ -18,6 +18,7 @@ use JobQueue\ChildFailed;
 use JobQueue\InvalidStepValue;
 use JobQueue\Job as Native;
 use JobQueue\LeaseLost;
+use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\PayloadException;
 use JobQueue\SignalTimedOut;
@@ -197,7 +198,11 @@ final class Job extends Base implements JobContract
     /** @internal Whether an earlier run has stored a step. */
     public function hasStoredSteps(): bool
     {
-        return collect($this->driver->native()->steps($this->native->id))->contains('kind', '!==', 'signal');
+        try {
+            return collect($this->driver->native()->steps($this->native->id))->contains('kind', '!==', 'signal');
+        } catch (NotFound) {
+            return false; // A failed job without steps has been deleted when failed() is called.
+        }
     }
 
     /** Whether a step has ended this run, so that the job continues later. */
@@ -361,9 +366,9 @@ final class Job extends Base implements JobContract
     /** An application that binds its own CallQueuedHandler keeps it. */
     protected function resolve($class)
     {
-        $isStockHandler = $class === CallQueuedHandler::class && !$this->container->bound($class);
-
-        return parent::resolve($isStockHandler ? GuardedCallQueuedHandler::class : $class);
+        return $class === CallQueuedHandler::class && !$this->container->bound($class)
+            ? $this->container->make(GuardedCallQueuedHandler::class, ['job' => $this])
+            : parent::resolve($class);
     }
 
     /**

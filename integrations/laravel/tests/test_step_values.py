@@ -38,3 +38,22 @@ def test_unserializable_result_throws_only_when_it_is_used(app):
     app.work()
     assert ["[rows] succeeded" in n and "LazyCollection" in n for n in app.notes()] == [True] * 4
     assert app.failed_jobs() == []
+
+
+CLOSE_ACCOUNT = r"""
+    $user = fn ($name) => App\Models\User::create(['name' => $name, 'email' => $name, 'password' => 'x']);
+    Fixtures\CloseAccountJob::dispatch($user('a'), $user('b'));
+"""
+
+
+def test_job_continues_until_it_reads_its_deleted_model(app):
+    app.php(CLOSE_ACCOUNT)
+    app.start_worker()
+    app.wait_for("failed")
+    assert app.notes() == [2, "failed"] and "$user is unset" in app.log()
+
+
+def test_missing_model_deletes_a_job_that_has_not_begun(app):
+    app.php(CLOSE_ACCOUNT + "DB::table('users')->delete();")
+    app.work()
+    assert app.notes() == app.failed_jobs() == []
