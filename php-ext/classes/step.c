@@ -349,13 +349,36 @@ ZEND_METHOD(JobQueue_Job, step)
 ZEND_METHOD(JobQueue_Step, __construct)
 {
     zend_string *name;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
+    zval *cursor = &EG(uninitialized_zval);
+    zend_long failures = 0;
+    ZEND_PARSE_PARAMETERS_START(1, 3)
         Z_PARAM_STR(name)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_ZVAL(cursor)
+        Z_PARAM_LONG(failures)
     ZEND_PARSE_PARAMETERS_END();
     zend_update_property_str(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("name"), name);
-    zend_update_property_null(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("cursor"));
-    zend_update_property_long(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("failures"), 0);
+    zend_update_property(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("cursor"), cursor);
+    zend_update_property_long(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("failures"), failures);
     PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS))->is_detached = !EG(exception);
+}
+
+ZEND_METHOD(JobQueue_Step, encode)
+{
+    zval *value;
+    zend_string *bytes;
+    if (zend_parse_parameters(ZEND_NUM_ARGS(), "z", &value) == SUCCESS &&
+        (bytes = php_jobq_encode_string(value, "payload"))) {
+        RETURN_STR(bytes);
+    }
+}
+
+ZEND_METHOD(JobQueue_Step, decode)
+{
+    zend_string *bytes;
+    if (zend_parse_parameters(ZEND_NUM_ARGS(), "S", &bytes) == SUCCESS) {
+        decode(NULL, value_of(bytes), return_value);
+    }
 }
 
 ZEND_METHOD(JobQueue_Step, checkpoint)
@@ -367,6 +390,7 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
     step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS));
     if (self->is_detached) {
         php_jobq_assign(OBJ_PROP_NUM(&self->std, P_CURSOR), cursor);
+        ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), 0);
     } else if (!self->job) {
         php_jobq_throw_logic("checkpoint() cannot be called after the step has ended");
     } else if (store(self, cursor, jobq_job_step_checkpoint, &stored) == SUCCESS) {

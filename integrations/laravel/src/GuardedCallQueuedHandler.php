@@ -44,7 +44,10 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
                     return $call();
                 }
                 $result = $this->transactions->aroundHandle(fn() => $this->job->native()->untilSuspended($call));
-                $this->job->result = $this->job->native()->flowId === null ? null : StepValue::pack($result);
+                $packed = $this->job->native()->flowId === null ? null : StepValue::pack($result);
+                $this->job->result = Job::isEncrypted($this->job->payload())
+                    ? EncryptedStep::encrypt($packed)
+                    : $packed;
 
                 return $result;
             }

@@ -99,12 +99,15 @@ trait HasSteps
      */
     public function waitForAny(array $names, \DateTimeInterface|\DateInterval|int|float|null $timeout = null): array
     {
-        return Job::of($this)?->forSteps()->waitForAny($names, Job::toSeconds($timeout)) ??
+        $list = implode(', ', $names);
+        $job =
+            Job::of($this) ??
             throw new SignalTimedOut(
-                'The wait for [' .
-                    implode(', ', $names) .
-                    '] timed out at once, because the job runs without a worker.',
+                "The wait for [$list] timed out at once, because no jobqueue worker runs the job.",
             );
+        [$name, $value] = $job->forSteps()->waitForAny($names, Job::toSeconds($timeout));
+
+        return [$name, EncryptedStep::decrypt($value)];
     }
 
     /**

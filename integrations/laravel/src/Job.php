@@ -119,6 +119,12 @@ final class Job extends Base implements JobContract
             method_exists($command, 'assignJobId');
     }
 
+    /** @internal Whether Laravel has encrypted the command in this decoded payload. */
+    public static function isEncrypted(mixed $payload): bool
+    {
+        return isset($payload['data']['commandName']) && !str_starts_with($payload['data']['command'], 'O:');
+    }
+
     /** @internal */
     public static function toSeconds(\DateTimeInterface|\DateInterval|int|float|null $duration): int|float|null
     {
@@ -156,6 +162,10 @@ final class Job extends Base implements JobContract
             explode(',', (string) ($this->backoff() ?? $this->driver->workerBackoff)),
         );
 
+        if (self::isEncrypted($this->payload())) {
+            $function = static fn(Step $step) => EncryptedStep::encrypt($function(new EncryptedStep($step)));
+        }
+
         return $this->forSteps()->step(
             $name,
             function (Step $step) use ($function): mixed {
@@ -184,7 +194,7 @@ final class Job extends Base implements JobContract
     public function child(string $step, mixed $job): array
     {
         if (is_object($job)) {
-            return $this->driver->childItem($job, $this->queue);
+            return $this->driver->childItem($job, $this->queue, self::isEncrypted($this->payload()));
         }
 
         return is_array($job) && isset($job['queue'])

@@ -9,6 +9,7 @@ use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
 use Illuminate\Contracts\Queue\ShouldQueue;
+use Illuminate\Database\Connection;
 use Illuminate\Database\DetectsLostConnections;
 use Illuminate\Events\CallQueuedListener;
 use Illuminate\Queue\Attributes\Connection as ConnectionAttribute;
@@ -22,6 +23,7 @@ use JobQueue\DuplicateJob;
 use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
+use JobQueue\State;
 
 /** Laravel's queue driver for a jobqueue store. Laravel's JSON payload is stored unchanged, as a string. */
 final class Queue extends Base implements QueueContract, ClearableQueue
@@ -52,6 +54,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /** @internal The worker's --backoff, for the steps of jobs that have none of their own. */
     public mixed $workerBackoff = 0;
+
+    /** @var array<string, bool> whether each job with steps that an open transaction has dispatched is encrypted */
+    private array $uncommitted = [];
 
     private ?TracedQueue $traced = null;
     private bool $limitsStored = false;
@@ -239,19 +244,31 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
     {
+        // The store's own connection cannot read the job if this process has locked SQLite, or has not committed it.
+        $db = $this->joinedConnection();
+        $isLocked = $db?->getDriverName() === 'sqlite' && SharedDatabase::isInTransaction($db);
+        $isHidden = $isLocked || isset($this->uncommitted[$id]);
+        $job = $isHidden ? null : $this->native()->find($id);
+        $isEncrypted = is_string($job?->payload) && Job::isEncrypted(json_decode($job->payload, true));
+        // Outside data that looks encrypted must arrive as it is.
+        if (
+            ($this->uncommitted[$id] ?? $isLocked) ||
+            $isEncrypted ||
+            (is_array($value) && isset($value[StepValue::ENCRYPTED]))
+        ) {
+            $value = EncryptedStep::encrypt($value);
+        }
         $send = fn() => $this->send(
             fn(Native $producer) => $producer->signal($id, $name, $value, key: $key),
             traced: false,
         );
         if ($this->shouldDispatchAfterCommit(null) && $this->container->bound('db.transactions')) {
-            $this->container['db.transactions']->addCallback(static function () use ($send, &$result): void {
-                $result = $send();
-            });
-
-            return $result ?? true;
+            $this->container['db.transactions']->addCallback($send);
+        } elseif (!$this->defer($send)) {
+            return $send();
         }
 
-        return $this->defer($send) || $send();
+        return $job ? !in_array($job->state, [State::Done, State::Dead]) : $isHidden;
     }
 
     /**
@@ -275,7 +292,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      * @internal
      * @return array<mixed> the name, the payload and the push options
      */
-    public function childItem(object $job, string $parentQueue): array
+    public function childItem(object $job, string $parentQueue, bool $parentIsEncrypted): array
     {
         if (!($job instanceof ShouldQueue)) {
             throw new \InvalidArgumentException(
@@ -297,6 +314,10 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $this->declared($job, QueueAttribute::class, 'queue') ??
             (($hasRoutes ? $this->resolveQueueFromQueueRoute($job) : null) ?? $parentQueue);
         $message = $this->message($this->createPayload($job, $this->getQueue($queue)), $queue, delay: 0);
+        if ($parentIsEncrypted && !Job::isEncrypted($fields = json_decode($message['payload'], true))) {
+            $fields['data']['command'] = encrypt($fields['data']['command']);
+            $message['payload'] = json_encode($fields, JSON_UNESCAPED_UNICODE);
+        }
         $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
 
         return [$message['job'], $message['payload']] +
@@ -408,11 +429,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     protected function withCreatePayloadHooks($queue, array $payload)
     {
         $job = is_array($payload['data']) ? $payload['data']['command'] ?? null : null;
+        if (is_object($job) && Job::hasSteps($job)) {
+            $id = $payload['uuid'] = $job->assignJobId();
+            $this->uncommitted[$id] = $this->jobShouldBeEncrypted($job);
+            $this->container['db.transactions']->addCallback(fn() => Arr::forget($this->uncommitted, $id));
+        }
 
-        return parent::withCreatePayloadHooks(
-            $queue,
-            is_object($job) && Job::hasSteps($job) ? ['uuid' => $job->assignJobId()] + $payload : $payload,
-        );
+        return parent::withCreatePayloadHooks($queue, $payload);
     }
 
     protected function raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay)
@@ -447,11 +470,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         $native = $this->native();
         $producer = $traced && $this->tracing ? ($this->traced ??= new TracedQueue($native)) : $native;
-        if (
-            $this->emulatesDatabase ||
-            $this->hasSeparateFile ||
-            !($connection = $this->container->make(SharedDatabase::class)->connection($native, $this->database))
-        ) {
+        if (!($connection = $this->joinedConnection())) {
             return $push($producer, false);
         }
         $inTransaction = SharedDatabase::isInTransaction($connection);
@@ -466,6 +485,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
             return $push($producer->using($connection->getPdo()), true);
         }
+    }
+
+    private function joinedConnection(): ?Connection
+    {
+        $native = $this->native();
+
+        return $this->emulatesDatabase || $this->hasSeparateFile
+            ? null
+            : $this->container->make(SharedDatabase::class)->connection($native, $this->database);
     }
 
     /** Advances the clock of a store in memory by as much as travel() has advanced Laravel's. */

@@ -24,6 +24,7 @@ use Illuminate\Support\Collection;
  */
 final class StepValue
 {
+    public const ENCRYPTED = 'laravel:encrypted';
     private const KEY = 'laravel:serialized';
     private const UNSTORED = 'laravel:unstored';
 
@@ -55,6 +56,7 @@ final class StepValue
     public static function unpack(string $step, mixed $stored): mixed
     {
         return match (true) {
+            isset($stored[self::ENCRYPTED]) => self::unpack($step, EncryptedStep::decrypt($stored)),
             isset($stored[self::KEY]) => self::map(unserialize(base64_decode($stored[self::KEY])), self::restore(...)),
             isset($stored[self::UNSTORED]) => new UnstoredResult($step, $stored[self::UNSTORED]),
             default => $stored,

@@ -57,3 +57,39 @@ def test_missing_model_deletes_a_job_that_has_not_begun(app):
     app.php(CLOSE_ACCOUNT + "DB::table('users')->delete();")
     app.work()
     assert app.notes() == app.failed_jobs() == []
+
+
+@pytest.mark.parametrize("database", [None, "sqlite", "postgres"])
+def test_encrypted_job_stores_no_plain_values(app, database):
+    if database:
+        app.use_database(database)
+    app.php(
+        r"""
+        $job = new Fixtures\EncryptedStepsJob();
+        DB::transaction(fn () => [Bus::dispatch($job), Queue::signal($job->jobId(), 'early', 'secret 1')]);
+        DB::transaction(fn () => [Bus::dispatch(job('other')), Queue::signal($job->jobId(), 'late', 'secret 2')]);
+        Queue::connection()->native()->signal($job->jobId(), 'plain', ['laravel:serialized' => 'x']);
+        """
+    )
+    app.start_worker()
+    app.wait_for("finished")
+    secrets = [f"secret {name}" for name in ("object", "cursor 2", "child", 1, 2)]
+    assert [*secrets, {"laravel:serialized": "x"}] in app.notes()
+    assert b"secret" not in stored_bytes(app)
+
+
+@pytest.mark.parametrize("after_commit", [False, True])
+def test_keyed_signal_in_a_transaction_reports_an_ended_job(app, after_commit):
+    if not after_commit:
+        app.use_database("sqlite")
+    app.configure({"queue.connections.tested.after_commit": after_commit})
+    app.php(
+        r"""
+        $send = fn ($id) => record(Queue::signal($id, 'go', key: 'event'));
+        $job = new Fixtures\ResultsJob('process');
+        DB::transaction(fn () => [Bus::dispatch($job), $send($job->jobId())]);
+        Queue::connection()->native()->cancel($job->jobId());
+        DB::transaction(fn () => [$send($job->jobId()), $send('gone')]);
+        """
+    )
+    assert app.notes() == [True, False, False]

@@ -12,7 +12,7 @@ namespace JobQueue;
  * @not-serializable
  * @since 0.1
  */
-final class Step
+class Step
 {
     public readonly string $name;
     /** The value of the last checkpoint() in this or an earlier run, or null if there is none. */
@@ -21,7 +21,13 @@ final class Step
     public readonly int $failures;
 
     /** Creates a step that stores nothing, for calling a step's function without a worker. */
-    public function __construct(string $name) {}
+    public function __construct(string $name, mixed $cursor = null, int $failures = 0) {}
+
+    /** @internal Returns the bytes of a result, cursor or signal, for an adapter that encrypts them. */
+    protected static function encode(mixed $value): string {}
+
+    /** @internal Reverses encode(). */
+    protected static function decode(string $bytes): mixed {}
 
     /**
      * Stores the cursor, which may be any value that a payload can contain. Each call is one write to the store.
