@@ -45,6 +45,7 @@ final class ChildFailed extends QueueException implements NotRetryable
 final class Step
 {
     public mixed $cursor = null;
+    public int $failures = 0;
 
     public function __construct(public readonly string $name) {}
 

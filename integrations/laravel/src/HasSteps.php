@@ -30,7 +30,7 @@ trait HasSteps
     {
         return ($this->job ?? null) instanceof Job
             ? $this->job->getJobId()
-            : ($this->jobqueueId ??= (string) Str::uuid());
+            : ($this->jobqueueId ??= ($this->job ?? null)?->payload()['uuid'] ?? (string) Str::uuid());
     }
 
     /**

@@ -88,7 +88,7 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Returns the job that is running a command with the trait HasSteps, or null if the command runs without a worker.
+     * Returns the job that is running a command with the trait HasSteps, or null if its steps run in place.
      *
      * @internal
      */
@@ -105,8 +105,9 @@ final class Job extends Base implements JobContract
                 => throw new \LogicException("$class cannot begin a step after release(), delete() or fail()."),
             $job instanceof self => $job,
             $job === null, $job instanceof SyncJob, $job instanceof FakeJob => null,
+            app()->environment(QueueManager::DEVELOPMENT) => null,
             default => throw new \LogicException(
-                "$class uses steps, which need a jobqueue or sync connection, " .
+                "$class uses steps, which need a jobqueue or sync connection outside development, " .
                     "but it is running on [{$job->getConnectionName()}].",
             ),
         };

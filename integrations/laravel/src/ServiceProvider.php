@@ -18,7 +18,7 @@ use Illuminate\Queue\Events\QueueResumed;
 use Illuminate\Queue\Events\QueuesPaused;
 use Illuminate\Queue\Events\QueuesResumed;
 use Illuminate\Queue\Events\WorkerStarting;
-use Illuminate\Queue\QueueManager;
+use Illuminate\Queue\QueueManager as StockManager;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\Facades\Queue as QueueFacade;
 use Illuminate\Support\ServiceProvider as Base;
@@ -39,7 +39,11 @@ final class ServiceProvider extends Base
             $this->app->make(SchemaCommands::class)->listen();
             $this->app->make(Settings::class)->registerConnection();
         });
-        $this->callAfterResolving('queue', static function (QueueManager $manager, $app): void {
+        $this->app->extend(
+            'queue',
+            fn($queue) => $queue::class === StockManager::class ? new QueueManager($queue) : $queue,
+        );
+        $this->callAfterResolving('queue', static function (StockManager $manager, $app): void {
             $manager->addConnector('jobqueue', static fn(): Connector => $app->make(Connector::class));
             $app->rebinding(
                 'queue',

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from application import DRIVER, POOL, VERSION
+from application import DRIVER, POOL, STOCK, VERSION
 
 STORE = "Queue::connection()->native()"
 SAVE_ID = "file_put_contents(storage_path('id'), $job->jobId());"
@@ -371,3 +371,24 @@ def test_nothing_waits_without_a_worker(pool):
     seen = [1, None, "SignalTimedOut", ["f", "QueryException", "HY000"], [2, "no"]]
     failed = "bad failed: ManuallyFailedException"
     assert pool.notes() == ["a 1", "good 1", "bad 1", failed, seen] * 2
+
+
+@pytest.mark.parametrize(
+    "environment, notes",
+    [
+        ("local", [False, "a 1", 7]),
+        ("staging", ["LogicException", "a 1", "a failed: LogicException"]),
+    ],
+)
+def test_other_drivers_run_steps_only_in_development(make_app, monkeypatch, environment, notes):
+    monkeypatch.setenv("APP_ENV", environment)
+    with make_app(STOCK) as app:
+        app.extension = None
+        app.php(
+            """
+            dispatch($job = durable('a', fn ($job) => record($job->step('s', fn ($step) => 7 + $step->failures))));
+            record(rescue(fn () => Queue::signal($job->jobId(), 'go'), class_basename(...)));
+            """
+        )
+        app.work()
+        assert app.notes() == notes

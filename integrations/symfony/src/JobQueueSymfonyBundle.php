@@ -63,6 +63,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 service('jobqueue.store_connections'),
                 service('messenger.routable_message_bus'),
                 service('messenger.senders_locator'),
+                in_array($container->env(), ['dev', 'test'], true),
             ])
             ->set('jobqueue.step_retries', StepRetries::class)
             ->args([

@@ -33,11 +33,14 @@ use Symfony\Component\Messenger\Transport\Sender\SendersLocatorInterface;
  * from a jobqueue transport. JobQueue\Job documents the methods of the same names.
  *
  * Without a worker, as on sync://, nothing waits: functions and children run in place, sleeps return and waits time
- * out.
+ * out. In the environments dev and test, the same applies to the workers of other transports.
  */
 final class Steps
 {
-    /** @internal */
+    /**
+     * @internal
+     * @param \WeakMap<object, \stdClass> $inPlaceJobs the results of job() for messages that have none
+     */
     public function __construct(
         private readonly StepMiddleware $current,
         private readonly StepRetries $retries,
@@ -45,15 +48,25 @@ final class Steps
         private readonly StoreConnections $connections,
         private readonly MessageBusInterface $bus,
         private readonly SendersLocatorInterface $senders,
+        private readonly bool $isDevelopment,
+        private readonly \WeakMap $inPlaceJobs = new \WeakMap(),
     ) {}
 
     /**
      * Returns the message's job. Its `id` is the same in every run. Do not call its release(), delete() or fail().
      *
-     * @throws LogicException also without a worker
+     * @return Job in dev and test, a message that is handled in place gets an object with only a random `id`
+     * @throws LogicException in other environments, also without a worker
      */
-    public function job(): Job
+    public function job(): object
     {
+        if ($this->isDevelopment && $this->runsInPlace()) {
+            $message = $this->current->innermost?->getMessage() ?? $this;
+
+            // @phpstan-ignore return.type (only the extension can create a Job)
+            return $this->inPlaceJobs[$message] ??= (object) ['id' => bin2hex(random_bytes(16))];
+        }
+
         return Transport::stampOf($this->envelope())->job ?? throw new LogicException('The message is not reserved.');
     }
 
@@ -180,14 +193,18 @@ final class Steps
      */
     public function signal(string|Envelope $message, string $name, mixed $value = null, ?string $key = null): bool
     {
+        $transports = array_filter(array_map($this->transports->find(...), $this->transports->names()));
         $id = $message instanceof Envelope ? $message->last(TransportMessageIdStamp::class)?->getId() : $message;
+        if ($this->isDevelopment && !($transports && is_string($id))) {
+            return false;
+        }
         if (!is_string($id)) {
             throw new InvalidArgumentException(
                 "Cannot send the signal \"$name\": the envelope was not sent to a jobqueue transport.",
             );
         }
         $now = $later = [];
-        foreach (array_filter(array_map($this->transports->find(...), $this->transports->names())) as $transport) {
+        foreach ($transports as $transport) {
             $transport->waitsForCommit()
                 ? ($later[$transport->storeKey] = $transport)
                 : ($now[$transport->storeKey] = $transport);
@@ -227,7 +244,8 @@ final class Steps
 
     private function runsInPlace(): bool
     {
-        return !($this->current->innermost ?? $this->current->envelope)?->last(ConsumedByWorkerStamp::class);
+        return ($this->isDevelopment && !$this->current->envelope) ||
+            !($this->current->innermost ?? $this->current->envelope)?->last(ConsumedByWorkerStamp::class);
     }
 
     private function envelope(): Envelope
@@ -244,7 +262,7 @@ final class Steps
         return new SignalTimedOut(
             'The wait for "' .
                 implode('", "', $names) .
-                '" timed out at once, because the message is handled without a worker.',
+                '" timed out at once, because the message is handled without a jobqueue worker.',
         );
     }
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Handlers use durable steps, under messenger:consume and jobqueue:work."""
 import pytest
-from symfony_app import POOL, TRANSPORT, php_string, wait_until
+from symfony_app import POOL, STOCK, TRANSPORT, php_string, wait_until
 
 CHARGE = "$this->steps->step('charge', function () { $this->note('charged'); return 42; })"
 WAIT = "$this->steps->waitFor('go')"
@@ -324,3 +324,20 @@ def test_a_handler_can_ignore_a_result_that_cannot_be_stored(make_app):
     with make_app(TRANSPORT) as app:
         in_memory(app, f"$send({message(handler)}); $this->runner->run()")
         assert (app.notes(), errors(app)) == ([7], [])
+
+
+def test_other_transports_run_steps_in_development_without_the_extension(make_app):
+    with make_app(STOCK) as app:
+        app.php_options = []
+        app.env.update(TEST_ENVIRONMENT="dev", TEST_PLAIN_DSN="sync://")
+        same_id = "$this->steps->job()->id === $this->steps->job()->id"
+        app.send(f"$this->note([{CHARGE}, {same_id}, $this->steps->signal('1', 'go')])")
+        app.work("async", stop_after=1).output()
+        assert app.notes() == ["charged", [42, True, False]]
+
+
+def test_other_transports_refuse_steps_in_production(make_app):
+    with make_app(STOCK) as app:
+        app.send(CHARGE)
+        app.work("async", stop_after=1).output()
+        assert app.notes() == [] and "Route the message" in errors(app)[0]

@@ -1,0 +1,39 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Queue\QueueManager as Base;
+
+/**
+ * Defines Queue::signal() for the other drivers, which accept no macros. It is not final, so that tests can mock it.
+ *
+ * @internal
+ */
+class QueueManager extends Base
+{
+    /** The environments in which other drivers run steps, although they cannot store them. */
+    public const DEVELOPMENT = ['local', 'dev', 'development', 'testing'];
+
+    /** Shares the state of $manager, because a package may already hold that object. */
+    public function __construct(Base $manager)
+    {
+        foreach (array_keys(get_object_vars($manager)) as $property) {
+            $this->$property = &$manager->$property;
+        }
+    }
+
+    /** See Queue::signal(). */
+    public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
+    {
+        if (is_callable([$this->connection(), 'signal'])) {
+            return $this->connection()->signal($id, $name, $value, $key);
+        }
+        $problem = "The signal [$name] was not sent: [{$this->getDefaultDriver()}] is not a jobqueue connection.";
+        $this->app->environment(self::DEVELOPMENT) ? logger()->warning($problem) : throw new \LogicException($problem);
+
+        return false;
+    }
+}
