@@ -90,8 +90,10 @@ final class StepValue
                 $value->output(),
                 $value->errorOutput(),
             ),
-            // Http::pool() returns its exceptions.
-            $value instanceof ConnectionException => new self(ConnectionException::class, [$value->getMessage()]),
+            // Http::pool() returns its exceptions. The URL in a message may have a key in its query.
+            $value instanceof ConnectionException => new self(ConnectionException::class, [
+                preg_replace('/\?\S+/', '', $value->getMessage()),
+            ]),
             $value instanceof RequestException => new self(RequestException::class, [self::reduce($value->response)]),
             $value instanceof Response => new self(Response::class, [self::reduce($value->toPsrResponse())]),
             $value instanceof Psr7\Response => new self(Psr7\Response::class, [

@@ -8,8 +8,8 @@ namespace JobQueue\Symfony\Steps;
 use JobQueue\InvalidStepValue;
 
 /**
- * Replaces a result that cannot be stored, so that a job that ignores the result continues. Using it throws: here, or in
- * PHP itself if it is used as an array, string or function.
+ * Replaces a result that cannot be stored, so that a job that ignores the result continues. Using it throws: here, or
+ * in PHP itself if it is used as an array, string or function.
  *
  * @implements \IteratorAggregate<never, never>
  */
