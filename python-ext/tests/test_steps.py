@@ -105,7 +105,22 @@ def test_every_run_gets_the_declared_type_and_the_function_runs_once(tester):
     tester.advance(3601)
     tester.run_pending()
     assert (handle.wait(0), calls) == (1, ["1.10"])
-    assert repr(seen) == repr([(CHARGE, [1, 2])] * 2)
+    assert repr(seen) == repr([(CHARGE, (1, 2))] * 2)
+
+
+@pytest.mark.parametrize("value", [CHARGE, State.DONE, [{"a": State.DONE}], {State.DONE: 1}])
+def test_a_value_that_would_lose_its_undeclared_type_is_refused(tester, value):  # rule S2
+    handle = start(tester, lambda job: job.step("charge", lambda: value))
+    tester.run_pending(raise_errors=False)
+    assert handle.info().state is State.DEAD
+    assert "declare the return type" in str(handle.info().last_error)
+
+
+def test_standard_types_need_no_declaration(tester):
+    value = (Decimal("1.10"), [(UUID(int=7),)], timedelta(1), {"$py:tuple": []})
+    handle = start(tester, lambda job: repr(job.step("charge", lambda: value)))
+    tester.run_pending()
+    assert handle.wait(0) == repr(value)
 
 
 def test_a_cursor_continues_a_loop_with_its_declared_type(tester):

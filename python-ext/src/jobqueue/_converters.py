@@ -277,6 +277,9 @@ _TAGGED = {
     for cls in (datetime, date, time, timedelta, UUID, Decimal, Path)
 }
 _ESCAPED = "$py:dict"  # the tag of an application's dict that looks like a tagged value
+_TUPLE = "$py:tuple"  # only written if keeps_types is set
+# Set for a step's value, which the code that produced it goes on to use.
+keeps_types = contextvars.ContextVar("keeps_types", default=False)
 _SCALARS = frozenset((NoneType, bool, int, float, str, bytes))
 
 
@@ -291,7 +294,7 @@ def _tag(value: Any) -> dict[str, Any] | None:
 def _is_tagged(value: Any) -> bool:
     if not isinstance(value, dict) or len(value) != 1:
         return False
-    return _ESCAPED in value or next(iter(value)) in _TAGGED
+    return _ESCAPED in value or _TUPLE in value or next(iter(value)) in _TAGGED
 
 
 class Untyped(Converter):
@@ -300,6 +303,12 @@ class Untyped(Converter):
     def encode(self, value: Any) -> Any:
         if type(value) in _SCALARS or isinstance(value, datetime) and value.utcoffset() is not None:
             return value
+        if keeps_types.get():
+            if type(value) is tuple:
+                return {_TUPLE: self._convert(self.encode, value)}
+            for part in value if isinstance(value, dict) else [value]:
+                if isinstance(part, (Enum, tuple)) or dataclasses.is_dataclass(part):
+                    raise self.mismatch(part, "it would lose its type; declare the return type")
         if dataclasses.is_dataclass(type(value)):
             value = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
         if isinstance(value, Enum):
@@ -315,6 +324,8 @@ class Untyped(Converter):
         ((tag, stored),) = value.items()
         if tag in _TAGGED:
             return _TAGGED[tag].decode(stored)
+        if tag == _TUPLE and isinstance(stored, list):
+            return tuple(self.decode(stored))
         if isinstance(stored, list) and len(stored) == 2 and isinstance(stored[0], str):
             return {stored[0]: self.decode(stored[1])}
         raise self.mismatch(value, f"{_ESCAPED} requires a key and a value")

@@ -28,6 +28,7 @@ from ._annotations import Scope, function_scope, signature
 from ._arguments import Conversion
 from ._call_thread import CallThread
 from ._callbacks import await_result, check_result, is_awaitable, is_loop_running
+from ._converters import keeps_types
 from ._core import Job, validate_task
 from ._job import add_methods
 from ._reporting import describe_error, log_failed_attempt, may_retry
@@ -306,7 +307,9 @@ class Step(Generic[C]):
 
     def _prepare_store(self, write: Any, conversion: Any, value: Any) -> Callable[[], _Outcome]:
         with self._rejecting_value():
-            stored = conversion.encode(value)
+            context = contextvars.copy_context()
+            context.run(keeps_types.set, True)
+            stored = context.run(conversion.encode, value)
 
         def store() -> _Outcome:
             with self._rejecting_value():
