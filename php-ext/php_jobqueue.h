@@ -11,6 +11,7 @@
 #include <php.h>
 
 #include <ext/spl/spl_exceptions.h>
+#include <zend_attributes.h>
 #include <zend_exceptions.h>
 #include <zend_interfaces.h>
 
@@ -410,20 +411,37 @@ typedef enum {
     PHP_JOBQ_CLASS_CUSTOM        /* the result of PayloadValue::toPayload() */
 } php_jobq_class_kind;
 
-/* The declared type of a constructor parameter, or of the elements of an array parameter. */
+/* The declared type of a constructor parameter, of a result, or of the elements of either. */
 typedef struct {
     zend_type type;
-    zend_string *parameter;
-    zend_class_entry *scope; /* the class that declares the constructor */
+    zend_string *parameter;                 /* NULL for a result */
+    zend_class_entry *scope, *called_scope; /* `self` and `static` */
+    zend_attribute *array_of;               /* or NULL */
 } php_jobq_declared;
 
+/* Which objects may be stored where no class is declared. A payload takes all that the encoder
+ * does. A step's value takes those that are decoded as the same class, which depends on `maps`. */
+typedef enum { PHP_JOBQ_AS_PAYLOAD, PHP_JOBQ_EXACT, PHP_JOBQ_EXACT_WITH_STDCLASS } php_jobq_untyped;
+
+/* Convert a value to and from what is encoded. The caller frees `out`, also after a failure. */
+zend_result php_jobq_flatten(const php_jobq_declared *declared, zval *value,
+                             const php_jobq_path *location, zval *out, php_jobq_untyped untyped);
+zend_result php_jobq_build(const php_jobq_declared *declared, zval *value,
+                           const php_jobq_path *location, zval *out);
+/* `function` may be NULL, which declares nothing. */
+php_jobq_declared php_jobq_return_type(const zend_function *function,
+                                       zend_class_entry *called_scope);
+/* The return type of a job class's own handler if it names a class. `ce` may be NULL. */
+php_jobq_declared php_jobq_result_type(zend_class_entry *ce);
+/* Throws if the return type names a class whose objects can never be stored. */
+zend_result php_jobq_check_return_type(const php_jobq_declared *declared, const char *step);
 php_jobq_class_kind php_jobq_class_kind_of(const zend_class_entry *ce);
 /* These describe the parameters of the class's constructor. */
 uint32_t php_jobq_parameter_count(const zend_class_entry *ce);
 bool php_jobq_has_parameter(const zend_class_entry *ce, const char *name, size_t n);
 php_jobq_declared php_jobq_parameter(const zend_class_entry *ce, uint32_t i);
-/* Reads #[ArrayOf] of the i-th parameter. Without the attribute, out->type is not set. */
-zend_result php_jobq_element_type(const zend_class_entry *ce, uint32_t i, php_jobq_declared *out);
+/* Reads #[ArrayOf]. Without the attribute, out->type is not set. */
+zend_result php_jobq_element_type(const php_jobq_declared *array, php_jobq_declared *out);
 /* Returns the case that is stored as `value`, or NULL. */
 zend_object *php_jobq_enum_case(zend_class_entry *ce, const zval *value);
 /* Returns whether the type accepts the value as it is, so that no object has to be built: the
@@ -458,8 +476,8 @@ zend_result php_jobq_reject_value(const php_jobq_path *location, const char *fmt
     ZEND_ATTRIBUTE_FORMAT(printf, 2, 3);
 /* Sets the job's result. Does nothing if the job is not retained after completion. */
 zend_result php_jobq_result_set(jobq_job *job, zval *result);
-/* Like php_jobq_result_set(), but records an error with the job instead of throwing. */
-void php_jobq_result_set_or_report(jobq_job *job, zval *result);
+/* Like php_jobq_result_set(), but records an error with the job instead of throwing. The result of a job class, if `as_job` is one, is converted by its return type. */
+void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *as_job, zval *result);
 bool php_jobq_is_decimal(const char *p, size_t n);
 /* Reads a date object as Unix time. Returns false if the object is not initialized. */
 bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microseconds_out);

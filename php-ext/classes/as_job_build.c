@@ -61,10 +61,11 @@ static zend_result build_value(const php_jobq_declared *declared, zval *value,
         return FAILURE;
     }
     if (!ce) {
-        bool widens =
-            Z_TYPE_P(value) == IS_LONG && ZEND_TYPE_CONTAINS_CODE(declared->type, IS_DOUBLE);
         ZVAL_COPY(out, value);
-        b->mismatch = !widens && !php_jobq_accepts_unchanged(declared, value);
+        if (Z_TYPE_P(value) == IS_LONG && !php_jobq_accepts_unchanged(declared, value)) {
+            convert_to_double(out);
+        }
+        b->mismatch = !php_jobq_accepts_unchanged(declared, out);
         return b->mismatch ? php_jobq_reject_type(declared, value, location, "") : SUCCESS;
     }
     switch (php_jobq_class_kind_of(ce)) {
@@ -98,6 +99,28 @@ static zend_result build_elements(const php_jobq_declared *declared, HashTable *
     }
     ZEND_HASH_FOREACH_END();
     return SUCCESS;
+}
+
+static zend_result build_declared(const php_jobq_declared *declared, zval *value,
+                                  const php_jobq_path *location, zval *out, builder *b)
+{
+    php_jobq_declared element;
+    if (php_jobq_element_type(declared, &element) == FAILURE) {
+        return FAILURE;
+    }
+    return ZEND_TYPE_IS_SET(element.type) && Z_TYPE_P(value) == IS_ARRAY
+               ? build_elements(&element, Z_ARRVAL_P(value), location, out, b)
+               : build_value(declared, value, location, out, b);
+}
+
+zend_result php_jobq_build(const php_jobq_declared *declared, zval *value,
+                           const php_jobq_path *location, zval *out)
+{
+    builder b = {0};
+    zend_hash_init(&b.ignored, 0, NULL, NULL, false);
+    const zend_result result = build_declared(declared, value, location, out, &b);
+    zend_hash_destroy(&b.ignored);
+    return result;
 }
 
 /* ---- constructor call ------------------------------------------------------------------------ */
@@ -140,19 +163,14 @@ static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
 static zend_result build_argument(const zend_class_entry *ce, uint32_t i, HashTable *map,
                                   const php_jobq_path *parent, zval *arguments, builder *b)
 {
-    php_jobq_declared declared = php_jobq_parameter(ce, i), element;
+    php_jobq_declared declared = php_jobq_parameter(ce, i);
     php_jobq_path location = {parent, declared.parameter, 0, parent->depth + 1};
     zval *value = zend_hash_find(map, declared.parameter);
     if (!value) {
         return SUCCESS;
     }
-    if (php_jobq_element_type(ce, i, &element) == FAILURE) {
-        return FAILURE;
-    }
     zval *out = php_jobq_add_null(arguments, declared.parameter, 0);
-    return ZEND_TYPE_IS_SET(element.type) && Z_TYPE_P(value) == IS_ARRAY
-               ? build_elements(&element, Z_ARRVAL_P(value), &location, out, b)
-               : build_value(&declared, value, &location, out, b);
+    return build_declared(&declared, value, &location, out, b);
 }
 
 zend_result php_jobq_construct(zend_class_entry *ce, HashTable *arguments, zval *out)

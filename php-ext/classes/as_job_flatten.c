@@ -6,10 +6,20 @@
  */
 #include "php_jobqueue.h"
 
+#include <ext/date/php_date.h>
 #include <zend_enum.h>
 
-static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location,
-                                      zval *out);
+static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location, zval *out,
+                                      php_jobq_untyped untyped);
+
+static zend_result check_depth(const php_jobq_path *location)
+{
+    return location->depth < JOBQ_MAX_DEPTH
+               ? SUCCESS
+               : php_jobq_reject_value(
+                     location,
+                     "cannot serialize a recursive structure or more than 64 levels of nesting");
+}
 
 static bool differs_from_default(const zend_object *object, int property)
 {
@@ -24,7 +34,7 @@ static bool differs_from_default(const zend_object *object, int property)
 static zend_result check_properties(const zend_object *object, const php_jobq_path *location)
 {
     const zend_class_entry *ce = object->ce;
-    const bool is_job = location->depth == 0;
+    const bool is_job = !location->parent && !location->key;
     const char *extra = NULL;
     for (int i = 0; i < ce->default_properties_count && !extra; i++) {
         const zend_property_info *info = ce->properties_info_table[i];
@@ -51,7 +61,8 @@ static zend_result check_properties(const zend_object *object, const php_jobq_pa
 }
 
 static zend_result flatten_object(zend_object *object, php_jobq_class_kind kind,
-                                  const php_jobq_path *location, zval *out)
+                                  const php_jobq_path *location, zval *out,
+                                  php_jobq_untyped untyped)
 {
     if (kind == PHP_JOBQ_CLASS_CUSTOM) {
         zend_call_method_with_0_params(object, object->ce, NULL, "topayload", out);
@@ -65,7 +76,7 @@ static zend_result flatten_object(zend_object *object, php_jobq_class_kind kind,
     }
     return check_properties(object, location) == FAILURE
                ? FAILURE
-               : flatten_parameters(object, location, out);
+               : flatten_parameters(object, location, out, untyped);
 }
 
 /* Replaces an empty array with an empty stdClass, because the encoder would store the array as a
@@ -86,13 +97,48 @@ static bool is_plain_object(const zend_class_entry *ce)
            (kind == PHP_JOBQ_CLASS_ENUM && ce->enum_backing_type != IS_UNDEF);
 }
 
-static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
-                                 const php_jobq_path *location, zval *out)
+/* Rejects the objects in `value` that would be decoded as something else, such as an enum as a
+ * string. `is_declared` exempts the value itself. */
+static zend_result check_untyped(zval *value, bool is_declared, const php_jobq_path *location,
+                                 php_jobq_untyped untyped)
 {
-    if (Z_TYPE_P(value) != IS_OBJECT ||
-        (php_jobq_accepts_unchanged(declared, value) && is_plain_object(Z_OBJCE_P(value)))) {
-        ZVAL_COPY(out, value);
+    ZVAL_DEREF(value);
+    const zend_class_entry *ce = Z_TYPE_P(value) == IS_OBJECT ? Z_OBJCE_P(value) : NULL;
+    const bool is_map = ce == zend_standard_class_def;
+    /* No declaration would help with an unsupported class, which the encoder rejects. */
+    if (ce && !is_declared && php_jobq_class_kind_of(ce) != PHP_JOBQ_CLASS_UNSUPPORTED &&
+        ce != php_date_get_immutable_ce() && ce != php_jobq_ce_bigint && ce != php_jobq_ce_bytes &&
+        !(is_map && untyped == PHP_JOBQ_EXACT_WITH_STDCLASS)) {
+        return php_jobq_reject_value(
+            location,
+            "an object of class %s would lose its type; use a plain value or, for a result, declare "
+            "the return type (for an array, with #[JobQueue\\ArrayOf])",
+            ZSTR_VAL(ce->name));
+    }
+    if (!is_map && Z_TYPE_P(value) != IS_ARRAY) {
         return SUCCESS;
+    }
+    php_jobq_path inner = {location, NULL, 0, location->depth + 1};
+    zval *element;
+    ZEND_HASH_FOREACH_KEY_VAL (HASH_OF(value), zend_ulong index, inner.key, element) {
+        inner.index = (zend_long)index;
+        if (check_depth(location) == FAILURE ||
+            check_untyped(element, false, &inner, untyped) == FAILURE) {
+            return FAILURE;
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+    return SUCCESS;
+}
+
+static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
+                                 const php_jobq_path *location, zval *out, php_jobq_untyped untyped)
+{
+    const bool is_exact = untyped != PHP_JOBQ_AS_PAYLOAD;
+    if (Z_TYPE_P(value) != IS_OBJECT || (php_jobq_accepts_unchanged(declared, value) &&
+                                         (is_exact || is_plain_object(Z_OBJCE_P(value))))) {
+        ZVAL_COPY(out, value);
+        return is_exact ? check_untyped(value, false, location, untyped) : SUCCESS;
     }
     zend_class_entry *ce = php_jobq_class_for_object(declared, Z_OBJ_P(value));
     if (!ce) {
@@ -104,9 +150,9 @@ static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
     php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
     if (kind == PHP_JOBQ_CLASS_BUILT_IN) {
         ZVAL_COPY(out, value);
-        return SUCCESS;
+        return is_exact ? check_untyped(value, true, location, untyped) : SUCCESS;
     }
-    if (flatten_object(Z_OBJ_P(value), kind, location, out) == FAILURE) {
+    if (flatten_object(Z_OBJ_P(value), kind, location, out, untyped) == FAILURE) {
         return FAILURE;
     }
     if (php_jobq_class_for_value(declared, out) != ce) {
@@ -120,7 +166,8 @@ static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
 }
 
 static zend_result flatten_elements(const php_jobq_declared *declared, HashTable *array,
-                                    const php_jobq_path *location, zval *out)
+                                    const php_jobq_path *location, zval *out,
+                                    php_jobq_untyped untyped)
 {
     zend_string *key;
     zend_ulong index;
@@ -130,10 +177,10 @@ static zend_result flatten_elements(const php_jobq_declared *declared, HashTable
         php_jobq_path inner = {location, key, (zend_long)index, location->depth + 1};
         zval element; /* a copy, because toPayload() may assign to a reference */
         ZVAL_COPY_DEREF(&element, entry);
-        zend_result result =
-            Z_TYPE(element) == IS_OBJECT
-                ? flatten_value(declared, &element, &inner, php_jobq_add_null(out, key, index))
-                : php_jobq_reject_type(declared, &element, &inner, "");
+        zend_result result = Z_TYPE(element) == IS_OBJECT
+                                 ? flatten_value(declared, &element, &inner,
+                                                 php_jobq_add_null(out, key, index), untyped)
+                                 : php_jobq_reject_type(declared, &element, &inner, "");
         zval_ptr_dtor(&element);
         if (result == FAILURE) {
             return FAILURE;
@@ -141,6 +188,22 @@ static zend_result flatten_elements(const php_jobq_declared *declared, HashTable
     }
     ZEND_HASH_FOREACH_END();
     return SUCCESS;
+}
+
+zend_result php_jobq_flatten(const php_jobq_declared *declared, zval *value,
+                             const php_jobq_path *location, zval *out, php_jobq_untyped untyped)
+{
+    php_jobq_declared element;
+    zval copy; /* because toPayload() may assign to the original */
+    if (php_jobq_element_type(declared, &element) == FAILURE) {
+        return FAILURE;
+    }
+    ZVAL_COPY_DEREF(&copy, value);
+    zend_result result = ZEND_TYPE_IS_SET(element.type) && Z_TYPE(copy) == IS_ARRAY
+                             ? flatten_elements(&element, Z_ARRVAL(copy), location, out, untyped)
+                             : flatten_value(declared, &copy, location, out, untyped);
+    zval_ptr_dtor(&copy);
+    return result;
 }
 
 /* Returns the property, of any visibility, for a constructor parameter, or NULL after throwing. */
@@ -168,33 +231,21 @@ static zval *property_of(zend_object *object, const php_jobq_declared *declared,
 }
 
 static zend_result flatten_parameter(zend_object *object, uint32_t i, const php_jobq_path *parent,
-                                     zval *map)
+                                     zval *map, php_jobq_untyped untyped)
 {
-    php_jobq_declared declared = php_jobq_parameter(object->ce, i), element;
+    php_jobq_declared declared = php_jobq_parameter(object->ce, i);
     php_jobq_path location = {parent, declared.parameter, 0, parent->depth + 1};
-    if (php_jobq_element_type(object->ce, i, &element) == FAILURE) {
-        return FAILURE;
-    }
     zval *property = property_of(object, &declared, &location);
-    if (!property) {
-        return FAILURE;
-    }
-    zval value; /* a copy, because toPayload() may assign to the property */
-    ZVAL_COPY_DEREF(&value, property);
     zval *out = php_jobq_add_null(map, declared.parameter, 0);
-    zend_result result = ZEND_TYPE_IS_SET(element.type) && Z_TYPE(value) == IS_ARRAY
-                             ? flatten_elements(&element, Z_ARRVAL(value), &location, out)
-                             : flatten_value(&declared, &value, &location, out);
-    zval_ptr_dtor(&value);
-    return result;
+    return property ? php_jobq_flatten(&declared, property, &location, out, untyped) : FAILURE;
 }
 
-static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location, zval *out)
+static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location, zval *out,
+                                      php_jobq_untyped untyped)
 {
     const zend_class_entry *ce = object->ce;
-    if (location->depth >= JOBQ_MAX_DEPTH) {
-        return php_jobq_reject_value(
-            location, "cannot serialize a recursive structure or more than 64 levels of nesting");
+    if (check_depth(location) == FAILURE) {
+        return FAILURE;
     }
     if (ce->constructor && (ce->constructor->common.fn_flags & ZEND_ACC_VARIADIC)) {
         return php_jobq_throw_usage("class %s: the constructor of a job class or value object "
@@ -203,7 +254,7 @@ static zend_result flatten_parameters(zend_object *object, const php_jobq_path *
     }
     array_init(out);
     for (uint32_t i = 0; i < php_jobq_parameter_count(ce); i++) {
-        if (flatten_parameter(object, i, location, out) == FAILURE) {
+        if (flatten_parameter(object, i, location, out, untyped) == FAILURE) {
             return FAILURE;
         }
     }
@@ -214,7 +265,7 @@ zend_result php_jobq_as_job_flatten(zend_object *object, zval *out)
 {
     const php_jobq_path top = {0};
     ZVAL_NULL(out);
-    if (flatten_parameters(object, &top, out) == FAILURE ||
+    if (flatten_parameters(object, &top, out, PHP_JOBQ_AS_PAYLOAD) == FAILURE ||
         check_properties(object, &top) == FAILURE) {
         zval_ptr_dtor(out);
         return FAILURE;

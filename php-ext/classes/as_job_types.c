@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Interprets the declared types of constructor parameters, and defines PayloadValue and #[ArrayOf].
+ * Interprets the types of constructor parameters and results, and defines PayloadValue and #[ArrayOf].
  * A payload contains no class names, so the declared type alone selects the class to build. The
  * producer (as_job_flatten.c) and the worker (as_job_build.c) share these rules.
  *
@@ -14,6 +14,8 @@
 
 #include "arginfo/array_of_arginfo.h"
 #include "arginfo/payload_value_arginfo.h"
+
+#define ARRAY_OF "jobqueue\\arrayof"
 
 static zend_class_entry *ce_payload_value, *ce_array_of;
 
@@ -116,16 +118,32 @@ zend_object *php_jobq_enum_case(zend_class_entry *ce, const zval *value)
 php_jobq_declared php_jobq_parameter(const zend_class_entry *ce, uint32_t i)
 {
     const zend_arg_info *info = &ce->constructor->op_array.arg_info[i];
-    return (php_jobq_declared){info->type, info->name, ce->constructor->common.scope};
+    return (php_jobq_declared){info->type, info->name, ce->constructor->common.scope, NULL,
+                               zend_get_parameter_attribute_str(ce->constructor->common.attributes,
+                                                                ZEND_STRL(ARRAY_OF), i)};
 }
 
-zend_result php_jobq_element_type(const zend_class_entry *ce, uint32_t i, php_jobq_declared *out)
+php_jobq_declared php_jobq_return_type(const zend_function *function,
+                                       zend_class_entry *called_scope)
+{
+    if (!function) {
+        return (php_jobq_declared){0};
+    }
+    php_jobq_declared out = {
+        ZEND_TYPE_INIT_NONE(0), NULL, function->common.scope, called_scope,
+        zend_get_attribute_str(function->common.attributes, ZEND_STRL(ARRAY_OF))};
+    if ((function->common.fn_flags & ZEND_ACC_HAS_RETURN_TYPE) &&
+        !(ZEND_TYPE_PURE_MASK(function->common.arg_info[-1].type) & (MAY_BE_VOID | MAY_BE_NEVER))) {
+        out.type = function->common.arg_info[-1].type;
+    }
+    return out;
+}
+
+zend_result php_jobq_element_type(const php_jobq_declared *array, php_jobq_declared *out)
 {
     zval name;
-    *out = php_jobq_parameter(ce, i);
-    out->type = (zend_type)ZEND_TYPE_INIT_NONE(0);
-    zend_attribute *attribute = zend_get_parameter_attribute_str(ce->constructor->common.attributes,
-                                                                 ZEND_STRL("jobqueue\\arrayof"), i);
+    zend_attribute *attribute = array->array_of;
+    *out = (php_jobq_declared){.parameter = array->parameter, .scope = array->scope};
     if (!attribute) {
         return SUCCESS;
     }
@@ -136,6 +154,9 @@ zend_result php_jobq_element_type(const zend_class_entry *ce, uint32_t i, php_jo
     }
     zend_class_entry *element = Z_TYPE(name) == IS_STRING ? zend_lookup_class(Z_STR(name)) : NULL;
     zval_ptr_dtor(&name);
+    if (!element && !out->parameter) {
+        return php_jobq_throw_usage("#[ArrayOf]: expected the name of an existing class");
+    }
     if (!element) {
         return php_jobq_throw_usage(
             "#[ArrayOf] of parameter $%s of %s: expected the name of an existing class",
@@ -145,14 +166,20 @@ zend_result php_jobq_element_type(const zend_class_entry *ce, uint32_t i, php_jo
     return SUCCESS;
 }
 
+/* `static` counts as the last member. */
 static uint32_t member_count(const php_jobq_declared *declared)
 {
-    return ZEND_TYPE_HAS_LIST(declared->type) ? ZEND_TYPE_LIST(declared->type)->num_types : 1;
+    const zend_type type = declared->type;
+    return (ZEND_TYPE_HAS_LIST(type) ? ZEND_TYPE_LIST(type)->num_types : ZEND_TYPE_HAS_NAME(type)) +
+           ZEND_TYPE_CONTAINS_CODE(type, IS_STATIC);
 }
 
 /* Returns the i-th class of a union type, or NULL if that member is not an existing class. */
 static zend_class_entry *member_class(const php_jobq_declared *declared, uint32_t i)
 {
+    if (ZEND_TYPE_CONTAINS_CODE(declared->type, IS_STATIC) && i == member_count(declared) - 1) {
+        return declared->called_scope;
+    }
     zend_type member = ZEND_TYPE_HAS_LIST(declared->type) ? ZEND_TYPE_LIST(declared->type)->types[i]
                                                           : declared->type;
     if (!ZEND_TYPE_HAS_NAME(member) || EG(exception)) {
@@ -162,8 +189,40 @@ static zend_class_entry *member_class(const php_jobq_declared *declared, uint32_
     if (zend_string_equals_literal_ci(name, "self")) {
         return declared->scope;
     }
-    return zend_string_equals_literal_ci(name, "parent") ? declared->scope->parent
-                                                         : zend_lookup_class(name);
+    return declared->scope && zend_string_equals_literal_ci(name, "parent")
+               ? declared->scope->parent
+               : zend_lookup_class(name);
+}
+
+static bool can_rebuild(const zend_class_entry *ce)
+{
+    const php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
+    uint32_t properties = 0;
+    for (int i = 0; kind == PHP_JOBQ_CLASS_VALUE_OBJECT && i < ce->default_properties_count; i++) {
+        properties += ce->properties_info_table[i] != NULL;
+    }
+    return kind == PHP_JOBQ_CLASS_VALUE_OBJECT ? properties == php_jobq_parameter_count(ce)
+                                               : kind != PHP_JOBQ_CLASS_UNSUPPORTED;
+}
+
+zend_result php_jobq_check_return_type(const php_jobq_declared *declared, const char *step)
+{
+    php_jobq_declared element;
+    if (declared->array_of && php_jobq_element_type(declared, &element) == SUCCESS) {
+        declared = &element;
+    }
+    /* `iterable` is Traversable|array, and may well be an array. */
+    const bool may_be_array = ZEND_TYPE_CONTAINS_CODE(declared->type, IS_ARRAY);
+    for (uint32_t i = 0; i < member_count(declared) && !may_be_array; i++) {
+        const zend_class_entry *ce = member_class(declared, i);
+        if (ce && !can_rebuild(ce)) {
+            return php_jobq_throw_usage(
+                "step \"%s\" cannot run: its return type %s cannot be stored; return an id, "
+                "an enum, a date, a value object or a JobQueue\\PayloadValue",
+                step, ZSTR_VAL(ce->name));
+        }
+    }
+    return EG(exception) ? FAILURE : SUCCESS;
 }
 
 zend_class_entry *php_jobq_class_for_object(const php_jobq_declared *declared,
@@ -270,12 +329,16 @@ zend_result php_jobq_reject_type(const php_jobq_declared *declared, const zval *
     }
     zend_string *type = ZEND_TYPE_IS_SET(declared->type) ? zend_type_to_string(declared->type)
                                                          : ZSTR_KNOWN(ZEND_STR_MIXED);
-    php_jobq_reject_value(location, "parameter $%s of %s expects %s, got %s%s",
-                          ZSTR_VAL(declared->parameter), ZSTR_VAL(declared->scope->name),
-                          ZSTR_VAL(type),
-                          Z_TYPE_P(value) == IS_OBJECT ? ZSTR_VAL(Z_OBJCE_P(value)->name)
-                                                       : zend_zval_type_name(value),
-                          explanation);
+    const char *found = Z_TYPE_P(value) == IS_OBJECT ? ZSTR_VAL(Z_OBJCE_P(value)->name)
+                                                     : zend_zval_type_name(value);
+    if (declared->parameter) {
+        php_jobq_reject_value(location, "parameter $%s of %s expects %s, got %s%s",
+                              ZSTR_VAL(declared->parameter), ZSTR_VAL(declared->scope->name),
+                              ZSTR_VAL(type), found, explanation);
+    } else {
+        php_jobq_reject_value(location, "the return type is %s, got %s%s", ZSTR_VAL(type), found,
+                              explanation);
+    }
     zend_string_release(type);
     return FAILURE;
 }
@@ -285,6 +348,7 @@ void php_jobq_register_as_job_types(void)
     ce_payload_value = register_class_JobQueue_PayloadValue();
     ce_array_of = register_class_JobQueue_ArrayOf();
     /* The attribute of a promoted parameter also applies to its property. */
-    zend_internal_attribute_register(ce_array_of, ZEND_ATTRIBUTE_TARGET_PARAMETER |
-                                                      ZEND_ATTRIBUTE_TARGET_PROPERTY);
+    zend_internal_attribute_register(
+        ce_array_of, ZEND_ATTRIBUTE_TARGET_PARAMETER | ZEND_ATTRIBUTE_TARGET_PROPERTY |
+                         ZEND_ATTRIBUTE_TARGET_FUNCTION | ZEND_ATTRIBUTE_TARGET_METHOD);
 }

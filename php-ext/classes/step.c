@@ -20,6 +20,7 @@ typedef struct {
 
 static zend_class_entry *step_ce;
 static zend_object_handlers handlers;
+static const php_jobq_declared no_type;
 
 /* ---- values and exceptions ------------------------------------------------------------------- */
 
@@ -36,14 +37,35 @@ static jobq_step_value value_of(const zend_string *encoded)
                              JOBQ_FORMAT_MSGPACK};
 }
 
-/* `job`, whose `maps` option applies, may be NULL. */
+/* The `maps` option of `job`, which may be NULL, applies where the type leaves the choice. */
+static bool maps_as_objects(const php_jobq_job *job, const php_jobq_declared *type)
+{
+    const php_jobq_attempt *a = job && !type->array_of ? attempt_of(job) : NULL;
+    return a && jobq_worker_maps_as_objects(a->worker->worker, a->job) &&
+           (!ZEND_TYPE_IS_SET(type->type) || ZEND_TYPE_CONTAINS_CODE(type->type, IS_OBJECT));
+}
+
 static zend_result decode(const php_jobq_job *job, jobq_step_value value, zval *out)
 {
-    const php_jobq_attempt *a = job ? attempt_of(job) : NULL;
-    const bool as_objects = a && jobq_worker_maps_as_objects(a->worker->worker, a->job);
+    const bool as_objects = maps_as_objects(job, &no_type);
     ZVAL_NULL(out);
     return php_jobq_check(
         value.body ? php_jobq_decode(value.format, value.body, value.n, as_objects, out) : 0);
+}
+
+/* A value that does not fit the type, as after a deployment, is an error of the job. */
+static zend_result decode_result(const php_jobq_job *job, const char *name,
+                                 const php_jobq_declared *type, jobq_step_value value, zval *out)
+{
+    zval plain;
+    const php_jobq_path top = {.key = zend_strpprintf(0, "step \"%s\": stored result", name)};
+    ZVAL_NULL(out);
+    if (decode(maps_as_objects(job, type) ? job : NULL, value, &plain) == SUCCESS) {
+        php_jobq_build(type, &plain, &top, out);
+        zval_ptr_dtor(&plain);
+    }
+    zend_string_release(top.key);
+    return EG(exception) ? FAILURE : SUCCESS;
 }
 
 /* Ends the run as PHP ends a destroyed fiber: finally blocks run, but no catch block does. Without
@@ -198,33 +220,40 @@ ZEND_METHOD(JobQueue_Job, guardSteps)
 
 /* ---- step() and checkpoint() ----------------------------------------------------------------- */
 
-/* Wraps a PayloadException, so that the job is not retried. Other exceptions pass. */
-static void reject_value(const char *name)
+/* Wraps an exception of the class `ce`, so that the job is not retried. Others pass. */
+static void reject_value(const char *name, const zend_class_entry *ce)
 {
     zval rv;
-    if (EG(exception)->ce == php_jobq_ce_payload_error) {
+    if (instanceof_function(EG(exception)->ce, ce)) {
         const zval *cause = php_jobq_exception_property(EG(exception), ZEND_STR_MESSAGE, &rv);
         zend_throw_exception_ex(php_jobq_ce_invalid_step_value, 0,
                                 "step \"%s\" ran, but its value cannot be stored: %s", name,
-                                Z_STRVAL_P(cause));
+                                Z_TYPE_P(cause) == IS_STRING ? Z_STRVAL_P(cause) : "");
         php_jobq_set_error_code(EG(exception), "invalid_step_value");
     }
 }
 
 /* Stores a result or cursor with `write`, and decodes it into `out` as a later run would. */
-static zend_result store(step_object *self, zval *value,
+static zend_result store(step_object *self, const php_jobq_declared *type, zval *value,
                          int (*write)(jobq_job *, jobq_step *, jobq_step_value), zval *out)
 {
     php_jobq_job *job = self->job;
     if (check_can_store(job, job->running_step) == FAILURE) {
         return FAILURE;
     }
-    zend_string *encoded = php_jobq_encode_string(value, "payload");
+    zval plain;
+    ZVAL_NULL(&plain);
+    const php_jobq_path top = {.key = ZSTR_KNOWN(ZEND_STR_VALUE)};
+    php_jobq_flatten(type, value, &top, &plain,
+                     maps_as_objects(job, type) ? PHP_JOBQ_EXACT_WITH_STDCLASS : PHP_JOBQ_EXACT);
+    zend_string *encoded = EG(exception) ? NULL : php_jobq_encode_string(&plain, "value");
+    zval_ptr_dtor(&plain);
     if (encoded && check(job, job->running_step, write(job->job, &self->step, value_of(encoded)),
                          &self->step) == SUCCESS) {
-        decode(job, value_of(encoded), out);
+        decode_result(job, job->running_step, type, value_of(encoded), out);
     } else {
-        reject_value(job->running_step);
+        /* toPayload() may throw anything. */
+        reject_value(job->running_step, encoded ? php_jobq_ce_payload_error : zend_ce_throwable);
     }
     zend_tmp_string_release(encoded);
     return EG(exception) ? FAILURE : SUCCESS;
@@ -287,7 +316,7 @@ static void handle_failure(step_object *self, jobq_conf *options)
 }
 
 static void run_function(php_jobq_job *job, const jobq_step *step, zval *function, bool takes_step,
-                         jobq_conf *options, zval *return_value)
+                         const php_jobq_declared *type, jobq_conf *options, zval *return_value)
 {
     zval object, result;
     object_init_ex(&object, step_ce);
@@ -300,7 +329,7 @@ static void run_function(php_jobq_job *job, const jobq_step *step, zval *functio
     /* A store error after the function has succeeded is not a failure of the step. */
     if (decode(job, step->value, OBJ_PROP_NUM(&self->std, P_CURSOR)) == FAILURE ||
         php_jobq_call(function, takes_step ? 1 : 0, &object, &result) == FAILURE ||
-        (store(self, &result, jobq_job_step_done, return_value) == FAILURE &&
+        (store(self, type, &result, jobq_job_step_done, return_value) == FAILURE &&
          EG(exception)->ce == php_jobq_ce_invalid_step_value)) {
         handle_failure(self, options);
     }
@@ -324,7 +353,10 @@ ZEND_METHOD(JobQueue_Job, step)
         Z_PARAM_ZVAL_OR_NULL(tries)
         Z_PARAM_ZVAL_OR_NULL(backoff)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = require_can_begin(ZEND_THIS, name);
+    const php_jobq_declared type = php_jobq_return_type(fcc.function_handler, fcc.called_scope);
+    php_jobq_job *job = php_jobq_check_return_type(&type, name) == SUCCESS
+                            ? require_can_begin(ZEND_THIS, name)
+                            : NULL;
     jobq_conf *options = job ? php_jobq_conf_new(JOBQ_SCOPE_HANDLER, NULL, NULL) : NULL;
     if (!options || (tries && php_jobq_conf_set(options, "tries", tries) == FAILURE) ||
         (backoff && php_jobq_conf_set(options, "backoff", backoff) == FAILURE) ||
@@ -336,12 +368,13 @@ ZEND_METHOD(JobQueue_Job, step)
         const zend_function *function = fcc.function_handler; /* NULL for __call() */
         job->running_step = name;
         run_function(job, &step, &fci.function_name,
-                     function && function->common.required_num_args > 0, options, return_value);
+                     function && function->common.required_num_args > 0, &type, options,
+                     return_value);
         job->running_step = NULL;
     } else if (step.state == JOBQ_STEP_FAILED) {
         throw_step_failed(name, &step);
     } else {
-        decode(job, step.value, return_value);
+        decode_result(job, name, &type, step.value, return_value);
     }
     jobq_conf_free(options);
 }
@@ -393,7 +426,7 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
         ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), 0);
     } else if (!self->job) {
         php_jobq_throw_logic("checkpoint() cannot be called after the step has ended");
-    } else if (store(self, cursor, jobq_job_step_checkpoint, &stored) == SUCCESS) {
+    } else if (store(self, &no_type, cursor, jobq_job_step_checkpoint, &stored) == SUCCESS) {
         php_jobq_assign(OBJ_PROP_NUM(&self->std, P_CURSOR), &stored);
         ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), (zend_long)self->step.failures);
         zval_ptr_dtor(&stored);
@@ -506,6 +539,14 @@ static void throw_child_failed(const char *name, const jobq_step *child, zval *r
     zend_update_property(ce, EG(exception), ZEND_STRL("errors"), errors);
 }
 
+/* Returns NULL for a child job that is given by name. */
+static zend_class_entry *job_class_of(zval *item)
+{
+    ZVAL_DEREF(item);
+    item = Z_TYPE_P(item) == IS_ARRAY ? zend_hash_index_find_deref(Z_ARRVAL_P(item), 0) : item;
+    return item && Z_TYPE_P(item) == IS_OBJECT ? Z_OBJCE_P(item) : NULL;
+}
+
 /* Adds the outcome of each child to `results` under its key in `items`, or throws ChildFailed. */
 static void collect_outcomes(const php_jobq_job *job, const char *name, HashTable *items,
                              const jobq_step *child, zval *results)
@@ -515,11 +556,13 @@ static void collect_outcomes(const php_jobq_job *job, const char *name, HashTabl
     zend_ulong index;
     zval errors;
     array_init(&errors);
-    ZEND_HASH_FOREACH_KEY (items, index, key) {
+    ZEND_HASH_FOREACH_KEY_VAL (items, index, key, zval * item) {
+        const php_jobq_declared type = php_jobq_result_type(job_class_of(item));
         if (child->state != JOBQ_STEP_DONE) {
             first_failed = first_failed ? first_failed : child;
             ZVAL_STRING(php_jobq_add_null(&errors, key, index), child->error_message);
-        } else if (decode(job, child->value, php_jobq_add_null(results, key, index)) == FAILURE) {
+        } else if (decode_result(job, name, &type, child->value,
+                                 php_jobq_add_null(results, key, index)) == FAILURE) {
             break;
         }
         child++;

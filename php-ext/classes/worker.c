@@ -133,6 +133,12 @@ static const zend_function *handler_method(const zend_class_entry *ce)
     return handle ? handle : zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("__invoke"));
 }
 
+php_jobq_declared php_jobq_result_type(zend_class_entry *ce)
+{
+    const php_jobq_declared out = php_jobq_return_type(ce ? handler_method(ce) : NULL, ce);
+    return ZEND_TYPE_IS_COMPLEX(out.type) || out.array_of ? out : (php_jobq_declared){0};
+}
+
 /* Throws and returns false if a method that the worker calls is a generator. */
 static bool check_methods(const zend_class_entry *ce)
 {

@@ -18,12 +18,29 @@ zend_result php_jobq_result_set(jobq_job *job, zval *result)
     return php_jobq_check(rc);
 }
 
+static zend_result set_converted(jobq_job *job, zend_class_entry *as_job, zval *result)
+{
+    const php_jobq_declared type = php_jobq_result_type(as_job);
+    if (!ZEND_TYPE_IS_SET(type.type)) {
+        return php_jobq_result_set(job, result);
+    }
+    const php_jobq_path top = {.key = ZSTR_KNOWN(ZEND_STR_VALUE)};
+    zval plain;
+    ZVAL_NULL(&plain);
+    if (php_jobq_flatten(&type, result, &top, &plain, PHP_JOBQ_AS_PAYLOAD) == SUCCESS) {
+        php_jobq_result_set(job, &plain);
+    }
+    zval_ptr_dtor(&plain);
+    return EG(exception) ? FAILURE : SUCCESS;
+}
+
 /* The job is done even if its result cannot be stored. Queue::wait() and JobInfo::$resultError then
  * report the error. */
-void php_jobq_result_set_or_report(jobq_job *job, zval *result)
+void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *as_job, zval *result)
 {
     zval rv;
-    if (EG(exception) || php_jobq_result_set(job, result) == SUCCESS) {
+    if (EG(exception) || !jobq_job_is_kept(job) || set_converted(job, as_job, result) == SUCCESS ||
+        !instanceof_function(EG(exception)->ce, zend_ce_throwable)) {
         return;
     }
     const char *error =

@@ -7,7 +7,7 @@ namespace JobQueue;
 /**
  * Declares the class of the elements of an array parameter, in the constructor of a job class or of
  * a value object: #[ArrayOf(Line::class)] array $lines. The worker rebuilds each element as that
- * class. Keys are preserved.
+ * class. Keys are preserved. On the function of a step, it describes the returned array.
  *
  * @strict-properties
  */
@@ -529,7 +529,8 @@ final class Job
      * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
      * $function. See doc/guides/steps.md.
      *
-     * The result is stored like a payload, and the first run too returns the decoded value. If $function throws, the job is
+     * The result is converted by the return type of $function, like an argument of a job class, in the first run too.
+     * An object needs that type, and an array of objects needs #[ArrayOf] on $function. If $function throws, the job is
      * suspended for the backoff and the step is tried again. The handler sees only the final failure, as StepFailed.
      * If $function calls release(), fail() or delete(), nothing is stored and the run ends as in a suspension.
      *
@@ -1730,7 +1731,7 @@ class Step
     protected static function decode(string $bytes): mixed {}
 
     /**
-     * Stores the cursor, which may be any value that a payload can contain. Each call is one write to the store.
+     * Stores the cursor, which may consist of scalars, arrays and DateTimeImmutable. Each call is one write to the store.
      * If the worker is stopping, the job is then suspended.
      *
      * @throws LeaseLost

@@ -265,7 +265,7 @@ zend_result php_jobq_handler_run(php_jobq_attempt *a)
     ZVAL_UNDEF(&result);
     zend_result rc = php_jobq_chain_run(a, 0, &a->payload, &result);
     if (rc == SUCCESS && !EG(exception) && Z_TYPE(result) > IS_NULL) {
-        php_jobq_result_set_or_report(a->job, &result);
+        php_jobq_result_set_or_report(a->job, a->as_job, &result);
     }
     zval_ptr_dtor(&result);
     return rc;

@@ -19,7 +19,7 @@ final class Import
 
     public function handle(Job $job): void
     {
-        show('enum', $job->step('enum', fn () => Size::Large));
+        show('enum', $job->step('enum', fn (): Size => Size::Large));
         foreach ([1, 2] as $n) {
             show("occurrence $n", $job->step('loop', fn () => "$n in run $job->deliveries"));
         }
@@ -63,11 +63,11 @@ $queue->retry($id, fresh: true);
 work($worker);
 ?>
 --EXPECTF--
-enum: "large"
+enum: \Size::Large
 occurrence 1: "1 in run 1"
 occurrence 2: "2 in run 1"
 cursor of rows: null
-enum: "large"
+enum: \Size::Large
 occurrence 1: "1 in run 1"
 occurrence 2: "2 in run 1"
 cursor of rows: 2

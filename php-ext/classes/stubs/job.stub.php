@@ -157,7 +157,8 @@ final class Job
      * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
      * $function. See doc/guides/steps.md.
      *
-     * The result is stored like a payload, and the first run too returns the decoded value. If $function throws, the job is
+     * The result is converted by the return type of $function, like an argument of a job class, in the first run too.
+     * An object needs that type, and an array of objects needs #[ArrayOf] on $function. If $function throws, the job is
      * suspended for the backoff and the step is tried again. The handler sees only the final failure, as StepFailed.
      * If $function calls release(), fail() or delete(), nothing is stored and the run ends as in a suspension.
      *

@@ -30,7 +30,7 @@ class Step
     protected static function decode(string $bytes): mixed {}
 
     /**
-     * Stores the cursor, which may be any value that a payload can contain. Each call is one write to the store.
+     * Stores the cursor, which may consist of scalars, arrays and DateTimeImmutable. Each call is one write to the store.
      * If the worker is stopping, the job is then suspended.
      *
      * @throws LeaseLost
