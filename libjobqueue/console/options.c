@@ -141,7 +141,7 @@ static const cli_option options[] = {
      FIELD(after), set_string},
     {"queue", "QUEUE", "only jobs in this queue", JOBQ__OPTS_FILTER, FIELD(queue), set_string},
     {"name", "NAME", "only jobs with this name", JOBQ__OPTS_FILTER, FIELD(name), set_string},
-    {"reason", "REASON", "only jobs with this failure reason, as shown by \"dead\"",
+    {"reason", "REASON", "only jobs with this reason, as shown by \"dead\", or any",
      JOBQ__OPTS_FILTER, FIELD(reason), set_string},
     {"older-than", "SECONDS", "only jobs that have been dead for at least this long",
      JOBQ__OPTS_FILTER, FIELD(older_than_ms), set_seconds},

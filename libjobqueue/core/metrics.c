@@ -133,8 +133,9 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
 {
     const int64_t duration_us = attempt->run_us, wait_ms = attempt->wait_ms;
     /* A handler completes a job with an error when it has moved the failed work elsewhere. */
-    const unsigned kind =
-        outcome == JOBQ_OUTCOME_DONE && attempt->has_error ? IS_FAILURE : kinds[outcome];
+    const unsigned kind = disposition->reason == JOBQ__REASON_CANCELLED        ? 0
+                          : outcome == JOBQ_OUTCOME_DONE && attempt->has_error ? IS_FAILURE
+                                                                               : kinds[outcome];
     jobq_metrics *cell = kind || duration_us >= 0 ? find_cell(buffer, &buffer->last_outcome_cell,
                                                               attempt->queue, attempt->ended_at_ms)
                                                   : NULL;

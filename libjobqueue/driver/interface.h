@@ -189,7 +189,8 @@ enum {
     JOBQ_OP_RETRY,   /* make the job available again after delay_ms, with the given counters */
     JOBQ_OP_REQUEUE, /* undo the reservation; position and counters (except deliveries) stay */
     /* Mark the job dead with the given reason and release its unique key. If keep_ms > 0, the job
-     * can be retried for that long and is then purged by maintenance. */
+     * can be retried for that long and is then purged by maintenance. With a cancel request, which
+     * the worker may not have seen yet, the reason is JOBQ_REASON_CANCELLED instead. */
     JOBQ_OP_DEAD,
     JOBQ_OP_FREE_KEY, /* release the unique key; the job stays reserved under the same token */
     JOBQ_OP_PROGRESS, /* store `stored_result` as progress; the job stays reserved */
@@ -343,12 +344,15 @@ typedef struct {
     int64_t now_ms, next_due_ms;
 } jobq_maintenance;
 
+/* The only reason that drivers interpret, and the filter that matches all other reasons. */
+enum { JOBQ_REASON_CANCELLED = 11, JOBQ_REASON_ANY_FAILURE = 255 };
+
 /* Lists one page of the jobs in a state. Only dead jobs can be listed across queues. */
 typedef struct {
     jobq_slice queue;      /* absent = all (dead only) */
     jobq_slice name;       /* dead only; absent = any */
     jobq_slice group;      /* blocked only; absent = any */
-    uint8_t state, reason; /* reason 0 = any */
+    uint8_t state, reason; /* reason: 0 = any, JOBQ_REASON_ANY_FAILURE, or one reason */
     int64_t older_than_ms; /* dead: died_at <= now - this; 0 = any */
     size_t limit;
     jobq_slice after; /* cursor from the previous page; absent = first page */
@@ -398,6 +402,7 @@ typedef struct {
 
 typedef struct {
     int64_t ready, delayed, blocked, reserved, dead, capacity;
+    int64_t cancelled;          /* those of the dead jobs that have JOBQ_REASON_CANCELLED */
     int64_t oldest_ready_at_ms; /* when the oldest ready job became ready; 0 = none */
     int64_t now_ms;
 } jobq_counts;

@@ -126,6 +126,7 @@ int jobq__api_write_dead_groups(jobq__request *request)
 static int list_groups(jobq__request *request)
 {
     if (!jobq__request_string(request, "queue") && !jobq__request_string(request, "after") &&
+        !jobq__request_string(request, "reason") &&
         jobq__background_reply(request, JOBQ__BACKGROUND_DEAD_GROUPS))
         return 0;
     return jobq__api_write_dead_groups(request);
@@ -212,8 +213,8 @@ static int delete_group(jobq__request *request)
 const jobq__route jobq__api_dead_routes[] = {
     {"GET", "/api/dead/groups", .handle = list_groups},
     {"POST", "/api/dead/retry", .handle = retry_group, .changes = true,
-     .parameters = "key, until, queue, after"},
+     .parameters = "key, until, queue, reason, after"},
     {"POST", "/api/dead/delete", .handle = delete_group, .changes = true,
-     .parameters = "key, until, queue, after"},
+     .parameters = "key, until, queue, reason, after"},
     {0},
 };

@@ -132,7 +132,9 @@ static int parse_query(jobq__request *request, job_query *query)
         return jobq__request_fail(request, 400, "invalid_argument",
                                   "parameter \"search\" must have at most %d bytes",
                                   MAX_SEARCH_BYTES);
-    query->state = state_name || query->failure_key ? (int)state : JOBQ__SCAN_ALL_STATES;
+    query->state = state_name || query->failure_key || jobq__request_string(request, "reason")
+                       ? (int)state
+                       : JOBQ__SCAN_ALL_STATES;
     if (query->signal && query->state == JOBQ__SCAN_ALL_STATES)
         query->state = JOBQ_DELAYED;
     return 0;
@@ -207,6 +209,7 @@ static int list_matching_jobs(jobq__request *request, const job_query *query)
     /* The scan stops at the first match that does not fit, so that the last page has no `next`. */
     if (!query->text && !query->failure_key && !query->group)
         scan.expected = (size_t)query->limit + 1;
+    scan.reason = query->state == JOBQ__SCAN_ALL_STATES ? "any" : NULL;
     /* A search must not miss a job that has just been pushed. */
     scan.may_use_sample = !query->text && !query->group && !query->signal;
     if ((rc = jobq__scan_start(&scan, request)) < 0)

@@ -104,8 +104,10 @@ static int add_unfinished(jobq__scan *scan, newest_jobs *list)
 static int add_state(jobq__request *request, newest_jobs *list, jobq_state state)
 {
     const bool is_finished = state == JOBQ_DONE || state == JOBQ_DEAD;
-    jobq__scan scan = {
-        .state = (int)state, .expected = is_finished ? list->limit : 0, .may_use_sample = true};
+    jobq__scan scan = {.state = (int)state,
+                       .reason = "any",
+                       .expected = is_finished ? list->limit : 0,
+                       .may_use_sample = true};
     int rc = jobq__scan_start(&scan, request);
 
     if (rc < 0)

@@ -17,9 +17,8 @@ static bool read_sampled_stats(const jobq__request *request, int64_t *stats_out)
     jobq__sampler *sampler = request->server->sampler;
     const jobq__snapshot *snapshot = jobq__sampler_lock(sampler, JOBQ__SAMPLE_QUEUES);
     const jobq__queue_sample *sample = jobq__snapshot_find(snapshot, request->segment);
-    const bool is_large =
-        snapshot->is_store_up && sample && sample->has_stats &&
-        sample->stats[JOBQ_STAT_BACKLOG] + sample->stats[JOBQ_STAT_DEAD] > JOBQ__MANY_JOBS;
+    const bool is_large = snapshot->is_store_up && sample && sample->has_stats &&
+                          sample->stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS;
 
     if (is_large)
         memcpy(stats_out, sample->stats, sizeof(sample->stats));

@@ -53,18 +53,15 @@ typedef struct queue_metric {
 static void print_states(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
 {
     static const struct {
-        jobq_state state;
+        const char *name;
         jobq_stat stat;
-    } states[] = {{JOBQ_READY, JOBQ_STAT_READY},
-                  {JOBQ_DELAYED, JOBQ_STAT_DELAYED},
-                  {JOBQ_BLOCKED, JOBQ_STAT_BLOCKED},
-                  {JOBQ_RESERVED, JOBQ_STAT_RESERVED},
-                  {JOBQ_DEAD, JOBQ_STAT_DEAD}};
+    } states[] = {{"ready", JOBQ_STAT_READY},     {"delayed", JOBQ_STAT_DELAYED},
+                  {"blocked", JOBQ_STAT_BLOCKED}, {"reserved", JOBQ_STAT_RESERVED},
+                  {"dead", JOBQ_STAT_DEAD},       {"cancelled", JOBQ_STAT_CANCELLED}};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states); i++) {
         begin_sample(out, metric->name, "", queue);
-        fprintf(out, ",state=\"%s\"} %" PRId64 "\n", jobq_state_name(states[i].state),
-                queue->stats[states[i].stat]);
+        fprintf(out, ",state=\"%s\"} %" PRId64 "\n", states[i].name, queue->stats[states[i].stat]);
     }
 }
 

@@ -457,10 +457,10 @@ bool jobq__sampler_is_store_large(jobq__sampler *sampler)
     bool is_large;
 
     pthread_mutex_lock(&sampler->lock);
-    is_large = snapshot->is_store_up &&
-               (snapshot->count > JOBQ__MANY_QUEUES ||
-                (jobq__snapshot_totals(snapshot, /* name */ NULL, stats) > 0 &&
-                 stats[JOBQ_STAT_BACKLOG] + stats[JOBQ_STAT_DEAD] > JOBQ__MANY_JOBS));
+    is_large =
+        snapshot->is_store_up && (snapshot->count > JOBQ__MANY_QUEUES ||
+                                  (jobq__snapshot_totals(snapshot, /* name */ NULL, stats) > 0 &&
+                                   stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS));
     pthread_mutex_unlock(&sampler->lock);
     return is_large;
 }

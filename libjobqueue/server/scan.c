@@ -59,7 +59,9 @@ static int64_t usable_sample_time(const jobq__server *server)
 int jobq__scan_start(jobq__scan *scan, jobq__request *request)
 {
     const char *after = jobq__request_string(request, "after");
+    const char *reason = jobq__request_string(request, "reason");
 
+    scan->reason = reason ? reason : scan->reason;
     scan->request = request;
     scan->only_queue = jobq__request_string(request, "queue");
     scan->deadline_ms = jobq__api_deadline();
@@ -213,7 +215,8 @@ static int load_page(jobq__scan *scan)
     if (scan->step == RECENT_STEP)
         return load_recent(scan);
     if (state == JOBQ_DEAD) {
-        const jobq_filter filter = {.size = sizeof(filter), .queue = scan->only_queue};
+        const jobq_filter filter = {
+            .size = sizeof(filter), .queue = scan->only_queue, .reason = scan->reason};
 
         return jobq_queue_dead(handle, &filter, limit, after, &scan->page);
     }

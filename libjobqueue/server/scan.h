@@ -14,12 +14,13 @@
 
 enum { JOBQ__SCAN_ALL_STATES = -1, JOBQ__SCAN_QUEUE_SIZE = 129, JOBQ__SCAN_CURSOR_SIZE = 256 };
 
-/* The state of a scan. The caller zeroes it and sets the first four fields before
+/* The state of a scan. The caller zeroes it and sets the first five fields before
  * jobq__scan_start. */
 typedef struct {
-    int state;         /* a jobq_state or JOBQ__SCAN_ALL_STATES */
-    const char *group; /* may be NULL; lets the store skip the blocked jobs of other groups */
-    size_t expected;   /* how many jobs the caller will read; 0 if unknown */
+    int state;          /* a jobq_state or JOBQ__SCAN_ALL_STATES */
+    const char *group;  /* may be NULL; lets the store skip the blocked jobs of other groups */
+    const char *reason; /* of dead jobs, as in jobq_filter; the request's `reason` overrides it */
+    size_t expected;    /* how many jobs the caller will read; 0 if unknown */
     /* If there are many queues, skip those in which the sampler saw no jobs of the state. */
     bool may_use_sample;
 
@@ -43,7 +44,7 @@ typedef struct {
     const jobq_info **recent_by_id;
 } jobq__scan;
 
-/* Reads the parameters `queue` and `after`. Returns 0, after which the caller must call
+/* Reads the parameters `queue`, `reason` and `after`. Returns 0, after which the caller must call
  * jobq__scan_finish, or records a 400 reply and returns a negative value. */
 int jobq__scan_start(jobq__scan *scan, jobq__request *request);
 /* Returns the current job, which is valid until the next call on the scan. Returns NULL at the end,

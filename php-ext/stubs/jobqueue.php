@@ -774,6 +774,8 @@ final class JobInfo
     public readonly ?\DateTimeImmutable $diedAt;
     /** Why the job is dead: attempts_exhausted, timed_out, crashed, cancelled, ... */
     public readonly ?string $reason;
+    /** "soft" or "hard" while a request to cancel the job is pending. */
+    public readonly ?string $cancel;
     /**
      * The error of the last failed attempt.
      *
@@ -1156,7 +1158,7 @@ final class Queue implements QueueInterface
     public function jobs(string $queue, State $state, int $limit = 50, ?string $after = null): array {}
 
     /**
-     * Returns a page of dead (permanently failed or cancelled) jobs, newest first.
+     * Returns a page of dead jobs, newest first. Cancelled jobs need the $reason "cancelled" or "any".
      *
      * @param string|null $reason attempts_exhausted, timed_out, crashed, ...
      * @param \DateInterval|int|float|null $olderThan minimum number of seconds since the job died
@@ -1166,7 +1168,8 @@ final class Queue implements QueueInterface
     public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array {}
 
     /**
-     * Requeues dead jobs, selected by id or by filter, and resets their counters.
+     * Requeues dead jobs, selected by id or by filter, and resets their counters. Cancelled jobs
+     * need their own ids, or the $reason "cancelled" or "any".
      *
      * @param array|string|null $ids one id or a non-empty list of ids; the id of a flow stands for its dead jobs
      * @phpstan-param non-empty-list<string>|string|null $ids
@@ -1180,7 +1183,7 @@ final class Queue implements QueueInterface
     public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false): int {}
 
     /**
-     * Deletes dead jobs and returns their number. The arguments are as in retry().
+     * Deletes dead jobs, including cancelled ones, and returns their number. The arguments are as in retry().
      *
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
@@ -1683,8 +1686,10 @@ final class Stats implements \JsonSerializable
     public readonly int $blocked;
     /** Jobs that a worker has reserved, including running ones. */
     public readonly int $reserved;
-    /** Jobs that failed permanently or were cancelled. */
+    /** Jobs that failed permanently. */
     public readonly int $dead;
+    /** Jobs that were cancelled. $dead does not include them. */
+    public readonly int $cancelled;
     /** Whether this queue, or the whole store, is paused. */
     public readonly bool $paused;
     /** ready + delayed + blocked + reserved */

@@ -58,7 +58,7 @@ $queue->pushMany($jobs);
 show('cleared', $queue->clear('mail'));
 show('cleared again', $queue->clear('mail'));
 show('backlog', $queue->stats('mail')->backlog);
-show('dead', $queue->stats('mail')->dead);
+show('cancelled', $queue->stats('mail')->cancelled);
 print_exception(fn () => $queue->clear(''));
 
 // prune() deletes dead jobs only if an age is given.
@@ -86,7 +86,7 @@ show('done jobs left', count($queue->jobs('keep', State::Done, 1)));
 ?>
 --EXPECTF--
 open open open
-paused open open {"queue":"mail","ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"paused":true,"backlog":0,"oldest_ready_age":null,"capacity":0,"per_minute":[]}
+paused open open {"queue":"mail","ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"paused":true,"backlog":0,"oldest_ready_age":null,"capacity":0,"per_minute":[]}
 paused paused paused
 paused paused paused
 open open open
@@ -108,7 +108,7 @@ still reserved: true
 cleared: 1201
 cleared again: 0
 backlog: 0
-dead: 1
+cancelled: 1
 ValueError: queue must be %s
 pruned without an age: 0
 pruned in a dry run: 1

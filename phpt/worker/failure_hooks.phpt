@@ -77,7 +77,7 @@ $log = array_filter(file(test_dir($dsn) . '/errors', FILE_IGNORE_NEW_LINES), fn 
 $lines = array_map(fn ($line) => strtr(substr($line, strpos($line, '] ') + 2), array_combine($ids, array_map(fn ($id) => 'ID', $ids))), $log);
 sort($lines);
 echo implode("\n", $lines), "\n--\n";
-show('dead jobs', count($queue->dead()));
+show('dead jobs', count($queue->dead(reason: 'any')));
 show('queues', $queue->queues());
 print_exception(fn () => $worker->handle('other', 'strlen', failed: 'no such function'));
 print_exception(fn () => (new Worker($queue))->handle('other', 'strlen', faild: 'strlen'));

@@ -116,7 +116,7 @@ def test_jobs_and_flows_are_cancelled(store: Store) -> None:
         assert all(queue.cancel(id) for id in [*jobs, flow])
         drain(queue)
         assert [queue.stats(name).backlog for name in ("default", "other")] == [0, 0]
-        assert {job.id for job in queue.dead()} == set(jobs)
+        assert {job.id for job in queue.dead(reason="any")} == set(jobs)
 
 
 def test_a_flow_with_an_id_is_refused_like_any_other(store: Store) -> None:

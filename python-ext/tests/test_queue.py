@@ -471,7 +471,7 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
     found = queue.find(waiting)
     assert found is not None and found.reason == "cancelled"
     assert queue.push_many([("c", None), ("c", None, {"delay": 5})]) and queue.clear("default") >= 2
-    assert queue.stats("default").backlog == 0 and queue.stats("default").dead == 1
+    assert queue.stats("default").backlog == 0 and queue.stats("default").cancelled == 1
     assert (
         queue.prune() == 0
         and queue.prune(older_than=3600) == 0

@@ -58,7 +58,7 @@ load helpers
     assert_stats mail '"paused":true'
     run_jobqueue 0 queue:resume --all --json
     assert_stdout '{"queues":[],"all":true,"paused":false}'
-    assert_stats mail '"ready":1,"delayed":0,"blocked":0,"reserved":0,"dead":0,"backlog":1' '"paused":false'
+    assert_stats mail '"ready":1,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":1' '"paused":false'
     assert_stats high '"paused":true'
 }
 

@@ -91,13 +91,14 @@ create_dead_jobs() {
 @test "retry handles several pages, shows progress and can be repeated (rule F4)" {
     seq 1200 | sed 's/.*/{"name":"a","id":"&"}/' | push -
     jobqueue cancel --quiet {1..1200}
-    run_jobqueue 0 retry --all --dry-run
+    run_jobqueue 1 retry --all
+    run_jobqueue 0 retry --reason=cancelled --dry-run
     assert_stdout '1200 would be retried'
     assert_stderr ''
-    run_on_terminal 0 'retry --all' </dev/null
+    run_on_terminal 0 'retry --reason=cancelled' </dev/null
     grep -q 'retrying \[#*\.*\] [0-9]* of 1200' stdout.txt
     assert_stdout_contains '1200 retried'
-    run_jobqueue 1 retry --all
+    run_jobqueue 1 retry --reason=cancelled
     assert_stdout '0 retried'
 }
 

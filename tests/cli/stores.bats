@@ -47,7 +47,7 @@ check_inspection() {
     run_jobqueue 0 push b --queue="$QUEUE" --unique=k                 # rule B6
     assert_stdout "unique-$QUEUE"
 
-    assert_stats "$QUEUE" '"ready":2,"delayed":1,"blocked":0,"reserved":0,"dead":0,"backlog":3,'
+    assert_stats "$QUEUE" '"ready":2,"delayed":1,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":3,'
     run_jobqueue 0 stats
     assert_stdout_contains "$QUEUE"
     run_jobqueue 0 jobs "$QUEUE"
@@ -151,7 +151,7 @@ check_control() {
     push a --queue="$QUEUE-2" --delay=3600
     run_jobqueue 0 clear "$QUEUE" "$QUEUE-2" --force --json
     assert_stdout '{"cleared":3}'
-    assert_stats "$QUEUE" '"ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":1'
+    assert_stats "$QUEUE" '"ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":1'
     assert_stats "$QUEUE-2" '"backlog":0'
 
     run_jobqueue 1 prune --queue="$QUEUE" --older-than=3600

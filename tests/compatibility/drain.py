@@ -54,8 +54,9 @@ def show_job(queue: Queue, id: str) -> None:
 
 def show_store(queue: Queue) -> None:
     for name in ALL_QUEUES:
-        show(f"queue {name}", queue.stats(name), " ".join(STATES) + " paused capacity")
-        for job in sorted((job for s in STATES for job in queue.jobs(name, s)), key=name_of):
+        show(f"queue {name}", queue.stats(name), " ".join(STATES) + " cancelled paused capacity")
+        jobs = [job for s in STATES for job in queue.jobs(name, s)]
+        for job in sorted(jobs + queue.dead(name, reason="cancelled"), key=name_of):
             show_job(queue, job.id)
     for flow in sorted(queue.flows(), key=lambda flow: (flow.kind, flow.total, flow.name)):
         show(f"flow of {flow.name}", flow, FLOW_FIELDS)
@@ -76,7 +77,7 @@ def show_dashboard(queue: Queue) -> None:
     show("dashboard totals", get("overview")["totals"], " ".join(STATES))
     jobs = [
         job for q in ALL_QUEUES for s in STATES for job in get(f"jobs?queue={q}&state={s}")["jobs"]
-    ]
+    ] + get("jobs?reason=cancelled")["jobs"]
     details = [get(f"jobs/{job['id']}") for job in jobs]
     print("dashboard jobs:", sum(not job["payload_error"] for job in details))
     print("dashboard steps:", sum(get(f"jobs/{job['id']}/steps")["total"] for job in jobs))

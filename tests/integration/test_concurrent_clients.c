@@ -231,7 +231,9 @@ static void run_admin_operations(pool *p, int client_index)
             assert_ok(jobq_queue_delete_dead(p->queue, NULL, /* dry_run */ false, NULL, NULL));
             break;
         default:
-            assert_ok(jobq_queue_retry_dead(p->queue, NULL, /* flags */ 0, &skipped, NULL, NULL));
+            assert_ok(jobq_queue_retry_dead(
+                p->queue, &(jobq_filter){.size = sizeof(jobq_filter), .reason = "any"},
+                /* flags */ 0, &skipped, NULL, NULL));
         }
         usleep(5000 + rand_r(&seed) % 10000);
     }

@@ -332,7 +332,7 @@ static void test_cancelled_job_ends_at_a_checkpoint(void **state)
     pool_start(p, "processes=1");
     wait_until(pool_ledger_count(p, "looping") == 1);
     assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* hard */ false));
-    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 1);
+    wait_until(pool_stat(p, JOBQ_STAT_CANCELLED) == 1);
     pool_stop(p);
     assert_true(pool_output_contains(p, "Cancelled: loop"));
     assert_int_equal(pool_ledger_count(p, "after"), 0);

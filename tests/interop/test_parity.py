@@ -75,7 +75,7 @@ def execute(dsn: str, sql: str, *parameters: Any) -> None:
 def test_job_fields(dsn: str, queue: Queue) -> None:
     listed = json.loads(cli(dsn, "failed", "--json").stdout)["jobs"]
     for job in listed:  # diagnostics that only the CLI shows
-        del job["snoozed"], job["cancel"]
+        del job["snoozed"]
     assert len(listed) == 3
     assert python(dsn, "dead") == php(dsn, "dead") == listed
 

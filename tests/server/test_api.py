@@ -375,10 +375,11 @@ def test_an_unreachable_store(serve: Serve, tmp_path: Path) -> None:
 def test_more_dead_groups_than_fit_into_a_reply(api: Api, queue: Queue) -> None:
     for job_id in queue.push_many([(f"job{i}", None) for i in range(250)]):
         queue.cancel(str(job_id))
-    pages = api.pages("dead/groups")
+    assert count_dead(api) == {}
+    pages = api.pages("dead/groups", reason="cancelled")
     assert max(len(page["groups"]) for page in pages) <= 200
-    assert list(count_dead(api).values()) == [1] * 250
-    pages = api.pages("dead/delete", "POST", key="all", until=pages[0]["until"])
+    assert list(count_dead(api, reason="cancelled").values()) == [1] * 250
+    pages = api.pages("dead/delete", "POST", reason="cancelled", key="all", until=pages[0]["until"])
     assert sum(page["affected"] for page in pages) == 250
 
 

@@ -85,11 +85,12 @@ def test_an_invalid_parameter_is_explained(server, path, message):
 
 
 def test_a_mistyped_filter_does_not_widen_a_change(server, queue):
-    queue.cancel(queue.push("a", queue="x"))
+    queue.push("a", queue="x")
+    queue.reserve("x").fail("no")
     queue.push("b", queue="x")
     selection = f"key=all&until={server.get('/api/dead/groups')['until']}"
     for path, message in [
-        (f"/api/dead/delete?{selection}&queu=mail", "accepts key, until, queue, after"),
+        (f"/api/dead/delete?{selection}&queu=mail", "accepts key, until, queue, reason, after"),
         (f"/api/dead/retry?{selection}&dry_run=1", 'unknown parameter "dry_run"'),
         (f"/api/dead/delete?{selection}&queue=", '"queue" is empty'),
         ("/api/queues/x/clear?state=delayed", "accepts none"),

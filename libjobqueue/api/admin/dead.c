@@ -18,25 +18,28 @@ enum { PAGE_LIMIT = 500 };
 
 static int check_reason(const char *name, uint8_t *reason_out)
 {
-    int reason = name ? jobq__reason_parse(name) : 0;
+    int reason = jobq__reason_parse(name);
 
-    if (name && !reason)
+    if (!reason && strcmp(name, "any") != 0)
         return jobq__error_invalid(
             "reason",
             "reason must be attempts_exhausted, timed_out, crashed, deadline_passed, expired, "
             "undecodable, unknown_name, unsupported_version, failed_by_handler, not_retryable, "
-            "cancelled or released_too_often, got \"%.64s\"",
+            "cancelled, released_too_often or any, got \"%.64s\"",
             name);
     *reason_out = (uint8_t)reason;
     return 0;
 }
 
-/* A NULL filter matches all dead jobs. */
-static int build_listing(const jobq_filter *f, size_t limit, jobq_list_params *listing)
+/* Unless the filter names a reason, only a deletion includes the cancelled jobs. They would
+ * otherwise outlast every pruning. */
+static int build_listing(const jobq_filter *f, size_t limit, bool deletes,
+                         jobq_list_params *listing)
 {
     int rc;
 
-    *listing = (jobq_list_params){.state = JOBQ_DEAD, .limit = limit};
+    *listing = (jobq_list_params){
+        .state = JOBQ_DEAD, .reason = deletes ? 0 : JOBQ_REASON_ANY_FAILURE, .limit = limit};
     if (!f)
         return 0;
     if (f->size != sizeof(*f))
@@ -53,7 +56,7 @@ static int build_listing(const jobq_filter *f, size_t limit, jobq_list_params *l
     rc = f->queue ? jobq__check_queue(f->queue, listing->queue.n) : 0;
     if (rc == 0 && f->name)
         rc = jobq__check_name(f->name, listing->name.n);
-    return rc < 0 ? rc : check_reason(f->reason, &listing->reason);
+    return rc < 0 || !f->reason ? rc : check_reason(f->reason, &listing->reason);
 }
 
 int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, const char *after,
@@ -63,7 +66,7 @@ int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, 
     int rc;
 
     jobq__error_clear();
-    rc = build_listing(filter, limit, &listing);
+    rc = build_listing(filter, limit, /* deletes */ false, &listing);
     listing.after = jobq__slice_text(after);
     return rc < 0 ? rc : jobq__list_load(queue, &listing, list_out);
 }
@@ -267,7 +270,7 @@ static int64_t update_by_filter(jobq_queue *queue, jobq_update_dead_params updat
     int rc;
 
     jobq__error_clear();
-    rc = build_listing(filter, PAGE_LIMIT, &listing);
+    rc = build_listing(filter, PAGE_LIMIT, update.action == JOBQ_UPDATE_DEAD_DELETE, &listing);
     listing.keys_only = true;
     rc = rc < 0 ? rc : jobq__list_each_page(queue->store, listing, apply_to_page, &bulk);
     if (rc < 0)

@@ -272,15 +272,16 @@ static int check_handlers(doctor *d, const char *queue)
 /* A full queue is only a note, because the backpressure may be intended. */
 static void check_capacity(doctor *d, const char *name, const int64_t *stats)
 {
-    const int64_t total = stats[JOBQ_STAT_BACKLOG] + stats[JOBQ_STAT_DEAD];
+    const int64_t total = stats[JOBQ_STAT_TOTAL];
 
     if (stats[JOBQ_STAT_CAPACITY] && total >= stats[JOBQ_STAT_CAPACITY])
-        report_finding(
-            d, JOBQ_FINDING_NOTE, "capacity",
-            "start more workers, delete dead jobs, or increase the limit "
-            "with \"jobqueue capacity\"",
-            "queue \"%s\" is full: %" PRId64 " job%s (%" PRId64 " dead), capacity %" PRId64, name,
-            total, jobq__plural(total), stats[JOBQ_STAT_DEAD], stats[JOBQ_STAT_CAPACITY]);
+        report_finding(d, JOBQ_FINDING_NOTE, "capacity",
+                       "start more workers, delete dead jobs, or increase the limit "
+                       "with \"jobqueue capacity\"",
+                       "queue \"%s\" is full: %" PRId64 " job%s (%" PRId64
+                       " dead), capacity %" PRId64,
+                       name, total, jobq__plural(total), total - stats[JOBQ_STAT_BACKLOG],
+                       stats[JOBQ_STAT_CAPACITY]);
 }
 
 /* Flows that span several queues rely on numbered messages between those queues. */

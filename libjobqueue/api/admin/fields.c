@@ -162,6 +162,14 @@ static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
     jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
 }
 
+const char *jobq__info_cancel_name(const jobq_info *info)
+{
+    static const char *const names[] = {NULL, "soft", "hard"};
+    const int64_t cancel = jobq_info_number(info, JOBQ_INFO_CANCEL);
+
+    return cancel >= 0 && cancel < 3 ? names[cancel] : NULL;
+}
+
 void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
 {
     const jobq_state state = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
@@ -195,6 +203,7 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     jobq__emit_time(v, "kept_until", jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS));
     emit_info_string(v, "reserved_by", info, JOBQ_INFO_RESERVED_BY, NULL);
     emit_info_string(v, "reason", info, JOBQ_INFO_REASON, NULL);
+    jobq__emit_string(v, "cancel", jobq__info_cancel_name(info));
     emit_progress(v, info);
     emit_last_error(v, info);
     emit_history(v, info);
@@ -265,6 +274,7 @@ void jobq_stats_fields(const char *name, size_t n, const int64_t *values,
     jobq__emit_int(v, "blocked", values[JOBQ_STAT_BLOCKED]);
     jobq__emit_int(v, "reserved", values[JOBQ_STAT_RESERVED]);
     jobq__emit_int(v, "dead", values[JOBQ_STAT_DEAD]);
+    jobq__emit_int(v, "cancelled", values[JOBQ_STAT_CANCELLED]);
     jobq__emit_int(v, "backlog", values[JOBQ_STAT_BACKLOG]);
     emit_seconds(v, "oldest_ready_age", values[JOBQ_STAT_OLDEST_READY_AGE_MS]);
     jobq__emit_bool(v, "paused", values[JOBQ_STAT_PAUSED]);

@@ -340,6 +340,7 @@ int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state st
 {
     jobq_list_params l = {.queue = jobq__slice(name, n),
                           .state = (uint8_t)state,
+                          .reason = JOBQ_REASON_ANY_FAILURE,
                           .limit = limit,
                           .after = jobq__slice_text(after)};
     int rc;

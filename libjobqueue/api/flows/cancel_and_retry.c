@@ -111,6 +111,8 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
                                           range.items[i].key.n - prefix.n);
 
         jobq__format(walk->last_id, sizeof(walk->last_id), "%.*s", (int)id.n, (const char *)id.p);
+        if (update.action == JOBQ_UPDATE_DEAD_RETRY && range.items[i].value.n > 0)
+            continue; /* it was cancelled */
         if (jobq__member_index(walk->id, id) >=
             (walk->skips_members ? JOBQ__FIRST_CALLBACK_INDEX : 0))
             ids[update.count++] = id;

@@ -45,7 +45,7 @@ static jobq_flow_status describe(const jobq__flow_summary *summary, jobq_slice h
                           .total = summary->created + summary->added,
                           .done = summary->done,
                           .failed = summary->failed,
-                          .dead = summary->dead,
+                          .dead = summary->dead - summary->cancelled,
                           .created_at_ms = summary->created_at_ms,
                           .finished_at_ms = summary->finished_at_ms};
 

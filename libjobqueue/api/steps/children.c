@@ -81,7 +81,7 @@ static void reopen_flow(jobq__txn *txn, jobq__flow_summary *summary, int64_t gen
                                                    "the child jobs are still being cancelled"));
     summary->generation = generation;
     summary->state = JOBQ_FLOW_RUNNING;
-    summary->retrying = summary->dead;
+    summary->retrying = summary->dead - summary->cancelled;
     summary->finished_at_ms = 0;
     summary->is_sealed = summary->is_withdrawn = summary->is_reported = summary->cancels_hard =
         false;

@@ -28,20 +28,22 @@ static const dead_action forget_action = {"forgotten", "forgetting"};
 static const dead_action prune_action = {"pruned", "pruning"};
 
 /* Estimates the total for the progress bar. Returns 0 if that would require a scan. */
-static int64_t count_dead(jobq__cli *cli)
+static int64_t count_dead(jobq__cli *cli, bool deletes)
 {
     const jobq__cli_args *parsed = &cli->parsed;
+    const bool only_cancelled = parsed->reason && strcmp(parsed->reason, "cancelled") == 0;
     int64_t values[JOBQ_STATS], sum = 0;
     char **names;
     size_t count;
 
-    if (parsed->name || parsed->reason || parsed->older_than_ms > 0 || !cli->terminal.tty_err ||
-        jobq_queue_names(cli->queue, &names, &count) < 0)
+    if (parsed->name || (parsed->reason && !only_cancelled) || parsed->older_than_ms > 0 ||
+        !cli->terminal.tty_err || jobq_queue_names(cli->queue, &names, &count) < 0)
         return 0;
     for (size_t i = 0; i < count; i++)
         if ((!parsed->queue || strcmp(parsed->queue, names[i]) == 0) &&
             jobq_queue_stats(cli->queue, names[i], strlen(names[i]), values) == 0)
-            sum += values[JOBQ_STAT_DEAD];
+            sum += (only_cancelled ? 0 : values[JOBQ_STAT_DEAD]) +
+                   (only_cancelled || deletes ? values[JOBQ_STAT_CANCELLED] : 0);
     jobq_names_free(names, count);
     return sum;
 }
@@ -59,8 +61,9 @@ static int apply_to_filter(jobq__cli *cli, const dead_action *action, dead_total
     int64_t done;
 
     jobq__filter_make(parsed, &filter);
-    progress = jobq__cli_progress(cli, action->progress_label,
-                                  action == &prune_action ? 0 : count_dead(cli));
+    progress =
+        jobq__cli_progress(cli, action->progress_label,
+                           action == &prune_action ? 0 : count_dead(cli, action == &forget_action));
     if (action == &prune_action)
         done =
             jobq_queue_prune(cli->queue, &filter, parsed->dry_run, jobq__progress_show, &progress);

@@ -20,7 +20,8 @@ typedef struct {
 } stats_row;
 
 static const jobq_stat columns[] = {JOBQ_STAT_READY,    JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
-                                    JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD,    JOBQ_STAT_BACKLOG};
+                                    JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD,    JOBQ_STAT_CANCELLED,
+                                    JOBQ_STAT_BACKLOG};
 enum { COLUMN_COUNT = JOBQ_ARRAY_LENGTH(columns) };
 
 static int fetch_row(jobq__cli *cli, stats_row *row)
@@ -80,10 +81,10 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
 
     if (limited)
         jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RESERVED", ">DEAD",
-                          ">BACKLOG", ">CAPACITY", ">OLDEST", "PAUSED", (char *)NULL);
+                          ">CANCELLED", ">BACKLOG", ">CAPACITY", ">OLDEST", "PAUSED", (char *)NULL);
     else
         jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RESERVED", ">DEAD",
-                          ">BACKLOG", ">OLDEST", "PAUSED", (char *)NULL);
+                          ">CANCELLED", ">BACKLOG", ">OLDEST", "PAUSED", (char *)NULL);
     for (size_t i = 0; i < n; i++) {
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
         for (size_t k = 0; k < COLUMN_COUNT; k++)

@@ -8,6 +8,7 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "api/admin/fields.h"
 #include "config/conf_table.h"
 #include "console/format/print.h"
 #include "console/format/steps.h"
@@ -114,21 +115,11 @@ static void put_options(jobq__json *j, const jobq_info *info)
     }
 }
 
-/* Returns "soft" (the handler is asked to stop), "hard" (it is interrupted), or NULL. */
-static const char *cancel_name(const jobq_info *info)
-{
-    static const char *const names[] = {NULL, "soft", "hard"};
-    const int64_t cancel = jobq_info_number(info, JOBQ_INFO_CANCEL);
-
-    return cancel >= 0 && cancel < 3 ? names[cancel] : NULL;
-}
-
 void jobq__job_json(jobq__json *j, const jobq_info *info)
 {
     jobq_info_fields(info, JOBQ__JSON_FIELDS(j));
     jobq_info_data_fields(info, /* payload_error */ NULL, JOBQ__JSON_FIELDS(j));
     jobq__json_bool(j, "snoozed", jobq_info_number(info, JOBQ_INFO_SNOOZED) != 0);
-    jobq__json_string(j, "cancel", cancel_name(info));
 }
 
 /* ---- export ---------------------------------------------------------------------------------- */
@@ -220,9 +211,9 @@ static void print_state(jobq__cli *cli, const jobq_info *info)
     if (jobq_info_number(info, JOBQ_INFO_SNOOZED))
         string = jobq__cli_format(cli, "%s, snoozed: waiting for a worker with a matching handler",
                                   string);
-    if (cancel_name(info))
-        string =
-            jobq__cli_format(cli, "%s, cancellation requested (%s)", string, cancel_name(info));
+    if (jobq_info_number(info, JOBQ_INFO_CANCEL))
+        string = jobq__cli_format(cli, "%s, cancellation requested (%s)", string,
+                                  jobq__info_cancel_name(info));
     print_field("state", string);
 }
 

@@ -29,6 +29,7 @@
     X(12, RELEASED_TOO_OFTEN, "released_too_often")
 #define JOBQ__REASON_ENUM(value, constant, name) JOBQ__REASON_##constant = (value),
 enum { JOBQ__REASON_NONE = 0, JOBQ__REASON_LIST(JOBQ__REASON_ENUM) };
+_Static_assert((int)JOBQ__REASON_CANCELLED == JOBQ_REASON_CANCELLED, "the drivers use this number");
 const char *jobq__reason_name(int reason); /* "" for none */
 int jobq__reason_parse(const char *name);  /* 0 for an unknown name */
 

@@ -321,7 +321,9 @@ static void journal_settlement(mysql_store *store, const jobq_settlement *s, del
     if (s->op == JOBQ_OP_DONE)
         change = (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DONE, .data = s->stored_result};
     else if (s->op == JOBQ_OP_DEAD)
-        change = (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD, .reason = s->reason};
+        change = (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD,
+                                      .reason = settled->is_cancelled ? JOBQ_REASON_CANCELLED
+                                                                      : s->reason};
     else if (s->op == JOBQ_OP_RETRY)
         change.new_admission &= JOBQ_ADMISSION_ORDERED;
     else if (s->op == JOBQ_OP_STARTED && job->admission)

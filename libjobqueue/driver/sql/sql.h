@@ -124,7 +124,8 @@ void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end);
 /* Column: name. */
 int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out);
 
-/* One row. Columns: now, ready, delayed, reserved, dead, oldest_ready_at, capacity, blocked. */
+/* One row. Columns: now, ready, delayed, reserved, dead, oldest_ready_at, capacity, blocked,
+ * cancelled. */
 int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out);
 
 /* Columns: id, host, queues, handlers, label, status, schedules, pid, processes, started_at,

@@ -22,7 +22,7 @@ int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out)
 
 int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
 {
-    enum { NOW, READY, DELAYED, RESERVED, DEAD, OLDEST_READY_AT, CAPACITY, BLOCKED };
+    enum { NOW, READY, DELAYED, RESERVED, DEAD, OLDEST_READY_AT, CAPACITY, BLOCKED, CANCELLED };
     const int rc = rows->next(rows);
 
     if (rc <= 0)
@@ -33,6 +33,7 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
                                 .blocked = rows->integer(rows, BLOCKED),
                                 .reserved = rows->integer(rows, RESERVED),
                                 .dead = rows->integer(rows, DEAD),
+                                .cancelled = rows->integer(rows, CANCELLED),
                                 .oldest_ready_at_ms = rows->integer(rows, OLDEST_READY_AT),
                                 .capacity = rows->integer(rows, CAPACITY)};
     return 0;

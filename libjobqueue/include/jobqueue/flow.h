@@ -105,7 +105,7 @@ typedef struct {
      * dead or was deleted. It is skipped if it never ran and the flow is not running. */
     int64_t total;
     int64_t pending, done, failed, skipped;
-    int64_t dead; /* members and callbacks that are dead and can be retried */
+    int64_t dead; /* members and callbacks that are dead and were not cancelled */
     int64_t created_at_ms;
     int64_t finished_at_ms; /* 0 while any member can still run */
     /* The first member that failed: its job's id, its key, its job's name, and the start of its

@@ -147,8 +147,9 @@ JOBQ_API const char *jobq_list_next(const jobq_list *list);
 JOBQ_API void jobq_list_free(jobq_list *list);
 
 /* Lists up to `limit` (1 to 1000) jobs of a queue in the given state, in execution order. Dead jobs
- * are listed newest first, and blocked jobs by group. `after` is a cursor, or NULL for the first
- * page. Free *list_out with jobq_list_free. Returns 0 or an error code. */
+ * are listed newest first and without the cancelled ones, and blocked jobs by group. `after` is a
+ * cursor, or NULL for the first page. Free *list_out with jobq_list_free. Returns 0 or an error
+ * code. */
 JOBQ_API int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state state,
                              size_t limit, const char *after, jobq_list **list_out);
 
@@ -157,14 +158,15 @@ JOBQ_API int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq
 JOBQ_API int jobq_queue_blocked(jobq_queue *queue, const char *name, size_t n, const char *group,
                                 size_t limit, const char *after, jobq_list **list_out);
 
-/* Selects dead jobs. Zero-initialise it and set `size`. NULL and 0 match any job. */
+/* Selects dead jobs. Zero-initialise it and set `size`. NULL and 0 match any job, except that
+ * cancelled jobs are listed and retried only if `reason` is "cancelled" or "any". */
 typedef struct {
     size_t size; /* sizeof(jobq_filter) */
     const char *queue, *name, *reason;
     int64_t older_than_ms; /* minimum time since the job became dead */
 } jobq_filter;
 
-/* Lists the dead jobs that match `filter` (NULL matches all), including those with an unreadable
+/* Lists the dead jobs that match `filter` (may be NULL), including those with an unreadable
  * body. The order, paging and return value are as in jobq_queue_jobs. */
 JOBQ_API int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit,
                              const char *after, jobq_list **list_out);
@@ -184,8 +186,8 @@ enum {
  *     JOBQ_EEXISTS    another job owns its unique key
  *     JOBQ_ELIMIT     it cannot be retried because its keep_dead has expired
  *
- * The id of a flow stands for all of its dead jobs. Returns the number of affected jobs or an error
- * code. */
+ * The id of a flow stands for its dead jobs, but a retry leaves out the cancelled ones. Returns the
+ * number of affected jobs or an error code. */
 JOBQ_API int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
                                            unsigned flags, int *results);
 JOBQ_API int64_t jobq_queue_delete_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
@@ -198,7 +200,7 @@ JOBQ_API int64_t jobq_queue_delete_dead_ids(jobq_queue *queue, const char *const
  * JOBQ_ENOTFOUND. @since 0.1 */
 JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
                                       const int *results);
-/* These retry or delete the dead jobs that match `filter` (NULL: all), page by page, and return
+/* These retry or delete the dead jobs that match `filter` (may be NULL), page by page, and return
  * their number.
  *
  * A retry skips a job if another job has its unique key or if its retention has expired.
@@ -235,7 +237,9 @@ typedef enum {
     JOBQ_STAT_DELAYED,
     JOBQ_STAT_BLOCKED,
     JOBQ_STAT_RESERVED,
-    JOBQ_STAT_DEAD,
+    JOBQ_STAT_DEAD, /* without the cancelled jobs */
+    JOBQ_STAT_CANCELLED,
+    JOBQ_STAT_TOTAL,   /* backlog + dead + cancelled, which is what the capacity limits */
     JOBQ_STAT_BACKLOG, /* ready + delayed + blocked + reserved */
     /* -1 if no job is ready. In a queue with no live worker, the first blocked job counts too. */
     JOBQ_STAT_OLDEST_READY_AGE_MS,

@@ -114,14 +114,23 @@ static bool is_skip(const jobq__live_flow *flow, const jobq__flow_event *event)
 static void track_dead_job(jobq__txn *txn, jobq__live_flow *flow, const jobq__flow_event *event)
 {
     if (event->type == JOBQ_JOB_EVENT_DEAD) {
+        const bool is_cancelled =
+            event->count == JOBQ_REASON_CANCELLED && !flow->summary.is_withdrawn;
+
         flow->summary.dead++;
+        flow->summary.cancelled += is_cancelled;
         jobq__txn_put(txn, jobq__member_dead_key(txn, flow->id, event->job_id),
-                      jobq__slice_text(""));
+                      jobq__slice_text(is_cancelled ? "c" : ""));
     } else if (event->type == JOBQ_JOB_EVENT_RETRIED ||
                event->type == JOBQ_JOB_EVENT_DEAD_DELETED) {
+        const jobq_slice key = jobq__member_dead_key(txn, flow->id, event->job_id);
+
         flow->summary.dead--;
-        flow->summary.retrying -= flow->summary.retrying > 0;
-        jobq__txn_delete(txn, jobq__member_dead_key(txn, flow->id, event->job_id));
+        if (jobq__txn_get(txn, key).n > 0)
+            flow->summary.cancelled--;
+        else
+            flow->summary.retrying -= flow->summary.retrying > 0;
+        jobq__txn_delete(txn, key);
     }
 }
 
@@ -325,6 +334,9 @@ static pending_event **queue_event(jobq__flow_pass *pass, pending_event **end,
     /* This saves a chain one round trip per member, and costs a batch one key per round. */
     if (pass->flows != previous_first && event->type == JOBQ_JOB_EVENT_DONE)
         jobq__txn_prefetch(pass->txn, jobq__member_node_key(pass->txn, event->flow, event->index));
+    if (pending->flow &&
+        (event->type == JOBQ_JOB_EVENT_RETRIED || event->type == JOBQ_JOB_EVENT_DEAD_DELETED))
+        jobq__txn_prefetch(pass->txn, jobq__member_dead_key(pass->txn, event->flow, event->job_id));
     *end = pending;
     return &pending->next;
 }
@@ -343,6 +355,7 @@ static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq
                            .to = header.flow.home,
                            .flow = header.flow.id,
                            .index = jobq__member_index(header.flow.id, entry->id),
+                           .count = entry->reason,
                            .job_id = entry->id,
                            .key = header.flow.key,
                            .data = entry->event == JOBQ_JOB_EVENT_DONE ? entry->data : txn->queue};

@@ -53,7 +53,8 @@ jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow);
 jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index);
 /* The key of a member's number of unfinished dependencies. If it is absent, that number is 1. */
 jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
-/* An empty key that exists while a job is dead. An absent `job_id` gives their common prefix. */
+/* A key that exists while a job is dead. Its value is empty unless the summary counts the job as
+ * `cancelled`. An absent `job_id` gives their common prefix. */
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
 /* The key of the outcome of a child job that has failed (parent.h). */
 jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index);
@@ -105,6 +106,7 @@ typedef struct {
     int64_t is_withdrawn, is_reported, result_bytes; /* with a parent */
     int64_t generation; /* how often the parent has reopened the flow */
     int64_t retrying;   /* dead members whose retry by the parent has not been counted yet */
+    int64_t cancelled;  /* those of the dead jobs that were cancelled, but not by a withdrawal */
 } jobq__flow_summary;
 
 /* Returns false if the flow does not exist or its summary is unreadable. The slices live as long as
@@ -218,7 +220,7 @@ typedef struct {
     uint8_t type;
     jobq_slice to; /* the queue that must handle the event; other queues forward it */
     jobq_slice flow;
-    int64_t index, count;
+    int64_t index, count;   /* JOBQ_JOB_EVENT_DEAD: `count` is the reason */
     jobq_slice job_id, key; /* job events: the job's id, and its key if the header has one */
     jobq_slice data;        /* CHUNK, SEAL: the summary's `queues` */
 } jobq__flow_event;

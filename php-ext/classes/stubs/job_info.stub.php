@@ -73,6 +73,8 @@ final class JobInfo
     public readonly ?\DateTimeImmutable $diedAt;
     /** Why the job is dead: attempts_exhausted, timed_out, crashed, cancelled, ... */
     public readonly ?string $reason;
+    /** "soft" or "hard" while a request to cancel the job is pending. */
+    public readonly ?string $cancel;
     /**
      * The error of the last failed attempt.
      *

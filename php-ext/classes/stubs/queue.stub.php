@@ -278,7 +278,7 @@ final class Queue implements QueueInterface
     public function jobs(string $queue, State $state, int $limit = 50, ?string $after = null): array {}
 
     /**
-     * Returns a page of dead (permanently failed or cancelled) jobs, newest first.
+     * Returns a page of dead jobs, newest first. Cancelled jobs need the $reason "cancelled" or "any".
      *
      * @param string|null $reason attempts_exhausted, timed_out, crashed, ...
      * @param \DateInterval|int|float|null $olderThan minimum number of seconds since the job died
@@ -289,7 +289,8 @@ final class Queue implements QueueInterface
     public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array {}
 
     /**
-     * Requeues dead jobs, selected by id or by filter, and resets their counters.
+     * Requeues dead jobs, selected by id or by filter, and resets their counters. Cancelled jobs
+     * need their own ids, or the $reason "cancelled" or "any".
      *
      * @param array|string|null $ids one id or a non-empty list of ids; the id of a flow stands for its dead jobs
      * @phpstan-param non-empty-list<string>|string|null $ids
@@ -304,7 +305,7 @@ final class Queue implements QueueInterface
     public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false): int {}
 
     /**
-     * Deletes dead jobs and returns their number. The arguments are as in retry().
+     * Deletes dead jobs, including cancelled ones, and returns their number. The arguments are as in retry().
      *
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @implementation-alias jobqueue_administer

@@ -27,8 +27,10 @@ final class Stats implements \JsonSerializable
     public readonly int $blocked;
     /** Jobs that a worker has reserved, including running ones. */
     public readonly int $reserved;
-    /** Jobs that failed permanently or were cancelled. */
+    /** Jobs that failed permanently. */
     public readonly int $dead;
+    /** Jobs that were cancelled. $dead does not include them. */
+    public readonly int $cancelled;
     /** Whether this queue, or the whole store, is paused. */
     public readonly bool $paused;
     /** ready + delayed + blocked + reserved */

@@ -138,7 +138,7 @@ class AdminMethods(_core.Queue):
         """Returns up to `limit` (1 to 1000) JobInfos of dead jobs, newest first.
 
         older_than is in seconds since the job died. For the next page, pass the last job's cursor
-        as `after`.
+        as `after`. Cancelled jobs need the reason "cancelled" or "any".
         """
         return self._administer("dead", queue, name, reason, older_than, limit, after)
 
@@ -158,7 +158,8 @@ class AdminMethods(_core.Queue):
 
         Select jobs with ids (one id or an iterable), with all=True, or with the filters queue,
         name, reason and older_than (seconds since the job died). dry_run only counts the jobs. They
-        keep their stored steps and signals unless `fresh` is set.
+        keep their stored steps and signals unless `fresh` is set. Cancelled jobs need their own
+        ids, or the reason "cancelled" or "any".
 
         Raises ValueError if the selection is missing, ids is empty, or ids is combined with a
         filter. If some jobs cannot be processed, the others still are, and NotFound lists the
@@ -179,7 +180,7 @@ class AdminMethods(_core.Queue):
         all: bool = False,
         dry_run: bool = False,
     ) -> int:
-        """Deletes dead jobs and returns their number. See retry() for the arguments and errors."""
+        """Deletes dead jobs, including cancelled ones. Arguments and result are as in retry()."""
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer("forget", ids, queue, name, reason, older_than, all, dry_run)
 

@@ -55,6 +55,7 @@ class JobInfo:
     result: Any = None
     result_error: str | None = None  # why the result could not be stored or decoded
     kept_until: datetime | None = None  # when the retention of a done or dead job ends
+    cancel: str | None = None  # "soft" or "hard" while a request to cancel the job is pending
     unique: str | None = None  # the unique key
     group: str | None = None
     # What a blocked job waits for: "group_concurrency", "group_rate", "queue_concurrency",
@@ -85,7 +86,8 @@ class Stats:
     delayed: int
     blocked: int
     reserved: int
-    dead: int
+    dead: int  # without the cancelled jobs
+    cancelled: int
     backlog: int  # ready + delayed + blocked + reserved
     oldest_ready_age: float | None
     paused: bool = False

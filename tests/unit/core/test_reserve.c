@@ -320,7 +320,7 @@ static void cancels_reserved_jobs(void **state)
     assert_false(jobq_job_is_lost(job));
     assert_ok(jobq_job_release(job, /* delay_ms */ 60000));
     jobq_job_free(job);
-    assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1);
+    assert_int_equal(stat(queue, JOBQ_STAT_CANCELLED), 1);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
 
     push(queue, "n", NULL, NULL, NULL);
@@ -331,7 +331,7 @@ static void cancels_reserved_jobs(void **state)
         jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, /* delay_ms */ -1)); /* without polling */
     jobq_job_free(job);
     assert_null(reserve(queue));
-    assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 2);
+    assert_int_equal(stat(queue, JOBQ_STAT_CANCELLED), 2);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
 }
 
@@ -354,7 +354,7 @@ static void failure_hooks_are_hidden(void **state)
     assert_code(jobq_queue_find(queue, hook.p, hook.n, &info), JOBQ_ENOTFOUND);
     assert_code(jobq_queue_cancel(queue, hook.p, hook.n, /* force */ true), JOBQ_ENOTFOUND);
     assert_error_contains("no waiting or running job has the id");
-    assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1);
+    assert_int_equal(stat(queue, JOBQ_STAT_CANCELLED), 1);
     jobq__batch_free(&hooks);
 }
 

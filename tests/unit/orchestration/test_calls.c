@@ -634,6 +634,8 @@ static void assert_fails_with(const char *reason)
 
     assert_string_equal(step.error_class, reason);
     die(job);
+    if (strcmp(reason, "cancelled") == 0)
+        retry(jobq_message_id(messages[0]), /* flags */ 0);
     retry("p", /* flags */ 0);
     suspend(reserve("default"));
 }

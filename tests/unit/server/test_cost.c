@@ -7,6 +7,7 @@
 #include <jobqueue/jobqueue.h>
 
 #include "../core/store.h"
+#include "core/job/retry.h"
 #include "core/queue.h"
 #include "driver/store.h"
 #include "server/background.h"
@@ -113,7 +114,9 @@ static int start_server(void **state)
     }
     for (int i = 0; i < DEAD_JOBS; i++) {
         push(queue, "broken", NULL, NULL, dead_id);
-        assert_ok(jobq_queue_cancel(queue, dead_id, strlen(dead_id), /* hard */ false));
+        assert_ok(jobq__store_cancel(queue->store,
+                                     &(jobq_cancel_params){.id = jobq__slice_text(dead_id),
+                                                           .reason = JOBQ__REASON_CRASHED}));
     }
     push(queue, "later", "delay", "3600", NULL);
     add_schedule_and_flow(queue);

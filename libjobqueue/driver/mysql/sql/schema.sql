@@ -85,8 +85,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     UNIQUE KEY jobqueue_job_id (id),
     UNIQUE KEY jobqueue_job_unique (queue, unique_key, key_state),
     KEY jobqueue_job_state (state_or_worker, queue, block_key, `rank`, available_at, seq),
-    KEY jobqueue_job_due (due_state, due, seq),
-    KEY jobqueue_job_queue (queue, died_at, seq),
+    KEY jobqueue_job_due (due_state, due, seq, reason),
+    KEY jobqueue_job_queue (queue, died_at, seq, reason),
     -- A ready job with a block_key would be counted but never found.
     CHECK (state_or_worker > {STATE_RESCUED} OR block_key = '')
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;

@@ -9,6 +9,7 @@
 --   - five counts: ready, delayed, blocked, reserved and dead jobs
 --   - when the oldest ready job became ready (0: none)
 --   - the capacity (0: unlimited)
+--   - how many of the dead jobs were cancelled
 
 --- @include "includes/base"
 --- @include "includes/leases"
@@ -49,8 +50,9 @@ for _, priority in ipairs(priorities(queue)) do
     end
 end
 
+local cancelled = call('ZCARD', queue .. ':cancelled')
 return {
     now, due + in_streams - reserved, call('ZCARD', queue .. ':delayed') - due,
-    call('ZCARD', queue .. ':blocked'), reserved, call('ZCARD', queue .. ':dead'),
-    oldest < NEVER and oldest or 0, call('GET', queue .. ':capacity') or 0,
+    call('ZCARD', queue .. ':blocked'), reserved, call('ZCARD', queue .. ':dead') + cancelled,
+    oldest < NEVER and oldest or 0, call('GET', queue .. ':capacity') or 0, cancelled,
 }

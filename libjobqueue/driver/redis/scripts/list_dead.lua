@@ -4,7 +4,7 @@
 --
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     job name ('': any)
---   ARGV[2]     reason code (0: any)
+--   ARGV[2]     reason code (0: any), or JOBQ_REASON_ANY_FAILURE
 --   ARGV[3]     minimum age in milliseconds
 --   ARGV[4]     page size
 --   ARGV[5]     1 to omit bodies and details
@@ -27,11 +27,11 @@ local after_time, after_id = ARGV[6]:match('^(%d+)%.(.*)$')
 local newest_allowed = min_age > 0 and now - min_age or NEVER
 local max_time = math.min(tonumber(after_time or now + 1000), newest_allowed) -- now, with a margin
 
--- Sets source.id and source.died_at to the queue's next dead job. The id is nil after the last.
+-- Sets source.id and source.died_at to the source's next dead job. The id is nil after the last.
 local function advance(source)
     if #source.page == 0 and source.unread > 0 then
         local first, last = math.max(source.unread - source.scan_size, 0), source.unread - 1
-        source.page = call('ZRANGE', source.queue .. ':dead', first, last, 'WITHSCORES')
+        source.page = call('ZRANGE', source.key, first, last, 'WITHSCORES')
         source.unread, source.scan_size = first, math.min(2 * source.scan_size, SCAN_SIZE)
     end
     source.died_at = tonumber(table.remove(source.page) or 0)
@@ -44,29 +44,31 @@ end
 
 local function matches_filters(record)
     local id_end, name_end = field_ends(record.job)
-    return (reason == 0 or record.reason == reason) and
+    return (reason == 0 or reason == JOBQ_REASON_ANY_FAILURE or record.reason == reason) and
         (job_name == '' or (id_end and record.job:sub(id_end + 1, name_end) == job_name))
 end
 
 -- Most queues have no dead jobs, and this takes one command for all of them.
 local dead_keys = {}
 for i, queue in ipairs(KEYS) do
-    dead_keys[i] = queue .. ':dead'
+    dead_keys[i] = queue .. (reason == JOBQ_REASON_CANCELLED and ':cancelled' or ':dead')
+    dead_keys[#KEYS + i] = reason == 0 and queue .. ':cancelled' or nil
 end
 if call('EXISTS', unpack(dead_keys)) == 0 then
     return {}
 end
 
--- A source reads one queue's dead jobs, newest first. `unread` is the number that it has not
+-- A source reads one of these keys, newest first. `unread` is the number that it has not
 -- fetched yet. It starts with its share of the page, because most queues contribute little.
 local sources = {}
-for i, name in ipairs({unpack(ARGV, FIRST_NAME_ARG)}) do
-    local key = dead_keys[i]
+for position, key in ipairs(dead_keys) do
+    local i = (position - 1) % #KEYS + 1
     local unread = math.min(call('ZCOUNT', key, '-inf', max_time),
         after_time and count_before(key, after_time, after_id) or math.huge)
     if unread > 0 then
         sources[#sources + 1] = {
-            queue = KEYS[i], name = name, now = now, keys_only = keys_only,
+            key = key, queue = KEYS[i], name = ARGV[FIRST_NAME_ARG + i - 1],
+            now = now, keys_only = keys_only,
             page = {}, unread = unread, scan_size = math.min(math.ceil(limit / #KEYS), SCAN_SIZE),
         }
         advance(sources[#sources])

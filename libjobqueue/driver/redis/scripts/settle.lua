@@ -323,6 +323,7 @@ local function block(settlement, meta, group)
 end
 
 local function mark_dead(settlement, meta, reason, retention_ms)
+    reason = current_cancel_request(settlement) > 0 and JOBQ_REASON_CANCELLED or reason
     end_job(settlement, JOBQ_JOB_EVENT_DEAD, reason)
     add_dead(records, settlement.id, settlement.priority, encode_meta(meta), settlement.job, reason,
         now, retention_ms)

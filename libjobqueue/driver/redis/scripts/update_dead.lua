@@ -53,7 +53,7 @@ local function retry(id, record)
 end
 
 local function update(id)
-    local record = call('ZSCORE', queue .. ':dead', id) and read_record(queue, id)
+    local record = read_dead_record(queue, id)
     if not record then
         return RDS_UPDATE_NOT_FOUND
     elseif is_retry then

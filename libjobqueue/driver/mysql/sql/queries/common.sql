@@ -117,7 +117,8 @@ queue, id, group_name, admission, journaled, IF(journaled, header, NULL)
 
 -- fragment: mark_dead
 -- A :retention of 0 keeps the job forever. Otherwise the caller must also run expiry_add.
-state_or_worker = {STATE_DEAD}, key_state = NULL, rescued = 0, cancel = 0, reason = :reason,
+reason = IF(cancel, {REASON_CANCELLED}, :reason),
+state_or_worker = {STATE_DEAD}, key_state = NULL, rescued = 0, cancel = 0,
 admission = 0, block_key = X'', awaited = NULL,
 died_at = {now}, due = {now}, due_state = {STATE_DEAD},
 keep_until = IF(:retention > 0, {now} + :retention, NULL)

@@ -157,7 +157,8 @@ FROM (
 -- `time` is the column by which `index` sorts dead jobs. The sort key is negated to list the newest
 -- job first.
 (SELECT {sort_key(0, -died_at, -seq)} FROM jobqueue_job FORCE INDEX ({index})
- WHERE {condition} AND (:name IS NULL OR name = :name) AND (:reason = 0 OR reason = :reason)
+ WHERE {condition} AND (:name IS NULL OR name = :name)
+    AND :reason IN (0, reason, IF(reason = {REASON_CANCELLED}, 0, {REASON_ANY_FAILURE}))
     AND ({time} < -:after_time OR ({time} = -:after_time AND seq < -:after_seq))
     AND (:min_age = 0 OR {time} <= {now} - :min_age)
  ORDER BY {time} DESC, seq DESC LIMIT :limit)

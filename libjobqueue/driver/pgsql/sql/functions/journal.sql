@@ -28,11 +28,13 @@ BEGIN
     INSERT INTO @.journal
         (queue, kind, group_name, old_admission, new_admission, event, reason, id, header, data)
     SELECT j.queue, {JOURNAL_CHANGE}, j.group_name, j.admission, j.new_admission,
-        CASE WHEN j.has_event THEN job_event END, CASE WHEN j.has_event THEN dead_reason END,
+        CASE WHEN j.has_event THEN job_event END, CASE WHEN j.has_event THEN j.reason END,
         CASE WHEN j.has_event THEN j.id END, CASE WHEN j.has_event THEN j.header END,
         CASE WHEN j.has_event THEN u.result END
     FROM unnest(seqs, results) u(seq, result), LATERAL (
         SELECT x.queue, x.group_name, x.admission, x.id, x.header,
+            CASE WHEN job_event = {JOB_EVENT_DEAD} AND x.cancel > 0 THEN {REASON_CANCELLED}
+                ELSE dead_reason END AS reason,
             x.journaled AND job_event <> {JOB_EVENT_NONE} AS has_event,
             CASE WHEN x.admission = 0 THEN 0 ELSE (x.admission & kept_flags) | added_flags END
                 AS new_admission

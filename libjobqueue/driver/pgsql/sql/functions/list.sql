@@ -130,13 +130,15 @@ BEGIN
         RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM @.job j
         WHERE j.state = {DEAD} AND j.died_at IS NOT NULL
             AND (j.died_at, j.seq) < (-after_time, -after_seq)
-            AND (name_filter IS NULL OR j.name = name_filter) AND reason_filter IN (0, j.reason)
+            AND (name_filter IS NULL OR j.name = name_filter) AND (reason_filter IN (0, j.reason)
+                OR reason_filter = {REASON_ANY_FAILURE} AND j.reason <> {REASON_CANCELLED})
         ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
     ELSE
         RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM @.job j
         WHERE j.queue = queue_name AND j.died_at IS NOT NULL
             AND (j.died_at, j.seq) < (-after_time, -after_seq)
-            AND (name_filter IS NULL OR j.name = name_filter) AND reason_filter IN (0, j.reason)
+            AND (name_filter IS NULL OR j.name = name_filter) AND (reason_filter IN (0, j.reason)
+                OR reason_filter = {REASON_ANY_FAILURE} AND j.reason <> {REASON_CANCELLED})
         ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
     END IF;
 END $$;

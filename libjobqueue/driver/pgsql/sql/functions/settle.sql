@@ -132,8 +132,8 @@ BEGIN
         PERFORM @.journal_changes(seqs, {JOB_EVENT_DEAD}, dead_reason);
         WITH updated AS (
             UPDATE @.job j SET
-                state = {DEAD}, reason = dead_reason, died_at = now_ms, cancel = NULL,
-                rescued = false, admission = 0,
+                state = {DEAD}, died_at = now_ms, cancel = NULL, rescued = false, admission = 0,
+                reason = CASE WHEN j.cancel > 0 THEN {REASON_CANCELLED} ELSE dead_reason END,
                 keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
                 failures = new_failures, crashes = new_crashes, releases = new_releases,
                 stalls = new_stalls, snoozes = new_snoozes, suspensions = new_suspensions,

@@ -7,7 +7,8 @@
 
 CREATE OR REPLACE FUNCTION @.queue_counts(
     queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint,
-    OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint, OUT blocked bigint
+    OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint, OUT blocked bigint,
+    OUT cancelled bigint
 ) LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
     now_ms := @.now_ms();
@@ -28,7 +29,8 @@ BEGIN
             (SELECT j.available_at FROM @.job j WHERE j.seq = r.seq)
         FROM @.queue_reservations(queue_name) r
     ) live;
-    SELECT count(*) INTO dead FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL;
+    SELECT count(*), count(*) FILTER (WHERE j.reason = {REASON_CANCELLED}) INTO dead, cancelled
+    FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL;
     SELECT count(*) INTO blocked FROM @.blocked e WHERE e.queue = queue_name;
     capacity := @.get_capacity(queue_name);
 END $$;

@@ -66,6 +66,7 @@ end
 local function delete_finished_record(queue, id)
     call('ZREM', queue .. ':expiry', id)
     call('ZREM', queue .. ':dead', id)
+    call('ZREM', queue .. ':cancelled', id)
     call('HDEL', queue .. ':jobs', id)
 end
 
@@ -85,7 +86,7 @@ end
 
 -- Deletes a done or dead job completely.
 local function delete_finished_job(queue, id)
-    local dead_record = call('ZSCORE', queue .. ':dead', id) and read_record(queue, id)
+    local dead_record = read_dead_record(queue, id)
     delete_finished_record(queue, id)
     delete_job_data(queue, id)
     if dead_record then

@@ -18,7 +18,7 @@ local IS_SUCCESSOR, GOES_FIRST = 1, 1
 local IN_RECORDS = 'r'
 
 -- The sorted set that indexes the records of each state by id. Blocked jobs have another kind of
--- index (includes/blocked.lua).
+-- index (includes/blocked.lua). Dead jobs that were cancelled are in :cancelled instead of :dead.
 local INDEX_OF_STATE = {
     [JOBQ_DELAYED] = ':delayed', [JOBQ_DONE] = ':expiry', [JOBQ_DEAD] = ':dead',
 }
@@ -51,4 +51,9 @@ end
 local function read_record(queue, id)
     local encoded = call('HGET', queue .. ':jobs', id)
     return encoded and decode_record(encoded)
+end
+
+local function read_dead_record(queue, id)
+    return (call('ZSCORE', queue .. ':dead', id) or call('ZSCORE', queue .. ':cancelled', id)) and
+        read_record(queue, id)
 end

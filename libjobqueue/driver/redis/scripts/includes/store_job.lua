@@ -74,7 +74,7 @@ end
 -- A record batch collects delayed, done and dead jobs of one queue, so that store_records() writes
 -- each key with one command. A job may be in a batch only once.
 local function new_record_batch()
-    return {ids = {}, fields = {}, delayed = {}, dead = {}, expiry = {}}
+    return {ids = {}, fields = {}, delayed = {}, dead = {}, cancelled = {}, expiry = {}}
 end
 
 local function add_record(batch, id, ...)
@@ -105,7 +105,7 @@ end
 -- A retention of 0 keeps the job until it is deleted.
 local function add_dead(batch, id, priority, encoded_meta, job, reason, now, retention_ms)
     add_record(batch, id, encoded_meta, priority, JOBQ_DEAD, reason, now, job)
-    add_member(batch.dead, now, id)
+    add_member(reason == JOBQ_REASON_CANCELLED and batch.cancelled or batch.dead, now, id)
     if retention_ms > 0 then
         add_member(batch.expiry, now + retention_ms, id)
     end
@@ -126,9 +126,11 @@ local function store_records(queue, batch)
         announce_due_time(queue, batch.delayed.lowest)
         call_in_chunks('ZADD', queue .. ':delayed', batch.delayed)
     end
-    call_in_chunks('ZADD', queue .. ':dead', batch.dead)
-    for i = 2, #batch.dead, 2 do
-        add_route(queue, batch.dead[i]) -- a job that another program wrote has no route yet
+    for _, index in ipairs({'dead', 'cancelled'}) do
+        call_in_chunks('ZADD', queue .. ':' .. index, batch[index])
+        for i = 2, #batch[index], 2 do
+            add_route(queue, batch[index][i]) -- a job that another program wrote has no route yet
+        end
     end
     if batch.expiry.lowest then
         call_in_chunks('ZADD', queue .. ':expiry', batch.expiry)

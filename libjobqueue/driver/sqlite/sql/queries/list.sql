@@ -135,7 +135,7 @@ WITH keys (rank, time, tiebreaker, seq) AS (
     SELECT 0, -died_at, -seq, seq FROM jobqueue_job
     WHERE state = {DEAD} AND {queue_condition} AND (died_at, seq) < (-:after_time, -:after_seq)
         AND (:name IS NULL OR name = :name)
-        AND (:reason = 0 OR reason = :reason)
+        AND :reason IN (0, reason, iif(reason = {REASON_CANCELLED}, 0, {REASON_ANY_FAILURE}))
         AND (:min_age <= 0 OR died_at <= :now - :min_age)
     ORDER BY died_at DESC, seq DESC LIMIT :limit
 ) {page}

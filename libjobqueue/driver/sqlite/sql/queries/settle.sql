@@ -70,6 +70,6 @@ RETURNING available_at > :now AS is_delayed;
 -- params: seq, adds_detail, failures, crashes, releases, stalls, snoozes, snoozed_since
 -- params: snoozed_for, suspensions, now, reason, keep_ms
 UPDATE jobqueue_job
-SET state = {DEAD}, cancel = 0, died_at = :now, reason = :reason,
+SET state = {DEAD}, cancel = 0, died_at = :now, reason = iif(cancel, {REASON_CANCELLED}, :reason),
     keep_until = CASE WHEN :keep_ms > 0 THEN :now + :keep_ms END, {set_counters}, {end_delivery}
 WHERE seq = :seq;

@@ -40,7 +40,9 @@ SELECT :now,
         WHERE NOT {is_alive(w)}
     )) AS oldest_ready_at,
     (SELECT capacity FROM jobqueue_queue WHERE id = :queue) AS capacity,
-    (SELECT count(*) FROM jobqueue_blocked WHERE queue = :queue) AS blocked;
+    (SELECT count(*) FROM jobqueue_blocked WHERE queue = :queue) AS blocked,
+    (SELECT count(*) FROM jobqueue_job
+     WHERE queue = :queue AND state = {DEAD} AND reason = {REASON_CANCELLED}) AS cancelled;
 
 -- name: get_capacity
 -- `remaining` is a lower bound of the free capacity. The jobs are counted again when it is 0.
