@@ -135,6 +135,33 @@ test("a job can be retried, deleted and cancelled", async ({ ui, site }) => {
     await site.expectQueue("default", { reserved: 0 });
 });
 
+test("cancelled jobs are listed and retried apart from failures", async ({ ui, site }) => {
+    const [id] = site.push(
+        { name: "remind", delay: 3600 },
+        { name: "send", payload: { fail: "no", unless: site.repairFile } },
+    );
+    site.run(["cancel", id]);
+    site.startWorker("default");
+    await site.expectQueue("default", { dead: 1, cancelled: 1 });
+    site.repair();
+
+    for (const list of ["jobs", "jobs?search=remind", "jobs?state=cancelled"]) {
+        await ui.open(list);
+        await expect(ui.row("remind").locator(".badge")).toHaveText("Cancelled");
+    }
+    await ui.open("dead");
+    await ui.button("Retry all").click();
+    await ui.confirm("Retry 1 job");
+    await site.expectQueue("default", { dead: 0, cancelled: 1 });
+
+    await ui.link("Cancelled").click();
+    await ui.link("remind").click();
+    await expect(ui.main).toContainText(id);
+    await ui.button("Delete all").click();
+    await ui.confirm("Delete 1 job");
+    await site.expectQueue("default", { cancelled: 0 });
+});
+
 test("jobs can be filtered, searched and paged through", async ({ ui, site, page }) => {
     site.push(...copies(60, { name: "index" }));
     const [id] = site.push(

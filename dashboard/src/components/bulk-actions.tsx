@@ -1,7 +1,8 @@
 // Retries or deletes a group of dead jobs, after a confirmation that shows their exact number.
 import { RotateCcw, Trash2 } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
-import { ALL_GROUPS, applyToGroup, countJobs, finishScan, type BulkAction } from "../lib/dead";
+import { ALL_GROUPS, applyToGroup, countJobs, finishScan, jobNoun } from "../lib/dead";
+import type { BulkAction, DeadFilter } from "../lib/dead";
 import { number, plural } from "../lib/format";
 import type { DeadGroup, DeadGroups } from "../lib/types";
 import { DialogButton } from "./action";
@@ -17,25 +18,26 @@ const WORDS = {
 
 interface Selection {
     scan: DeadGroups;
-    queue: string | undefined;
+    filter: DeadFilter;
     /** All dead jobs are selected if this is missing. */
     group?: DeadGroup;
 }
 
 /** Completes a partial scan, because the action also affects the jobs that it did not reach. */
-function useCompleteScan({ scan: first, queue }: Selection) {
+function useCompleteScan({ scan: first, filter }: Selection) {
     const [scan, setScan] = useState(first);
     const [error, setError] = useState<Error>();
     useEffect(() => {
         const stopped = new AbortController();
-        finishScan(first, queue, stopped.signal, setScan).catch(setError);
+        finishScan(first, filter, stopped.signal, setScan).catch(setError);
         return () => stopped.abort();
     }, []);
     return { scan, error };
 }
 
 function BulkDialog({ action, ...selection }: Selection & { action: BulkAction }) {
-    const { queue, group } = selection;
+    const { group, filter } = selection;
+    const { queue, reason } = filter;
     const { verb, past, effect } = WORDS[action];
     const { scan, error } = useCompleteScan(selection);
     const [affected, setAffected] = useState<number>();
@@ -46,7 +48,7 @@ function BulkDialog({ action, ...selection }: Selection & { action: BulkAction }
         setAffected(0);
         const result = await applyToGroup(
             action,
-            { key, queue, until: scan.until },
+            { key, queue, reason, until: scan.until },
             closed,
             setAffected,
         );
@@ -64,8 +66,8 @@ function BulkDialog({ action, ...selection }: Selection & { action: BulkAction }
         <Dialog
             title={
                 scan.complete
-                    ? `${verb} ${plural(count, "dead job")}?`
-                    : `Counting dead jobs: ${number(count)} so far…`
+                    ? `${verb} ${plural(count, jobNoun(filter))}?`
+                    : `Counting ${jobNoun(filter)}s: ${number(count)} so far…`
             }
             submitLabel={scan.complete ? `${verb} ${plural(count, "job")}` : verb}
             destructive={action === "delete"}

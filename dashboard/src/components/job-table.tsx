@@ -25,9 +25,13 @@ const NO_TIMEOUT_MS = 5 * 365 * 86_400_000;
 const waitsWithoutTimeout = (job: JobSummary) =>
     job.suspensions > 0 && Date.parse(job.available_at ?? "") - serverNow() > NO_TIMEOUT_MS;
 
+/** A cancelled job is stored as dead, but it has not failed. */
+export const shownState = (job: JobSummary) =>
+    job.reason === "cancelled" ? job.reason : job.state;
+
 /** Explains why a job is in its state. Returns null if the state needs no explanation. */
 export function explainState(job: JobSummary): ComponentChildren {
-    switch (job.state) {
+    switch (shownState(job)) {
         case "delayed":
             if (waitsWithoutTimeout(job)) return "Waiting for a signal or child jobs";
             return (
@@ -97,7 +101,7 @@ const COLUMNS: Column<JobSummary>[] = [
             </>
         ),
     },
-    { title: "State", cell: (job) => <StateBadge state={job.state} /> },
+    { title: "State", cell: (job) => <StateBadge state={shownState(job)} /> },
     {
         title: "Queue",
         cell: (job) => (

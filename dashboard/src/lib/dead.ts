@@ -9,6 +9,12 @@ const INTERVAL_MS = 10_000;
 /** The key that stands for all groups. */
 export const ALL_GROUPS = "all";
 
+/** Without a reason, cancelled jobs are left out. */
+export type DeadFilter = { queue?: string; reason?: string };
+
+export const jobNoun = ({ reason }: DeadFilter) =>
+    reason === "cancelled" ? "cancelled job" : "dead job";
+
 export type BulkAction = "retry" | "delete";
 
 function addPage(sum: DeadGroups, page: DeadGroups): DeadGroups {
@@ -28,24 +34,27 @@ function addPage(sum: DeadGroups, page: DeadGroups): DeadGroups {
 /** Continues a scan until it is complete or `stopped` is aborted. */
 export async function finishScan(
     scan: DeadGroups,
-    queue: string | undefined,
+    { queue, reason }: DeadFilter,
     stopped: AbortSignal,
     onProgress?: (scan: DeadGroups) => void,
 ): Promise<DeadGroups> {
     while (scan.next && !stopped.aborted) {
-        scan = addPage(scan, await get<DeadGroups>("dead/groups", { queue, after: scan.next }));
+        scan = addPage(
+            scan,
+            await get<DeadGroups>("dead/groups", { queue, reason, after: scan.next }),
+        );
         onProgress?.(scan);
     }
     return scan;
 }
 
 /** Polls the groups of the newest dead jobs, or with `scanAll` loads those of all jobs once. */
-export function useDeadGroups(queue: string | undefined, scanAll: boolean) {
+export function useDeadGroups({ queue, reason }: DeadFilter, scanAll: boolean) {
     async function load(stopped: AbortSignal) {
-        const first = await get<DeadGroups>("dead/groups", { queue });
-        return scanAll ? finishScan(first, queue, stopped) : first;
+        const first = await get<DeadGroups>("dead/groups", { queue, reason });
+        return scanAll ? finishScan(first, { queue, reason }, stopped) : first;
     }
-    return useResource(`${scanAll}/${queue}`, load, scanAll ? ONCE : INTERVAL_MS);
+    return useResource(`${scanAll}/${reason}/${queue}`, load, scanAll ? ONCE : INTERVAL_MS);
 }
 
 export function countJobs(scan: DeadGroups, key: string): number {
@@ -57,7 +66,7 @@ export function countJobs(scan: DeadGroups, key: string): number {
 /** Applies `action` to the selected jobs until all are done or `stopped` is aborted. */
 export async function applyToGroup(
     action: BulkAction,
-    selection: { key: string; queue?: string; until: string | null },
+    selection: DeadFilter & { key: string; until: string | null },
     stopped: AbortSignal,
     onProgress: (affected: number) => void,
 ) {

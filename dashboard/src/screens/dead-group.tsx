@@ -9,7 +9,7 @@ import { Card, PageHeader } from "../components/page";
 import { Empty, Loaded } from "../components/states";
 import { Pager } from "../components/table";
 import { Time } from "../components/time";
-import { useDeadGroups } from "../lib/dead";
+import { jobNoun, useDeadGroups } from "../lib/dead";
 import { label, plural } from "../lib/format";
 import { ONCE, usePoll } from "../lib/poll";
 import { jobLink, link, linkWith, route } from "../lib/router";
@@ -41,10 +41,10 @@ function SampleError({ group }: { group: DeadGroup }) {
 }
 
 function GroupJobs({ group }: { group: DeadGroup }) {
-    const { queue, after } = route.value.query;
+    const { queue, reason, after } = route.value.query;
     const list = usePoll<JobList>(
         "jobs",
-        { state: "dead", key: group.key, queue, after, limit: PAGE_SIZE },
+        { state: "dead", key: group.key, queue, reason, after, limit: PAGE_SIZE },
         ONCE,
     );
     return (
@@ -81,20 +81,20 @@ function NoGroup({ complete }: { complete: boolean }) {
 }
 
 export function DeadGroupScreen({ groupKey }: { groupKey: string }) {
-    const { queue, scan: extent } = route.value.query;
-    const resource = useDeadGroups(queue, extent === "all");
+    const { queue, reason, scan: extent } = route.value.query;
+    const resource = useDeadGroups({ queue, reason }, extent === "all");
     const scan = resource.data;
     const group = scan?.groups.find(({ key }) => key === groupKey);
     return (
         <>
             <PageHeader
                 title={group?.display_name || "Dead jobs"}
-                back={{ label: "Dead jobs", href: link("dead", { queue, scan: extent }) }}
+                back={{ label: "Dead jobs", href: link("dead", { queue, reason, scan: extent }) }}
                 badge={
                     group && (
                         <Badge tone="danger">
                             {!scan?.complete && "At least "}
-                            {plural(group.count, "dead job")}
+                            {plural(group.count, jobNoun({ reason }))}
                         </Badge>
                     )
                 }
@@ -107,7 +107,9 @@ export function DeadGroupScreen({ groupKey }: { groupKey: string }) {
                     )
                 }
             >
-                {scan && group && <BulkActions scan={scan} queue={queue} group={group} prominent />}
+                {scan && group && (
+                    <BulkActions scan={scan} filter={{ queue, reason }} group={group} prominent />
+                )}
             </PageHeader>
             <Loaded resource={resource}>
                 {({ complete }) =>

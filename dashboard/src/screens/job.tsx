@@ -5,7 +5,7 @@ import { ActionButton, DialogButton } from "../components/action";
 import { StateBadge } from "../components/badge";
 import { Json } from "../components/code";
 import { Dialog } from "../components/dialog";
-import { JobProgress } from "../components/job-table";
+import { JobProgress, shownState } from "../components/job-table";
 import { Card, PageHeader, Properties } from "../components/page";
 import { FlowProgress } from "../components/progress";
 import { Empty, Loaded, Notice } from "../components/states";
@@ -265,9 +265,9 @@ export function JobScreen({ id }: { id: string }) {
                 subtitle={<code>{id}</code>}
                 back={{
                     label: "Jobs",
-                    href: link("jobs", { queue: job?.queue, state: job?.state }),
+                    href: link("jobs", { queue: job?.queue, state: job && shownState(job) }),
                 }}
-                badge={job && <StateBadge state={job.state} />}
+                badge={job && <StateBadge state={shownState(job)} />}
             >
                 {job && <Actions job={job} steps={steps} />}
             </PageHeader>

@@ -10,10 +10,10 @@ import { serverInfo } from "../lib/api";
 import { label, plural } from "../lib/format";
 import { ONCE, usePoll } from "../lib/poll";
 import { route } from "../lib/router";
-import type { JobList, NewestJobs, State } from "../lib/types";
+import type { JobList, NewestJobs } from "../lib/types";
 
 const INTERVAL_MS = 5000;
-const STATES: State[] = ["ready", "delayed", "blocked", "reserved", "done", "dead"];
+const STATES = ["ready", "delayed", "blocked", "reserved", "done", "dead", "cancelled"];
 const TABS = [
     { value: "", label: "All" },
     ...STATES.map((value) => ({ value, label: label(value) })),
@@ -62,7 +62,14 @@ function Listing() {
     // A search is not repeated automatically, because it reads many jobs.
     const list = usePoll<JobList>(
         "jobs",
-        { state, queue, search, group, signal, after },
+        {
+            [state === "cancelled" ? "reason" : "state"]: state,
+            queue,
+            search,
+            group,
+            signal,
+            after,
+        },
         searching ? ONCE : INTERVAL_MS,
     );
 

@@ -70,7 +70,7 @@ function CapacityDialog({ queue: { queue, capacity } }: { queue: Queue }) {
 
 function queueStats(queue: Queue): Stat[] {
     const stateStat = (
-        state: "ready" | "delayed" | "blocked" | "reserved",
+        state: "ready" | "delayed" | "blocked" | "reserved" | "cancelled",
         note: string,
     ): Stat => ({
         label: label(state),
@@ -96,6 +96,7 @@ function queueStats(queue: Queue): Stat[] {
             href: link("dead", { queue: queue.queue }),
             tone: queue.dead > 0 && "danger",
         },
+        ...(queue.cancelled > 0 ? [stateStat("cancelled", "will not run")] : []),
     ];
 }
 
