@@ -49,7 +49,7 @@ final class DuplicateFailures
     {
         $this->recorded = [];
         foreach (($rows = $this->rows()) ? Queue::all($this->app) : [] as $driver) {
-            foreach ($driver->deadJobs(null) as $info) {
+            foreach ($driver->deadJobs(null, reason: 'any') as $info) {
                 if (is_string($info->payload) && $rows->find($uuid = json_decode($info->payload)->uuid ?? '')) {
                     $this->recorded[] = [$driver, $info->id, $uuid];
                 }

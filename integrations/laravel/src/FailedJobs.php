@@ -16,6 +16,7 @@ use JobQueue\State;
 /**
  * The `jobqueue` failed-job driver: a view of the dead Laravel jobs of all jobqueue connections.
  * Jobs of other connections cannot become dead jobs, so their failures are kept in the failed_jobs table.
+ * Cancelled jobs are not listed or counted, but they are found by id, flushed and pruned.
  *
  * @internal
  */
@@ -119,7 +120,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     {
         $deleted = 0;
         foreach (Queue::all($this->app) as $driver) {
-            foreach ($driver->deadJobs($queue, $olderThan)->pluck('name')->unique(strict: true) as $name) {
+            foreach ($driver->deadJobs($queue, $olderThan, 'any')->pluck('name')->unique(strict: true) as $name) {
                 $deleted += $driver->native()->forget(queue: $queue, name: $name, olderThan: $olderThan);
             }
         }

@@ -105,12 +105,12 @@ trait InspectsJobs
      * @internal
      * @return LazyCollection<int, \JobQueue\JobInfo>
      */
-    public function deadJobs(?string $queue, int|float|null $olderThan = null): LazyCollection
+    public function deadJobs(?string $queue, int|float|null $olderThan = null, ?string $reason = null): LazyCollection
     {
-        return LazyCollection::make(function () use ($queue, $olderThan) {
+        return LazyCollection::make(function () use ($queue, $olderThan, $reason) {
             for (
                 $after = null;
-                ($page = $this->native()->dead($queue, olderThan: $olderThan, limit: 5, after: $after));
+                ($page = $this->native()->dead($queue, null, $reason, $olderThan, limit: 5, after: $after));
                 $after = last($page)->cursor
             ) {
                 yield from $page;

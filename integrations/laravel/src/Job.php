@@ -8,6 +8,7 @@ namespace JobQueue\Laravel;
 use Illuminate\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\CallQueuedHandler;
+use Illuminate\Queue\Failed\NullFailedJobProvider;
 use Illuminate\Queue\Jobs\FakeJob;
 use Illuminate\Queue\Jobs\Job as Base;
 use Illuminate\Queue\Jobs\SyncJob;
@@ -58,6 +59,7 @@ final class Job extends Base implements JobContract
     private bool $running = false;
     private bool $settled = false;
     private bool $suspended = false;
+    private bool $cancelled = false;
 
     /** The call of release() or fail() that the job has made inside a transaction. It runs when the job has ended. */
     private ?\Closure $postponed = null;
@@ -284,9 +286,15 @@ final class Job extends Base implements JobContract
             return;
         }
         $this->failure = $e instanceof \Throwable ? $e : new ManuallyFailedException('The job was failed manually.');
+        // A cancelled job gets no row in failed_jobs, from which `queue:retry all` would run it. The store is asked
+        // because isCancelled() may be a second behind.
+        $this->cancelled = (bool) rescue(fn() => $this->driver->native()->find($this->native->id)?->cancel);
+        $failer = $this->container->make('queue.failer');
         try {
+            $this->cancelled && $this->container->instance('queue.failer', new NullFailedJobProvider());
             parent::fail($e);
         } finally {
+            $this->cancelled && $this->container->instance('queue.failer', $failer);
             $this->transactions->afterRecordingFailure();
         }
     }
@@ -434,10 +442,12 @@ final class Job extends Base implements JobContract
         }
     }
 
-    /** Deleting a failed job would discard its steps, or tell its parent that it has succeeded. */
+    /** Deleting a failed job would discard its steps or its cancellation, or tell its parent that it has succeeded. */
     private function needsDeadJob(): bool
     {
-        return $this->native->flowId !== null || self::hasSteps($this->payload()['data']['commandName'] ?? null);
+        return $this->cancelled ||
+            $this->native->flowId !== null ||
+            self::hasSteps($this->payload()['data']['commandName'] ?? null);
     }
 
     /**

@@ -158,14 +158,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /**
      * queue:retry pushes an old payload with this method, so it must not replace the newer one of a debounced job. A
-     * job that the store has kept for its steps is retried there instead.
+     * job that the store has kept for its steps is retried there instead, unless it has been cancelled since.
      */
     public function pushRaw($payload, $queue = null, array $options = [])
     {
         $fields = json_decode($payload, true);
-        if (($id = $fields[Job::DEAD_ID_FIELD] ?? null) && $this->native()->find($id)) {
+        if (($id = $fields[Job::DEAD_ID_FIELD] ?? null) && ($info = $this->native()->find($id))) {
             try {
-                $this->retryDead($id);
+                $info->reason === 'cancelled' || $this->retryDead($id);
             } catch (DuplicateJob $e) {
                 return $e->id;
             }

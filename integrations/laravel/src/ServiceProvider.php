@@ -10,6 +10,7 @@ use Illuminate\Console\Events\CommandStarting;
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
 use Illuminate\Queue\Console\ListFailedCommand as StockListFailedCommand;
+use Illuminate\Queue\Console\RetryBatchCommand as StockRetryBatchCommand;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\JobRetryRequested;
@@ -62,6 +63,10 @@ final class ServiceProvider extends Base
         $this->app->extend(
             StockRetryCommand::class,
             static fn($stock, $app) => FailedJobs::isConfigured($app) ? new RetryCommand() : $stock,
+        );
+        $this->app->extend(
+            StockRetryBatchCommand::class,
+            static fn($stock, $app) => FailedJobs::isConfigured($app) ? new RetryBatchCommand() : $stock,
         );
         $this->app->extend(
             StockListFailedCommand::class,

@@ -33,7 +33,9 @@ def fail_jobs(app, count=1):
 
 def dead_jobs(app):
     return json.loads(
-        app.php(f"echo json_encode(array_column({STORE}->dead(Queue::getQueue()), 'id'));")
+        app.php(
+            f"echo json_encode(array_column({STORE}->dead(Queue::getQueue(), reason: 'any'), 'id'));"
+        )
     )
 
 
@@ -188,10 +190,43 @@ def test_a_payload_can_be_pushed_again_while_its_job_is_dead(view):
 def test_a_job_that_was_cancelled_and_then_retried_in_the_store_runs_once(pool):
     pool.php(f"{STORE}->cancel(Queue::push(job('a')));")
     pool.work()
-    pool.php(RETRY_IN_STORE)
+    pool.php(f"{STORE}->retry(queue: Queue::getQueue(), reason: 'cancelled');")
     pool.artisan("queue:retry", "all")
     pool.work()
     assert pool.notes() == ["a failed: RuntimeException", "a 1"]
+
+
+@pytest.mark.parametrize("worker", [DRIVER, POOL])
+@pytest.mark.parametrize("driver", ["jobqueue", "database-uuids"])
+def test_no_bulk_retry_runs_a_cancelled_job(make_app, worker, driver):
+    """Rule F4. One job is cancelled while it waits. The other fails before its worker notices."""
+    with make_app(worker) as app:
+        use_view(app).configure({"queue.failed.driver": driver})
+        cancel = f"fn ($job) => [{STORE}->cancel($job->job->getJobId()), throw new DomainException]"
+        batch = app.php(
+            f"""$jobs = [job('waiting'), job('running', {cancel})];
+            echo Bus::batch($jobs)->allowFailures()->dispatch()->id;
+            {STORE}->cancel({STORE}->jobs(Queue::getQueue(), JobQueue\\State::Ready)[0]->id);"""
+        )
+        fail_jobs(app)
+        assert app.notes().count("running failed: DomainException") == 1
+        [row] = listed(app)
+        app.artisan("queue:retry", f"--queue={row['queue']}")
+        app.artisan("queue:retry", "all")
+        app.artisan("queue:retry-batch", batch)
+        assert (succeed(app), len(dead_jobs(app))) == (["a 1"], 2)
+
+
+def test_a_cancelled_job_is_retried_by_its_id(view):
+    view.php(f"{STORE}->cancel(Queue::push(job('a')));")
+    view.artisan("queue:retry", *dead_jobs(view))
+    assert "a 1" in succeed(view)
+
+
+def test_flush_deletes_cancelled_jobs(view):
+    view.php(f"{STORE}->cancel(Queue::push(job('a')));")
+    view.artisan("queue:flush")
+    assert dead_jobs(view) == []
 
 
 def test_a_cancelled_job_that_throws_fails_once(view):
@@ -233,6 +268,8 @@ def test_each_attempt_that_times_out_is_a_failure_with_laravels_exception(view):
 @pytest.mark.parametrize("command", ["failed", "retry all", "flush"])
 def test_a_command_does_not_hold_all_payloads_in_memory(view, command):
     push = "Queue::push(job(str_repeat('x', 1 << 20)))"
-    view.php(f"foreach (range(1, 40) as $i) {STORE}->cancel({push});")
+    view.php(
+        f"foreach (range(1, 40) as $i) {{ {push}; {STORE}->reserve(Queue::getQueue())->fail('no'); }}"
+    )
     view.on_boot("ini_set('memory_limit', memory_get_usage(true) + (32 << 20));")
     view.artisan(*f"queue:{command}".split())

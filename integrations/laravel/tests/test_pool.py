@@ -17,7 +17,7 @@ from application import VERSION, wait_until
 
 
 def dead_jobs(app):
-    return int(app.php(f"echo Queue::native()->stats('{app.queue}')->dead;"))
+    return int(app.php(f"echo count(Queue::native()->dead('{app.queue}', reason: 'any'));"))
 
 
 def kill_whole_pool(master):

@@ -16,6 +16,7 @@ use Symfony\Component\Messenger\Event\WorkerMessageHandledEvent;
 use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
 use Symfony\Component\Messenger\Event\WorkerMessageRetriedEvent;
 use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
+use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
 
 /**
  * Turns what Messenger's worker does with a message into the outcome of its job.
@@ -106,6 +107,10 @@ final class OutcomeListener implements EventSubscriberInterface
         }
         if (!$this->transports->copiesFailuresOf($event->getReceiverName())) {
             $stamp->failure = $event->getThrowable();
+        } elseif ($stamp->transport->isCancelled($stamp->id)) {
+            $stamp->failure = $event->getThrowable();
+            // With this stamp, Messenger sends no copy to the failure transport.
+            $event->addStamps(new SentToFailureTransportStamp($event->getReceiverName()));
         } elseif ($stamp->transport->mustKeep($stamp)) {
             $stamp->failure = $event->getThrowable();
             $event->addStamps(new DeadJobStamp($event->getReceiverName(), $stamp->id));

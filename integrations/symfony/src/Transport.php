@@ -109,7 +109,7 @@ final class Transport implements
             $stamp?->retrying &&
             $stamp->transport === $this &&
             ($job = $stamp->job) &&
-            ($this->isUnchanged($envelope, $job) || $this->mustKeep($stamp))
+            ($this->isUnchanged($envelope, $job) || $this->mustKeep($stamp) || $this->isCancelled($job->id))
         ) {
             // The job itself is retried, so it keeps its id, history, unique key and place in its group. The store has
             // counted an abort.
@@ -192,6 +192,16 @@ final class Transport implements
                 ($stamp->stepHandler !== null || $stamp->job->flowId !== null || $this->store->steps($stamp->id));
         } catch (QueueException) {
             return true;
+        }
+    }
+
+    /** @internal Asks the store, because Job::isCancelled() may be a second behind. */
+    public function isCancelled(string $id): bool
+    {
+        try {
+            return ($info = $this->store->find($id)) && ($info->cancel || $info->reason === 'cancelled');
+        } catch (QueueException) {
+            return false;
         }
     }
 

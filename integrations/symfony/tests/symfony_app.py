@@ -181,7 +181,7 @@ class Application:
 
     def dead_reasons(self):
         return self.run(
-            "return array_column($this->transports->get('async')->store->dead(), 'reason')"
+            "return array_column($this->transports->get('async')->store->dead(reason: 'any'), 'reason')"
         )
 
     def proceed(self):

@@ -175,3 +175,24 @@ def test_with_another_failure_transport_its_copy_is_the_only_record(app):
     retry(app, *app.failed_ids()).output()
     assert app.notes() == ["retried"]
     assert_nothing_is_left(app)
+
+
+@pytest.mark.parametrize("failure_transport", ["jobqueue", "doctrine"])
+def test_a_cancelled_message_is_not_in_the_failure_transport(app, failure_transport):
+    """Rule F4. One is cancelled while it waits. The other fails before its worker notices."""
+    if failure_transport == "doctrine":
+        app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
+    [waiting] = app.send("$this->note('ran')")
+    app.run(f"{STORE}->cancel('{waiting}')")
+    fail(app, f"{STORE}->cancel({STORE}->jobs('async', JobQueue\\State::Reserved)[0]->id); {FAIL}")
+    assert (app.count("failed"), app.failed_ids()) == (0, [])
+    retry(app, stdin=subprocess.PIPE).output()
+    assert app.dead_reasons() == ["cancelled"] * 2
+
+
+def test_a_cancelled_message_is_retried_by_its_id(pool):
+    [id] = pool.send("$this->note('ran')")
+    pool.run(f"{STORE}->cancel('{id}')")
+    retry(pool, id).output()
+    pool.work_until_empty("async")
+    assert pool.notes() == ["ran"]

@@ -144,10 +144,10 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     {
         $transport = $this->transports->find($dead->transportName);
         $this->logger->warning(
-            $transport?->requeue($dead->id)
+            $transport && !$transport->isCancelled($dead->id) && $transport->requeue($dead->id)
                 ? 'Message {id} is back in the transport "{name}", where a worker will handle it.'
                 : 'Message {id} was not returned to the transport "{name}". ' .
-                    'It may have been retried or deleted already.',
+                    'It may have been retried, cancelled or deleted already.',
             ['id' => $dead->id, 'name' => $dead->transportName],
         );
     }
