@@ -29,7 +29,7 @@ typedef struct {
     int64_t deliveries; /* incremented by the store at each reservation */
     int64_t failures, crashes, releases;
     int64_t suspensions; /* runs that ended to wait for a time, a signal or child jobs */
-    int64_t stalls;  /* consecutive deliveries lost to an expired lease before the job started */
+    int64_t stalls;  /* consecutive deliveries that were cut short without using a try of the job */
     int64_t snoozes; /* times postponed because no handler was registered */
     /* The elapsed part of unknown_handler_timeout is snoozed_for_ms, plus the store time since
      * snoozed_since_ms. The latter is 0 while the timeout is not running. */

@@ -212,8 +212,10 @@ ZEND_METHOD(JobQueue_Job, release)
         Z_PARAM_OBJ_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
     if (php_jobq_seconds(delay, "delay", &ms) == SUCCESS) {
-        set_outcome(require_undecided(ZEND_THIS),
-                    error ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_RELEASED, ms, error);
+        const bool timed_out = error && error->ce == php_jobq_ce_job_timeout;
+        const jobq_outcome failed = timed_out ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_FAILED;
+        set_outcome(require_undecided(ZEND_THIS), error ? failed : JOBQ_OUTCOME_RELEASED, ms,
+                    error);
     }
 }
 

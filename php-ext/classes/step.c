@@ -13,8 +13,9 @@ enum { P_NAME, P_CURSOR, P_FAILURES }; /* property indexes, in the order of the 
 
 typedef struct {
     jobq_step step;
-    php_jobq_job *job; /* NULL once the step's function has ended */
-    bool is_detached;  /* created with `new`, so it stores nothing */
+    php_jobq_job *job;  /* NULL once the step's function has ended */
+    jobq_conf *options; /* borrowed while `job` is set */
+    bool is_detached;   /* created with `new`, so it stores nothing */
     zend_object std;
 } step_object;
 
@@ -260,13 +261,13 @@ static zend_result store(step_object *self, const php_jobq_declared *type, zval 
 }
 
 /* Returns the library's return code. */
-static int store_failure(step_object *self, zend_object *thrown, jobq_conf *options)
+static int store_failure(step_object *self, zend_object *thrown)
 {
     zval rv, *code = php_jobq_exception_property(thrown, ZEND_STR_CODE, &rv);
     const bool has_code = Z_TYPE_P(code) == IS_LONG || Z_TYPE_P(code) == IS_STRING; /* as in PDO */
     zend_string *encoded = has_code ? php_jobq_encode_string(code, "code") : NULL;
     if (instanceof_function(thrown->ce, php_jobq_ce_retry_after)) {
-        php_jobq_conf_set(options, "backoff",
+        php_jobq_conf_set(self->options, "backoff",
                           zend_read_property(thrown->ce, thrown, ZEND_STRL("seconds"), true, &rv));
     }
     zend_clear_exception(); /* an unusable code or delay must not hide the failure */
@@ -278,16 +279,16 @@ static int store_failure(step_object *self, zend_object *thrown, jobq_conf *opti
         .trace = ZSTR_VAL(text.trace),
         .code = value_of(encoded),
         .is_final = php_jobq_is_not_retryable(attempt_of(self->job), thrown->ce),
-        .options = options};
+        .options = self->options};
     const int rc = jobq_job_step_failed(self->job->job, &self->step, &failure);
     php_jobq_error_text_free(&text);
     zend_tmp_string_release(encoded);
     return rc;
 }
 
-/* Replaces the pending exception of a step's function by a suspension or a StepFailed. An
- * interruption passes, and so does the unwinding of exit() or a suspension. */
-static void handle_failure(step_object *self, jobq_conf *options)
+/* Replaces the pending exception of a step's function by a suspension. An interruption passes, and
+ * so does the unwinding of exit() or a suspension. */
+static void handle_failure(step_object *self)
 {
     zval thrown;
     php_jobq_job *job = self->job;
@@ -303,12 +304,12 @@ static void handle_failure(step_object *self, jobq_conf *options)
         return;
     }
     php_jobq_error_take(&thrown);
-    if (a) { /* an open transaction would block the store or a compensating step */
+    if (a) { /* an open transaction would block the store */
         zend_tmp_string_release(php_jobq_transactions_roll_back(a->worker, /* after_job */ true));
     }
-    const int rc = store_failure(self, Z_OBJ(thrown), options);
+    const int rc = store_failure(self, Z_OBJ(thrown));
     if (check(job, job->running_step, rc, &self->step) == SUCCESS) {
-        throw_step_failed(job->running_step, &self->step);
+        unwind(job, job->running_step);
     } else if (a && rc == 0) {
         php_jobq_assign(&a->exception, &thrown); /* for the listeners of job.suspended */
     }
@@ -323,6 +324,7 @@ static void run_function(php_jobq_job *job, const jobq_step *step, zval *functio
     step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ(object));
     self->step = *step;
     self->job = job;
+    self->options = options;
     ZVAL_STRING(OBJ_PROP_NUM(&self->std, P_NAME), job->running_step);
     ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), (zend_long)step->failures);
     ZVAL_UNDEF(&result);
@@ -331,7 +333,7 @@ static void run_function(php_jobq_job *job, const jobq_step *step, zval *functio
         php_jobq_call(function, takes_step ? 1 : 0, &object, &result) == FAILURE ||
         (store(self, type, &result, jobq_job_step_done, return_value) == FAILURE &&
          EG(exception)->ce == php_jobq_ce_invalid_step_value)) {
-        handle_failure(self, options);
+        handle_failure(self);
     }
     self->job = NULL;
     zval_ptr_dtor(&result);
@@ -344,14 +346,16 @@ ZEND_METHOD(JobQueue_Job, step)
     size_t n;
     zend_fcall_info fci;
     zend_fcall_info_cache fcc;
-    zval *tries = NULL, *backoff = NULL;
+    zval *tries = NULL, *backoff = NULL, *timeout = NULL, *fail_on_timeout = NULL;
     jobq_step step;
-    ZEND_PARSE_PARAMETERS_START(2, 4)
+    ZEND_PARSE_PARAMETERS_START(2, 6)
         Z_PARAM_PATH(name, n)
         Z_PARAM_FUNC(fci, fcc)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL_OR_NULL(tries)
         Z_PARAM_ZVAL_OR_NULL(backoff)
+        Z_PARAM_ZVAL_OR_NULL(timeout)
+        Z_PARAM_ZVAL_OR_NULL(fail_on_timeout)
     ZEND_PARSE_PARAMETERS_END();
     const php_jobq_declared type = php_jobq_return_type(fcc.function_handler, fcc.called_scope);
     php_jobq_job *job = php_jobq_check_return_type(&type, name) == SUCCESS
@@ -360,7 +364,10 @@ ZEND_METHOD(JobQueue_Job, step)
     jobq_conf *options = job ? php_jobq_conf_new(JOBQ_SCOPE_HANDLER, NULL, NULL) : NULL;
     if (!options || (tries && php_jobq_conf_set(options, "tries", tries) == FAILURE) ||
         (backoff && php_jobq_conf_set(options, "backoff", backoff) == FAILURE) ||
-        check(job, name, jobq_job_step_begin(job->job, name, &step), &step) == FAILURE) {
+        (timeout && php_jobq_conf_set(options, "timeout", timeout) == FAILURE) ||
+        (fail_on_timeout &&
+         php_jobq_conf_set(options, "failOnTimeout", fail_on_timeout) == FAILURE) ||
+        check(job, name, jobq_job_step_begin(job->job, name, options, &step), &step) == FAILURE) {
         jobq_conf_free(options);
         RETURN_THROWS();
     }
@@ -430,6 +437,18 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
         php_jobq_assign(OBJ_PROP_NUM(&self->std, P_CURSOR), &stored);
         ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), (zend_long)self->step.failures);
         zval_ptr_dtor(&stored);
+    }
+}
+
+ZEND_METHOD(JobQueue_Step, setTries)
+{
+    zval *tries;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_ZVAL(tries)
+    ZEND_PARSE_PARAMETERS_END();
+    const step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS));
+    if (self->job) {
+        php_jobq_conf_set(self->options, "tries", tries);
     }
 }
 

@@ -309,7 +309,10 @@ final class StepFailed extends QueueException implements NotRetryable
 {
     /** The name of the step. */
     public readonly string $step;
-    /** The class of the original exception. Use is_a($e->errorClass, X::class, true) to test it. */
+    /**
+     * The class of the original exception. Use is_a($e->errorClass, X::class, true) to test it. If the last try was
+     * interrupted, this is the outcome of that run, such as "timed_out" or "crashed".
+     */
     public readonly string $errorClass;
     /** Where the original exception was thrown. */
     public readonly ?string $location;
@@ -436,6 +439,7 @@ final class Job
      *
      * With $error, the attempt has failed instead: it uses a try, and $error becomes the job's last
      * error. This is for code that catches an exception and chooses the delay of the retry itself.
+     * A JobTimeout counts as a timeout.
      */
     public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void {}
 
@@ -530,8 +534,8 @@ final class Job
      * $function. See doc/guides/steps.md.
      *
      * The result is converted by the return type of $function, like an argument of a job class, in the first run too.
-     * An object needs that type, and an array of objects needs #[ArrayOf] on $function. If $function throws, the job is
-     * suspended for the backoff and the step is tried again. The handler sees only the final failure, as StepFailed.
+     * An object needs that type, and an array of objects needs #[ArrayOf] on $function. An exception, a timeout or a crash
+     * in $function uses a try of the step and ends the run. After the last try, the next run gets StepFailed.
      * If $function calls release(), fail() or delete(), nothing is stored and the run ends as in a suspension.
      *
      * This method, sleep(), waitFor(), call() and callAll() are all steps. A name may repeat, as in a loop. They throw
@@ -542,10 +546,12 @@ final class Job
      * @param int|null $tries replaces the job's option for this step; 0 is unlimited
      * @param \DateInterval|int|float|array|string|null $backoff replaces the job's option for this step
      * @phpstan-param \DateInterval|int|float|list<\DateInterval|int|float>|string|null $backoff
+     * @param \DateInterval|int|float|null $timeout seconds for each try, instead of the job's; 0 is unlimited
+     * @param bool|null $failOnTimeout whether a timeout ends the step's tries; null takes the job's option
      * @throws StepFailed also if the result cannot be stored (InvalidStepValue)
      * @throws PayloadException the job has too many steps
      */
-    public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null): mixed {}
+    public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $timeout = null, ?bool $failOnTimeout = null): mixed {}
 
     /**
      * Suspends the job until $seconds after it first reached this step. A suspended job holds no process and uses no try.
@@ -1744,6 +1750,9 @@ class Step
      * @throws \LogicException a database transaction is open, or the step has ended
      */
     public function checkpoint(mixed $cursor): void {}
+
+    /** @internal Replaces `tries` for the exception that the function is about to throw, as a framework's rules require. */
+    public function setTries(int $tries): void {}
 }
 
 /**

@@ -70,7 +70,7 @@ show($step->name, $step->cursor);
 echo "-- misuse\n";
 $queue->push('any');
 $job = $queue->reserve();
-print_exception(fn () => $job->step('outer', fn () => $job->sleep('inner', 1), tries: 1));
+$job->step('outer', fn () => print_exception(fn () => $job->sleep('inner', 1)));
 show('bad tries', exception_class(fn () => $job->step('bad', fn () => 1, tries: -1)));
 print_exception(fn () => $job->step('closure', fn () => ['f' => fn () => 1]));
 print_exception(fn () => $job->step('large', fn () => str_repeat('x', 9 << 20)));
@@ -106,7 +106,7 @@ Declined, step "charge" at %s:%d, #0 %s: charge()
 -- without a worker
 detached: [null]
 -- misuse
-JobQueue\StepFailed: step "inner" cannot begin inside step "outer"; steps cannot be nested
+LogicException: step "inner" cannot begin inside step "outer"; steps cannot be nested
 bad tries: "ValueError"
 JobQueue\StepFailed: step "closure" ran, but its value cannot be stored: value.f: cannot serialize a Closure
 JobQueue\StepFailed: step "large" ran, but its value cannot be stored: the value of step "large" has 9437189 bytes, max_payload allows 1048576

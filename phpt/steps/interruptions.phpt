@@ -43,8 +43,8 @@ echo implode("\n", ledger($dsn)), "\n";
 ?>
 --EXPECTF--
 kill: first step
-kill: continues at 1 in attempt 2
+kill: continues at 1 in attempt 1
 timeout: first step
-timeout: continues at 1 in attempt 2
+timeout: continues at 1 in attempt 1
 stop: first step
 stop: continues at 2 in attempt 1

@@ -13,6 +13,7 @@ $queue = new Queue('memory:');
 
 function try_steps(Job $job, PDO $pdo): void
 {
+    print_exception(fn () => $job->step('throws', fn () => $pdo->beginTransaction() && throw new Exception('rolled back'), tries: 1));
     $pdo->beginTransaction();
     print_exception(fn () => $job->step('inside', fn () => print "must not run\n"));
     show('sleep', exception_class(fn () => $job->sleep('sleep', 1)));
@@ -21,7 +22,6 @@ function try_steps(Job $job, PDO $pdo): void
     $pdo->rollBack();
     show('left open', exception_class(fn () => $job->step('left open', fn () => $pdo->beginTransaction())));
     $pdo->rollBack();
-    print_exception(fn () => $job->step('throws', fn () => $pdo->beginTransaction() && throw new Exception('rolled back'), tries: 1));
     show('committed in the step', $job->step('commits', function (Step $step) use ($pdo) {
         $pdo->beginTransaction();
         show('checkpoint', exception_class(fn () => $step->checkpoint(1)));
@@ -48,12 +48,12 @@ $queue->push('one');
 work($worker);
 ?>
 --EXPECTF--
+JobQueue\StepFailed: rolled back
 LogicException: step "inside": a transaction is open on the connection "PDO sqlite", and a rollback would not undo the stored step; begin and commit the transaction inside the step, between its checkpoints
 sleep: "LogicException"
 waitFor: "LogicException"
 call: "LogicException"
 left open: "LogicException"
-JobQueue\StepFailed: rolled back
 checkpoint: "LogicException"
 committed in the step: true
 -- reserve()

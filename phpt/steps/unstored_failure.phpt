@@ -17,8 +17,8 @@ echo exception_class(fn () => $job->step('charge', function () use ($other) {
     throw new DomainException();
 }, tries: 1)), "\n";
 $other->exec('ROLLBACK');
-echo count($queue->steps($job->id)), "\n";
+echo $queue->steps($job->id)[0]['state'], "\n";
 ?>
 --EXPECT--
 JobQueue\StoreException
-0
+running

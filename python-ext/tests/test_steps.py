@@ -289,7 +289,9 @@ def test_a_failure_that_cannot_be_stored_raises_the_error_of_the_store(tmp_path)
         with pytest.raises(StoreError):
             job.using(tries=1).step("charge", decline)
         other.close()
-        assert queue.steps(job.id) == []
+        assert [(step.state, step.error_class) for step in queue.steps(job.id)] == [
+            ("running", None)
+        ]
 
 
 def test_retry_keeps_steps_unless_it_is_fresh(tester):

@@ -74,7 +74,7 @@ static int set_up(void **state)
     run(0, "push order --id=j");
     assert_ok(jobq_queue_new(dsn, NULL, &queue));
     reserve();
-    assert_ok(jobq_job_step_begin(job, "charge", &step));
+    assert_ok(jobq_job_step_begin(job, "charge", NULL, &step));
     return jobq_job_step_done(job, &step, (jobq_step_value){"[42]", 4, JOBQ_FORMAT_JSON});
 }
 

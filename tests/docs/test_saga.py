@@ -103,9 +103,9 @@ def test_retry_continues_an_order_that_had_nothing_to_undo(saga):
     assert saga.retry() == ("done", "reserve charge ship")
 
 
-def test_retry_continues_a_step_that_was_killed_in_every_try(saga):
-    assert saga.work(charge=["kill", "kill"]) == ("dead", "reserve charge charge")
-    assert saga.retry() == ("done", "charge ship")
+def test_a_step_that_is_killed_in_every_try_is_compensated(saga):
+    assert saga.work(charge=["kill", "kill"]) == ("dead", "reserve charge charge release")
+    assert saga.job()["last_error"]["class"] == "crashed"
 
 
 @pytest.mark.parametrize("fault", ["throw", "kill"])

@@ -113,7 +113,7 @@ static int do_fenced_insert(jobq_job *job, int arg)
 static int store_step(jobq_job *job)
 {
     jobq_step step;
-    int rc = jobq_job_step_begin(job, "step", &step);
+    int rc = jobq_job_step_begin(job, "step", NULL, &step);
 
     rc = rc < 0 ? rc : jobq_job_step_done(job, &step, (jobq_step_value){"1", 1, JOBQ_FORMAT_JSON});
     if (rc == 0)

@@ -23,7 +23,7 @@ static bool take_step(jobq_job *job, const char *name)
 {
     jobq_step step;
 
-    if (jobq_job_step_begin(job, name, &step) < 0)
+    if (jobq_job_step_begin(job, name, NULL, &step) < 0)
         return false;
     if (step.state == JOBQ_STEP_RUNNING) {
         record(name, job);
@@ -69,7 +69,7 @@ static int loop_until_stopped(jobq_job *job, int arg)
     jobq_step step;
 
     (void)arg;
-    if (jobq_job_step_begin(job, "loop", &step) < 0)
+    if (jobq_job_step_begin(job, "loop", NULL, &step) < 0)
         return JOBQ_OUTCOME_FAILED;
     if (step.state == JOBQ_STEP_RUNNING)
         record(step.value.body ? "resumed" : "looping", job);
@@ -108,7 +108,7 @@ static int throw_in_step(jobq_job *job, int arg)
     jobq_step step;
 
     (void)arg;
-    if (jobq_job_step_begin(job, "charge", &step) == 0 && step.state == JOBQ_STEP_RUNNING) {
+    if (jobq_job_step_begin(job, "charge", NULL, &step) == 0 && step.state == JOBQ_STEP_RUNNING) {
         record("charge", job);
         jobq_job_step_failed(job, &step, &(jobq_step_failure){.message = "declined"});
     }

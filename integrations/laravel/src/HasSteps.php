@@ -54,6 +54,7 @@ trait HasSteps
      * @param callable $function receives a JobQueue\Step, which holds a cursor, if it has a required parameter
      * @param int|null $tries 0 is unlimited, and null takes the job's
      * @param int|float|list<int|float>|null $backoff seconds before each retry; null takes the job's
+     * @param int|float|null $timeout seconds for each try; 0 is unlimited, and null takes the job's
      * @throws \JobQueue\StepFailed after the last try; it fails the job without a retry, unless it is caught
      */
     public function step(
@@ -61,6 +62,7 @@ trait HasSteps
         callable $function,
         ?int $tries = null,
         int|float|array|null $backoff = null,
+        int|float|null $timeout = null,
     ): mixed {
         $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
         $run = static fn(Step $step) => StepValue::pack($takesStep ? $function($step) : $function());
@@ -68,7 +70,7 @@ trait HasSteps
 
         return StepValue::unpack(
             $name,
-            $job ? $job->step($name, $run, $tries, $backoff) : InPlaceSteps::step($name, $run),
+            $job ? $job->step($name, $run, $tries, $backoff, $timeout) : InPlaceSteps::step($name, $run),
         );
     }
 

@@ -13,11 +13,13 @@ use Illuminate\Queue\Jobs\FakeJob;
 use Illuminate\Queue\Jobs\Job as Base;
 use Illuminate\Queue\Jobs\SyncJob;
 use Illuminate\Queue\ManuallyFailedException;
+use Illuminate\Queue\MaxAttemptsExceededException;
 use Illuminate\Queue\TimeoutExceededException;
 use Illuminate\Support\Carbon;
 use JobQueue\ChildFailed;
 use JobQueue\InvalidStepValue;
 use JobQueue\Job as Native;
+use JobQueue\JobTimeout;
 use JobQueue\LeaseLost;
 use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\WorkerTracing;
@@ -57,6 +59,7 @@ final class Job extends Base implements JobContract
     private readonly int $reservedAtNs;
     private readonly TransactionGuard $transactions;
     private bool $running = false;
+    private bool $inStep = false;
     private bool $settled = false;
     private bool $suspended = false;
     private bool $cancelled = false;
@@ -67,6 +70,7 @@ final class Job extends Base implements JobContract
     private ?\Throwable $failure = null;
     private ?array $decoded = null;
     private ?int $timeoutSeconds = null;
+    private int|float|null $stepTimeout = null;
 
     public function __construct(
         Container $container,
@@ -155,11 +159,20 @@ final class Job extends Base implements JobContract
      *
      * @internal
      */
-    public function step(string $name, \Closure $function, ?int $tries, int|float|array|null $backoff): mixed
-    {
-        $tries ??= (int) collect([$this->retryUntil() ? null : $this->maxTries(), $this->maxExceptions()])
-            ->filter()
-            ->min();
+    public function step(
+        string $name,
+        \Closure $function,
+        ?int $tries,
+        int|float|array|null $backoff,
+        int|float|null $timeout,
+    ): mixed {
+        $deadline = $this->deadline();
+        $isLate = $tries === null && $deadline && $deadline < $this->currentTime();
+        $tries ??= $isLate
+            ? 1
+            : (int) collect([$deadline ? null : $this->maxTries(), $this->maxExceptions()])
+                ->filter()
+                ->min();
         $backoff ??= array_map(
             static fn($seconds) => max(0, (int) $seconds),
             explode(',', (string) ($this->backoff() ?? $this->driver->workerBackoff)),
@@ -171,22 +184,40 @@ final class Job extends Base implements JobContract
 
         return $this->forSteps()->step(
             $name,
-            function (Step $step) use ($function): mixed {
+            function (Step $step) use ($function, $timeout, $isLate): mixed {
+                [$this->inStep, $this->stepTimeout] = [true, $timeout];
+                $this->restartAlarm();
                 try {
+                    $isLate && $step->failures > 0 && throw MaxAttemptsExceededException::forJob($this);
+
                     return tap($function($step), fn() => $this->beforeStoring($step->name));
                 } catch (\Throwable $e) {
-                    $this->transactions->rollBack();
+                    $this->transactions->rollBack(); // The transaction could lock the store.
                     report($e); // The worker will not see this exception.
 
                     throw $e;
                 } finally {
+                    [$this->inStep, $this->stepTimeout] = [false, null];
+                    $this->restartAlarm();
                     // The extension must know of a release() or fail(), or it would store the step.
                     $this->postponed && $this->endRun();
                 }
             },
             tries: $tries,
             backoff: $backoff,
+            timeout: $timeout,
+            failOnTimeout: (bool) $this->shouldFailOnTimeout(),
         );
+    }
+
+    /** @internal Ends the run if a step has timed out, so that this uses a try of the step instead of an attempt. */
+    public function timedOut(): void
+    {
+        if ($this->inStep) {
+            $this->thrown = new JobTimeout("{$this->resolveName()} has timed out.");
+            $this->abandon();
+            $this->suspended = true;
+        }
     }
 
     /**
@@ -274,7 +305,7 @@ final class Job extends Base implements JobContract
      */
     public function fail($e = null)
     {
-        if ($this->isSuspended()) {
+        if ($this->isSuspended() || ($this->inStep && $e instanceof TimeoutExceededException)) {
             return;
         }
         if ($e instanceof TimeoutExceededException) {
@@ -320,11 +351,25 @@ final class Job extends Base implements JobContract
         }
     }
 
+    /** The deadline must not end a job before it can compensate for a failed step. See also step(). */
+    public function retryUntil()
+    {
+        $deadline = $this->deadline();
+        $mayCompensate =
+            $deadline &&
+            $deadline < $this->currentTime() &&
+            self::hasSteps($this->payload()['data']['commandName'] ?? null) &&
+            ($this->native->stalls + $this->native->crashes > 0 ||
+                array_filter(array_column($this->driver->native()->steps($this->native->id), 'errorClass')));
+
+        return $mayCompensate ? null : $deadline;
+    }
+
     /**
      * A retried dead job gets a new deadline when it first runs. The cache keeps it, because a retry cannot change the
      * payload.
      */
-    public function retryUntil()
+    private function deadline(): mixed
     {
         $deadline = parent::retryUntil();
         if (!$deadline || !($deliveriesBeforeRetry = $this->native->fence - $this->native->deliveries)) {
@@ -436,9 +481,18 @@ final class Job extends Base implements JobContract
                     'because a rollback would not undo it. Put the transaction inside the step.',
             );
         }
-        // queue:work enforces the timeout with an alarm, which each step and checkpoint restarts.
-        if (!$this->inPool && function_exists('pcntl_alarm') && ($remaining = pcntl_alarm(0))) {
-            pcntl_alarm($this->timeoutSeconds ??= $remaining + (int) round((hrtime(true) - $this->reservedAtNs) / 1e9));
+        $this->restartAlarm();
+    }
+
+    /** queue:work enforces the timeout with an alarm, which each step and checkpoint restarts. */
+    private function restartAlarm(): void
+    {
+        if (!$this->inPool && function_exists('pcntl_alarm') && is_callable(pcntl_signal_get_handler(SIGALRM))) {
+            $remaining = pcntl_alarm(0);
+            $this->timeoutSeconds ??= $remaining
+                ? $remaining + (int) round((hrtime(true) - $this->reservedAtNs) / 1e9)
+                : 0;
+            pcntl_alarm((int) ceil($this->stepTimeout ?? $this->timeoutSeconds));
         }
     }
 

@@ -13,6 +13,7 @@ use Illuminate\Queue\Console\ListFailedCommand as StockListFailedCommand;
 use Illuminate\Queue\Console\RetryBatchCommand as StockRetryBatchCommand;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
+use Illuminate\Queue\Events\JobTimedOut;
 use Illuminate\Queue\Events\JobRetryRequested;
 use Illuminate\Queue\Events\QueuePaused;
 use Illuminate\Queue\Events\QueueResumed;
@@ -82,6 +83,9 @@ final class ServiceProvider extends Base
             if ($event->job instanceof Job) {
                 $event->job->thrown = $event->exception;
             }
+        });
+        $this->app['events']->listen(function (JobTimedOut $event): void {
+            $event->job instanceof Job && $event->job->timedOut();
         });
         $this->app['events']->listen(WorkerStarting::class, function (WorkerStarting $event): void {
             if ($driver = Queue::of($this->app, $event->connectionName)) {

@@ -277,7 +277,7 @@ def test_steps_take_the_retry_settings_of_the_job_and_worker(app):
     app.work("--backoff=600")
 
     runs = [app.notes().count(f"{name} 1") for name in ("own", "list", "exceptions", "worker")]
-    assert runs == [4, 2, 5, 1 if VERSION > 11 else 3]
+    assert runs == [5, 2, 6, 1 if VERSION > 11 else 4]  # StepFailed takes one more run
     assert app.entries() == []
 
 

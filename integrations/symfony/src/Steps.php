@@ -77,6 +77,7 @@ final class Steps
      * @param (callable(): T)|(callable(Step): T) $function objects in its result go through the transport's serializer
      * @param int|null $tries 0 is unlimited, and null asks the transport's retry strategy
      * @param int|float|list<int|float>|null $backoff seconds before each retry; null asks the retry strategy
+     * @param int|float|null $timeout seconds for each try under jobqueue:work; 0 is unlimited, null the message's
      * @return T
      * @throws StepFailed after the last try. Unless it is caught, it fails the message without a retry.
      */
@@ -85,6 +86,7 @@ final class Steps
         callable $function,
         ?int $tries = null,
         int|float|array|null $backoff = null,
+        int|float|null $timeout = null,
     ): mixed {
         $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
         $call = static fn(Step $step) => $function(...array_slice([$step], 0, (int) $takesStep));
@@ -106,9 +108,13 @@ final class Steps
                 $this->current->step = null;
             }
         };
+        [$defaultTries, $defaultBackoff] = $this->retries->forInterruptions($this->envelope());
 
         /** @var T */
-        return $values->unpack($name, $this->job()->step($name, $run, $tries ?? 0, $backoff));
+        return $values->unpack(
+            $name,
+            $this->job()->step($name, $run, $tries ?? $defaultTries, $backoff ?? $defaultBackoff, $timeout),
+        );
     }
 
     /** Suspends the message until $seconds after it first reached this step. */

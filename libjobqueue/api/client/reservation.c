@@ -87,8 +87,10 @@ void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int6
                               jobq__disposition *out)
 {
     const jobq_job *job = &res->job;
-    const jobq__attempt_end end = {
-        .outcome = outcome, .delay_ms = delay_ms, .cancelled = res->cancel != JOBQ_CANCEL_NONE};
+    const jobq__attempt_end end = {.outcome = outcome,
+                                   .delay_ms = delay_ms,
+                                   .cancelled = res->cancel != JOBQ_CANCEL_NONE,
+                                   .in_step = job->running_step != NULL};
 
     jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
                        jobq__rng_unit(), out);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/job/backoff.h"
+#include "driver/store.h"
 #include "orchestration/steps/store.h"
 #include "util/error.h"
 #include "util/rng.h"
@@ -15,13 +16,6 @@
 static const char never_written[] = "-";
 
 /* ---- functions ------------------------------------------------------------------------------- */
-
-int jobq_job_step_begin(jobq_job *job, const char *name, jobq_step *step_out)
-{
-    jobq__begun_step *begun;
-
-    return jobq__steps_begin(job, name, JOBQ_STEP_KIND_FUNCTION, &begun, step_out);
-}
 
 /* Returns NULL with the error set to JOBQ_EINVAL if the step is not running. */
 static jobq__begun_step *find_running(const jobq_job *job, const jobq_step *step)
@@ -60,40 +54,37 @@ static int keep_checkpoint(jobq_job *job, jobq__begun_step *begun, jobq__step_re
     return 0;
 }
 
-static int store_value(jobq_job *job, jobq__begun_step *begun, jobq_step_state state,
-                       jobq_step_value value)
+static void forget_failures(jobq__step_record *record)
 {
-    jobq__step_record record = begun->record;
-    jobq__step_write write = {.record = &record};
-    int rc = jobq__step_check_value("step", begun->name, value, jobq__job_max_result(job));
-
-    /* Otherwise a function that fails after repeating its checkpoint would be retried forever. */
-    write.is_repetition = state == JOBQ_STEP_RUNNING &&
-                          jobq__slice_equal(jobq__slice(value.body, value.n),
-                                            jobq__slice(record.value.body, record.value.n));
-    if (!write.is_repetition) {
-        record.failures = record.due_at_ms = record.failed_in_fence = 0;
-        record.error_class = record.error_message = NULL;
-    }
-    record.state = state;
-    record.value = value;
-    record.ended_at_ms = state == JOBQ_STEP_DONE ? jobq__steps_now(job) : 0;
-    if (rc < 0 || (rc = jobq__steps_write(job, begun, &write)) < 0)
-        return rc;
-    return state == JOBQ_STEP_RUNNING ? keep_checkpoint(job, begun, &record) : 0;
+    record->failures = record->crashes = record->due_at_ms = record->failed_in_fence = 0;
+    record->error_class = record->error_message = NULL;
 }
 
 int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cursor)
 {
     jobq__begun_step *begun = find_running(job, step);
-    const int rc = begun ? store_value(job, begun, JOBQ_STEP_RUNNING, cursor) : JOBQ_EINVAL;
+    jobq__step_record record;
+    jobq__step_write write = {.record = &record};
+    int rc;
 
-    if (begun)
-        step->failures = begun->record.failures;
-    if (rc == 0 && jobq__steps_suspend_if_stopping(job, step))
+    if (!begun)
+        return JOBQ_EINVAL;
+    record = begun->record;
+    /* Otherwise a function that fails after repeating its checkpoint would be retried forever. */
+    write.is_repetition = jobq__slice_equal(jobq__slice(cursor.body, cursor.n),
+                                            jobq__slice(record.value.body, record.value.n));
+    if (!write.is_repetition)
+        forget_failures(&record);
+    record.value = cursor;
+    if ((rc = jobq__step_check_value("step", begun->name, cursor, jobq__job_max_result(job))) < 0 ||
+        (rc = jobq__steps_write(job, begun, &write)) < 0 ||
+        (rc = keep_checkpoint(job, begun, &record)) < 0)
+        return rc;
+    step->failures = record.failures;
+    if (jobq__steps_suspend_if_stopping(job, step))
         /* The function may catch the suspension, and must not store a partial result then. */
         begun->record.state = JOBQ_STEP_SUSPENDED;
-    return rc;
+    return 0;
 }
 
 /* Returns true, and updates *step, if a checkpoint of the step has suspended the job. */
@@ -108,35 +99,54 @@ static bool was_suspended(const jobq_job *job, jobq_step *step)
     return true;
 }
 
-int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result)
+/* `reason` says why there is no result, or is NULL. */
+static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, const char *reason)
 {
     jobq__begun_step *begun;
+    jobq__step_record record;
     int rc;
 
     if (was_suspended(job, step))
         return 0;
     if (!(begun = find_running(job, step)))
         return JOBQ_EINVAL;
-    if ((rc = store_value(job, begun, JOBQ_STEP_DONE, result)) == 0)
-        show_record(begun, step);
-    return rc;
+    record = begun->record;
+    forget_failures(&record);
+    record.state = JOBQ_STEP_DONE;
+    record.value = result;
+    record.error_class = reason ? "result_lost" : NULL;
+    record.error_message = reason;
+    record.ended_at_ms = jobq__steps_now(job);
+    if ((rc = jobq__step_check_value("step", begun->name, result, jobq__job_max_result(job))) < 0 ||
+        (rc = jobq__steps_write(job, begun, &(jobq__step_write){.record = &record})) < 0)
+        return rc;
+    jobq__steps_set_running(job, begun, false);
+    show_record(begun, step);
+    return 0;
 }
 
-/* Returns when the step runs again after that many failures, or 0 if it does not. */
-static int64_t retry_time(const jobq_job *job, const jobq_conf *options, int64_t failures)
+int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result)
 {
-    const jobq__policy *policy = &job->policy;
-    const int64_t tries =
-        options && jobq__conf_is_set(options, tries) ? options->s.tries : policy->tries;
-    const jobq__backoff *backoff =
-        options && jobq__conf_is_set(options, backoff) ? &options->s.backoff : &policy->backoff;
-    const int64_t at_ms =
-        jobq__steps_now(job) + jobq__backoff_add_jitter(jobq__backoff_ms(backoff, failures),
-                                                        policy->jitter, jobq__rng_unit());
+    return store_result(job, step, result, NULL);
+}
 
-    if (tries > 0 && failures >= tries)
-        return 0;
-    return policy->retry_until_at_ms && at_ms >= policy->retry_until_at_ms ? 0 : at_ms;
+int jobq_job_step_done_without_result(jobq_job *job, jobq_step *step, const char *reason)
+{
+    char text[JOBQ__HISTORY_MESSAGE_MAX + 1];
+
+    jobq__job_error_sanitize(text, sizeof(text) - 1, jobq__slice_text(reason ? reason : ""));
+    return store_result(job, step, (jobq_step_value){0}, text);
+}
+
+/* Returns the backoff after that many failures, or -1 if the step is not retried. */
+static int64_t retry_delay(const jobq_job *job, const jobq__policy *policy, int64_t failures)
+{
+    const int64_t delay_ms = jobq__backoff_add_jitter(jobq__backoff_ms(&policy->backoff, failures),
+                                                      policy->jitter, jobq__rng_unit());
+    const bool is_late =
+        policy->retry_until_at_ms && jobq__steps_now(job) + delay_ms >= policy->retry_until_at_ms;
+
+    return is_late || (policy->tries > 0 && failures >= policy->tries) ? -1 : delay_ms;
 }
 
 static jobq__job_error copy_error(jobq_job *job, const char *name, const jobq_step_failure *failure)
@@ -153,37 +163,49 @@ static jobq__job_error copy_error(jobq_job *job, const char *name, const jobq_st
                           jobq__slice_text(failure->trace ? failure->trace : "")});
 }
 
+static void add_failure(const jobq_job *job, jobq__step_record *record, jobq__job_error error,
+                        bool is_final)
+{
+    record->error_class = error.class_name.p;
+    record->error_message = job->policy.error_class_only ? "" : error.message.p;
+    record->error_where = error.where.p;
+    record->error_trace = job->policy.error_class_only ? "" : error.trace.p;
+    record->failed_in_fence = job->fence;
+    record->failures++;
+    if (is_final) {
+        record->state = JOBQ_STEP_FAILED;
+        record->ended_at_ms = jobq__steps_now(job);
+    }
+}
+
+/* A final failure ends the run too, so that compensation does not see what the function left. */
 static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step_failure *failure,
                          jobq_step *step_out)
 {
     const jobq__job_error error = copy_error(job, begun->name, failure);
+    const jobq__policy policy = jobq__steps_policy(job, failure->options);
     jobq__step_record record = begun->record;
-    jobq__step_write write = {.record = &record, .awaited = jobq__slice_text(never_written)};
+    const int64_t delay_ms =
+        failure->is_final ? -1 : retry_delay(job, &policy, record.failures + 1);
+    jobq__step_write write = {.record = &record, .is_repetition = delay_ms >= 0};
     int rc;
 
-    record.error_class = error.class_name.p;
-    record.error_message = job->policy.error_class_only ? "" : error.message.p;
-    record.error_where = error.where.p;
-    record.error_trace = job->policy.error_class_only ? "" : error.trace.p;
+    add_failure(job, &record, error, /* is_final */ delay_ms < 0);
+    record.is_started = false;
     record.error_code = failure->code;
-    record.failed_in_fence = job->fence;
-    record.failures++;
-    record.due_at_ms = failure->is_final ? 0 : retry_time(job, failure->options, record.failures);
-    write.is_repetition = record.due_at_ms > 0;
-    if (!write.is_repetition) {
-        record.state = JOBQ_STEP_FAILED;
-        record.ended_at_ms = jobq__steps_now(job);
-        write.awaited = jobq__slice(NULL, 0);
+    if (delay_ms >= 0) {
+        record.due_at_ms = jobq__steps_now(job) + delay_ms;
+        write.awaited = jobq__slice_text(never_written);
     }
     if ((rc = jobq__steps_write(job, begun, &write)) < 0)
         return rc;
-    show_record(begun, step_out);
-    if (record.state == JOBQ_STEP_FAILED)
-        return 0;
     if (!job->suspended)
         job->suspension_error = error;
-    begun->record.state = JOBQ_STEP_SUSPENDED;
-    jobq__steps_suspend(job, record.due_at_ms, step_out);
+    if (delay_ms >= 0)
+        begun->record.state = JOBQ_STEP_SUSPENDED;
+    jobq__steps_suspend(job, delay_ms < 0 ? record.ended_at_ms : record.due_at_ms, step_out);
+    jobq__steps_set_running(job, begun, false);
+    show_record(begun, step_out);
     return 0;
 }
 
@@ -200,6 +222,88 @@ int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure
         return JOBQ_EINVAL;
     rc = jobq__step_check_value("step", begun->name, failure->code, JOBQ__STEPS_MAX_BYTES);
     return rc < 0 ? rc : store_failure(job, begun, failure, step);
+}
+
+/* Describes the end of the previous run from the job's history. A worker that died may have left
+ * no entry there. The strings are in job->scratch. */
+static jobq_step_failure read_interruption(jobq_job *job)
+{
+    jobq_step_failure failure = {.error_class = "crashed", .message = JOBQ__LOST_TEXT};
+    jobq__job_store_access access = {0};
+    jobq__history_entry entry;
+    const jobq_record *found;
+    int rc = jobq__job_acquire_store(job, &access);
+
+    if (rc < 0)
+        return failure;
+    rc = jobq__store_find(access.store, job->queue, jobq__slice_text(job->id), &job->scratch);
+    found = jobq__job_release_store(job, &access, /* for_done */ false, rc) < 0
+                ? NULL
+                : job->scratch.first;
+    for (size_t i = 0; found && i < found->history_count; i++)
+        if (jobq__history_entry_read(found->history[i], &job->scratch.arena, &entry) &&
+            entry.outcome.p && strcmp(entry.outcome.p, "released") != 0)
+            failure = (jobq_step_failure){
+                .error_class = entry.outcome.p, .message = entry.message.p, .trace = entry.trace.p};
+    if (strcmp(failure.error_class, "lease_lost") == 0) /* the whole worker died */
+        failure.error_class = "crashed";
+    return failure;
+}
+
+/* Counts the try that an earlier run could not finish. Its backoff has already passed. */
+static void add_interruption(jobq_job *job, jobq__begun_step *begun, jobq__policy policy)
+{
+    const jobq_step_failure failure = read_interruption(job);
+    jobq__step_record *record = &begun->record;
+
+    record->crashes += strcmp(failure.error_class, "crashed") == 0;
+    record->error_code = failure.code;
+    policy.backoff = (jobq__backoff){.count = 1};
+    add_failure(
+        job, record, copy_error(job, begun->name, &failure),
+        retry_delay(job, &policy, record->failures + 1) < 0 ||
+            (policy.fail_on_timeout && strcmp(failure.error_class, "timed_out") == 0) ||
+            (policy.tries == 0 && policy.max_crashes > 0 && record->crashes >= policy.max_crashes));
+}
+
+/* Stores the start of a try, unless it is a first try whose interruption would end neither the step
+ * nor the job. A later run can infer that one, and a successful step then costs a single write. */
+static int start_function(jobq_job *job, jobq__begun_step *begun, const jobq__policy *policy)
+{
+    const bool was_interrupted =
+        (begun->is_stored || policy->tries != 1) && jobq__steps_was_interrupted(job, begun);
+    jobq__step_write write = {.record = &begun->record, .is_repetition = !was_interrupted};
+    int rc = 0;
+
+    begun->record.is_started = true;
+    begun->record.due_at_ms = 0;
+    if (was_interrupted)
+        add_interruption(job, begun, *policy);
+    if (was_interrupted || begun->is_stored || policy->tries == 1 ||
+        jobq__retry_must_record_start(&job->policy, &job->counters))
+        rc = jobq__steps_write(job, begun, &write);
+    if (rc < 0 || begun->record.state != JOBQ_STEP_RUNNING)
+        return rc;
+    begun->where = copy_error(job, begun->name, &(jobq_step_failure){0}).where.p;
+    begun->timeout_ms = policy->timeout_ms;
+    begun->backoff_ms = retry_delay(job, policy, begun->record.failures + 1);
+    jobq__steps_set_running(job, begun, true);
+    return 0;
+}
+
+int jobq_job_step_begin(jobq_job *job, const char *name, const jobq_conf *options,
+                        jobq_step *step_out)
+{
+    jobq__begun_step *begun;
+    jobq__policy policy;
+    int rc = jobq__steps_begin(job, name, JOBQ_STEP_KIND_FUNCTION, &begun, step_out);
+
+    if (rc < 0 || step_out->state != JOBQ_STEP_RUNNING)
+        return rc;
+    policy = jobq__steps_policy(job, options);
+    if ((rc = start_function(job, begun, &policy)) == 0)
+        show_record(begun, step_out);
+    return rc;
 }
 
 /* ---- sleeps and waits ------------------------------------------------------------------------ */

@@ -253,7 +253,7 @@ static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t 
 }
 
 /* A suspension replaces whatever the handler does afterwards, and nothing else suspends a job. */
-static void apply_suspension(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
+static void apply_steps(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
 {
     static const char misuse[] = "the handler reported a suspension, but no step suspended the job";
 
@@ -267,6 +267,9 @@ static void apply_suspension(jobq_job *job, jobq_outcome *outcome, int64_t *dela
     } else if (*outcome == JOBQ_OUTCOME_SUSPENDED) {
         *outcome = JOBQ_OUTCOME_FAILED;
         jobq_job_set_error(job, NULL, 0, misuse, sizeof(misuse) - 1, NULL, 0, NULL, 0);
+    } else if (job->running_step && jobq__outcome_interrupts_step(*outcome)) {
+        *delay_ms = job->step_backoff_ms;
+        job->job_error.where = jobq__slice_text(job->running_step);
     }
 }
 
@@ -310,7 +313,7 @@ int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_m
     rc = check_settle_args(job, outcome, delay_ms);
     if (rc < 0 || !job->ops->record_outcome)
         return rc;
-    apply_suspension(job, &outcome, &delay_ms);
+    apply_steps(job, &outcome, &delay_ms);
     job->ops->record_outcome(job, outcome, delay_ms);
     return 0;
 }
@@ -324,7 +327,7 @@ int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (rc < 0)
         return rc;
     job->handler_outcome = outcome;
-    apply_suspension(job, &outcome, &delay_ms);
+    apply_steps(job, &outcome, &delay_ms);
     rc = job->ops->settle(job, outcome, delay_ms);
     if (rc == 0 || rc == JOBQ_ELEASE) { /* after other errors the caller may try again */
         job->settled = true;

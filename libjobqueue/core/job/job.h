@@ -28,7 +28,7 @@ typedef struct {
     void (*record_outcome)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms); /* may be NULL */
     int (*extend)(jobq_job *job);
     int (*keep_alive)(jobq_job *job);    /* NULL if a worker renews the lease */
-    void (*reset_limits)(jobq_job *job); /* see jobq__job_reset_limits; may be NULL */
+    void (*reset_limits)(jobq_job *job); /* see jobq_job_reset_timeout; may be NULL */
     bool (*is_lost)(const jobq_job *job);
     bool (*is_cancelled)(const jobq_job *job);
     bool (*is_stopping)(const jobq_job *job);
@@ -78,6 +78,8 @@ struct jobq_job {
     bool settled;                 /* the attempt has ended with the outcome below */
     bool lease_lost;              /* the store rejected the settlement because the lease was lost */
     jobq_outcome outcome;
+    const char *running_step;  /* names the step whose function is running, or is NULL */
+    int64_t step_backoff_ms;   /* the job's delay if that function is interrupted */
     struct jobq__steps *steps; /* in the arena; NULL until the first step (steps/store.h) */
     bool suspended;            /* the run has ended at a step, whatever the handler does next */
     int64_t suspended_mono_us, suspended_for_ms;

@@ -33,7 +33,19 @@ bool jobq__job_was_attempted(const jobq_counters *counters)
 
 void jobq__retry_reset_counters(jobq_counters *counters)
 {
-    counters->failures = counters->crashes = counters->releases = 0;
+    counters->failures = counters->crashes = counters->releases = counters->stalls = 0;
+}
+
+bool jobq__outcome_interrupts_step(jobq_outcome outcome)
+{
+    return outcome == JOBQ_OUTCOME_TIMED_OUT || outcome == JOBQ_OUTCOME_CRASHED ||
+           outcome == JOBQ_OUTCOME_EXITED || outcome == JOBQ_OUTCOME_STOPPED;
+}
+
+void jobq__retry_count_interrupted_step(jobq_counters *counters)
+{
+    counters->suspensions++;
+    counters->stalls = 1;
 }
 
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement)
@@ -76,6 +88,20 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->record_starts_from = worker->s.record_starts_from;
     policy->jitter = PICK(jitter);
     policy->error_class_only = worker->s.errors == JOBQ__ERRORS_CLASS;
+}
+
+void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options)
+{
+    if (!options)
+        return;
+    if (jobq__conf_is_set(options, tries))
+        policy->tries = options->s.tries;
+    if (jobq__conf_is_set(options, backoff))
+        policy->backoff = options->s.backoff;
+    if (jobq__conf_is_set(options, timeout_ms))
+        policy->timeout_ms = options->s.timeout_ms;
+    if (jobq__conf_is_set(options, fail_on_timeout))
+        policy->fail_on_timeout = options->s.fail_on_timeout;
 }
 
 static int64_t max_ms(int64_t a_ms, int64_t b_ms)
@@ -288,9 +314,11 @@ static void schedule_retry(decision *d, int64_t delay_ms)
                                                        : JOBQ__TEN_YEARS_MS;
 }
 
+/* A run that was released or suspended may not have reached the step that a stall interrupted. */
 static void reset_streaks(decision *d)
 {
-    d->out->counters.stalls = 0;
+    if (d->end->outcome != JOBQ_OUTCOME_RELEASED && d->end->outcome != JOBQ_OUTCOME_SUSPENDED)
+        d->out->counters.stalls = 0;
     d->out->counters.snoozes = 0;
     d->out->counters.snoozed_since_ms = d->out->counters.snoozed_for_ms = 0;
 }
@@ -362,6 +390,13 @@ static void decide_suspension(decision *d)
     d->out->counters.suspensions++;
     d->out->awaits = true;
     schedule_retry(d, d->end->delay_ms);
+}
+
+static void decide_interrupted_step(decision *d)
+{
+    reset_streaks(d);
+    jobq__retry_count_interrupted_step(&d->out->counters);
+    schedule_retry(d, d->end->outcome == JOBQ_OUTCOME_STOPPED ? 0 : d->end->delay_ms);
 }
 
 /* retry_until does not end an attempt that continues after a suspension. The counters do not show
@@ -447,11 +482,14 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
     decision d = {policy, end, now_ms, random, out};
 
     *out = (jobq__disposition){.counters = *counters};
-    if ((unsigned)end->outcome < JOBQ_OUTCOMES)
+    if (end->in_step && jobq__outcome_interrupts_step(end->outcome)) {
+        decide_interrupted_step(&d);
+    } else if ((unsigned)end->outcome < JOBQ_OUTCOMES) {
         deciders[end->outcome](&d);
-    else
+        enforce_deadline(&d);
+    } else {
         decide_requeue(&d);
-    enforce_deadline(&d);
+    }
     if (end->cancelled && out->op != JOBQ_OP_DONE)
         bury(&d, JOBQ__REASON_CANCELLED);
 }

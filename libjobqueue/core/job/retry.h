@@ -58,6 +58,8 @@ void jobq__policy_init(jobq__policy *policy, const jobq_conf *worker, const jobq
 /* Applies a job's own options (header may be NULL) to a policy that was made without a header. */
 void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
                                int64_t deadline_base_ms);
+/* Applies the options of a step, which may be NULL, to a copy of its job's policy. */
+void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options);
 /* Applies the options track and idempotent_for, which are not in the header. */
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record);
 
@@ -104,6 +106,11 @@ bool jobq__outcome_was_started(jobq_outcome outcome);
 bool jobq__job_was_attempted(const jobq_counters *counters);
 /* Forgets the runs before the job's latest stored step or checkpoint (rule S15). */
 void jobq__retry_reset_counters(jobq_counters *counters);
+/* Whether a run that ends like this inside a step uses a try of that step (rule S3). */
+bool jobq__outcome_interrupts_step(jobq_outcome outcome);
+/* Counts such a run as a suspension, so that no limit of the job ends it, and as a stall, which
+ * tells the next run that the step has used a try. */
+void jobq__retry_count_interrupted_step(jobq_counters *counters);
 /* Whether a delivery with this outcome and settlement (store write) adds an entry to the job's
  * history. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
@@ -117,6 +124,7 @@ typedef struct {
     jobq_outcome outcome;
     int64_t delay_ms;              /* delay requested by the handler, or -1 */
     bool cancelled;                /* a cancelled job becomes dead unless it has completed */
+    bool in_step;                  /* the function of a step was running */
     bool handler_exists_elsewhere; /* another live worker of the queue has the missing handler */
 } jobq__attempt_end;
 

@@ -32,7 +32,7 @@ typedef struct {
 
 typedef enum {
     JOBQ_STEP_RUNNING,   /* run the function; `value` is its last checkpoint, if it has one */
-    JOBQ_STEP_DONE,      /* `value` is the result */
+    JOBQ_STEP_DONE,      /* `value` is the result, unless there is an `error_class` */
     JOBQ_STEP_FAILED,    /* see `error_class` and `error_message`; `value` is the error's code */
     JOBQ_STEP_TIMED_OUT, /* no signal arrived in time */
     JOBQ_STEP_SUSPENDED  /* the job waits; the handler should return */
@@ -60,15 +60,24 @@ typedef struct {
 /* ---- in a handler ---------------------------------------------------------------------------- */
 
 /* Begins a step. It is DONE or FAILED if its outcome is stored, SUSPENDED if the worker is
- * stopping, and otherwise RUNNING. Only the first step of a run reads the store. @since 0.1 */
-JOBQ_API int jobq_job_step_begin(jobq_job *job, const char *name, jobq_step *step_out);
+ * stopping, and otherwise RUNNING. Only the first step of a run reads the stored steps.
+ *
+ * `options` are handler options or NULL. If set, `tries`, `backoff`, `timeout` and
+ * `fail_on_timeout` replace the job's. A run that ends while the step is RUNNING uses one of these
+ * tries. The error class is then the run's outcome, such as "timed_out" or "crashed". @since 0.1 */
+JOBQ_API int jobq_job_step_begin(jobq_job *job, const char *name, const jobq_conf *options,
+                                 jobq_step *step_out);
 /* Stores the cursor from which a RUNNING step continues in a later run. The step becomes SUSPENDED
  * if the worker is stopping. @since 0.1 */
 JOBQ_API int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cursor);
 /* Stores the result of a RUNNING step, which becomes DONE with a copy of it. @since 0.1 */
 JOBQ_API int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result);
+/* Stores that the function has succeeded, although its result cannot be stored. The step becomes
+ * DONE with the error class "result_lost", and `reason` as the message. @since 0.1 */
+JOBQ_API int jobq_job_step_done_without_result(jobq_job *job, jobq_step *step, const char *reason);
 /* Stores that the function of a RUNNING step threw. While the step has tries left, it becomes
- * SUSPENDED for its backoff. Otherwise it is FAILED, in this run and in later ones. @since 0.1 */
+ * SUSPENDED for its backoff. Otherwise it is FAILED, and the job is suspended without a delay: the
+ * handler should return, and compensate when the next run reaches the step. @since 0.1 */
 JOBQ_API int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure *failure);
 
 /* Waits until `duration_ms` after the first run reached this step: DONE or SUSPENDED. @since 0.1 */

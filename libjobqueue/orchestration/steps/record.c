@@ -84,6 +84,10 @@ void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
     jobq__encode_bytes(out, record->children);
     jobq__encode_int(out, record->failed_in_fence);
     jobq__encode_int(out, record->failures);
+    if (record->state == JOBQ_STEP_RUNNING) {
+        jobq__buf_addc(out, (char)record->is_started);
+        jobq__encode_int(out, record->crashes);
+    }
     if (record->failures > 0) {
         jobq__encode_text(out, record->error_where);
         jobq__encode_text(out, record->error_trace);
@@ -117,12 +121,21 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
     out->children = jobq__decode_bytes(&in);
     out->failed_in_fence = jobq__decode_int(&in);
     out->failures = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
+    if (state == JOBQ_STEP_RUNNING) {
+        out->is_started = jobq__decode_byte(&in);
+        out->crashes = jobq__decode_int_in(&in, 0, out->failures);
+    }
     if (out->failures > 0) {
         out->error_where = jobq__decode_text(&in);
         out->error_trace = jobq__decode_text(&in);
         out->error_code = decode_value(&in);
     }
     return jobq__record_close(&in) == JOBQ__RECORD_READABLE;
+}
+
+bool jobq__step_has_failed(const jobq__step_record *record)
+{
+    return record->state == JOBQ_STEP_FAILED || record->state == JOBQ_STEP_TIMED_OUT;
 }
 
 jobq_step jobq__step_of_record(const jobq__step_record *record)

@@ -40,15 +40,16 @@ char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number
 /* The record of a step, or of an unused signal. Times are on the store's clock, or 0. */
 typedef struct {
     jobq_step_kind kind;
-    jobq_step_state state; /* RUNNING has a checkpoint or a retry. A sleep stays SUSPENDED */
+    jobq_step_state state; /* RUNNING has a start, a checkpoint or a retry. */
     int64_t position;      /* orders signals, and steps that began in the same millisecond */
     int64_t started_at_ms, ended_at_ms, due_at_ms;
     jobq_step_value value;
     const char *error_class, *error_message, *flow_id; /* each may be NULL */
     jobq_slice children;                               /* of a call; may be absent */
     const char *signals;                               /* see jobq_step_info; NULL for one name */
-    /* Of a function that threw. Its `value` remains the last checkpoint. */
-    int64_t failures;
+    bool is_started; /* the function was running when this was stored */
+    /* Of a function that failed. Its `value` remains the last checkpoint. */
+    int64_t failures, crashes; /* the first includes the second */
     const char *error_where, *error_trace;
     jobq_step_value error_code;
     /* The fence of the run in which the step failed or timed out; 0 once that has been handled. */
@@ -68,6 +69,8 @@ int64_t jobq__signal_count(const jobq_kv *items, size_t count);
 void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record);
 /* Returns false if the record is unreadable. It points into `stored`. */
 bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out);
+/* Whether the step has failed for good or timed out. */
+bool jobq__step_has_failed(const jobq__step_record *record);
 /* Returns the public form of the record, without a handle. */
 jobq_step jobq__step_of_record(const jobq__step_record *record);
 

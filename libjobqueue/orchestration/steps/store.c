@@ -14,6 +14,7 @@
 #include "util/hash.h"
 
 enum { FIRST_CAPACITY = 16, FIRST_RETRY_MS = 10, MAX_RETRY_MS = 500, FENCE_SIZE = 8 };
+enum { RESERVE_BYTES = 65536 };
 
 /* An attachment, or the counters of a name. The key of those is the name with its NUL, which no
  * attachment has. */
@@ -29,6 +30,10 @@ struct jobq__steps {
     jobq__begun_step **begun; /* indexed by handle */
     size_t begun_capacity, begun_count;
     jobq__begun_step *failed;          /* the failures that no new step has followed yet */
+    jobq__begun_step *running;         /* the steps whose functions are running */
+    jobq_counters initial_counters;    /* the job's, before this run made progress */
+    bool has_ended_step;               /* this run has stored the end of a step, or a wait */
+    int64_t job_timeout_ms;            /* job->policy has the timeout of the running step */
     size_t stored_steps, stored_bytes; /* without signals */
     int64_t signal_count;              /* used or not, at the last read */
     int64_t now_ms, now_mono_us;       /* the time of the store's last reply, on both clocks */
@@ -239,7 +244,11 @@ static int load(jobq_job *job)
 {
     struct jobq__steps *steps = jobq__arena_alloc(&job->arena, sizeof(*steps));
 
-    return steps ? read_attachments(job, steps) : jobq__error_nomem();
+    if (!steps)
+        return jobq__error_nomem();
+    steps->initial_counters = job->counters;
+    steps->job_timeout_ms = job->policy.timeout_ms;
+    return read_attachments(job, steps);
 }
 
 int jobq__steps_read_signals(jobq_job *job)
@@ -248,8 +257,10 @@ int jobq__steps_read_signals(jobq_job *job)
 }
 
 static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t size,
-                      jobq_slice other_key)
+                      const jobq__step_write *write)
 {
+    const jobq_slice other_key = write->other.key;
+    const bool has_value = write->record->value.body || write->record->children.p;
     const entry *old = find_entry(job->steps, step->key);
     const entry *other = other_key.p && *(const char *)other_key.p != JOBQ__KEY_SIGNAL
                              ? find_entry(job->steps, other_key)
@@ -257,7 +268,8 @@ static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t 
     const size_t total = job->steps->stored_bytes + size - (old ? old->stored_size : 0) -
                          (other ? other->stored_size : 0);
 
-    if (total <= JOBQ__STEPS_MAX_BYTES)
+    /* The reserve is for recording that a step has ended, although its result did not fit. */
+    if (total <= JOBQ__STEPS_MAX_BYTES + (has_value ? 0 : RESERVE_BYTES))
         return 0;
     return jobq__error_set_subject(JOBQ_ELIMIT, step->name, strlen(step->name),
                                    "cannot store step \"%s\": the steps of job %s would have %zu "
@@ -265,14 +277,9 @@ static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t 
                                    step->name, job->id, total, JOBQ__STEPS_MAX_BYTES);
 }
 
-static bool has_failed(const jobq__step_record *record)
-{
-    return record->state == JOBQ_STEP_FAILED || record->state == JOBQ_STEP_TIMED_OUT;
-}
-
 static void track_failure(struct jobq__steps *steps, jobq__begun_step *step)
 {
-    if (has_failed(&step->record) && step->record.failed_in_fence) {
+    if (jobq__step_has_failed(&step->record) && step->record.failed_in_fence) {
         step->next_failed = steps->failed;
         steps->failed = step;
     }
@@ -294,6 +301,7 @@ static bool remember_record(jobq_job *job, jobq__begun_step *step, jobq_step_sta
     if (!item)
         return false;
     step->is_stored = true;
+    job->steps->has_ended_step |= state != JOBQ_STEP_RUNNING;
     if (state == JOBQ_STEP_RUNNING)
         set_stored_size(job->steps, item, encoded.n);
     else
@@ -365,12 +373,12 @@ int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
         jobq__step_record record = *write->record;
 
         if (!write->is_repetition)
-            record.failed_in_fence = has_failed(&record) ? job->fence : 0;
+            record.failed_in_fence =
+                jobq__step_has_failed(&record) || record.failures ? job->fence : 0;
         if (job->steps->stored_bytes > JOBQ__STEPS_MAX_BYTES / 2) /* leave the room to results */
             record.error_trace = NULL;
         jobq__step_record_encode(&encoded, &record);
-        rc = encoded.failed ? jobq__error_nomem()
-                            : check_size(job, step, encoded.n, write->other.key);
+        rc = encoded.failed ? jobq__error_nomem() : check_size(job, step, encoded.n, write);
     }
     if (rc == 0)
         rc = send_write(job, step, write, jobq__slice(encoded.p, encoded.n));
@@ -388,8 +396,9 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
     jobq_batch batch;
     jobq_attachments call;
     int64_t runs = INT64_MAX;
+    bool in_step = false;
 
-    if (counters->crashes == 0 || counted_runs(counters) == 1)
+    if (counters->crashes == 0 || (counted_runs(counters) == 1 && !job->was_rescued))
         return;
     batch = (jobq_batch){0};
     call = (jobq_attachments){.queue = job->queue, .id = job->id, .read = true, .out = &batch};
@@ -399,15 +408,64 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
     }
     for (size_t i = 0; i < call.item_count; i++) {
         jobq__decoder in = jobq__decoder_of(call.items[i].value);
+        jobq__step_record record;
 
         if (jobq__slice_equal(call.items[i].key, jobq__slice_text(JOBQ__PROGRESS_KEY)))
             runs = job->fence - jobq__decode_int_in(&in, 0, job->fence);
+        else if (*(const char *)call.items[i].key.p == JOBQ__KEY_STEP)
+            in_step |= jobq__step_record_decode(call.items[i].value, &record) && record.is_started;
     }
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counts); i++) {
         *counts[i] = *counts[i] < runs ? *counts[i] : runs;
         runs -= *counts[i];
     }
+    if (in_step && job->was_rescued && counters->crashes > 0) {
+        counters->crashes--;
+        jobq__retry_count_interrupted_step(counters);
+    }
     jobq__batch_free(&batch);
+}
+
+/* ---- running functions ----------------------------------------------------------------------- */
+
+jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options)
+{
+    jobq__policy policy = job->policy;
+
+    policy.timeout_ms = job->steps->job_timeout_ms;
+    jobq__policy_apply_step(&policy, options);
+    return policy;
+}
+
+/* Of concurrent functions, the one with the shortest timeout stands for all. */
+void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_running)
+{
+    jobq__begun_step **link = &job->steps->running;
+    const jobq__begun_step *shortest = NULL;
+
+    while (*link && *link != step)
+        link = &(*link)->next_running;
+    if (is_running || *link)
+        *link = is_running ? step : step->next_running;
+    for (step = job->steps->running; step; step = step->next_running)
+        if (!shortest || !shortest->timeout_ms ||
+            (step->timeout_ms && step->timeout_ms < shortest->timeout_ms))
+            shortest = step;
+    job->running_step = shortest ? shortest->where : NULL;
+    job->step_backoff_ms = shortest ? shortest->backoff_ms : 0;
+    job->policy.timeout_ms = shortest ? shortest->timeout_ms : job->steps->job_timeout_ms;
+    jobq_job_reset_timeout(job);
+}
+
+/* The start of a first try is usually not stored. The interrupted run can then only have been in a
+ * step that this run reaches without ending another one. */
+bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *step)
+{
+    const jobq_counters *counters = &job->steps->initial_counters;
+    const bool was_cut_short = counters->stalls > 0 || counters->crashes > 0;
+
+    return step->is_stored ? step->record.is_started && (was_cut_short || counters->failures > 0)
+                           : was_cut_short && !job->steps->has_ended_step;
 }
 
 /* ---- failures and suspensions ---------------------------------------------------------------- */
@@ -440,6 +498,7 @@ static void reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
     record->state = JOBQ_STEP_RUNNING;
     record->started_at_ms = jobq__steps_now(job);
     record->ended_at_ms = record->due_at_ms = record->failures = record->failed_in_fence = 0;
+    record->crashes = 0;
     record->error_class = record->error_message = NULL;
 }
 

@@ -21,7 +21,9 @@ typedef struct jobq__begun_step {
     jobq__step_record record;
     char *cursor; /* the buffer of the last checkpoint */
     size_t cursor_capacity;
-    struct jobq__begun_step *next_failed;
+    const char *where;              /* of a running function: step "name" */
+    int64_t timeout_ms, backoff_ms; /* likewise: its timeout, and the delay after an interruption */
+    struct jobq__begun_step *next_failed, *next_running;
 } jobq__begun_step;
 
 /* Begins the next occurrence of a step. A new step marks the run's failures as handled.
@@ -30,6 +32,12 @@ typedef struct jobq__begun_step {
  * *step_out shows the record. Clears the last error and checks the job, name and kind. */
 int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind,
                       jobq__begun_step **begun_out, jobq_step *step_out);
+/* Returns the job's policy with the options of a step, which may be NULL. */
+jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options);
+/* Tells the job's owner that the function of a step runs from now on, or has ended. */
+void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_running);
+/* Whether an earlier run may have ended inside the function of this RUNNING step. */
+bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *step);
 /* Returns the step with this handle, or NULL. */
 jobq__begun_step *jobq__steps_find(const jobq_job *job, size_t handle);
 /* Returns the value of an attachment as this run last saw it, or an absent slice. */
@@ -64,7 +72,8 @@ bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out);
 /* Sets and returns the error for a record that cannot be decoded. */
 int jobq__steps_unreadable(const jobq_job *job, const char *what, const char *name);
 /* Removes from a fetched job's counters the runs before its last progress, which are still counted
- * if its worker died. Reads the store only for a job that has crashed, and ignores errors. */
+ * if its worker died, and a crash inside a step whose start is stored. Reads the store only for a
+ * job that has crashed, and ignores errors. */
 void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
                                   jobq_counters *counters);
 

@@ -13,6 +13,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/str.h"
 #include "worker/child/child.h"
 #include "worker/common/decode.h"
 #include "worker/common/handlers.h"
@@ -156,6 +157,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         return jobq__error_set(JOBQ_EINVAL, "job %s is already settled", job->id);
     atomic_store(&run_of(job)->delivery_number, 0);
     result.has_reset_limits = job->has_reset_counters;
+    result.in_step = job->running_step != NULL;
     result.has_done_statement =
         atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
     if (jobq__outcome_was_started(outcome)) {
@@ -211,13 +213,21 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
     atomic_store(&run->recorded_delivery, delivery_of(job));
 }
 
-/* The master need not be woken, because it reads the deadline again when the old one is due. */
+/* Publishes what the master needs to enforce the timeout, and the dispatcher if the child dies. */
 static void reset_limits(jobq_job *job)
 {
+    jobq__run *run = run_of(job);
+    const int64_t timeout_ms = job->policy.timeout_ms;
+
     if (job->has_reset_counters)
-        atomic_store(&run_of(job)->reset_limits_delivery, delivery_of(job));
-    if (job->policy.timeout_ms)
-        atomic_store(&run_of(job)->deadline_ms, job->limits_reset_mono_ms + job->policy.timeout_ms);
+        atomic_store(&run->reset_limits_delivery, delivery_of(job));
+    if (job->running_step)
+        jobq__format(run->running_step, sizeof(run->running_step), "%s", job->running_step);
+    run->step_timeout_ms = timeout_ms;
+    run->step_backoff_ms = job->step_backoff_ms;
+    atomic_store(&run->step_delivery, job->running_step ? delivery_of(job) : 0);
+    atomic_store(&run->deadline_ms, timeout_ms ? job->limits_reset_mono_ms + timeout_ms : 0);
+    jobq__child_wake_master(job->owner);
 }
 
 static bool is_lease_lost(const jobq_job *job)

@@ -73,6 +73,7 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
     if (message->job_error_n > 0 && message->job_error_n <= n)
         inflight->job_error = jobq__slice(message + 1, message->job_error_n);
     inflight->has_done_statement = message->has_done_statement;
+    inflight->delivery->in_step = message->in_step;
     if (message->has_reset_limits)
         jobq__retry_reset_counters(&inflight->delivery->counters);
     locate_result(scheduler, inflight, message, n);
@@ -237,7 +238,8 @@ static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, jobq__inf
 
 /* Prefers the error that the handler recorded with its outcome. That error is not copied, because
  * the slot is cleared only when the job is settled. */
-static void set_error(const jobq__slot *slot, jobq__inflight *inflight, const char *cause)
+static void set_error(const jobq__slot *slot, jobq__inflight *inflight,
+                      const jobq__job_error *error)
 {
     const uint32_t n = atomic_load(&slot->recorded_error_n);
 
@@ -245,7 +247,7 @@ static void set_error(const jobq__slot *slot, jobq__inflight *inflight, const ch
         n <= sizeof(slot->recorded_error))
         inflight->job_error = jobq__slice(slot->recorded_error, n);
     else
-        jobq__inflight_set_error_message(inflight, cause);
+        jobq__inflight_set_error(inflight, error);
 }
 
 static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child,
@@ -255,22 +257,32 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
     jobq_outcome outcome = classify_death(slot, inflight->delivery->number, had_concurrent_jobs);
     const jobq__run *run = jobq__slot_find(slot, inflight->delivery->number);
     int64_t since = run ? atomic_load(&run->started_ms) : 0;
+    int64_t timeout_ms = inflight->delivery->policy.timeout_ms;
     char text[JOBQ__FATAL_SIZE + 64];
+    jobq__job_error error = {0};
 
+    if (run && atomic_load(&run->step_delivery) == inflight->delivery->number) {
+        inflight->delivery->in_step = true;
+        inflight->delay_ms = run->step_backoff_ms;
+        timeout_ms = run->step_timeout_ms;
+        error.where =
+            jobq__slice(run->running_step, strnlen(run->running_step, sizeof(run->running_step)));
+    }
     inflight->ran_us =
         since > 0 && since <= scheduler->now_ms ? (scheduler->now_ms - since) * 1000 : 0;
     if (outcome == JOBQ_OUTCOME_TIMED_OUT)
         jobq__format(text, sizeof(text),
                      "the job exceeded its timeout of %.6g s, did not stop and was killed",
-                     (double)inflight->delivery->policy.timeout_ms / 1000);
+                     (double)timeout_ms / 1000);
     else
         describe_death(slot, text, sizeof(text));
+    error.message = jobq__slice_text(text);
     if (run && atomic_load(&run->reset_limits_delivery) == inflight->delivery->number)
         jobq__retry_reset_counters(&inflight->delivery->counters);
     outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
     if (outcome != JOBQ_OUTCOME_STOPPED && outcome != JOBQ_OUTCOME_DONE &&
         outcome != JOBQ_OUTCOME_RELEASED && outcome != JOBQ_OUTCOME_SUSPENDED)
-        set_error(slot, inflight, text);
+        set_error(slot, inflight, &error);
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;
     jobq__jobs_count_run(scheduler, inflight);

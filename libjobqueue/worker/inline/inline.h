@@ -24,7 +24,7 @@ struct jobq__inline {
     jobq__delivery deliveries[JOBQ__INLINE_MAX_INFLIGHT];
     jobq__inflight *current; /* the running job, or NULL */
     int64_t started_us, deadline_ms, drain_at_ms;
-    int64_t extended_ms;        /* when the lease was last made to cover the job's timeout */
+    int64_t leased_deadline_ms; /* the deadline that the lease was last made to cover */
     jobq__heartbeat *heartbeat; /* while a job without a timeout runs, otherwise NULL */
     int stop_signals;
     bool timeout_received, stop_received; /* the handler has received that interrupt */

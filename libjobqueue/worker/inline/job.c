@@ -251,8 +251,10 @@ static int extend_job(jobq_job *job)
             state->scheduler, jobq__inline_lease(state->scheduler, &job->policy), state->current);
     if (is_lease_lost(job))
         return jobq__job_lease_lost_error(job);
-    if (rc == 0)
+    if (rc == 0) {
+        state->leased_deadline_ms = state->deadline_ms;
         jobq__control_poll_cancellations(state->scheduler);
+    }
     return rc;
 }
 
@@ -370,21 +372,36 @@ static int get_interruption(const jobq_job *job)
                : JOBQ_INTERRUPT_NONE;
 }
 
+static void start_heartbeat(struct jobq__inline *state, const jobq__delivery *delivery)
+{
+    const jobq__scheduler *scheduler = state->scheduler;
+
+    if (state->deadline_ms > 0 || state->heartbeat)
+        return;
+    if (jobq__heartbeat_start(scheduler->worker->queue, scheduler->id, delivery->token,
+                              scheduler->settings->lease_ms, &state->heartbeat) < 0)
+        jobq__logger_error(scheduler->logger,
+                           "cannot start a thread to renew the lease of job %s; it may run "
+                           "twice unless its handler calls extend()",
+                           delivery->id);
+}
+
 /* The lease must outlast the new deadline. It has a margin of `lease`, so few calls extend it. */
 static void reset_limits(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
-    const int64_t now_ms = job->limits_reset_mono_ms;
+    jobq__delivery *delivery = state->current->delivery;
+    const int64_t timeout_ms = job->policy.timeout_ms;
 
     if (job->has_reset_counters)
-        jobq__retry_reset_counters(&state->current->delivery->counters);
-    if (state->deadline_ms == 0)
-        return;
-    state->deadline_ms = now_ms + job->policy.timeout_ms;
+        jobq__retry_reset_counters(&delivery->counters);
+    delivery->in_step = job->running_step != NULL;
+    state->deadline_ms = timeout_ms ? job->limits_reset_mono_ms + timeout_ms : 0;
+    start_heartbeat(state, delivery);
     set_timer(state, next_interrupt(state));
-    if (now_ms - state->extended_ms > state->scheduler->settings->lease_ms / 3 &&
-        extend_job(job) == 0)
-        state->extended_ms = now_ms;
+    if (!state->heartbeat &&
+        state->deadline_ms - state->leased_deadline_ms > state->scheduler->settings->lease_ms / 3)
+        extend_job(job);
     jobq__error_clear();
 }
 
@@ -402,20 +419,6 @@ static const jobq__job_ops job_ops = {
     .release_store = release_store,
 };
 
-static void start_heartbeat(struct jobq__inline *state, const jobq__delivery *delivery)
-{
-    const jobq__scheduler *scheduler = state->scheduler;
-
-    if (delivery->policy.timeout_ms > 0)
-        return;
-    if (jobq__heartbeat_start(scheduler->worker->queue, scheduler->id, delivery->token,
-                              scheduler->settings->lease_ms, &state->heartbeat) < 0)
-        jobq__logger_error(scheduler->logger,
-                           "cannot start a thread to renew the lease of job %s; it may run "
-                           "twice unless its handler calls extend()",
-                           delivery->id);
-}
-
 void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
 {
     struct jobq__inline *state = worker->inline_state;
@@ -424,11 +427,11 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     jobq__jobs_assign(scheduler, inflight);
     state->current = inflight;
     state->started_us = jobq__clock_mono_us();
-    state->extended_ms = state->started_us / 1000;
     state->timeout_received = state->stop_received = false;
     state->deadline_ms = inflight->delivery->policy.timeout_ms > 0
                              ? state->started_us / 1000 + inflight->delivery->policy.timeout_ms
                              : 0;
+    state->leased_deadline_ms = state->deadline_ms;
     start_heartbeat(state, inflight->delivery);
     set_timer(state, next_interrupt(state));
     atomic_store(&scheduler->control_block->registered, 1);

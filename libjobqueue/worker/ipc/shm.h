@@ -50,6 +50,7 @@ typedef struct {
     uint8_t result_in_overflow;
     uint8_t has_done_statement; /* the application's transaction may have completed the job */
     uint8_t has_reset_limits;   /* see jobq__job_reset_limits */
+    uint8_t in_step;            /* see jobq__attempt_end */
     uint8_t after_exit; /* store the result only when the child and its subprocesses are gone */
 } jobq__result_message;
 
@@ -74,7 +75,7 @@ enum { JOBQ__MARK_LOST = 1, JOBQ__MARK_CANCELLED = 2, JOBQ__MARK_HARD_CANCEL = 4
 /* Why the master killed a child (kill_kind). */
 enum { JOBQ__KILL_NONE, JOBQ__KILL_TIMEOUT, JOBQ__KILL_STOP };
 
-enum { JOBQ__FATAL_SIZE = 8192, JOBQ__RECORDED_ERROR_SIZE = 65536 };
+enum { JOBQ__FATAL_SIZE = 8192, JOBQ__RECORDED_ERROR_SIZE = 65536, JOBQ__RUNNING_STEP_SIZE = 136 };
 
 /* A "run entry": one running job. The child writes it and the master reads it. */
 typedef struct {
@@ -89,6 +90,10 @@ typedef struct {
     /* Child: the delivery that called jobq_job_done_statement. */
     jobq__atomic_u64 done_statement_delivery;
     jobq__atomic_u64 reset_limits_delivery; /* likewise, for jobq__job_reset_limits */
+    /* The job's current timeout and running step, if step_delivery is its delivery number. */
+    jobq__atomic_u64 step_delivery;
+    int64_t step_timeout_ms, step_backoff_ms;
+    char running_step[JOBQ__RUNNING_STEP_SIZE];
     /* An outcome recorded before the handler returns. The child writes recorded_delivery last. */
     jobq__atomic_u32 recorded_outcome;
     jobq__atomic_i64 recorded_delay_ms;
@@ -195,6 +200,7 @@ typedef struct {
     uint8_t write_ahead;           /* JOBQ__WRITE_AHEAD_* */
     uint8_t admission;             /* JOBQ_ADMISSION_* */
     bool is_coordinated;           /* its settlement may write to the coordinator's journal */
+    bool in_step;                  /* see jobq__attempt_end */
     uint16_t concurrency;          /* the handler's limit per child */
     struct {
         jobq_outcome outcome;

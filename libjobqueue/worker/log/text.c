@@ -144,8 +144,12 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
         jobq__buf_adds(line, " retrying in ");
         add_seconds(line, disposition->delay_ms);
     } else {
-        add_attempt(line, end->delivery);
-        jobq__buf_adds(line, ", retrying in ");
+        const bool uses_step_try =
+            end->delivery->in_step && jobq__outcome_interrupts_step(end->outcome);
+
+        if (!uses_step_try)
+            add_attempt(line, end->delivery);
+        jobq__buf_adds(line, uses_step_try ? " in a step, continuing in " : ", retrying in ");
         add_seconds(line, disposition->delay_ms);
         jobq__text_error(line, end->job_error);
     }

@@ -52,6 +52,7 @@ static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
     delivery->delivered_at_ms = jobq__scheduler_store_now(scheduler);
     delivery->delivered_mono_ms = scheduler->now_ms;
     delivery->waited_ms = jobq__metrics_wait_ms(record, delivery->delivered_at_ms);
+    delivery->in_step = false;
     delivery->number = 0;
     delivery->slot = 0;
 }

@@ -287,7 +287,8 @@ void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
     const jobq__delivery *delivery = inflight->delivery;
     jobq__attempt_end end = {.outcome = inflight->outcome,
                              .delay_ms = inflight->delay_ms,
-                             .cancelled = inflight->cancel != JOBQ_CANCEL_NONE};
+                             .cancelled = inflight->cancel != JOBQ_CANCEL_NONE,
+                             .in_step = delivery->in_step};
 
     if (inflight->decided)
         return;

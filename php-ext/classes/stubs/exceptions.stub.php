@@ -145,7 +145,10 @@ final class StepFailed extends QueueException implements NotRetryable
 {
     /** The name of the step. */
     public readonly string $step;
-    /** The class of the original exception. Use is_a($e->errorClass, X::class, true) to test it. */
+    /**
+     * The class of the original exception. Use is_a($e->errorClass, X::class, true) to test it. If the last try was
+     * interrupted, this is the outcome of that run, such as "timed_out" or "crashed".
+     */
     public readonly string $errorClass;
     /** Where the original exception was thrown. */
     public readonly ?string $location;

@@ -38,4 +38,7 @@ class Step
      * @throws \LogicException a database transaction is open, or the step has ended
      */
     public function checkpoint(mixed $cursor): void {}
+
+    /** @internal Replaces `tries` for the exception that the function is about to throw, as a framework's rules require. */
+    public function setTries(int $tries): void {}
 }

@@ -393,7 +393,7 @@ class Transactions:
         return None
 
     def roll_back_failed_step(self) -> None:
-        """The step's transaction could lock the store, and keeps other steps from beginning."""
+        """The step's transaction could lock the store in which its failure is recorded."""
         for client, state in self._open():
             if state >= State.IMPLICIT and id(client.db) not in self._of_setup:
                 with suppress(Exception):  # rollbacks() repeats it after the handler

@@ -162,7 +162,8 @@ class StepFailed(QueueError, NotRetryable):
     """The function of the step named `step` has failed permanently. It is the same in every run.
 
     The message is the original exception's, and `error_class` names its class, such as "KeyError"
-    or "shop.Declined". `code` is its `code` or `errno`, if that is an integer or a string.
+    or "shop.Declined". `code` is its `code` or `errno`, if that is an integer or a string. If
+    the last try was interrupted, `error_class` is its outcome, such as "timed_out" or "crashed".
     """
 
     error_code = "step_failed"

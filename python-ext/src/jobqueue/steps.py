@@ -123,8 +123,8 @@ def _check_may_begin(owner: Any, name: str, *allowed: str) -> tuple[Job, dict[st
     job, options = (owner.job, owner.options) if isinstance(owner, _Using) else (owner, {})
     for option in options.keys() - allowed:
         raise TypeError(
-            f'"{option}" does not apply to the step "{name}"; step() accepts tries and backoff, '
-            "and call() and call_all() accept within"
+            f'"{option}" does not apply to the step "{name}"; step() accepts tries, backoff '
+            "and timeout, and call() and call_all() accept within"
         )
     if (outer := _enclosing.get()) is not None and outer._job.id == job.id:
         raise RuntimeError(f'the step "{name}" cannot begin inside the step "{outer.name}"')
@@ -216,7 +216,7 @@ class Step(Generic[C]):
         if not callable(function):
             raise TypeError(f'the step "{name}" requires a function, got {type(function).__name__}')
         self.name, self.cursor = name, None
-        self._job, self._options = _check_may_begin(owner, name, "tries", "backoff")
+        self._job, self._options = _check_may_begin(owner, name, "tries", "backoff", "timeout")
         self._function: Any = function
         self._handle = -1
         result, cursor, scope = _declared_types(function)
@@ -245,7 +245,7 @@ class Step(Generic[C]):
         return call
 
     def _begin(self) -> _Outcome:
-        outcome = _unless_suspended(self.name, self._job._step_begin(self.name))
+        outcome = _unless_suspended(self.name, self._job._step_begin(self.name, self._options))
         self._handle = outcome.handle
         return outcome
 
@@ -291,7 +291,8 @@ class Step(Generic[C]):
             if _Outcome(*fields).state == "suspended":
                 _Run.of(job).retried_error = error
                 log_failed_attempt(job, "suspended", error)
-            return _unless_suspended(self.name, fields)
+            # After a final failure too, so that the handler compensates in a fresh run.
+            return _unless_suspended(self.name, ("suspended",) if job.is_suspended() else fields)
 
         context = contextvars.copy_context()  # log handlers such as Sentry's read it
         return lambda: context.run(store)
@@ -302,7 +303,7 @@ class Step(Generic[C]):
         error = StepFailed(outcome.error_message or "")
         error.step, error.error_class, error.code = self.name, outcome.error_class, outcome.value
         error._location, error._trace = outcome.error_location or "", outcome.error_trace or ""
-        error.add_note(f'The step "{self.name}" raised {error.error_class}.\n{error._trace}')
+        error.add_note(f'The step "{self.name}" failed with {error.error_class}.\n{error._trace}')
         raise error
 
     def _prepare_store(self, write: Any, conversion: Any, value: Any) -> Callable[[], _Outcome]:
@@ -486,14 +487,16 @@ class StepMethods:
         *,
         tries: int | None = None,
         backoff: Backoff | None = None,
+        timeout: Seconds | None = None,
         within: Seconds | None = None,
     ) -> StepMethods:
         """Returns the step methods with options: job.using(tries=5).step("charge", charge).
 
-        For step(), `tries` and `backoff` replace the job's. For call() and call_all(), `within` is
-        the timeout in seconds, after which the child jobs are cancelled and ChildFailed is raised.
+        For step(), `tries`, `backoff` and `timeout` (seconds for each try) replace the job's. For
+        call() and call_all(), `within` is the timeout in seconds, after which the child jobs are
+        cancelled and ChildFailed is raised.
         """
-        options: dict[str, Any] = {"tries": tries, "backoff": backoff}
+        options: dict[str, Any] = {"tries": tries, "backoff": backoff, "timeout": timeout}
         validate_task("step", {}, options)
         options["within"] = within
         job, earlier = (self.job, self.options) if isinstance(self, _Using) else (self, {})
@@ -521,9 +524,8 @@ class StepMethods:
         before it is stored repeats the function. Steps with the same name are numbered in the order
         in which they begin. See Step for long loops.
 
-        If the function raises, the job is suspended for its backoff and the step is tried again;
-        see using(). After the last try, or if the result cannot be stored, every run gets
-        StepFailed.
+        An exception, a timeout or a crash in the function uses a try of the step and ends the run;
+        see using(). After the last try, every later run gets StepFailed.
 
         Raises Suspended if the worker is stopping, UncommittedTransaction if a database transaction
         is open before or after the call, LeaseLost, and RuntimeError inside another step.

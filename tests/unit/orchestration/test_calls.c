@@ -478,7 +478,7 @@ static jobq_job *charge(jobq_step_state expected)
 {
     jobq_job *job = reserve("a");
 
-    assert_ok(jobq_job_step_begin(job, "charge", &step));
+    assert_ok(jobq_job_step_begin(job, "charge", NULL, &step));
     assert_int_equal(step.state, expected);
     if (expected == JOBQ_STEP_RUNNING)
         assert_ok(jobq_job_step_done(job, &step, (jobq_step_value){0}));

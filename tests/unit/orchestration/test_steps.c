@@ -92,7 +92,7 @@ static void assert_value(const char *expected)
 
 static jobq_step_state begin(const char *name)
 {
-    assert_ok(jobq_job_step_begin(job, name, &step));
+    assert_ok(jobq_job_step_begin(job, name, NULL, &step));
     return step.state;
 }
 
@@ -116,6 +116,23 @@ static jobq_step_state throw_error(const jobq_conf *options)
 
     assert_ok(jobq_job_step_failed(job, &step, &failure));
     return step.state;
+}
+
+/* Fails a step for good, and reaches it again in the next run. */
+static void fail_step(const char *name)
+{
+    assert_int_equal(begin(name), JOBQ_STEP_RUNNING);
+    assert_ok(jobq_job_step_failed(job, &step, &(jobq_step_failure){.is_final = true}));
+    assert_true(jobq_job_is_suspended(job));
+    run_again();
+    assert_int_equal(begin(name), JOBQ_STEP_FAILED);
+}
+
+/* Abandons the run as a worker that dies does. */
+static void run_after_rescue(void)
+{
+    for (int k = 0; k < 100 && !run(); k++)
+        jobq__clock_shift(1000, 1000);
 }
 
 static void run_after_backoff(void)
@@ -259,11 +276,11 @@ static void test_invalid_arguments_are_rejected(void **state)
     (void)state;
     start(NULL, NULL);
     for (size_t i = 0; i < 4; i++) {
-        assert_code(jobq_job_step_begin(job, names[i], &step), JOBQ_EINVAL);
+        assert_code(jobq_job_step_begin(job, names[i], NULL, &step), JOBQ_EINVAL);
         assert_code(jobq_queue_signal(queue, id, names[i], json("1"), NULL), JOBQ_EINVAL);
     }
     memset(longest, 'x', JOBQ__STEP_NAME_MAX + 1);
-    assert_code(jobq_job_step_begin(job, longest, &step), JOBQ_EINVAL);
+    assert_code(jobq_job_step_begin(job, longest, NULL, &step), JOBQ_EINVAL);
     assert_runs(longest + 1, "1");
     assert_code(jobq_job_sleep(job, "a", -1, &step), JOBQ_EINVAL);
     assert_code(jobq_job_wait_for_any(job, (const char *[]){"a"}, 1, INT64_MAX, &step, NULL),
@@ -288,6 +305,7 @@ static void test_retry_continues_from_the_checkpoint(void **state)
         assert_ok(jobq_job_step_checkpoint(job, &step, json(i < 1 ? "2" : "300")));
     }
     assert_int_equal(throw_error(NULL), JOBQ_STEP_FAILED);
+    run_again();
     assert_ok(jobq_job_fail(job));
     retry_dead(0);
     assert_int_equal(begin("loop"), JOBQ_STEP_RUNNING);
@@ -337,8 +355,7 @@ static void test_retry_reopens_only_the_step_that_ended_the_job(void **state)
 {
     (void)state;
     start(NULL, NULL);
-    begin("ship");
-    assert_ok(jobq_job_step_failed(job, &step, &(jobq_step_failure){.is_final = true}));
+    fail_step("ship");
     begin("refund"); /* it may have had its effect, although it is not stored */
     assert_ok(jobq_job_fail(job));
     retry_dead(0);
@@ -360,10 +377,87 @@ static void test_progress_renews_the_tries_of_a_rescued_job(void **state)
         assert_int_equal(jobq_job_get(job, JOBQ_JOB_ATTEMPT), i ? 2 : 1);
         if (i < 4)
             assert_runs(&"abcd"[i], "1");
-        for (int k = 0; k < 100 && !run(); k++)
-            jobq__clock_shift(1000, 1000);
+        run_after_rescue();
     }
     assert_dead("crashed");
+}
+
+/* Rule S3. JOBQ_OUTCOME_LEASE_LOST stands for the death of the whole worker. */
+static void assert_interruptions_use_tries(jobq_outcome outcome, const char *job_tries, int tries)
+{
+    jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_HANDLER, 0);
+    const bool dies = outcome == JOBQ_OUTCOME_LEASE_LOST;
+
+    assert_ok(jobq_conf_set_int(options, "tries", tries));
+    assert_ok(jobq_conf_set_int(options, "backoff", 0));
+    start("tries", job_tries);
+    for (int i = 0; i < tries; i++) {
+        assert_ok(jobq_job_step_begin(job, "ship", options, &step));
+        assert_int_equal(step.state, JOBQ_STEP_RUNNING);
+        assert_int_equal(step.failures, i);
+        if (!dies)
+            assert_ok(jobq_job_settle(job, outcome, -1));
+        run_after_rescue();
+        run_again(); /* as middleware does that finds the dead run's lock */
+    }
+    assert_ok(jobq_job_step_begin(job, "ship", options, &step));
+    assert_int_equal(step.state, JOBQ_STEP_FAILED);
+    assert_string_equal(step.error_class, dies ? "crashed" : jobq_outcome_name(outcome));
+    assert_int_equal(begin("refund"), JOBQ_STEP_RUNNING);
+    assert_int_equal(step.failures, 0);
+    assert_ok(jobq_job_done(job));
+    jobq_conf_free(options);
+}
+
+static void test_every_interruption_uses_one_try_of_the_step(void **state)
+{
+    static const jobq_outcome outcomes[] = {JOBQ_OUTCOME_TIMED_OUT, JOBQ_OUTCOME_CRASHED,
+                                            JOBQ_OUTCOME_EXITED, JOBQ_OUTCOME_STOPPED,
+                                            JOBQ_OUTCOME_LEASE_LOST};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(outcomes) / sizeof(*outcomes); i++) {
+        assert_interruptions_use_tries(outcomes[i], "1", 1);
+        assert_interruptions_use_tries(outcomes[i], "3", 1);
+        assert_interruptions_use_tries(outcomes[i], "3", 3);
+        assert_interruptions_use_tries(outcomes[i], "1", 12);
+    }
+}
+
+static void test_interruption_uses_a_try_of_each_concurrent_step(void **state)
+{
+    (void)state;
+    start("tries", "2");
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(begin("a"), JOBQ_STEP_RUNNING);
+        assert_int_equal(begin("b"), JOBQ_STEP_RUNNING);
+        run_after_rescue();
+    }
+    assert_int_equal(begin("a"), JOBQ_STEP_FAILED);
+    assert_int_equal(begin("b"), JOBQ_STEP_FAILED);
+}
+
+static void test_max_crashes_ends_a_step_with_unlimited_tries(void **state)
+{
+    int starts = 0;
+
+    (void)state;
+    for (start("tries", "0"); starts < 20 && begin("a") == JOBQ_STEP_RUNNING; starts++)
+        run_after_rescue();
+    assert_int_equal(starts, 3);
+}
+
+static void test_crash_between_steps_does_not_fail_a_step_with_one_try(void **state)
+{
+    jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_HANDLER, 0);
+
+    (void)state;
+    assert_ok(jobq_conf_set_int(options, "tries", 1));
+    start(NULL, NULL);
+    run_after_rescue();
+    assert_ok(jobq_job_step_begin(job, "charge", options, &step));
+    assert_int_equal(step.state, JOBQ_STEP_RUNNING);
+    jobq_conf_free(options);
 }
 
 /* Rule S4. */
@@ -393,7 +487,7 @@ static void test_stale_worker_cannot_store_a_step(void **state)
         jobq__clock_shift(1000, 1000);
     assert_runs("a", "2");
     assert_code(jobq_job_step_done(stale, &stale_step, json("1")), JOBQ_ELEASE);
-    assert_code(jobq_job_step_begin(stale, "b", &stale_step), JOBQ_ELEASE);
+    assert_code(jobq_job_step_begin(stale, "b", NULL, &stale_step), JOBQ_ELEASE);
     jobq_job_free(stale);
     run_again();
     assert_stored("a", "2");
@@ -837,7 +931,7 @@ static void test_number_of_steps_and_signals_is_bounded(void **state)
     send_signal("1");
     for (int i = 1; i < JOBQ__STEPS_MAX; i++)
         assert_runs("a", "1");
-    assert_code(jobq_job_step_begin(job, "b", &step), JOBQ_ELIMIT);
+    assert_code(jobq_job_step_begin(job, "b", NULL, &step), JOBQ_ELIMIT);
     assert_error_contains("has 10000 steps");
     run_again();
     assert_stored("a", "1");
@@ -887,7 +981,7 @@ static void test_fresh_retry_recovers_from_a_damaged_record(void **state)
     damage(JOBQ__KEY_SIGNAL, "go");
     run_again();
     assert_stored("a", "1");
-    assert_code(jobq_job_step_begin(job, "b", &step), JOBQ_EPAYLOAD);
+    assert_code(jobq_job_step_begin(job, "b", NULL, &step), JOBQ_EPAYLOAD);
     assert_error_contains("step \"b\"");
     assert_error_contains("retry --fresh");
     assert_code(jobq_job_wait_for_any(job, (const char *[]){"go"}, 1, -1, &step, NULL),
@@ -931,6 +1025,10 @@ int main(void)
         STEP_TEST(test_step_is_not_retried_after_the_deadline),
         STEP_TEST(test_retry_reopens_only_the_step_that_ended_the_job),
         STEP_TEST(test_progress_renews_the_tries_of_a_rescued_job),
+        STEP_TEST(test_every_interruption_uses_one_try_of_the_step),
+        STEP_TEST(test_interruption_uses_a_try_of_each_concurrent_step),
+        STEP_TEST(test_max_crashes_ends_a_step_with_unlimited_tries),
+        STEP_TEST(test_crash_between_steps_does_not_fail_a_step_with_one_try),
         STEP_TEST(test_concurrent_wait_fails_the_job),
         STEP_TEST(test_stale_worker_cannot_store_a_step),
         STEP_TEST(test_write_is_repeated_after_a_store_error),

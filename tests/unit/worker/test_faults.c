@@ -318,7 +318,8 @@ static int run_steps(jobq_job *job)
     const jobq_step_value value = {"7", 1, JOBQ_FORMAT_JSON};
     jobq_message *m = jobq_message_new();
     jobq_step step, child;
-    int rc = fill(m, CHILD, NULL, NULL) ? jobq_job_step_begin(job, "first", &step) : JOBQ_ENOMEM;
+    int rc =
+        fill(m, CHILD, NULL, NULL) ? jobq_job_step_begin(job, "first", NULL, &step) : JOBQ_ENOMEM;
 
     if (rc == 0 && step.state == JOBQ_STEP_RUNNING)
         rc = jobq_job_step_done(job, &step, value);

@@ -8,7 +8,7 @@ namespace JobQueue\Symfony\Steps;
 use JobQueue\NotRetryable;
 use JobQueue\RetryAfter;
 use JobQueue\Step;
-use JobQueue\StepFailed;
+use JobQueue\Symfony\AttemptAbortedException;
 use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\SentryReporter;
 use Psr\Container\ContainerInterface;
@@ -28,6 +28,14 @@ use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
  */
 final class StepRetries
 {
+    /** Bounds the crashes of a step whose strategy never gives up. */
+    private const MAX_TRIES = 100;
+
+    private const MAX_DELAY_SECONDS = 86400;
+
+    /** The longest list that the option `backoff` accepts. Its last delay is repeated. */
+    private const MAX_DELAYS = 16;
+
     /** @param ContainerInterface $strategies the retry strategies, by transport name */
     public function __construct(
         private readonly ContainerInterface $strategies,
@@ -37,18 +45,36 @@ final class StepRetries
     ) {}
 
     /**
-     * Returns the exception that makes Job::step() retry the step or fail it for good.
+     * Asks the strategy in advance about timeouts and crashes, because no PHP code runs when they happen.
+     *
+     * @return array{int, list<int|float>|int} the tries, and the backoff in seconds
+     */
+    public function forInterruptions(Envelope $envelope): array
+    {
+        $strategy = $this->strategyOf($envelope);
+        $error = new HandlerFailedException($envelope, [new AttemptAbortedException('The step was interrupted.')]);
+        for ($tries = 1, $delays = []; $tries < self::MAX_TRIES; $tries++) {
+            $attempt = $envelope->with(new RedeliveryStamp($tries - 1));
+            if (!$strategy?->isRetryable($attempt, $error)) {
+                break;
+            }
+            $tries <= self::MAX_DELAYS &&
+                ($delays[] = min(max(0, $strategy->getWaitingTime($attempt, $error)) / 1000, self::MAX_DELAY_SECONDS));
+        }
+
+        return [$tries, $delays ?: 0];
+    }
+
+    /**
+     * Decides whether the step is retried, and returns the exception for Job::step().
      *
      * @param int|null $tries the step's own, which replace those of the strategy
      * @param bool $hasBackoff whether Job::step() has the step's own backoff
      */
     public function decide(Envelope $envelope, Step $step, \Throwable $error, ?int $tries, bool $hasBackoff): \Throwable
     {
-        // An open transaction or a closed entity manager would block the store or a compensating step.
-        $this->connections->resetManagers(clear: $this->connections->rollBack() !== []);
-        $transport = $envelope->last(ReceivedStamp::class)?->getTransportName() ?? '';
-        /** @var RetryStrategyInterface|null $strategy */
-        $strategy = $this->strategies->has($transport) ? $this->strategies->get($transport) : null;
+        $this->connections->rollBack(); // An open transaction could lock the store.
+        $strategy = $this->strategyOf($envelope);
         $envelope = $envelope->with(new RedeliveryStamp($step->failures));
         $wrapped = new HandlerFailedException($envelope, [$error]); // as a strategy gets it from the worker
         $retry = match (true) {
@@ -67,8 +93,9 @@ final class StepRetries
             $context,
         );
         $this->sentry?->reportStep($envelope, $error, $retry);
+        $step->setTries($retry ? 0 : 1);
         if (!$retry) {
-            return new StepFailed($step->name, $error);
+            return $error;
         }
         $milliseconds =
             $error instanceof RecoverableExceptionInterface && method_exists($error, 'getRetryDelay')
@@ -80,5 +107,13 @@ final class StepRetries
         return $milliseconds === null
             ? $error
             : new RetryAfter(max(0, $milliseconds) / 1000, $error::class . ": {$error->getMessage()}", $error);
+    }
+
+    private function strategyOf(Envelope $envelope): ?RetryStrategyInterface
+    {
+        $transport = $envelope->last(ReceivedStamp::class)?->getTransportName() ?? '';
+
+        /** @var RetryStrategyInterface|null */
+        return $this->strategies->has($transport) ? $this->strategies->get($transport) : null;
     }
 }

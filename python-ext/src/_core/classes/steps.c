@@ -76,14 +76,17 @@ static bool lock_job(core_job *self)
         }                                                           \
     } while (0)
 
-/* _step_begin(name) */
+/* _step_begin(name, options) */
 PyObject *core_job_step_begin(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
     jobq_step step = {0};
-    PyObject *result = NULL;
-    if (PyArg_ParseTuple(args, "O&", core_str_arg_read, &name)) {
-        STEP_CALL(self, step, result, jobq_job_step_begin(self->job, name.p, &step));
+    PyObject *options, *result = NULL;
+    jobq_conf *conf;
+    if (PyArg_ParseTuple(args, "O&O!", core_str_arg_read, &name, &PyDict_Type, &options) &&
+        (conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options))) {
+        STEP_CALL(self, step, result, jobq_job_step_begin(self->job, name.p, conf, &step));
+        jobq_conf_free(conf);
     }
     return result;
 }

@@ -43,7 +43,7 @@ class ImmediateJob(StepMethods):
             "jobqueue.django.testing.job_tester() and its run_immediately()"
         )
 
-    def _step_begin(self, name: str) -> _Outcome:
+    def _step_begin(self, name: str, options: Any) -> _Outcome:
         return _Outcome("running")
 
     def _step_done(self, handle: int, value: Any) -> _Outcome:
