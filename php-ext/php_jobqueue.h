@@ -148,6 +148,7 @@ typedef struct {
     zval on_interrupt;        /* the callback of Job::onInterrupt(), or undefined */
     zval defers;              /* list of callables, or undefined */
     zval queue;               /* RESERVED: the Queue object it came from */
+    zval invalid_value;       /* the InvalidStepValue that a step has thrown, or undefined */
     zval step_guard;          /* the callback of Job::guardSteps(), or undefined */
     const char *running_step; /* the name of the step whose function is running, or NULL */
     unsigned boundaries;      /* active calls that will stop the unwinding of a suspension */

@@ -60,6 +60,7 @@ static void free_job(zend_object *object)
     zval_ptr_dtor(&job->defers);
     zval_ptr_dtor(&job->queue);
     zval_ptr_dtor(&job->step_guard);
+    zval_ptr_dtor(&job->invalid_value);
     zend_object_std_dtor(object);
 }
 
@@ -71,6 +72,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     zend_get_gc_buffer_add_zval(buffer, &job->defers);
     zend_get_gc_buffer_add_zval(buffer, &job->queue);
     zend_get_gc_buffer_add_zval(buffer, &job->step_guard);
+    zend_get_gc_buffer_add_zval(buffer, &job->invalid_value);
     for (int i = 0; i < object->ce->default_properties_count; i++) {
         zend_get_gc_buffer_add_zval(buffer, OBJ_PROP_NUM(object, i));
     }

@@ -197,6 +197,10 @@ static php_jobq_job *require_can_begin(zval *self, const char *name)
     if (job->running_step) {
         php_jobq_throw_logic("step \"%s\" cannot begin inside step \"%s\"; steps cannot be nested",
                              name, job->running_step);
+    } else if (!Z_ISUNDEF(job->invalid_value)) {
+        /* A handler that catches everything must not compensate for a step that has succeeded. */
+        Z_ADDREF(job->invalid_value);
+        zend_throw_exception_object(&job->invalid_value);
     }
     return EG(exception) ? NULL : job;
 }
@@ -287,7 +291,7 @@ static int store_failure(step_object *self, zend_object *thrown)
 }
 
 /* Replaces the pending exception of a step's function by a suspension. An interruption passes, and
- * so does the unwinding of exit() or a suspension. */
+ * so do InvalidStepValue and the unwinding of exit() or a suspension. */
 static void handle_failure(step_object *self)
 {
     zval thrown;
@@ -295,6 +299,7 @@ static void handle_failure(step_object *self)
     php_jobq_attempt *a = attempt_of(job);
     if (!job->job || jobq_job_is_suspended(job->job) ||
         (a && a->interrupt != JOBQ_INTERRUPT_NONE) ||
+        EG(exception)->ce == php_jobq_ce_invalid_step_value ||
         !instanceof_function(EG(exception)->ce, zend_ce_throwable)) {
         return;
     }
@@ -316,7 +321,19 @@ static void handle_failure(step_object *self)
     zval_ptr_dtor(&thrown);
 }
 
-static void run_function(php_jobq_job *job, const jobq_step *step, zval *function, bool takes_step,
+/* Replaces the pending InvalidStepValue by a step that is done without a result. */
+static void store_without_result(step_object *self)
+{
+    zval thrown, rv;
+    php_jobq_job *job = self->job;
+    php_jobq_error_take(&thrown);
+    const zval *message = php_jobq_exception_property(Z_OBJ(thrown), ZEND_STR_MESSAGE, &rv);
+    const int rc = jobq_job_step_done_without_result(job->job, &self->step, Z_STRVAL_P(message));
+    zval_ptr_dtor(&thrown);
+    check(job, job->running_step, rc, &self->step);
+}
+
+static void run_function(php_jobq_job *job, jobq_step *step, zval *function, bool takes_step,
                          const php_jobq_declared *type, jobq_conf *options, zval *return_value)
 {
     zval object, result;
@@ -330,11 +347,13 @@ static void run_function(php_jobq_job *job, const jobq_step *step, zval *functio
     ZVAL_UNDEF(&result);
     /* A store error after the function has succeeded is not a failure of the step. */
     if (decode(job, step->value, OBJ_PROP_NUM(&self->std, P_CURSOR)) == FAILURE ||
-        php_jobq_call(function, takes_step ? 1 : 0, &object, &result) == FAILURE ||
-        (store(self, type, &result, jobq_job_step_done, return_value) == FAILURE &&
-         EG(exception)->ce == php_jobq_ce_invalid_step_value)) {
+        php_jobq_call(function, takes_step ? 1 : 0, &object, &result) == FAILURE) {
         handle_failure(self);
+    } else if (store(self, type, &result, jobq_job_step_done, return_value) == FAILURE &&
+               EG(exception)->ce == php_jobq_ce_invalid_step_value) {
+        store_without_result(self);
     }
+    *step = self->step;
     self->job = NULL;
     zval_ptr_dtor(&result);
     zval_ptr_dtor(&object);
@@ -380,8 +399,16 @@ ZEND_METHOD(JobQueue_Job, step)
         job->running_step = NULL;
     } else if (step.state == JOBQ_STEP_FAILED) {
         throw_step_failed(name, &step);
-    } else {
+    } else if (!step.error_class) {
         decode_result(job, name, &type, step.value, return_value);
+    }
+    /* An arrow function often returns a value that nobody wants. */
+    if (step.error_class && !EG(exception) && USED_RET()) {
+        php_jobq_throw_coded(php_jobq_ce_invalid_step_value, "invalid_step_value", "%s",
+                             step.error_message);
+    }
+    if (EG(exception) && EG(exception)->ce == php_jobq_ce_invalid_step_value) {
+        ZVAL_OBJ_COPY(&job->invalid_value, EG(exception));
     }
     jobq_conf_free(options);
 }

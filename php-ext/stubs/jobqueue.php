@@ -291,7 +291,7 @@ class RetryAfter extends QueueException
     public function __construct(\DateInterval|int|float $seconds, string $message = "", ?\Throwable $previous = null) {}
 }
 
-/** The error of a step whose result or cursor cannot be stored. A retry would only repeat the step's effects. */
+/** A result or cursor cannot be stored. A step with such a result has succeeded, and does not run again. */
 final class InvalidStepValue extends QueueException implements NotRetryable
 {
 }
@@ -548,7 +548,8 @@ final class Job
      * @phpstan-param \DateInterval|int|float|list<\DateInterval|int|float>|string|null $backoff
      * @param \DateInterval|int|float|null $timeout seconds for each try, instead of the job's; 0 is unlimited
      * @param bool|null $failOnTimeout whether a timeout ends the step's tries; null takes the job's option
-     * @throws StepFailed also if the result cannot be stored (InvalidStepValue)
+     * @throws StepFailed
+     * @throws InvalidStepValue in every run, if the caller uses a result that could not be stored; the step is done
      * @throws PayloadException the job has too many steps
      */
     public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $timeout = null, ?bool $failOnTimeout = null): mixed {}

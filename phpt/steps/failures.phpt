@@ -72,8 +72,14 @@ $queue->push('any');
 $job = $queue->reserve();
 $job->step('outer', fn () => print_exception(fn () => $job->sleep('inner', 1)));
 show('bad tries', exception_class(fn () => $job->step('bad', fn () => 1, tries: -1)));
-print_exception(fn () => $job->step('closure', fn () => ['f' => fn () => 1]));
-print_exception(fn () => $job->step('large', fn () => str_repeat('x', 9 << 20)));
+foreach (['closure' => ['f' => fn () => 1], 'large' => str_repeat('x', 9 << 20)] as $name => $value) {
+    $queue->push('any');
+    $other = $queue->reserve();
+    print_exception(fn () => $other->step($name, fn () => $value));
+    exception_class(fn () => $other->step('compensate', fn () => print "must not run\n"));
+}
+$job->step('unused', fn () => STDOUT);
+show('states', array_unique(array_column($queue->steps($job->id), 'state')));
 print_exception(fn () => $job->step('', fn () => 1));
 print_exception(fn () => $job->sleep('not a number', NAN));
 $job->step('escapes', function ($step) use (&$escaped) {
@@ -108,8 +114,9 @@ detached: [null]
 -- misuse
 LogicException: step "inner" cannot begin inside step "outer"; steps cannot be nested
 bad tries: "ValueError"
-JobQueue\StepFailed: step "closure" ran, but its value cannot be stored: value.f: cannot serialize a Closure
-JobQueue\StepFailed: step "large" ran, but its value cannot be stored: the value of step "large" has 9437189 bytes, max_payload allows 1048576
+JobQueue\InvalidStepValue: step "closure" ran, but its value cannot be stored: value.f: cannot serialize a Closure
+JobQueue\InvalidStepValue: step "large" ran, but its value cannot be stored: the value of step "large" has 9437189 bytes, max_payload allows 1048576
+states: ["done"]
 ValueError: a step name must be 1 to 128 bytes of UTF-8 without control characters, got ""
 ValueError: seconds must be a number of seconds, 0 or more
 LogicException: checkpoint() cannot be called after the step has ended

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import logging
 import sqlite3
 import threading
@@ -17,6 +18,7 @@ import pytest
 
 from jobqueue import (
     ChildFailed,
+    InvalidStepValue,
     Job,
     NotFound,
     Queue,
@@ -320,9 +322,6 @@ def mistyped() -> int:
         (lambda job: job.step("a", 5), TypeError, "requires a function, got int"),
         (lambda job: job.step("", list), ValueError, "name"),
         (lambda job: job.step("a", unsupported), TypeError, 'step "a", result: the type Thread'),
-        (lambda job: job.step("a", mistyped), StepFailed, 'result: the step "a"'),
-        (lambda job: job.step("a", lambda: object()), StepFailed, "result"),
-        (lambda job: job.step("a", lambda: "x" * 2**21), StepFailed, '"a"'),
         (lambda job: job.step("a", asyncio.sleep, 0), TypeError, "await astep"),
         (lambda job: job.sleep("a", float("nan")), ValueError, "seconds"),
         (lambda job: job.call("a", print), TypeError, "expected a jobqueue task or a job name"),
@@ -336,12 +335,23 @@ def test_misuse_is_a_clear_error_and_keeps_earlier_steps(tester, handler, error,
     assert [step.name for step in tester.queue.steps(handle) if step.state == "done"] == ["first"]
 
 
-@pytest.mark.parametrize("value", [object(), "x" * 2**21], ids=["type", "size"])
-def test_step_whose_result_cannot_be_stored_is_not_retried(tester, value):
-    handle = start(tester, lambda job: job.step("mail", lambda: value))
-    with pytest.raises(StepFailed, match='the step "mail" ran'):
-        tester.run_pending()
-    assert tester.queue.find(handle).reason == "not_retryable"
+@pytest.mark.parametrize("function", [lambda: object(), lambda: "x" * 2**21, mistyped])
+def test_step_whose_result_cannot_be_stored_neither_fails_nor_repeats(tester, function):
+    def saga(job):
+        try:
+            job.step("mail", counted)
+        except Exception:
+            job.step("undo", calls.append, "undo")
+
+    calls = []
+    counted = functools.wraps(function)(lambda: calls.append(1) or function())
+    handle = start(tester, saga)
+    for _ in range(2):
+        with pytest.raises(InvalidStepValue, match='the step "mail" ran'):
+            tester.run_pending()
+        assert tester.queue.find(handle).reason == "not_retryable"
+        tester.queue.retry(handle)
+    assert calls == [1] and [step.state for step in tester.queue.steps(handle)] == ["done"]
 
 
 @pytest.mark.parametrize("duration", [float, lambda seconds: timedelta(seconds=seconds)])

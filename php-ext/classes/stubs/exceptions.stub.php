@@ -127,7 +127,7 @@ class RetryAfter extends QueueException
     public function __construct(\DateInterval|int|float $seconds, string $message = "", ?\Throwable $previous = null) {}
 }
 
-/** The error of a step whose result or cursor cannot be stored. A retry would only repeat the step's effects. */
+/** A result or cursor cannot be stored. A step with such a result has succeeded, and does not run again. */
 final class InvalidStepValue extends QueueException implements NotRetryable
 {
 }

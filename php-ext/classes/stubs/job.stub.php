@@ -173,7 +173,8 @@ final class Job
      * @phpstan-param \DateInterval|int|float|list<\DateInterval|int|float>|string|null $backoff
      * @param \DateInterval|int|float|null $timeout seconds for each try, instead of the job's; 0 is unlimited
      * @param bool|null $failOnTimeout whether a timeout ends the step's tries; null takes the job's option
-     * @throws StepFailed also if the result cannot be stored (InvalidStepValue)
+     * @throws StepFailed
+     * @throws InvalidStepValue in every run, if the caller uses a result that could not be stored; the step is done
      * @throws PayloadException the job has too many steps
      */
     public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $timeout = null, ?bool $failOnTimeout = null): mixed {}

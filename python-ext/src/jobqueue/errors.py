@@ -153,7 +153,7 @@ class SignalTimedOut(QueueError, TimeoutError, NotRetryable):
 
 
 class InvalidStepValue(PayloadError, NotRetryable):
-    """A step's result or cursor cannot be stored. A retry would only repeat the step's effects."""
+    """A result or cursor cannot be stored. A step with such a result is done all the same."""
 
     error_code = "invalid_step_value"
 

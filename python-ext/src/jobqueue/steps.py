@@ -86,6 +86,7 @@ class _Run:
         self.running: set[asyncio.Future[None]] = set()  # one for each unfinished astep()
         self.waits = 0  # the sleeps, waits and calls that have not yet returned or raised
         self.retried_error: Exception | None = None  # of a step that awaits its next try
+        self.invalid_value: str | None = None  # the message of an InvalidStepValue that was raised
         self.in_thread: Callable[[Callable[[], Any]], Awaitable[Any]]
         self.in_thread = functools.partial(_in_thread, thread)
 
@@ -128,6 +129,9 @@ def _check_may_begin(owner: Any, name: str, *allowed: str) -> tuple[Job, dict[st
         )
     if (outer := _enclosing.get()) is not None and outer._job.id == job.id:
         raise RuntimeError(f'the step "{name}" cannot begin inside the step "{outer.name}"')
+    # A handler that catches everything must not compensate for a step that has succeeded.
+    if message := _Run.of(job).invalid_value:
+        raise InvalidStepValue(message)
     _check_no_transaction(name, "cannot begin")
     return job, options
 
@@ -262,19 +266,26 @@ class Step(Generic[C]):
 
     def _prepare_done(self, result: Any) -> Callable[[], _Outcome]:
         _check_no_transaction(self.name, "cannot store its result")
-        store = self._prepare_store(self._job._step_done, self._result, result)
+        try:
+            store = self._prepare_store(self._job._step_done, self._result, result)
+        except InvalidStepValue as error:
+            return functools.partial(self._store_without_result, error)
 
         def call() -> _Outcome:
             try:
                 return store()
             except InvalidStepValue as error:
-                return self._prepare_failed(error)()
+                return self._store_without_result(error)
 
         return call
 
+    def _store_without_result(self, error: InvalidStepValue) -> _Outcome:
+        fields = self._job._step_done_without_result(self._handle, _c_string(str(error)))
+        return _unless_suspended(self.name, fields)
+
     def _prepare_failed(self, error: Exception) -> Callable[[], _Outcome]:
         """Raises the error itself if it concerns the whole attempt."""
-        if isinstance(error, JobStop | JobTimeout | UncommittedTransaction):
+        if isinstance(error, JobStop | JobTimeout | UncommittedTransaction | InvalidStepValue):
             raise error
         if Transactions.active and not is_loop_running():
             Transactions.active.roll_back_failed_step()
@@ -299,6 +310,9 @@ class Step(Generic[C]):
 
     def _result_of(self, outcome: _Outcome) -> Any:
         if outcome.state == "done":
+            if outcome.error_message:
+                _Run.of(self._job).invalid_value = outcome.error_message
+                raise InvalidStepValue(outcome.error_message)
             return self._result.decode(outcome.value)
         error = StepFailed(outcome.error_message or "")
         error.step, error.error_class, error.code = self.name, outcome.error_class, outcome.value
@@ -307,22 +321,24 @@ class Step(Generic[C]):
         raise error
 
     def _prepare_store(self, write: Any, conversion: Any, value: Any) -> Callable[[], _Outcome]:
-        with self._rejecting_value():
+        with self._rejecting_value(Exception):  # a class's own conversion may raise anything
             context = contextvars.copy_context()
             context.run(keeps_types.set, True)
             stored = context.run(conversion.encode, value)
 
         def store() -> _Outcome:
-            with self._rejecting_value():
+            with self._rejecting_value(PayloadError):
                 return _unless_suspended(self.name, write(self._handle, stored))
 
         return store
 
     @contextmanager
-    def _rejecting_value(self) -> Iterator[None]:
+    def _rejecting_value(self, cause: type[Exception]) -> Iterator[None]:
         try:
             yield
-        except PayloadError as error:
+        except (JobStop, JobTimeout):
+            raise
+        except cause as error:
             message = f'the step "{self.name}" ran, but its value cannot be stored: {error}'
             raise InvalidStepValue(message) from error
 
@@ -525,7 +541,8 @@ class StepMethods:
         in which they begin. See Step for long loops.
 
         An exception, a timeout or a crash in the function uses a try of the step and ends the run;
-        see using(). After the last try, every later run gets StepFailed.
+        see using(). After the last try, every later run gets StepFailed. If the result cannot be
+        stored, the step is done all the same, and every run gets InvalidStepValue.
 
         Raises Suspended if the worker is stopping, UncommittedTransaction if a database transaction
         is open before or after the call, LeaseLost, and RuntimeError inside another step.

@@ -385,6 +385,7 @@ PyMethodDef core_job_methods[] = {
     {"_step_begin", METHOD(core_job_step_begin), METH_VARARGS, NULL},
     {"_step_checkpoint", METHOD(core_job_step_checkpoint), METH_VARARGS, NULL},
     {"_step_done", METHOD(core_job_step_done), METH_VARARGS, NULL},
+    {"_step_done_without_result", METHOD(core_job_step_done_without_result), METH_VARARGS, NULL},
     {"_reject_wait", METHOD(core_job_reject_wait), METH_VARARGS, NULL},
     {"_step_failed", METHOD(core_job_step_failed), METH_VARARGS, NULL},
     {"_sleep", METHOD(core_job_sleep), METH_VARARGS, NULL},

@@ -119,6 +119,19 @@ PyObject *core_job_step_done(core_job *self, PyObject *args)
     return store_value(self, args, "result", jobq_job_step_done);
 }
 
+/* _step_done_without_result(handle, reason as bytes) */
+PyObject *core_job_step_done_without_result(core_job *self, PyObject *args)
+{
+    Py_ssize_t handle;
+    const char *reason;
+    PyObject *result = NULL;
+    if (PyArg_ParseTuple(args, "ny", &handle, &reason)) {
+        jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
+        STEP_CALL(self, step, result, jobq_job_step_done_without_result(self->job, &step, reason));
+    }
+    return result;
+}
+
 /* _step_failed(handle, (class, message, location, trace) as bytes, code, is final, options) */
 PyObject *core_job_step_failed(core_job *self, PyObject *args)
 {

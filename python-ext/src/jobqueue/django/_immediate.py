@@ -51,6 +51,9 @@ class ImmediateJob(StepMethods):
 
     _step_checkpoint = _step_done
 
+    def _step_done_without_result(self, handle: int, reason: bytes) -> _Outcome:
+        return _Outcome("done", error_message=reason.decode())
+
     def _step_failed(self, handle: int, texts: Any, code: Any, *retries: Any) -> _Outcome:
         return _Outcome("failed", handle, True, code, *map(bytes.decode, texts))
 
