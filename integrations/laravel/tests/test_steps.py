@@ -168,7 +168,7 @@ def test_retries_keep_the_steps(app, failer):
     app.open_gate()
     app.work()
 
-    assert app.notes() == ["a 1", "charged", "a 1", "a failed: StepFailed", "a 1", "shipped"]
+    assert app.notes() == ["a 1", "charged", "a 1", "a 1", "a failed: StepFailed", "a 1", "shipped"]
     assert app.failed_jobs() == [] and app.php(DEAD) == "0"
 
 
