@@ -36,7 +36,8 @@ typedef struct {
 /* The options from options.c, named as on the command line. `args` are the positional arguments,
  * and `source` is the value of --exec, --bootstrap or --app. */
 typedef struct {
-    const char *dsn, *queue, *name, *reason, *group, *after, *source, *completion, *signal_key;
+    const char *dsn, *queue, *name, *reason, *group, *after, *source, *completion, *signal_key,
+        *step;
     jobq__arg_list queues, contexts, args;
     int64_t limit, older_than_ms, max_age_ms; /* the durations are -1 if not given */
     int64_t watch_ms;                         /* 0: not given */

@@ -152,6 +152,8 @@ static const cli_option options[] = {
      FIELD(dry_run), set_flag},
     {"fresh", NULL, "discard the stored steps and signals, so that the job starts again",
      JOBQ__OPTS_FRESH, FIELD(fresh), set_flag},
+    {"step", "NAME", "run this step of one job again, and the steps after it", JOBQ__OPTS_FRESH,
+     FIELD(step), set_string},
     {"all", NULL, "apply to all queues", JOBQ__OPTS_ALL_QUEUES, FIELD(all), set_flag},
     {"ttl", "SECONDS", "resume automatically after this time (default 0: never)", JOBQ__OPTS_TTL,
      FIELD(ttl_ms), set_seconds},

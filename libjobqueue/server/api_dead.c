@@ -162,7 +162,7 @@ static int apply_to_selected(jobq__request *request, bulk_action *bulk)
     bulk->affected += affected;
     /* JOBQ_ENOTFOUND is not counted, because another client has already handled that job. */
     for (size_t i = 0; i < n; i++)
-        bulk->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
+        bulk->skipped += results[i] < 0 && results[i] != JOBQ_ENOTFOUND;
     return 0;
 }
 

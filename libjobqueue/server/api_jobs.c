@@ -336,11 +336,16 @@ static int update_dead_job(jobq__request *request, bool retries, unsigned retry_
 
     if (state < 0)
         return state;
-    rc = retries ? jobq_queue_retry_dead_ids(request->queue, &id, 1, retry_flags, &result)
+    rc = retries ? jobq_queue_retry_from_step(request->queue, &id, 1,
+                                              jobq__request_string(request, "step"), retry_flags,
+                                              &result)
                  : jobq_queue_delete_dead_ids(request->queue, &id, 1, /* dry_run */ false, &result);
     if (rc < 0 || result == 0)
         return jobq__api_reply_ok(request, (int)rc);
-    /* jobq_queue_partial_error is not used, because it scans the queue for the key's owner. */
+    if (result == JOBQ_EINVAL && jobq_queue_partial_error(request->queue, &id, 1, &result) < 0)
+        return jobq__request_fail(request, 409, "conflict", "%s",
+                                  jobq_error_message(jobq_error_last()));
+    /* jobq_queue_partial_error is not used here, because it scans the queue for the key's owner. */
     return jobq__request_fail(request, 409, "conflict", "cannot %s job \"%s\": %s", verb, id,
                               result == JOBQ_EEXISTS  ? "another job has its unique key"
                               : result == JOBQ_ELIMIT ? "its keep_dead has expired"
@@ -376,7 +381,8 @@ const jobq__route jobq__api_job_routes[] = {
     {"GET", "/api/jobs", .handle = list_jobs},
     {"GET", "/api/newest", .handle = jobq__api_list_newest},
     {"GET", "/api/jobs/{id}", .handle = get_job},
-    {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .changes = true, .parameters = "fresh"},
+    {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .changes = true,
+     .parameters = "fresh, step"},
     {"POST", "/api/jobs/{id}/delete", .handle = delete_job, .changes = true},
     {"POST", "/api/jobs/{id}/cancel", .handle = cancel_job, .changes = true},
     {0},

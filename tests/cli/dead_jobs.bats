@@ -68,7 +68,7 @@ create_dead_jobs() {
     create_dead_jobs
     push other --unique=key
     run_jobqueue 1 retry d1 u1 nothing
-    assert_stdout '1 retried, 1 skipped (unique key in use), 1 unknown'
+    assert_stdout '1 retried, 1 skipped, 1 unknown'
     assert_stderr_contains '"nothing"' '"u1"'
     assert_job d1 '"state":"ready"' '"failures":0' '"attempt":1'
     run_jobqueue 1 retry d1
@@ -82,10 +82,10 @@ create_dead_jobs() {
     run_worker false
     push a --id=u2 --unique=key --delay=60
     run_jobqueue 1 retry u1
-    assert_stdout '0 retried, 1 skipped (unique key in use)'
+    assert_stdout '0 retried, 1 skipped'
     assert_stderr_contains 'job "u1" skipped: its unique key is in use by job "u2"'
     run_jobqueue 1 retry all
-    assert_stdout '0 retried, 1 skipped (unique key in use, or retention expired)'
+    assert_stdout '0 retried, 1 skipped (retry them by id to see why)'
 }
 
 @test "retry handles several pages, shows progress and can be repeated (rule F4)" {

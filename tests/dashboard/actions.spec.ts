@@ -82,6 +82,15 @@ test("a job shows its steps, takes a signal and can be retried fresh", async ({ 
 
     site.run(["cancel", id]);
     await ui.open(`jobs/${id}`);
+    const children = () => ui.link("View child jobs").getAttribute("href");
+    const firstChildren = await children();
+    await ui.button("Retry from here").nth(1).click();
+    await ui.confirm("Retry");
+    await expect.poll(children).not.toBe(firstChildren);
+    await ui.expectLoaded(waiting);
+
+    site.run(["cancel", id]);
+    await ui.open(`jobs/${id}`);
     await ui.button("Retry fresh").click();
     await ui.confirm("Retry fresh");
     await expect(ui.card("Steps")).not.toContainText("Unused");

@@ -41,12 +41,12 @@ class Saga:
         self.worker_command = [*command, script]
         self.execute("jobqueue", "push", "order.place", "42", "--id=order", "--track")
 
-    def execute(self, *command):
+    def execute(self, *command, expected_status=0):
         env = {k: v for k, v in os.environ.items() if not k.startswith("JOBQUEUE_")}
         env["PATH"] = f"{self.directory}:{env['PATH']}"
         env["JOBQUEUE_DSN"] = f"sqlite:{self.directory}/queue.db"
         status, output = run_command(command, self.directory, env, {})
-        assert status == 0, output
+        assert status == expected_status, output
         return output
 
     def job(self):
@@ -103,6 +103,11 @@ def test_retry_continues_an_order_that_had_nothing_to_undo(saga):
     assert saga.retry() == ("done", "reserve charge ship")
 
 
+def test_retry_continues_from_the_step_that_the_operator_names(saga):
+    saga.work(ship=FOR_GOOD)
+    assert saga.retry("--step=charge") == ("done", "charge ship")
+
+
 def test_a_step_that_is_killed_in_every_try_is_compensated(saga):
     assert saga.work(charge=["kill", "kill"]) == ("dead", "reserve charge charge release")
     assert saga.job()["last_error"]["class"] == "crashed"
@@ -113,5 +118,6 @@ def test_retry_finishes_the_compensation_and_does_not_ship(saga, fault):
     calls = "reserve charge ship ship refund refund"
     assert saga.work(ship=FOR_GOOD, refund=[fault, fault]) == ("dead", calls)
     assert saga.retry() == ("dead", "refund release")
-    assert saga.retry() == ("dead", "")
+    assert "--step=NAME" in saga.execute("jobqueue", "retry", "order", expected_status=1)
+    assert "0 retried, 1 skipped" in saga.execute("jobqueue", "retry", "all", expected_status=1)
     assert saga.retry("--fresh") == ("done", "reserve charge ship")

@@ -55,7 +55,7 @@ function BulkDialog({ action, ...selection }: Selection & { action: BulkAction }
         const sentences = [`${past} ${plural(result.affected, "job")}.`];
         if (result.skipped > 0) {
             sentences.push(
-                `Skipped ${number(result.skipped)} whose unique key is in use or whose retention has expired.`,
+                `Skipped ${number(result.skipped)}. Retry one on its own page to see why.`,
             );
         }
         if (!result.complete) sentences.push("Stopped before the end.");

@@ -5,6 +5,7 @@ import { duration, number } from "../lib/format";
 import { flowLink } from "../lib/router";
 import type { Job, Step, StepList } from "../lib/types";
 import { path } from "../lib/url";
+import { DialogButton } from "./action";
 import { StateBadge, toneOf } from "./badge";
 import { Json } from "./code";
 import { Dialog } from "./dialog";
@@ -49,6 +50,20 @@ function stateOf(step: Step, job: Job): string {
     return step.state === "running" && job.state !== "reserved" ? "unfinished" : step.state;
 }
 
+function RetryDialog({ step, job, title }: { step: Step; job: Job; title: string }) {
+    async function retry() {
+        await post(path`jobs/${job.id}/retry`, { step: `${step.name} #${step.occurrence + 1}` });
+        return `Retried the job from ${title}.`;
+    }
+    return (
+        <Dialog title={`Retry from ${title}?`} submitLabel="Retry" destructive onSubmit={retry}>
+            <p>
+                This step and those after it will run again. Earlier steps will not, even if a later one has undone them, as a refund undoes a charge.
+            </p>
+        </Dialog>
+    );
+}
+
 function StepEntry({ step, job }: { step: Step; job: Job }) {
     const state = stateOf(step, job);
     const title = step.occurrence > 0 ? `${step.name} #${step.occurrence + 1}` : step.name;
@@ -59,6 +74,9 @@ function StepEntry({ step, job }: { step: Step; job: Job }) {
                 <h3>{title}</h3>
                 <StateBadge state={state} />
                 {step.started_at && <Time at={step.started_at} />}
+                {job.state === "dead" && step.kind !== "signal" && (
+                    <DialogButton label="Retry from here" dialog={<RetryDialog step={step} job={job} title={title} />} />
+                )}
             </div>
             <p class="muted">
                 {KINDS[step.kind]}

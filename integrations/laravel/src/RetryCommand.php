@@ -11,9 +11,9 @@ use JobQueue\DuplicateJob;
 use Symfony\Component\Console\Attribute\AsCommand;
 
 /**
- * queue:retry for the `jobqueue` failed-job driver. Laravel's command pushes a copy and then deletes the record, so a
- * job that is also retried in the dashboard would run twice. This one requeues the dead job itself, which only one
- * client can do.
+ * queue:retry. Laravel's command pushes a copy and then deletes the record, so a job that is also retried in the
+ * dashboard would run twice. This one requeues a dead job itself, which only one client can do. With any failed-job
+ * driver, a job whose retry the store refuses keeps its record and does not stop the others.
  *
  * @internal
  */
@@ -36,15 +36,20 @@ final class RetryCommand extends Base
                 $this->components->warn(
                     "The failed job [$id] was not retried, because the queued job [$e->id] has the same unique key.",
                 );
+            } catch (\ValueError $e) {
+                $this->components->warn(ucfirst($e->getMessage()));
+                in_array($id, (array) $this->argument('id'), true) && ($status = self::FAILURE);
             }
         }
+
+        return $status ?? self::SUCCESS;
     }
 
     /** Returns false if another client has retried or deleted the job meanwhile. */
     private function retry(object $row): bool
     {
         $this->laravel['events']->dispatch(new JobRetryRequested($row));
-        if (!isset($row->reason)) {
+        if (!FailedJobs::isConfigured($this->laravel) || !isset($row->reason)) {
             // a row of the table
             $this->retryJob($row);
             $this->laravel['queue.failer']->forget($row->id);

@@ -63,7 +63,9 @@ final class ServiceProvider extends Base
         );
         $this->app->extend(
             StockRetryCommand::class,
-            static fn($stock, $app) => FailedJobs::isConfigured($app) ? new RetryCommand() : $stock,
+            static fn($stock, $app) => FailedJobs::isConfigured($app) || $stock::class === StockRetryCommand::class
+                ? new RetryCommand()
+                : $stock,
         );
         $this->app->extend(
             StockRetryBatchCommand::class,

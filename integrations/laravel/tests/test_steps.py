@@ -262,6 +262,53 @@ def test_saga_retries_each_step_before_it_compensates(app):
     assert len(app.failed_jobs()) == 3
 
 
+def test_retry_skips_a_compensated_job_and_keeps_its_record(app):
+    app.php("array_map(Fixtures\\SagaJob::dispatch(...), ['ship', 'charge']);")
+    app.php("dispatch(durable('a', fn ($job) => $job->step('s', fn () => 1 % 0), tries: 1));")
+    app.supervise()
+
+    assert app.artisan("queue:retry", "all").count("--step=NAME") == 2
+    assert len(app.failed_jobs()) == 2
+
+
+def test_job_compensates_after_its_deadline(app):
+    app.php(
+        """
+        dispatch(durable('a', retryUntil: now()->addHour(), backoff: 0, body: function ($job) {
+            try {
+                $job->step('ship', function () {
+                    record('ship');
+                    Illuminate\\Support\\Carbon::setTestNow(now()->addDay());
+                    throw new DomainException();
+                });
+            } catch (JobQueue\\StepFailed) {
+                $job->step('refund', fn () => record('refund'));
+            }
+        }));
+        """
+    )
+    app.work()
+
+    assert [note for note in app.notes() if note != "a 1"] == ["ship", "refund"]
+
+
+def test_fail_on_timeout_fails_the_step_instead_of_the_job(app):
+    app.php(
+        """
+        dispatch(durable('a', failOnTimeout: true, body: function ($job) {
+            try {
+                $job->step('ship', fn () => record('ship') ?? sleep(600), timeout: 1);
+            } catch (JobQueue\\StepFailed $e) {
+                record($e->errorClass);
+            }
+        }));
+        """
+    )
+    app.supervise()
+
+    assert app.notes() == ["a 1", "ship", "a 1", "timed_out"]
+
+
 def test_steps_take_the_retry_settings_of_the_job_and_worker(app):
     app.use_database("sqlite")
     app.php(

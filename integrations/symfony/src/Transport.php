@@ -432,8 +432,8 @@ final class Transport implements
     }
 
     /**
-     * @internal Requeues a dead job. Returns false if another client has requeued or deleted it, or if its unique key
-     *     is in use.
+     * @internal Requeues a dead job. Returns false if another client has requeued or deleted it, or if the store
+     *     refuses, which is logged.
      */
     public function requeue(string $id): bool
     {
@@ -442,7 +442,7 @@ final class Transport implements
                 return $this->store->retry($id) > 0;
             } catch (NotFound) {
                 return false;
-            } catch (DuplicateJob $e) {
+            } catch (DuplicateJob | \ValueError $e) {
                 $this->logger->error('Message {id} was not retried: {error}', [
                     'id' => $id,
                     'error' => $e->getMessage(),

@@ -7,6 +7,7 @@
 
 #include "api/admin/list.h"
 #include "api/flows/flows.h"
+#include "api/steps/retry.h"
 #include "core/job/retry.h"
 #include "util/alloc.h"
 #include "util/error.h"
@@ -76,6 +77,7 @@ int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, 
 typedef struct {
     jobq_queue *queue;
     jobq_update_dead_params update; /* without the ids */
+    bool checks_steps;              /* see jobq__steps_check_retry */
     int (*progress)(void *user_data, int64_t done);
     void *user_data;
     int64_t done, skipped;
@@ -178,12 +180,18 @@ static int apply_to_next_ids(bulk_action *bulk, const id_entry *list, size_t n, 
     int rc;
 
     for (; *position < n && count < PAGE_LIMIT; ++*position) {
-        if (!list[*position].duplicate && !is_flow(&list[*position])) {
-            indexes[count] = *position;
-            ids[count++] = jobq__slice_text(list[*position].id);
-        } else if (results) {
-            results[*position] = 0;
-        }
+        const bool is_job = !list[*position].duplicate && !is_flow(&list[*position]);
+
+        ids[count] = jobq__slice_text(list[*position].id);
+        rc = is_job && bulk->checks_steps
+                 ? jobq__steps_check_retry(bulk->queue->store, ids[count], NULL)
+                 : 0;
+        if (rc < 0 && rc != JOBQ_EINVAL)
+            return jobq__count_if_failed(bulk->queue, rc);
+        if (is_job && rc == 0)
+            indexes[count++] = *position;
+        else if (results)
+            results[*position] = rc;
     }
     rc = jobq__count_if_failed(bulk->queue, apply_to_ids(bulk, ids, count, page_results));
     for (size_t i = 0; i < count && rc == 0; i++) {
@@ -194,22 +202,23 @@ static int apply_to_next_ids(bulk_action *bulk, const id_entry *list, size_t n, 
     return rc;
 }
 
-static jobq_update_dead_params retry_with(unsigned flags)
+static bulk_action retry_with(jobq_queue *queue, unsigned flags)
 {
-    return (jobq_update_dead_params){.action = JOBQ_UPDATE_DEAD_RETRY,
-                                     .dry_run = flags & JOBQ_RETRY_DRY_RUN,
-                                     .fresh = flags & JOBQ_RETRY_FRESH};
+    return (bulk_action){.queue = queue,
+                         .update = {.action = JOBQ_UPDATE_DEAD_RETRY,
+                                    .dry_run = flags & JOBQ_RETRY_DRY_RUN,
+                                    .fresh = flags & JOBQ_RETRY_FRESH},
+                         .checks_steps = !(flags & (JOBQ_RETRY_FRESH | JOBQ_RETRY_FORCE))};
 }
 
-static jobq_update_dead_params deletion(bool dry_run)
+static bulk_action deletion(jobq_queue *queue, bool dry_run)
 {
-    return (jobq_update_dead_params){.action = JOBQ_UPDATE_DEAD_DELETE, .dry_run = dry_run};
+    return (bulk_action){.queue = queue,
+                         .update = {.action = JOBQ_UPDATE_DEAD_DELETE, .dry_run = dry_run}};
 }
 
-static int64_t update_by_ids(jobq_queue *queue, jobq_update_dead_params update,
-                             const char *const *ids, size_t n, int *results)
+static int64_t update_by_ids(bulk_action bulk, const char *const *ids, size_t n, int *results)
 {
-    bulk_action bulk = {.queue = queue, .update = update};
     id_entry *list;
     int rc = 0;
 
@@ -227,13 +236,13 @@ static int64_t update_by_ids(jobq_queue *queue, jobq_update_dead_params update,
 int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
                                   unsigned flags, int *results)
 {
-    return update_by_ids(queue, retry_with(flags), ids, n, results);
+    return update_by_ids(retry_with(queue, flags), ids, n, results);
 }
 
 int64_t jobq_queue_delete_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
                                    bool dry_run, int *results)
 {
-    return update_by_ids(queue, deletion(dry_run), ids, n, results);
+    return update_by_ids(deletion(queue, dry_run), ids, n, results);
 }
 
 /* Pages run from newest to oldest, so a retried job that fails again is not visited twice. */
@@ -245,8 +254,15 @@ static int apply_to_page(void *context, const jobq_batch *batch)
     size_t n = 0;
     int rc;
 
-    for (const jobq_record *r = batch->first; r && n < PAGE_LIMIT; r = r->next)
-        ids[n++] = r->id;
+    for (const jobq_record *r = batch->first; r && n < PAGE_LIMIT; r = r->next) {
+        rc = bulk->checks_steps ? jobq__steps_check_retry(bulk->queue->store, r->id, r) : 0;
+        if (rc == 0)
+            ids[n++] = r->id;
+        else if (rc == JOBQ_EINVAL)
+            bulk->skipped++;
+        else
+            return rc;
+    }
     rc = apply_to_ids(bulk, ids, n, results);
     for (size_t i = 0; i < n && rc == 0; i++) {
         bulk->done += results[i] == 0;
@@ -260,17 +276,17 @@ static int apply_to_page(void *context, const jobq_batch *batch)
     return rc < 0 ? rc : jobq__report_progress(bulk->progress, bulk->user_data, bulk->done);
 }
 
-static int64_t update_by_filter(jobq_queue *queue, jobq_update_dead_params update,
-                                const jobq_filter *filter, int64_t *skipped_out,
+static int64_t update_by_filter(bulk_action bulk, const jobq_filter *filter, int64_t *skipped_out,
                                 int (*progress)(void *user_data, int64_t done), void *user_data)
 {
-    bulk_action bulk = {
-        .queue = queue, .update = update, .progress = progress, .user_data = user_data};
+    jobq_queue *queue = bulk.queue;
     jobq_list_params listing;
     int rc;
 
+    bulk.progress = progress;
+    bulk.user_data = user_data;
     jobq__error_clear();
-    rc = build_listing(filter, PAGE_LIMIT, update.action == JOBQ_UPDATE_DEAD_DELETE, &listing);
+    rc = build_listing(filter, PAGE_LIMIT, bulk.update.action == JOBQ_UPDATE_DEAD_DELETE, &listing);
     listing.keys_only = true;
     rc = rc < 0 ? rc : jobq__list_each_page(queue->store, listing, apply_to_page, &bulk);
     if (rc < 0)
@@ -288,11 +304,11 @@ int64_t jobq_queue_retry_dead(jobq_queue *queue, const jobq_filter *filter, unsi
                               int64_t *skipped_out, int (*progress)(void *user_data, int64_t done),
                               void *user_data)
 {
-    return update_by_filter(queue, retry_with(flags), filter, skipped_out, progress, user_data);
+    return update_by_filter(retry_with(queue, flags), filter, skipped_out, progress, user_data);
 }
 
 int64_t jobq_queue_delete_dead(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
                                int (*progress)(void *user_data, int64_t done), void *user_data)
 {
-    return update_by_filter(queue, deletion(dry_run), filter, NULL, progress, user_data);
+    return update_by_filter(deletion(queue, dry_run), filter, NULL, progress, user_data);
 }

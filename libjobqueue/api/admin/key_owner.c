@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "api/admin/list.h"
+#include "api/steps/retry.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -86,7 +87,8 @@ static void append_clause(char *message, const failure_group *group, const char 
 
     if (!group->first)
         return;
-    n += (size_t)snprintf(message + n, MESSAGE_SIZE - n, "%s", n ? "; " : "");
+    snprintf(message + n, MESSAGE_SIZE - n, "%s", n ? "; " : "");
+    n = strlen(message);
     va_start(args, fmt);
     jobq__vformat(message + n, MESSAGE_SIZE - n, fmt, args);
     va_end(args);
@@ -102,9 +104,12 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
     const failure_group unknown = group_by_code(ids, n, results, JOBQ_ENOTFOUND);
     const failure_group expired = group_by_code(ids, n, results, JOBQ_ELIMIT);
     const failure_group conflicts = group_by_code(ids, n, results, JOBQ_EEXISTS);
+    const failure_group refused = group_by_code(ids, n, results, JOBQ_EINVAL);
     char message[MESSAGE_SIZE] = "", owner[JOBQ_ID_SIZE] = "";
 
-    jobq__error_clear();
+    if (refused.first &&
+        jobq__steps_check_retry(queue->store, jobq__slice_text(refused.first), NULL) < 0)
+        append_clause(message, &refused, "%s", jobq_error_message(jobq_error_last()));
     if (conflicts.first &&
         jobq_queue_key_owner(queue, conflicts.first, strlen(conflicts.first), owner) < 0)
         owner[0] = '\0';
@@ -118,8 +123,8 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
                   expired.first);
     append_clause(message, &conflicts, "job \"%s\" skipped: its unique key is in use by %s%s%s",
                   conflicts.first, *owner ? "job \"" : "another job", owner, *owner ? "\"" : "");
-    if (unknown.first || expired.first)
-        return jobq__error_set(JOBQ_ENOTFOUND, "%s", message);
+    if (refused.first || unknown.first || expired.first)
+        return jobq__error_set(refused.first ? JOBQ_EINVAL : JOBQ_ENOTFOUND, "%s", message);
     return conflicts.first
                ? jobq__error_set_subject(JOBQ_EEXISTS, owner, strlen(owner), "%s", message)
                : 0;

@@ -22,7 +22,7 @@ typedef struct {
     jobq_document document;
     const jobq_field_visitor *out; /* appends to the document */
     bool has_error_properties;     /* the document belongs to an error */
-    jobq_argument queue, name, id, ids, group, reason, state, key, after, options;
+    jobq_argument queue, name, id, ids, group, reason, state, key, after, options, step;
     jobq_argument limit, count, minutes, capacity, older_than, duration;
     jobq_argument all, dry_run, fresh, hard;
 } call;
@@ -395,13 +395,13 @@ static int update_dead_by_id(call *c, bool retries, unsigned flags)
 {
     const char *const *ids = c->ids.ids;
     const size_t n = c->ids.id_count;
-    int *results = jobq__zalloc(n * sizeof(*results));
+    int *results = jobq__zalloc((n + 1) * sizeof(*results));
     int rc;
 
     if (!results)
         return jobq__error_nomem();
     rc = reply_count(
-        c, retries ? jobq_queue_retry_dead_ids(c->handle, ids, n, flags, results)
+        c, retries ? jobq_queue_retry_from_step(c->handle, ids, n, c->step.string, flags, results)
                    : jobq_queue_delete_dead_ids(c->handle, ids, n, c->dry_run.integer, results));
     if (rc == 0 && (rc = jobq_queue_partial_error(c->handle, ids, n, results)) == JOBQ_ENOTFOUND)
         fail_with_ids(c, ids, n, results);
@@ -421,7 +421,7 @@ static int update_dead(call *c, bool retries)
 
     if (rc < 0)
         return rc;
-    if (c->ids.is_set)
+    if (c->ids.is_set || c->step.string)
         return update_dead_by_id(c, retries, flags);
     return reply_count(c, retries
                               ? jobq_queue_retry_dead(c->handle, &filter, flags, NULL, NULL, NULL)
@@ -641,7 +641,8 @@ static const jobq_operation operations[] = {
     {"wait", wait_for_end, ONE, {ID, PARAMETER(duration, "timeout", DURATION, false, 0)}},
 
     {"dead", list_dead, MANY, {FILTER, PAGE}},
-    {"retry", retry_dead, ONE, {NULLABLE(ids, IDS), FILTER, FLAG(all), FLAG(dry_run), FLAG(fresh)}},
+    {"retry", retry_dead, ONE,
+     {NULLABLE(ids, IDS), FILTER, FLAG(all), FLAG(dry_run), FLAG(fresh), NULLABLE(step, STRING)}},
     {"forget", delete_dead, ONE, {NULLABLE(ids, IDS), FILTER, FLAG(all), FLAG(dry_run)}},
     {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION)}},
 

@@ -4,6 +4,7 @@
  * and unknown jobs are reported and result in exit code 1.
  */
 #include <jobqueue/flow.h>
+#include <jobqueue/steps.h>
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
@@ -19,7 +20,6 @@ typedef struct {
 
 typedef struct {
     int64_t done, skipped, unknown;
-    int64_t expired;     /* skipped because retention expired; only counted for explicit ids */
     int64_t empty_flows; /* those of the unknown ids that name a flow */
 } dead_totals;
 
@@ -83,40 +83,30 @@ static int apply_to_filter(jobq__cli *cli, const dead_action *action, dead_total
 static int apply_to_ids(jobq__cli *cli, const dead_action *action, dead_totals *totals)
 {
     const jobq__arg_list *args = &cli->parsed.args;
-    int *results = jobq__arena_alloc(&cli->arena, args->count * sizeof(*results));
+    int *results = jobq__arena_alloc(&cli->arena, (args->count + 1) * sizeof(*results));
 
     if (!results)
         return jobq__cli_out_of_memory(cli);
-    totals->done = action == &retry_action
-                       ? jobq_queue_retry_dead_ids(cli->queue, args->items, args->count,
-                                                   retry_flags(&cli->parsed), results)
-                       : jobq_queue_delete_dead_ids(cli->queue, args->items, args->count,
-                                                    cli->parsed.dry_run, results);
+    totals->done =
+        action == &retry_action
+            ? jobq_queue_retry_from_step(cli->queue, args->items, args->count, cli->parsed.step,
+                                         retry_flags(&cli->parsed), results)
+            : jobq_queue_delete_dead_ids(cli->queue, args->items, args->count, cli->parsed.dry_run,
+                                         results);
     if (totals->done < 0)
         return jobq__cli_fail(cli);
     for (size_t i = 0; i < args->count; i++) {
-        /* JOBQ_EEXISTS means that the unique key is in use, JOBQ_ELIMIT that retention expired. */
         totals->unknown += results[i] == JOBQ_ENOTFOUND;
         totals->empty_flows +=
             results[i] == JOBQ_ENOTFOUND && jobq_id_is_flow(args->items[i], strlen(args->items[i]));
-        totals->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
-        totals->expired += results[i] == JOBQ_ELIMIT;
+        totals->skipped += results[i] < 0 && results[i] != JOBQ_ENOTFOUND;
         if (jobq_queue_partial_error(cli->queue, &args->items[i], 1, &results[i]) < 0)
             jobq__cli_fail(cli);
     }
     return 0;
 }
 
-static const char *skip_reason(const jobq__cli *cli, const dead_totals *totals)
-{
-    if (!cli->parsed.args.count)
-        return "unique key in use, or retention expired";
-    return totals->expired == 0                 ? "unique key in use"
-           : totals->expired == totals->skipped ? "retention expired"
-                                                : "unique key in use, retention expired";
-}
-
-/* "3 retried, 1 skipped (unique key in use), 1 unknown" */
+/* "3 retried, 1 skipped, 1 unknown". Each explicit id has had its own message. */
 static void print_totals(jobq__cli *cli, const dead_action *action, const dead_totals *totals)
 {
     bool dry_run = cli->parsed.dry_run;
@@ -135,8 +125,8 @@ static void print_totals(jobq__cli *cli, const dead_action *action, const dead_t
     }
     printf("%lld %s%s", (long long)totals->done, dry_run ? "would be " : "", action->done_label);
     if (totals->skipped)
-        printf(", %lld %sskipped (%s)", (long long)totals->skipped, dry_run ? "would be " : "",
-               skip_reason(cli, totals));
+        printf(", %lld %sskipped%s", (long long)totals->skipped, dry_run ? "would be " : "",
+               cli->parsed.args.count ? "" : " (retry them by id to see why)");
     if (totals->empty_flows)
         printf(", %lld flow%s without dead jobs", (long long)totals->empty_flows,
                jobq__plural(totals->empty_flows));
@@ -169,8 +159,8 @@ static int run_action(jobq__cli *cli, const dead_action *action)
         return jobq__cli_fail(cli);
     code = jobq__cli_open(cli);
     if (code == 0)
-        code = parsed->args.count ? apply_to_ids(cli, action, &totals)
-                                  : apply_to_filter(cli, action, &totals);
+        code = parsed->args.count || parsed->step ? apply_to_ids(cli, action, &totals)
+                                                  : apply_to_filter(cli, action, &totals);
     if (code)
         return code;
     print_totals(cli, action, &totals);

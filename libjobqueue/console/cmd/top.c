@@ -235,8 +235,8 @@ static void retry_dead(top_view *t, const char *queue)
     if (done < 0)
         set_error_status(t);
     else
-        set_status(t, "%s: %lld retried, %lld skipped (unique key in use, or retention expired)",
-                   queue, (long long)done, (long long)skipped);
+        set_status(t, "%s: %lld retried, %lld skipped (retry them by id to see why)", queue,
+                   (long long)done, (long long)skipped);
 }
 
 static void handle_confirmation(top_view *t, char key)

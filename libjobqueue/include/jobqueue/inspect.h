@@ -174,7 +174,8 @@ JOBQ_API int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_
 /* The `flags` of a retry. */
 enum {
     JOBQ_RETRY_DRY_RUN = 1,
-    JOBQ_RETRY_FRESH = 2 /* discard the job's stored steps and signals (steps.h) */
+    JOBQ_RETRY_FRESH = 2, /* discard the job's stored steps and signals (steps.h) */
+    JOBQ_RETRY_FORCE = 4  /* also retry a job that would only replay the failure of a step */
 };
 
 /* These retry or delete the `n` dead jobs in `ids`. Each job is changed atomically, and jobs in
@@ -185,6 +186,7 @@ enum {
  *     JOBQ_ENOTFOUND  no dead job has this id
  *     JOBQ_EEXISTS    another job owns its unique key
  *     JOBQ_ELIMIT     it cannot be retried because its keep_dead has expired
+ *     JOBQ_EINVAL     a retry would only replay the failure of a step
  *
  * The id of a flow stands for its dead jobs, but a retry leaves out the cancelled ones. Returns the
  * number of affected jobs or an error code. */
@@ -197,13 +199,13 @@ JOBQ_API int64_t jobq_queue_delete_dead_ids(jobq_queue *queue, const char *const
  *
  * Returns 0 if all ids succeeded. Returns JOBQ_EEXISTS if all failures are unique key conflicts;
  * the error's subject is then the owner of the first key, or "" if unknown. Otherwise returns
- * JOBQ_ENOTFOUND. @since 0.1 */
+ * JOBQ_EINVAL if that is one of the results, or else JOBQ_ENOTFOUND. @since 0.1 */
 JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
                                       const int *results);
 /* These retry or delete the dead jobs that match `filter` (may be NULL), page by page, and return
  * their number.
  *
- * A retry skips a job if another job has its unique key or if its retention has expired.
+ * A retry skips a job for any of the causes above.
  * `skipped_out` receives the number of skipped jobs. If `skipped_out` is NULL and a unique key was
  * in use, the call retries the other jobs and then fails with JOBQ_EEXISTS.
  *

@@ -125,6 +125,12 @@ enum { JOBQ_SIGNAL_JOB_ENDED = 1 };
 JOBQ_API int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name,
                                jobq_step_value value, const char *key);
 
+/* Like jobq_queue_retry_dead_ids, which it equals if `step` is NULL. Otherwise `n` must be 1, and
+ * that step runs again with those that began after it had ended. A repeated name needs its number
+ * from 1, as in "send #2". Returns JOBQ_EINVAL if the job has no such step. @since 0.1 */
+JOBQ_API int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, size_t n,
+                                            const char *step, unsigned flags, int *results);
+
 typedef enum {
     JOBQ_STEP_KIND_FUNCTION,
     JOBQ_STEP_KIND_SLEEP,

@@ -297,12 +297,14 @@ final class Queue implements QueueInterface
      * @param bool $all needed when neither ids nor a filter are given
      * @param bool $dryRun only count the jobs; $queue, $name, $reason and $olderThan filter as in dead()
      * @param bool $fresh discard the stored steps and signals of the jobs, so that they start from the beginning
+     * @param string|null $step with one id: run this step and those after it again
      * @return int the number of jobs requeued
+     * @throws \ValueError if a job in $ids would only replay the failure of a step; a filter skips such jobs
      * @throws NotFound if some ids do not belong to a retained dead job, after the others were retried
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      * @implementation-alias jobqueue_administer
      */
-    public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false): int {}
+    public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int {}
 
     /**
      * Deletes dead jobs, including cancelled ones, and returns their number. The arguments are as in retry().

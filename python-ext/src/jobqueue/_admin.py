@@ -153,6 +153,7 @@ class AdminMethods(_core.Queue):
         all: bool = False,
         dry_run: bool = False,
         fresh: bool = False,
+        step: str | None = None,
     ) -> int:
         """Requeues dead jobs, resets their counters and returns their number.
 
@@ -161,13 +162,18 @@ class AdminMethods(_core.Queue):
         keep their stored steps and signals unless `fresh` is set. Cancelled jobs need their own
         ids, or the reason "cancelled" or "any".
 
+        With one id, `step` names a step that runs again with those after it. A job that would only
+        replay the failure of a step is skipped, or raises ValueError if it is selected by id.
+
         Raises ValueError if the selection is missing, ids is empty, or ids is combined with a
         filter. If some jobs cannot be processed, the others still are, and NotFound lists the
         failed ids. If all failures are unique-key conflicts, DuplicateJob is raised instead, with
         the id of the job that owns the first key.
         """
         ids = [ids] if isinstance(ids, str) else ids
-        return self._administer("retry", ids, queue, name, reason, older_than, all, dry_run, fresh)
+        return self._administer(
+            "retry", ids, queue, name, reason, older_than, all, dry_run, fresh, step
+        )
 
     def forget(
         self,

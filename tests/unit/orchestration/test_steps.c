@@ -367,6 +367,56 @@ static void test_retry_reopens_only_the_step_that_ended_the_job(void **state)
     assert_int_equal(wait_for(HOUR_MS), JOBQ_STEP_SUSPENDED);
 }
 
+static int64_t retry_from(const char *name, unsigned flags)
+{
+    int result = 0;
+    const int64_t rc =
+        jobq_queue_retry_from_step(queue, (const char *[]){id}, 1, name, flags, &result);
+
+    return result < 0 ? jobq_queue_partial_error(queue, (const char *[]){id}, 1, &result) : rc;
+}
+
+/* Rule S16. */
+static void test_retry_is_refused_only_if_a_handled_failure_ended_the_job(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    fail_step("ship");
+    assert_runs("alert", "1");
+    jobq_job_set_error(job, NULL, 0, "unrelated", 9, NULL, 0, NULL, 0);
+    assert_ok(jobq_job_fail(job));
+    retry_dead(0);
+    assert_int_equal(begin("ship"), JOBQ_STEP_FAILED);
+    jobq_job_set_error(job, NULL, 0, NULL, 0, step.error_where, strlen(step.error_where), NULL, 0);
+    assert_ok(jobq_job_fail(job));
+    assert_int_equal(jobq_queue_retry_dead(queue, NULL, 0, NULL, NULL, NULL), 0);
+    assert_int_equal(retry_from(NULL, 0), JOBQ_EINVAL);
+    assert_error_contains("after step \"ship\" failed");
+    assert_int_equal(retry_from("ship", 0), 1);
+    assert_true(run());
+    assert_runs("ship", "1");
+    assert_runs("alert", "1");
+}
+
+static void test_retry_from_a_step_discards_the_later_ones(void **state)
+{
+    (void)state;
+    start(NULL, NULL);
+    send_signal("7");
+    assert_runs("send", "1");
+    assert_runs("send", "2");
+    assert_int_equal(wait_for(-1), JOBQ_STEP_DONE);
+    assert_runs("last", "3");
+    assert_int_equal(retry_from("send #1", 0), JOBQ_ENOTFOUND); /* it is not dead */
+    assert_ok(jobq_job_fail(job));
+    assert_int_equal(retry_from("sent", 0), JOBQ_EINVAL);
+    assert_int_equal(retry_from("send", 0), JOBQ_EINVAL);
+    assert_error_contains("\"send #2\"");
+    assert_int_equal(retry_from("send #1", JOBQ_RETRY_DRY_RUN), 1);
+    assert_int_equal(retry_from("send #2", 0), 1);
+    assert_listing("send#0 function done; go#0 wait done; ");
+}
+
 /* Rule S15. The lease of each run expires, so only the store counts the crash. */
 static void test_progress_renews_the_tries_of_a_rescued_job(void **state)
 {
@@ -1029,6 +1079,8 @@ int main(void)
         STEP_TEST(test_interruption_uses_a_try_of_each_concurrent_step),
         STEP_TEST(test_max_crashes_ends_a_step_with_unlimited_tries),
         STEP_TEST(test_crash_between_steps_does_not_fail_a_step_with_one_try),
+        STEP_TEST(test_retry_is_refused_only_if_a_handled_failure_ended_the_job),
+        STEP_TEST(test_retry_from_a_step_discards_the_later_ones),
         STEP_TEST(test_concurrent_wait_fails_the_job),
         STEP_TEST(test_stale_worker_cannot_store_a_step),
         STEP_TEST(test_write_is_repeated_after_a_store_error),
