@@ -72,8 +72,16 @@ def test_each_failed_attempt_is_reported_once(program: Program, processes: int) 
     }
 
 
+def test_a_cancellation_is_not_reported(program: Program) -> None:
+    program.queue.cancel(program.queue.push("raises"))
+    assert program.run(SENTRY).records() == []
+
+
 def test_a_death_without_a_failed_attempt_is_reported(program: Program) -> None:
-    program.queue.cancel(program.queue.push("raises", tags=["a"]))
+    program.queue.push("raises", tags=["a"])
+    job = program.queue.reserve()
+    assert job
+    job.fail("no")
     (event,) = program.run(SENTRY).records()
     assert "failed permanently" in event["logentry"]["message"]
     assert event["tags"] == {"job.name": "raises", "job.tags": "a"}

@@ -94,7 +94,7 @@ final class FailureLogger
             ($job->lastError['class'] ?? null) !== RetryAfter::class;
         $this->log(
             $job,
-            $isReported ? LogLevel::WARNING : LogLevel::ERROR,
+            $isReported || $job->reason === 'cancelled' ? LogLevel::WARNING : LogLevel::ERROR,
             "Queue job $job->name $job->id failed permanently: $cause",
             $context,
         );
