@@ -140,7 +140,7 @@ static void test_retry_keeps_steps_unless_it_is_fresh(void **state)
     run(0, "show j");
     assert_output("charge");
     run(0, "cancel j");
-    run(0, "retry --all --fresh");
+    run(0, "retry --reason=cancelled --fresh");
     run(0, "show j --json");
     assert_output("\"steps\":[]");
 }
