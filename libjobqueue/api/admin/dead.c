@@ -6,8 +6,8 @@
 #include <jobqueue/sys/binding.h>
 
 #include "api/admin/list.h"
+#include "api/admin/retry_steps.h"
 #include "api/flows/flows.h"
-#include "api/steps/retry.h"
 #include "core/job/retry.h"
 #include "util/alloc.h"
 #include "util/error.h"

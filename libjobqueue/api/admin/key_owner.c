@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "api/admin/list.h"
-#include "api/steps/retry.h"
+#include "api/admin/retry_steps.h"
 #include "util/error.h"
 #include "util/str.h"
 

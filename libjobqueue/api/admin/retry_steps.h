@@ -2,8 +2,8 @@
  *
  * Decides whether a dead job with steps can be retried (rule S16).
  */
-#ifndef JOBQ_API_STEPS_RETRY_H
-#define JOBQ_API_STEPS_RETRY_H
+#ifndef JOBQ_API_ADMIN_RETRY_STEPS_H
+#define JOBQ_API_ADMIN_RETRY_STEPS_H
 
 #include "driver/store.h"
 

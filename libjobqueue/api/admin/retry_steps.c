@@ -3,7 +3,7 @@
  * Retries of dead jobs with steps (rule S16): refuses one that would have no effect, and continues
  * a job from a step that the operator names.
  */
-#include "api/steps/retry.h"
+#include "api/admin/retry_steps.h"
 
 #include <jobqueue/inspect.h>
 #include <string.h>
