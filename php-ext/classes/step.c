@@ -359,6 +359,21 @@ static void run_function(php_jobq_job *job, jobq_step *step, zval *function, boo
     zval_ptr_dtor(&object);
 }
 
+static const char *const option_names[] = {"tries", "backoff", "timeout", "failOnTimeout"};
+
+/* `values` has an argument or NULL for each of option_names. Returns NULL after throwing. */
+static jobq_conf *read_options(zval *const *values)
+{
+    jobq_conf *options = php_jobq_conf_new(JOBQ_SCOPE_HANDLER, NULL, NULL);
+    for (size_t i = 0; options && i < JOBQ_ARRAY_LENGTH(option_names); i++) {
+        if (values[i] && php_jobq_conf_set(options, option_names[i], values[i]) == FAILURE) {
+            jobq_conf_free(options);
+            return NULL;
+        }
+    }
+    return options;
+}
+
 ZEND_METHOD(JobQueue_Job, step)
 {
     char *name;
@@ -380,12 +395,9 @@ ZEND_METHOD(JobQueue_Job, step)
     php_jobq_job *job = php_jobq_check_return_type(&type, name) == SUCCESS
                             ? require_can_begin(ZEND_THIS, name)
                             : NULL;
-    jobq_conf *options = job ? php_jobq_conf_new(JOBQ_SCOPE_HANDLER, NULL, NULL) : NULL;
-    if (!options || (tries && php_jobq_conf_set(options, "tries", tries) == FAILURE) ||
-        (backoff && php_jobq_conf_set(options, "backoff", backoff) == FAILURE) ||
-        (timeout && php_jobq_conf_set(options, "timeout", timeout) == FAILURE) ||
-        (fail_on_timeout &&
-         php_jobq_conf_set(options, "failOnTimeout", fail_on_timeout) == FAILURE) ||
+    jobq_conf *options =
+        job ? read_options((zval *[]){tries, backoff, timeout, fail_on_timeout}) : NULL;
+    if (!options ||
         check(job, name, jobq_job_step_begin(job->job, name, options, &step), &step) == FAILURE) {
         jobq_conf_free(options);
         RETURN_THROWS();
