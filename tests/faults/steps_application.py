@@ -42,7 +42,8 @@ T = TypeVar("T")
 QUEUES = ["orders", "parts"]
 ROWS, SIGNALS, CHILDREN = 4, 3, 3
 SLEEP_SECONDS = WAIT_SECONDS = 0.3
-MAX_OPEN_ORDERS = 12
+SAGA_FAULT_PROBABILITY = 0.35
+MAX_OPEN_ORDERS = 18
 FAILURE_PROBABILITY = 0.1
 SECONDS_PER_FAULT = 0.15
 FAULTS_PER_RESTART = FAULTS_PER_TRAP = 20
@@ -66,6 +67,7 @@ class StepsApplication(Application):
         worker = Worker(Queue(self.dsn), processes=2, output="quiet", **options)
         worker.on("child.started", lambda event: self.log("child", pid=os.getpid()))
         worker.handle("order", self.order).handle("part", self.part)
+        worker.handle("saga", self.saga)
         worker.run(random.sample(QUEUES, len(QUEUES)))
 
     # ---- handlers ----------------------------------------------------------------------------
@@ -176,6 +178,43 @@ class StepsApplication(Application):
             job.fail("dies on purpose")
         return token
 
+    def saga_step(self, job: Job, name: str, tries: int) -> None:
+        is_faulty = random.random() < SAGA_FAULT_PROBABILITY
+        fault = random.choice(["throw", "hang", "crash"]) if is_faulty else None
+
+        def function() -> str:
+            self.note(job, "began", step=name, tries=tries, fault=fault)
+            if fault == "throw":
+                raise ConnectionError("fails on purpose")
+            if fault == "crash":
+                os.kill(os.getpid(), signal.SIGKILL)
+            while fault == "hang":
+                time.sleep(1)
+            return self.effect(job, name)
+
+        timeout = 0.1 if fault == "hang" else None
+        try:
+            value = job.using(tries=tries, timeout=timeout).step(name, function)
+        except StepFailed:
+            self.note(job, "failed", step=name)
+            raise
+        self.note(job, "returned", step=name, value=value)
+
+    def saga(self, job: Job, saga: dict[str, Any]) -> None:
+        self.start(job, saga)
+        undo = []
+        try:
+            self.saga_step(job, "reserve", saga["tries"])
+            undo.append("release")
+            self.saga_step(job, "charge", saga["tries"])
+            undo.append("refund")
+            self.saga_step(job, "ship", saga["tries"])
+        except StepFailed:
+            for action in reversed(undo):
+                self.saga_step(job, action, tries=0)
+        self.note(job, "end")
+        (self.directory / "ended").touch()
+
     # ---- the producer and operator -----------------------------------------------------------
 
     def signal(self, queue: Queue, job_id: str, name: str, value: int | None) -> None:
@@ -216,6 +255,12 @@ class StepsApplication(Application):
                 times.append(random.uniform(0, 2.5))
         return [(time.monotonic() + delay, action) for delay, action in zip(times, actions)]
 
+    def push_saga(self, queue: Queue) -> None:
+        job_id, saga = secrets.token_hex(8), {"tries": random.randint(1, 3)}
+        with suppress(DuplicateJob):
+            until_answered(lambda: queue.push("saga", saga, queue="orders", id=job_id))
+        self.log("saga", id=job_id)
+
     def retry_orders(self, queue: Queue) -> None:
         for job in queue.jobs("orders", "dead", limit=1000):
             if job.name == "order" and job.payload["needs_retry"] and job.reason != "cancelled":
@@ -229,6 +274,7 @@ class StepsApplication(Application):
         while (is_open := not (self.directory / "stop").exists()) or agenda:
             if is_open and until_answered(lambda: queue.stats("orders").backlog) < MAX_OPEN_ORDERS:
                 agenda += self.push_order(queue, needs_retry=random.random() < 0.2)
+                self.push_saga(queue)
                 agenda.sort(key=lambda entry: entry[0])
                 until_answered(lambda: self.retry_orders(queue))
             time.sleep(0.05)

@@ -31,6 +31,13 @@ from jobqueue import Queue
 
 FAULTS = int(os.environ.get("JOBQUEUE_TEST_STEP_FAULTS", 20))
 ROUNDING_SECONDS = 0.004  # the library counts whole milliseconds
+# The steps that are done, and those that have failed.
+SAGA_OUTCOMES = [
+    ({"reserve", "charge", "ship"}, set()),
+    ({"reserve", "charge", "refund", "release"}, {"ship"}),
+    ({"reserve", "release"}, {"charge"}),
+    (set(), {"reserve"}),
+]
 Entry = dict[str, Any]
 Events = dict[str, list[Entry]]
 
@@ -183,6 +190,17 @@ def check_order(job: Events, parts: list[list[Events]]) -> Iterator[str]:
             yield f"a call returned the wrong results: {outcome['value']}"
 
 
+def check_saga(job: Events) -> Iterator[str]:
+    done, failed = ({entry["step"] for entry in job[event]} for event in ("returned", "failed"))
+    if not job["end"] or (done, failed) not in SAGA_OUTCOMES:
+        yield f"a saga is neither done nor compensated: {done}, failed {failed}, {job['dead']}"
+    for (step, tries), starts in Counter((e["step"], e["tries"]) for e in job["began"]).items():
+        if 0 < tries < starts:
+            yield f"a step started more often than its tries: {step}, {starts} of {tries}"
+        if step not in done | failed:
+            yield f"a step started but has no outcome: {step}"
+
+
 def find_violations(ledger: Ledger) -> Iterator[str]:
     parts: dict[tuple[str, int], set[str]] = defaultdict(set)
     for start in ledger.events["start"]:
@@ -190,6 +208,8 @@ def find_violations(ledger: Ledger) -> Iterator[str]:
             parts[start["order"], start["part"]].add(start["id"])
     for job_id, job in ledger.jobs.items():
         found = [*check_steps(job), *check_cursor(job), *check_sleep(job), *check_signals(job)]
+        if job["saga"]:
+            found += check_saga(job)
         if job["pushed"]:
             ids = [parts[job_id, part] for part in range(application.CHILDREN)]
             found += check_order(job, [[ledger.jobs[id] for id in part] for part in ids])
@@ -206,7 +226,7 @@ def run_application(store: Store, directory: Path, faults: int) -> list[str]:
     ledger = Ledger(directory / "ledger")
     stale = sum(is_stale(ledger.jobs[entry["id"]], entry) for entry in ledger.events["ran"])
     print(f"\n{store.kind}:", dict(sorted(ledger.count_faults().items())))
-    events = ("end", "start", "ran", "threw", "retry", "signalled")
+    events = ("end", "start", "ran", "threw", "retry", "signalled", "saga", "began", "failed")
     print({event: len(ledger.events[event]) for event in events})
     print("step functions that ended after their job had started elsewhere:", stale)
     assert ledger.count_faults().total() == faults
