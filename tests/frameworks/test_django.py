@@ -51,12 +51,20 @@ class Project:
         self.directory, self.database = directory, database
         self.options, self.use_tz = {}, True
 
-    def manage(self, *arguments, code=0):
+    def _command(self, arguments):
         settings = {"database": self.database, "options": self.options, "use_tz": self.use_tz}
+        return {
+            "args": [sys.executable, HERE / "django_project/manage.py", *arguments],
+            "cwd": self.directory,
+            "env": {**os.environ, "TEST_SETTINGS": json.dumps(settings)},
+        }
+
+    def start(self, *arguments):
+        return subprocess.Popen(**self._command(arguments))
+
+    def manage(self, *arguments, code=0):
         run = subprocess.run(
-            [sys.executable, HERE / "django_project/manage.py", *arguments],
-            cwd=self.directory,
-            env={**os.environ, "TEST_SETTINGS": json.dumps(settings)},
+            **self._command(arguments),
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

@@ -11,6 +11,7 @@ from django.db import connection, transaction
 from django.dispatch import receiver
 from jobqueue.django.signals import long_wait
 
+from . import orders  # noqa: F401 (for the worker to find its task)
 from .api import signals, task
 from .models import Note
 
