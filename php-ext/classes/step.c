@@ -5,6 +5,7 @@
  */
 #include "php_jobqueue.h"
 
+#include <jobqueue/sys/array.h>
 #include <zend_smart_str.h>
 
 #include "arginfo/step_arginfo.h"
