@@ -30,6 +30,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         parent::__construct($dispatcher, $container);
         // The call of the bus is the only step that Laravel takes between the middleware and handle().
         $this->dispatcher = new class ($dispatcher, $transactions, $job) {
+            public ?OverlapLocks $locks = null;
+
             public function __construct(
                 private readonly Dispatcher $bus,
                 private readonly TransactionGuard $transactions,
@@ -43,7 +45,10 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
                 if ($method !== 'dispatchNow') {
                     return $call();
                 }
-                $result = $this->transactions->aroundHandle(fn() => $this->job->native()->untilSuspended($call));
+                $handle = fn() => $this->transactions->aroundHandle(
+                    fn() => $this->job->native()->untilSuspended($call),
+                );
+                $result = $this->locks ? $this->locks->whileHeld($handle) : $handle();
                 $packed = $this->job->native()->flowId === null ? null : StepValue::pack($result);
                 $this->job->result = Job::isEncrypted($this->job->payload())
                     ? EncryptedStep::encrypt($packed)
@@ -89,6 +94,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
 
     protected function dispatchThroughMiddleware(JobContract $job, $command)
     {
+        $this->dispatcher->locks = Job::hasSteps($command) ? new OverlapLocks($command, $job->getJobId()) : null;
+        $this->dispatcher->locks?->releaseAbandoned();
         $result = parent::dispatchThroughMiddleware($job, $command);
         $job->checkTransactions();
 

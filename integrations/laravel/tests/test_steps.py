@@ -309,6 +309,25 @@ def test_fail_on_timeout_fails_the_step_instead_of_the_job(app):
     assert app.notes() == ["a 1", "ship", "a 1", "timed_out"]
 
 
+def test_killed_step_does_not_keep_its_overlap_lock(app):
+    app.redeliver_soon()
+    app.php(
+        r"""
+        $middleware = [new Illuminate\Queue\Middleware\WithoutOverlapping('order')];
+        dispatch(durable('a', tries: 2, middleware: $middleware, body: function ($job) {
+            try {
+                $job->step('ship', fn () => record('ship') ?? crash());
+            } catch (JobQueue\StepFailed) {
+                record('refund');
+            }
+        }));
+        """
+    )
+    app.supervise()
+
+    assert [note for note in app.notes() if note[:2] != "a "] == ["ship", "ship", "refund"]
+
+
 def test_steps_take_the_retry_settings_of_the_job_and_worker(app):
     app.use_database("sqlite")
     app.php(

@@ -1,0 +1,62 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Queue\Middleware\WithoutOverlapping;
+use Illuminate\Support\Facades\Cache;
+
+/**
+ * The WithoutOverlapping locks of a job with steps. A run that is killed keeps them, so the job could neither retry its
+ * step nor compensate. A lock does not say which job holds it, so a cache entry records that.
+ *
+ * @internal
+ */
+final class OverlapLocks
+{
+    private const PREFIX = 'jobqueue:lock-owner:';
+
+    /** The database cache ends a lock without an expiry after a day. */
+    private const DEFAULT_SECONDS = 86400;
+
+    /** @var array<string, int> how long to record the owner, by lock key. It must not outlast the lock. */
+    private array $seconds = [];
+
+    public function __construct(object $command, private readonly string $jobId)
+    {
+        $declared = method_exists($command, 'middleware') ? $command->middleware() : [];
+        foreach (array_merge($declared, $command->middleware ?? []) as $middleware) {
+            if ($middleware instanceof WithoutOverlapping) {
+                $this->seconds[$middleware->getLockKey($command)] =
+                    ($middleware->expiresAfter ?: self::DEFAULT_SECONDS) - 1;
+            }
+        }
+    }
+
+    /** Call this before the middleware. */
+    public function releaseAbandoned(): void
+    {
+        foreach (array_keys($this->seconds) as $key) {
+            if (Cache::get(self::PREFIX . $key) === $this->jobId) {
+                Cache::forget(self::PREFIX . $key);
+                Cache::lock($key)->forceRelease();
+            }
+        }
+    }
+
+    /** Call this inside the middleware. */
+    public function whileHeld(\Closure $handle): mixed
+    {
+        array_walk(
+            $this->seconds,
+            fn(int $seconds, string $key) => Cache::put(self::PREFIX . $key, $this->jobId, $seconds),
+        );
+        try {
+            return $handle();
+        } finally {
+            array_walk($this->seconds, fn(int $seconds, string $key) => Cache::forget(self::PREFIX . $key));
+        }
+    }
+}
