@@ -270,6 +270,10 @@ static void apply_steps(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
     } else if (job->running_step && jobq__outcome_interrupts_step(*outcome)) {
         *delay_ms = job->step_backoff_ms;
         job->job_error.where = jobq__slice_text(job->running_step);
+        if (!job->job_error.message.p)
+            job->job_error.message = jobq__slice_text(*outcome == JOBQ_OUTCOME_TIMED_OUT
+                                                          ? "the step exceeded its timeout"
+                                                          : "the step was interrupted");
     }
 }
 
