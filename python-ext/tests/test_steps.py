@@ -500,6 +500,38 @@ async def task_group(*awaitables):
 
 
 @pytest.mark.parametrize("together", [gather, task_group])
+def test_a_failure_is_raised_after_its_sibling_steps_have_replayed(tester, together):
+    async def saga(job):
+        async def pay():
+            for name in "abcde":
+                done.append(await job.astep(name, str.upper, name))
+
+        done = []
+        try:
+            await together(job.using(tries=1).astep("ship", throw, KeyError()), pay())
+        except* StepFailed:
+            undone.extend(done)
+
+    undone = []
+    start(tester, saga)
+    tester.run_pending()
+    assert undone == list("ABCDE")
+
+
+def test_the_timeout_of_an_async_step_spares_its_siblings(tester):
+    async def saga(job):
+        await asyncio.gather(
+            job.using(timeout=0.05).astep("ship", asyncio.sleep, 3600),
+            job.astep("charge", asyncio.sleep, 0.2),
+        )
+
+    handle = start(tester, saga, tries=1)
+    tester.run_pending(raise_errors=False)
+    steps = [(step.state, step.error_class) for step in tester.queue.steps(handle)]
+    assert steps == [("failed", "timed_out"), ("done", None)]
+
+
+@pytest.mark.parametrize("together", [gather, task_group])
 @pytest.mark.parametrize("on_test_loop", [False, True])
 def test_running_steps_store_their_results_before_a_suspension(
     tester, together, on_test_loop, caplog

@@ -163,6 +163,12 @@ static jobq__job_error copy_error(jobq_job *job, const char *name, const jobq_st
                           jobq__slice_text(failure->trace ? failure->trace : "")});
 }
 
+static bool forbids_retry(const jobq__policy *policy, const jobq_step_failure *failure)
+{
+    return failure->is_final || (policy->fail_on_timeout && failure->error_class &&
+                                 strcmp(failure->error_class, "timed_out") == 0);
+}
+
 static void add_failure(const jobq_job *job, jobq__step_record *record, jobq__job_error error,
                         bool is_final)
 {
@@ -186,7 +192,7 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     const jobq__policy policy = jobq__steps_policy(job, failure->options);
     jobq__step_record record = begun->record;
     const int64_t delay_ms =
-        failure->is_final ? -1 : retry_delay(job, &policy, record.failures + 1);
+        forbids_retry(&policy, failure) ? -1 : retry_delay(job, &policy, record.failures + 1);
     jobq__step_write write = {.record = &record, .is_repetition = delay_ms >= 0};
     int rc;
 
@@ -261,8 +267,7 @@ static void add_interruption(jobq_job *job, jobq__begun_step *begun, jobq__polic
     policy.backoff = (jobq__backoff){.count = 1};
     add_failure(
         job, record, copy_error(job, begun->name, &failure),
-        retry_delay(job, &policy, record->failures + 1) < 0 ||
-            (policy.fail_on_timeout && strcmp(failure.error_class, "timed_out") == 0) ||
+        retry_delay(job, &policy, record->failures + 1) < 0 || forbids_retry(&policy, &failure) ||
             (policy.tries == 0 && policy.max_crashes > 0 && record->crashes >= policy.max_crashes));
 }
 

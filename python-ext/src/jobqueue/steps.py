@@ -58,6 +58,8 @@ K = TypeVar("K")
 _enclosing: contextvars.ContextVar[Step[Any] | None] = contextvars.ContextVar("step", default=None)
 # Concurrent jobs share as many threads as a child has connections for steps.
 _thread_numbers = itertools.cycle(range(8))
+# Seconds after an async step's timeout at which the worker ends the run, if the step still runs.
+_CANCELLATION_GRACE = 1
 
 
 class _DjangoTask(Protocol):
@@ -162,7 +164,7 @@ def has_running_steps(job: Job) -> bool:
 
 
 async def let_running_steps_finish(job: Job) -> None:
-    """Precedes a suspension, which ends a gather() and cancels a TaskGroup, and settling."""
+    """Precedes settling, and any exception of a step that ends a gather() or a TaskGroup."""
     while running := _Run.of(job).running:
         await asyncio.wait(running)
 
@@ -283,7 +285,7 @@ class Step(Generic[C]):
         fields = self._job._step_done_without_result(self._handle, _c_string(str(error)))
         return _unless_suspended(self.name, fields)
 
-    def _prepare_failed(self, error: Exception) -> Callable[[], _Outcome]:
+    def _prepare_failed(self, error: Exception, timed_out: bool = False) -> Callable[[], _Outcome]:
         """Raises the error itself if it concerns the whole attempt."""
         if isinstance(error, JobStop | JobTimeout | UncommittedTransaction | InvalidStepValue):
             raise error
@@ -293,6 +295,8 @@ class Step(Generic[C]):
         if isinstance(error, RetryAfter):
             options = {**options, "backoff": error.seconds}
         texts, is_final = tuple(map(_c_string, describe_error(error))), not may_retry(job, error)
+        if timed_out:
+            texts, is_final = (b"timed_out", *texts[1:]), False
 
         def store() -> _Outcome:
             try:
@@ -361,15 +365,24 @@ def _step(step: Step[Any], args: Any, kwargs: Any) -> Any:
 
 async def _astep(step: Step[Any], args: Any, kwargs: Any) -> Any:
     in_thread = _Run.of(step._job).in_thread
+    # The worker's timeout would also end the steps that are concurrent with this one.
+    if seconds := _in_seconds(step._options.get("timeout")):
+        step._options = {**step._options, "timeout": seconds + _CANCELLATION_GRACE}
     outcome = await in_thread(step._begin)
     if outcome.state == "running":
+        timeout = asyncio.timeout(seconds or None)
         try:
-            with step._running(outcome) as call:
-                value = call(*args, **kwargs)
-                value = await await_result(value) if is_awaitable(value) else check_result(value)
+            async with timeout:
+                with step._running(outcome) as call:
+                    value = call(*args, **kwargs)
+                    value = (
+                        await await_result(value) if is_awaitable(value) else check_result(value)
+                    )
             store = step._prepare_done(value)
         except Exception as error:
-            store = step._prepare_failed(error)
+            if timeout.expired() and not error.args:
+                error.args = (f"the step exceeded its timeout of {seconds:g} s",)
+            store = step._prepare_failed(error, timeout.expired())
         # The function has had its effects, so a cancellation must not drop the outcome.
         outcome = await asyncio.shield(in_thread(store))
     return step._result_of(outcome)
@@ -398,7 +411,7 @@ class _Wait(NamedTuple):
         run.waits += 1
         try:
             return self.finish(await run.in_thread(begin))
-        except Suspended:
+        except (Suspended, ChildFailed, SignalTimedOut):
             await let_running_steps_finish(self.job)
             await run.in_thread(lambda: None)  # a rejection must precede the end of the run
             raise
@@ -406,9 +419,13 @@ class _Wait(NamedTuple):
             run.waits -= 1
 
 
+def _in_seconds(duration: Any) -> Any:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
 def _not_negative(duration: Any) -> Any:
     """Every run computes `deadline - now` again, so it is negative once the deadline has passed."""
-    seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    seconds = _in_seconds(duration)
     return 0 if isinstance(seconds, (int, float)) and seconds < 0 else duration
 
 
@@ -576,7 +593,7 @@ class StepMethods:
         """step() for asyncio. The function is called on the event loop, and may be async.
 
         Several steps can run at once, for example in gather(). The awaitable methods raise
-        Suspended only after the steps that are running have stored their results. A later run
+        Suspended or a failure only after the running steps have stored their results. A later run
         may see them end in another order, so a race belongs inside one step's function. Concurrent
         sleeps, waits or calls make the job dead. A step's function must not await another step.
         """
@@ -584,7 +601,8 @@ class StepMethods:
         try:
             with _counted_as_running(step._job):
                 return await _astep(step, args, kwargs)
-        except Suspended:
+        except (Suspended, StepFailed):
+            await _Run.of(step._job).in_thread(lambda: None)  # a concurrent call replays first
             await let_running_steps_finish(step._job)
             raise
 
