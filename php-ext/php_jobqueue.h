@@ -477,7 +477,8 @@ zend_result php_jobq_reject_value(const php_jobq_path *location, const char *fmt
     ZEND_ATTRIBUTE_FORMAT(printf, 2, 3);
 /* Sets the job's result. Does nothing if the job is not retained after completion. */
 zend_result php_jobq_result_set(jobq_job *job, zval *result);
-/* Like php_jobq_result_set(), but records an error with the job instead of throwing. The result of a job class, if `as_job` is one, is converted by its return type. */
+/* Like php_jobq_result_set(), but records an error with the job instead of throwing. The result of
+ * a job class, if `as_job` is one, is converted by its return type. */
 void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *as_job, zval *result);
 bool php_jobq_is_decimal(const char *p, size_t n);
 /* Reads a date object as Unix time. Returns false if the object is not initialized. */

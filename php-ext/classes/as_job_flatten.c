@@ -111,8 +111,8 @@ static zend_result check_untyped(zval *value, bool is_declared, const php_jobq_p
         !(is_map && untyped == PHP_JOBQ_EXACT_WITH_STDCLASS)) {
         return php_jobq_reject_value(
             location,
-            "an object of class %s would lose its type; use a plain value or, for a result, declare "
-            "the return type (for an array, with #[JobQueue\\ArrayOf])",
+            "an object of class %s would lose its type; use a plain value or, for a result, "
+            "declare the return type (for an array, with #[JobQueue\\ArrayOf])",
             ZSTR_VAL(ce->name));
     }
     if (!is_map && Z_TYPE_P(value) != IS_ARRAY) {

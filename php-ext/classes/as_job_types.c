@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Interprets the types of constructor parameters and results, and defines PayloadValue and #[ArrayOf].
+ * Interprets the types of constructor parameters and results, and defines PayloadValue and
+ * #[ArrayOf].
  * A payload contains no class names, so the declared type alone selects the class to build. The
  * producer (as_job_flatten.c) and the worker (as_job_build.c) share these rules.
  *
