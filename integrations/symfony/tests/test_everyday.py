@@ -38,7 +38,7 @@ def test_sentry_gets_each_failure_of_a_message_or_step_with_the_name_and_tags(po
     )
     boot = """Sentry\\init(['default_integrations' => false, 'before_send' => fn ($e) => $this->note($e->getTags())]);
         $this->events->addListener(Event\\WorkerMessageFailedEvent::class, fn ($e) => Sentry\\captureException($e->getThrowable()), 50)"""
-    pool.work("async", on_boot=boot, stop_after=6).output()
+    pool.work("async", on_boot=boot, stop_after=7).output()
     failures = [{"job.name": "App\\Run", "job.tags": tags} for tags in ("shop:7,eu", "step")]
     assert sorted(pool.notes(), key=str) == sorted([[], *failures * 3], key=str)
 
