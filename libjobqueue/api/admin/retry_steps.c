@@ -147,6 +147,7 @@ static int discard_steps(jobq__store *store, const jobq_attachments *stored, sto
         .queue = stored->queue, .id = stored->id, .writes = writes, .out = stored->out};
     jobq__buf record = {0};
     stored_step step;
+    size_t count = 0;
     int rc;
 
     if (!writes)
@@ -155,11 +156,16 @@ static int discard_steps(jobq__store *store, const jobq_attachments *stored, sto
         from->record.failed_in_fence = fence;
     if (from->record.state != JOBQ_STEP_DONE && from->record.kind != JOBQ_STEP_KIND_SLEEP)
         jobq__step_record_encode(&record, &from->record);
-    writes[call.write_count++] = (jobq_kv){from->key, jobq__slice(record.p, record.n)};
     for (size_t i = 0; i < stored->item_count; i++)
         if (read_step(stored->items[i], &step) && is_discarded(&step.record, &from->record))
-            writes[call.write_count++] = (jobq_kv){.key = step.key};
-    rc = record.failed ? jobq__error_nomem() : jobq__store_attachments(store, &call);
+            writes[count++] = (jobq_kv){.key = step.key};
+    /* It comes last, so that the retry can be repeated after an error. */
+    writes[count++] = (jobq_kv){from->key, jobq__slice(record.p, record.n)};
+    rc = record.failed ? jobq__error_nomem() : 0;
+    for (; rc == 0 && count > 0; count -= call.write_count, call.writes += call.write_count) {
+        call.write_count = count < JOBQ_ATTACHMENT_MAX_WRITES ? count : JOBQ_ATTACHMENT_MAX_WRITES;
+        rc = jobq__store_attachments(store, &call);
+    }
     jobq__buf_free(&record);
     return rc;
 }

@@ -406,7 +406,8 @@ static void test_retry_from_a_step_discards_the_later_ones(void **state)
     assert_runs("send", "1");
     assert_runs("send", "2");
     assert_int_equal(wait_for(-1), JOBQ_STEP_DONE);
-    assert_runs("last", "3");
+    for (int i = 0; i < JOBQ_ATTACHMENT_MAX_WRITES; i++)
+        assert_runs("later", "3");
     assert_int_equal(retry_from("send #1", 0), JOBQ_ENOTFOUND); /* it is not dead */
     assert_ok(jobq_job_fail(job));
     assert_int_equal(retry_from("sent", 0), JOBQ_EINVAL);
