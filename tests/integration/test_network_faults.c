@@ -49,7 +49,7 @@ static int set_up(void **state)
     dsn = proxy_dsn(f.proxy, server_dsn(f.server), server_port(f.server));
     f.proxied = open_store(dsn_with_options(dsn, "read_timeout=0.5&connect_timeout=0.5"));
     assert_ok(jobq__store_schema(f.direct));
-    assert_ok(jobq__store_schema(f.proxied));
+    assert_ok(jobq__store_now(f.proxied, &(int64_t){0})); /* connects */
     *state = &f;
     return 0;
 }
