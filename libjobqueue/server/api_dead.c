@@ -153,10 +153,11 @@ static int apply_to_selected(jobq__request *request, bulk_action *bulk)
     for (size_t i = 0; i < n; i++)
         ids[i] = bulk->ids[i];
     bulk->id_count = 0;
-    affected = bulk->retries ? jobq_queue_retry_dead_ids(request->queue, ids, n,
-                                                         /* flags */ 0, results)
-                             : jobq_queue_delete_dead_ids(request->queue, ids, n,
-                                                          /* dry_run */ false, results);
+    affected = bulk->retries
+                   ? jobq_queue_retry_dead_ids(request->queue, ids, n,
+                                               /* flags */ 0, results)
+                   : jobq_queue_delete_ids(request->queue, ids, n, JOBQ_STATE_BIT(JOBQ_DEAD),
+                                           /* dry_run */ false, results);
     if (affected < 0)
         return jobq__request_fail_library(request, (int)affected);
     bulk->affected += affected;

@@ -339,7 +339,8 @@ static int update_dead_job(jobq__request *request, bool retries, unsigned retry_
     rc = retries ? jobq_queue_retry_from_step(request->queue, &id, 1,
                                               jobq__request_string(request, "step"), retry_flags,
                                               &result)
-                 : jobq_queue_delete_dead_ids(request->queue, &id, 1, /* dry_run */ false, &result);
+                 : jobq_queue_delete_ids(request->queue, &id, 1, JOBQ_STATE_BIT(JOBQ_DEAD),
+                                         /* dry_run */ false, &result);
     if (rc < 0 || result == 0)
         return jobq__api_reply_ok(request, (int)rc);
     if (result == JOBQ_EINVAL && jobq_queue_partial_error(request->queue, &id, 1, &result) < 0)

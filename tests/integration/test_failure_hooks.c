@@ -377,8 +377,8 @@ static void test_hook_runs_after_forget(void **state)
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
-    assert_int_equal(assert_ok(jobq_queue_delete_dead_ids(p->queue, ids, 1,
-                                                          /* dry_run */ false, NULL)),
+    assert_int_equal(assert_ok(jobq_queue_delete_ids(p->queue, ids, 1, JOBQ_STATE_BIT(JOBQ_DEAD),
+                                                     /* dry_run */ false, NULL)),
                      1);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     check_single_hook(p, "failed_by_handler", id);

@@ -239,10 +239,19 @@ int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, siz
     return update_by_ids(retry_with(queue, flags), ids, n, results);
 }
 
-int64_t jobq_queue_delete_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
-                                   bool dry_run, int *results)
+int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids, size_t n, unsigned states,
+                              bool dry_run, int *results)
 {
+    if (!(states & JOBQ_STATE_BIT(JOBQ_DEAD)))
+        return jobq__error_set(JOBQ_EINVAL, "only dead jobs can be deleted");
     return update_by_ids(deletion(queue, dry_run), ids, n, results);
+}
+
+int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, size_t n, bool dry_run,
+                           int *results)
+{
+    (void)queue, (void)ids, (void)n, (void)dry_run, (void)results;
+    return jobq__error_set(JOBQ_EINVAL, "the store cannot run a delayed job now");
 }
 
 /* Pages run from newest to oldest, so a retried job that fails again is not visited twice. */

@@ -402,7 +402,8 @@ static int update_dead_by_id(call *c, bool retries, unsigned flags)
         return jobq__error_nomem();
     rc = reply_count(
         c, retries ? jobq_queue_retry_from_step(c->handle, ids, n, c->step.string, flags, results)
-                   : jobq_queue_delete_dead_ids(c->handle, ids, n, c->dry_run.integer, results));
+                   : jobq_queue_delete_ids(c->handle, ids, n, JOBQ_STATE_BIT(JOBQ_DEAD),
+                                           c->dry_run.integer, results));
     if (rc == 0 && (rc = jobq_queue_partial_error(c->handle, ids, n, results)) == JOBQ_ENOTFOUND)
         fail_with_ids(c, ids, n, results);
     jobq__free(results);

@@ -91,8 +91,8 @@ static int apply_to_ids(jobq__cli *cli, const dead_action *action, dead_totals *
         action == &retry_action
             ? jobq_queue_retry_from_step(cli->queue, args->items, args->count, cli->parsed.step,
                                          retry_flags(&cli->parsed), results)
-            : jobq_queue_delete_dead_ids(cli->queue, args->items, args->count, cli->parsed.dry_run,
-                                         results);
+            : jobq_queue_delete_ids(cli->queue, args->items, args->count, JOBQ_STATE_BIT(JOBQ_DEAD),
+                                    cli->parsed.dry_run, results);
     if (totals->done < 0)
         return jobq__cli_fail(cli);
     for (size_t i = 0; i < args->count; i++) {

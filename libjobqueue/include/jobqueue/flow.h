@@ -4,7 +4,7 @@
  * different queues. A member is enqueued once the members that it depends on are done, and can read
  * their results. Workers advance a flow, so its status lags slightly behind its jobs.
  *
- * jobq_queue_cancel, jobq_queue_retry_dead_ids and jobq_queue_delete_dead_ids accept a flow's id.
+ * jobq_queue_cancel, jobq_queue_retry_dead_ids and jobq_queue_delete_ids accept a flow's id.
  */
 #ifndef JOBQUEUE_FLOW_H
 #define JOBQUEUE_FLOW_H

@@ -19,6 +19,9 @@ typedef enum {
     JOBQ_BLOCKED, /* waiting for a concurrency slot, a rate limit or its group's turn */
     JOBQ_STATES
 } jobq_state;
+/* A set of states is the bitwise OR of their bits. */
+#define JOBQ_STATE_BIT(state) (1u << (state))
+#define JOBQ_ANY_STATE (JOBQ_STATE_BIT(JOBQ_STATES) - 1)
 /* Returns the state's name as a static string, such as "ready", or "unknown". */
 JOBQ_API const char *jobq_state_name(jobq_state state);
 /* Parses a state name. Returns 0 or JOBQ_EINVAL. */
@@ -178,7 +181,7 @@ enum {
     JOBQ_RETRY_FORCE = 4  /* also retry a job that would only replay the failure of a step */
 };
 
-/* These retry or delete the `n` dead jobs in `ids`. Each job is changed atomically, and jobs in
+/* Retries the `n` dead jobs in `ids`. Each job is changed atomically, and jobs in
  * other states are never affected. A dry run only reports what would happen.
  * `results` (may be NULL) receives one code for each id:
  *
@@ -192,9 +195,18 @@ enum {
  * number of affected jobs or an error code. */
 JOBQ_API int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
                                            unsigned flags, int *results);
-JOBQ_API int64_t jobq_queue_delete_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
-                                            bool dry_run, int *results);
-/* Summarises the `results` of the two functions above as one error, whose message gives the
+/* Deletes those of the jobs that are in one of the `states` (see JOBQ_STATE_BIT), and runs no
+ * failure hooks. The result for any other job, and for a reserved one, is JOBQ_ENOTFOUND. The rest
+ * is as in jobq_queue_retry_dead_ids. @since 0.1 */
+JOBQ_API int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids, size_t n,
+                                       unsigned states, bool dry_run, int *results);
+/* Makes delayed jobs due now. They keep their counters, and limits and pauses still apply. The
+ * result is JOBQ_ENOTFOUND for a job that is not delayed, JOBQ_EEXISTS for one that waits for its
+ * unique key, and JOBQ_EINVAL for a suspended one (steps.h). The rest is as in
+ * jobq_queue_retry_dead_ids. @since 0.1 */
+JOBQ_API int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, size_t n,
+                                    bool dry_run, int *results);
+/* Summarises the `results` of the three functions above as one error, whose message gives the
  * first id and the count for each kind of failure. May query the store.
  *
  * Returns 0 if all ids succeeded. Returns JOBQ_EEXISTS if all failures are unique key conflicts;

@@ -124,13 +124,13 @@ static void resolves_dead_jobs_by_id(void **state)
         job = reserve(queue);
         assert_string_equal(jobq_job_id(job), id);
         assert_int_equal(jobq_job_get(job, JOBQ_JOB_FAILURES), 0); /* counters were reset */
-        assert_int_equal(assert_ok(jobq_queue_delete_dead_ids(queue, ids, 1,
-                                                              /* dry_run */ false, NULL)),
+        assert_int_equal(assert_ok(jobq_queue_delete_ids(queue, ids, 1, JOBQ_STATE_BIT(JOBQ_DEAD),
+                                                         /* dry_run */ false, NULL)),
                          0); /* a running job is not deleted */
         assert_ok(jobq_job_fail(job));
         jobq_job_free(job);
-        assert_int_equal(assert_ok(jobq_queue_delete_dead_ids(queue, ids, 1,
-                                                              /* dry_run */ false, NULL)),
+        assert_int_equal(assert_ok(jobq_queue_delete_ids(queue, ids, 1, JOBQ_STATE_BIT(JOBQ_DEAD),
+                                                         /* dry_run */ false, NULL)),
                          1);
     }
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 0);
@@ -152,11 +152,11 @@ static void resolves_repeated_id_once(void **state)
         ids[i] = i % 401 == 0 ? id : unknown[i]; /* indexes 0, 401, 802 */
         results[i] = 7;
     }
-    assert_int_equal(assert_ok(jobq_queue_delete_dead_ids(queue, ids, JOBS,
-                                                          /* dry_run */ true, results)),
+    assert_int_equal(assert_ok(jobq_queue_delete_ids(queue, ids, JOBS, JOBQ_STATE_BIT(JOBQ_DEAD),
+                                                     /* dry_run */ true, results)),
                      1);
-    assert_int_equal(assert_ok(jobq_queue_delete_dead_ids(queue, ids, JOBS,
-                                                          /* dry_run */ false, results)),
+    assert_int_equal(assert_ok(jobq_queue_delete_ids(queue, ids, JOBS, JOBQ_STATE_BIT(JOBQ_DEAD),
+                                                     /* dry_run */ false, results)),
                      1);
     for (int i = 0; i < JOBS; i++) {
         /* Only the first occurrence of an unknown id reports an error. The dead job takes indexes 0

@@ -864,9 +864,10 @@ static void test_flow_of_a_deleted_parent_goes_away_with_its_dead_children(void 
         advance(DAY_MS + 1);
         assert_null(reserve("default"));
         assert_int_equal(backlog("a"), 0);
-        assert_int_equal(
-            jobq_queue_delete_dead_ids(queue, (const char *[]){flow}, 1, /* dry_run */ false, NULL),
-            day == 0 ? 2 : 0);
+        assert_int_equal(jobq_queue_delete_ids(queue, (const char *[]){flow}, 1,
+                                               JOBQ_STATE_BIT(JOBQ_DEAD), /* dry_run */ false,
+                                               NULL),
+                         day == 0 ? 2 : 0);
     }
     assert_int_equal(count_flow_keys(), 0);
 }

@@ -205,7 +205,8 @@ static int64_t retry_dead(void)
 
 static int64_t delete_dead(void)
 {
-    return jobq_queue_delete_dead_ids(queue, &(const char *){id}, 1, false, NULL);
+    return jobq_queue_delete_ids(queue, &(const char *){id}, 1, JOBQ_STATE_BIT(JOBQ_DEAD), false,
+                                 NULL);
 }
 
 /* ---- order and results ----------------------------------------------------------------------- */
