@@ -137,7 +137,7 @@ final class JobOptions
         };
     }
 
-    /** @return list<string> the result of tags(), or else the models that the subject or its event holds */
+    /** @return list<string> the batch, and the result of tags() or else the models of the subject or its event */
     private function tags(): array
     {
         $events = array_filter($this->arguments, is_object(...));
@@ -145,8 +145,13 @@ final class JobOptions
         foreach ($events as $event) {
             array_push($tags, ...$event instanceof Model ? [] : $this->declaredTags($event, []));
         }
+        // The dashboard links a batch and its jobs by this tag.
+        $batchId = method_exists($this->job, 'withBatchId') ? $this->job->batchId ?? null : null;
 
-        return self::storableTags($tags ?: self::modelsOf([$this->subject, ...$events]));
+        return self::storableTags([
+            $batchId ? "batch:$batchId" : '',
+            ...$tags ?: self::modelsOf([$this->subject, ...$events]),
+        ]);
     }
 
     private function declaredTags(object $object, array $arguments): array

@@ -104,6 +104,7 @@ def test_the_dashboard_shows_batches(app):
     assert [row[key] for key in ("id", "state", "done", "failed")] == [batch, "failed", 1, 1]
     [job] = json.loads(site.request("", f"/api/batches/{batch}")[1])["failed_jobs"]
     assert job["is_dead"] and job["error"].startswith("DomainException: boom")
+    assert json.loads(site.request("", f"/api/jobs/{job['id']}")[1])["tags"] == [f"batch:{batch}"]
     assert site.request("", "/api/batches/unknown")[0] == 404
 
 
