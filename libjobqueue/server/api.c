@@ -54,8 +54,10 @@ int jobq__api_reply_ok(jobq__request *request, int rc)
 int jobq__api_cancel(jobq__request *request)
 {
     const char *id = request->segment;
-    const int rc = jobq_queue_cancel(request->queue, id, strlen(id), /* hard */ false);
+    bool hard = false;
+    int rc = jobq__request_bool(request, "hard", &hard);
 
+    rc = rc < 0 ? rc : jobq_queue_cancel(request->queue, id, strlen(id), hard);
     if (rc < 0)
         return rc;
     jobq__json_bool(request->json, "pending", rc == JOBQ_CANCEL_PENDING);

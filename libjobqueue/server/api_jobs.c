@@ -385,6 +385,6 @@ const jobq__route jobq__api_job_routes[] = {
     {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .changes = true,
      .parameters = "fresh, step"},
     {"POST", "/api/jobs/{id}/delete", .handle = delete_job, .changes = true},
-    {"POST", "/api/jobs/{id}/cancel", .handle = cancel_job, .changes = true},
+    {"POST", "/api/jobs/{id}/cancel", .handle = cancel_job, .changes = true, .parameters = "hard"},
     {0},
 };

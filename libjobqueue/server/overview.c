@@ -143,6 +143,22 @@ static void write_point(jobq__json *json, const series_source *source, int64_t f
     jobq__json_close(json, '}');
 }
 
+/* This is doctor's rule. A framework's own worker lists no queues and holds no job between two
+ * jobs, so a recently finished job also counts as a sign of a worker. Blocked jobs may be waiting
+ * for a limit, so for them the whole hour counts. */
+static bool is_unserved(const jobq__queue_sample *queue)
+{
+    const int64_t recent_minute = queue->metrics_read_at_ms / JOBQ__MINUTE_MS -
+                                  (queue->stats[JOBQ_STAT_READY] ? 1 : JOBQ__HOUR_MINUTES);
+
+    for (size_t i = 0; i < JOBQ__HOUR_MINUTES; i++)
+        if (queue->last_hour[i].minute >= recent_minute &&
+            queue->last_hour[i].done + queue->last_hour[i].failed > 0)
+            return false;
+    return queue->stats[JOBQ_STAT_OLDEST_READY_AGE_MS] > JOBQ__MINUTE_MS && !queue->workers &&
+           !queue->stats[JOBQ_STAT_RESERVED] && !queue->stats[JOBQ_STAT_PAUSED];
+}
+
 static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, const char *name,
                            const series_source *source, period p)
 {
@@ -153,6 +169,11 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
     write_sample_time(json, snapshot);
     jobq__json_int(json, "minutes", p.points * p.step);
     jobq__json_seconds(json, "step", p.step * JOBQ__MINUTE_MS);
+    jobq__json_open(json, "unserved", '[');
+    for (size_t i = 0; i < snapshot->count; i++)
+        if (is_unserved(snapshot->queues[i]))
+            jobq__json_string(json, NULL, snapshot->queues[i]->name);
+    jobq__json_close(json, ']');
     jobq__json_open(json, "series", '[');
     for (int64_t first = p.first_minute; first <= p.current_minute; first += p.step)
         write_point(json, source, first, first + p.step - 1,

@@ -71,6 +71,29 @@ def test_openapi_describes_the_routes_of_the_server(api: Api) -> None:
                 assert reply.status in (200, 400) or '\\"missing\\"' in reply.text, path
 
 
+def test_the_overview_names_the_queues_that_no_worker_serves(
+    serve: Serve, queue: Queue, dsn: str, tmp_path: Path
+) -> None:
+    """rule X1"""
+    for name in ("unserved", "paused", "busy", "between jobs") * 2:
+        queue.push("a", queue=name)
+    with closing(sqlite3.connect(tmp_path / "queue.db")) as db, db:
+        for table in ("jobqueue_ready", "jobqueue_job"):
+            db.execute(f"UPDATE {table} SET available_at = available_at - 120000")
+    queue.push("a", queue="new")
+    queue.pause("paused")
+    with Queue(dsn) as consumer:
+        finished = consumer.reserve("between jobs")
+        assert finished is not None
+        finished.fail(ValueError())
+    running = queue.reserve("busy")
+    assert running is not None
+    api = Api(serve())
+    wait_for(lambda: api.get("overview")["sampled_at"])
+    assert api.get("overview")["unserved"] == ["unserved"]
+    running.release()
+
+
 @every_store
 def test_queue_actions(api: Api, queue: Queue) -> None:
     name = HOSTILE
