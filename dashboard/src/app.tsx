@@ -1,6 +1,7 @@
 // Chooses the screen for the current URL, and surrounds it with the sidebar and global notices.
 import { SearchX } from "lucide-preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { Alerts } from "./components/alerts";
 import { closeDialog, DialogHost } from "./components/dialog";
 import { PageHeader } from "./components/page";
 import { Sidebar } from "./components/sidebar";
@@ -121,6 +122,7 @@ function Shell() {
             <Sidebar />
             <main ref={main} class="stack" tabIndex={-1}>
                 <Notices />
+                <Alerts />
                 <Loaded resource={info}>{() => screenFor(route.value)}</Loaded>
             </main>
             <DialogHost />

@@ -223,7 +223,7 @@ test("every failed attempt shows its stack trace", async ({ ui, site }) => {
     site.startWorker("default");
     await site.expectState(id, "dead");
     await ui.open(`jobs/${id}`);
-    const traces = ui.card("Timeline").getByRole("group", { name: "Stack trace" });
+    const traces = ui.main.getByRole("group", { name: "Stack trace" });
     await expect(traces).toHaveText(Array(3).fill(/call_service/));
 });
 

@@ -57,9 +57,10 @@ test("the properties of Laravel jobs and Messenger messages are decoded", async 
     for (const id of ids) {
         await ui.open(`jobs/${id}`);
         await ui.expectLoaded(id);
-        await expect(ui.card("Properties")).toContainText(
-            '"@class": "A\\\\B", "to": "😀\\";", "e": "S::X", "n": [ "9007199254740993", null ]',
+        await expect(ui.card("Properties").getByRole("definition")).toContainText(
+            ["A\\B", '😀";', "S::X", '[ "9007199254740993", null ]'],
         );
+        await expect(ui.main.getByLabel("Payload as JSON")).toBeHidden();
     }
     await ui.open(`jobs/${broken}`);
     await ui.expectLoaded(broken);

@@ -1,4 +1,5 @@
 // Checks that apply to every screen: accessibility, small displays, hostile data and empty states.
+import { readFileSync } from "node:fs";
 import { expect, test } from "./support/dashboard";
 import { populate, visitDialogs, visitScreens } from "./support/screens";
 
@@ -81,3 +82,25 @@ test("the chosen theme overrides the system's and survives a reload", async ({ u
     await expect(ui.heading()).toHaveText("Doctor");
     await expect(page.locator("html")).toHaveAttribute("data-theme", "dark");
 });
+
+for (const [format, visible] of Object.entries({
+    php: /^#0 app\/Jobs\/Order.*4 library frames: laravel.*refused in vendor.*#0 app\/Supplier/s,
+    python: /1 library frame: socket.*OSError: refused.*File "shop\/tasks.py".*raise Down/s,
+    faulthandler: /1 library frame: django.*File "shop\/tasks.py", line 15 in report/s,
+})) {
+    test(`a ${format} trace has short paths and folded libraries`, async ({ ui, site, page }) => {
+        const trace = readFileSync(new URL(`support/traces/${format}.txt`, import.meta.url), "utf8");
+        const [id] = site.push({ name: "order" });
+        await page.route(`**/api/jobs/${id}`, async (route) => {
+            const job = await (await route.fetch()).json();
+            await route.fulfill({ json: { ...job, last_error: { trace } } });
+        });
+        await ui.open(`jobs/${id}`);
+        const shown = ui.main.getByRole("group", { name: "Stack trace" });
+        await expect(shown).toHaveText(visible, { useInnerText: true });
+        await expect(shown).not.toContainText("Folded", { useInnerText: true });
+        await shown.locator("summary").first().click();
+        await expect(shown).toContainText("Folded", { useInnerText: true });
+        await page.unrouteAll({ behavior: "wait" });
+    });
+}

@@ -3,6 +3,7 @@ import type { ComponentChildren } from "preact";
 
 /** Longer JSON is not highlighted, because each token becomes an element. */
 const MAX_HIGHLIGHTED_LENGTH = 50_000;
+const MAX_INLINE_LENGTH = 200;
 const JSON_TOKEN = /("(?:[^"\\]|\\.)*":?|-?\d[\d.e+-]*|true|false|null)/;
 
 export function Code({ label, children }: { label: string; children: ComponentChildren }) {
@@ -21,6 +22,13 @@ function highlight(json: string): ComponentChildren {
         const tone = part.endsWith(":") ? "accent" : part.startsWith('"') ? "success" : "warning";
         return <span class={`tone-${tone}`}>{part}</span>;
     });
+}
+
+/** Shows a short value on one line, and a long one in a block that scrolls. */
+export function Value({ value }: { value: unknown }) {
+    const json = JSON.stringify(value, null, 2);
+    if (json.length > MAX_INLINE_LENGTH) return <Json label="Value" value={value} />;
+    return <code>{value && typeof value === "string" ? value : json.replace(/\n */g, " ")}</code>;
 }
 
 export function Json({ label, value }: { label: string; value: unknown }) {

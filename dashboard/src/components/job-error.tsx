@@ -1,10 +1,26 @@
 // A job's error with its stack trace.
+import { plural } from "../lib/format";
+import { parseTrace, type TraceSection } from "../lib/trace";
 import type { Job } from "../lib/types";
 import { Code } from "./code";
 
 type JobErrorProps = Partial<NonNullable<Job["last_error"]>>;
 
+function Section({ kind, entries, libraries }: TraceSection) {
+    if (kind !== "library") return <div class={kind}>{entries.join("\n")}</div>;
+    return (
+        <details class="muted">
+            <summary>
+                {plural(entries.length, "library frame")}
+                {libraries.size > 0 && `: ${[...libraries].join(", ")}`}
+            </summary>
+            {entries.join("\n")}
+        </details>
+    );
+}
+
 export function JobError({ class: errorClass, message, location, trace }: JobErrorProps) {
+    const short = parseTrace(trace ?? "", location ?? "");
     return (
         <div class="job-error">
             {(errorClass || message) && (
@@ -18,8 +34,8 @@ export function JobError({ class: errorClass, message, location, trace }: JobErr
                     {message}
                 </p>
             )}
-            {location && <code class="muted">at {location}</code>}
-            {trace && <Code label="Stack trace">{trace}</Code>}
+            {location && <code title={location}>at {short.location}</code>}
+            {trace && <Code label="Stack trace">{short.sections.map(Section)}</Code>}
         </div>
     );
 }

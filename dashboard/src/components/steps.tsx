@@ -58,7 +58,8 @@ function RetryDialog({ step, job, title }: { step: Step; job: Job; title: string
     return (
         <Dialog title={`Retry from ${title}?`} submitLabel="Retry" destructive onSubmit={retry}>
             <p>
-                This step and those after it will run again. Earlier steps will not, even if a later one has undone them, as a refund undoes a charge.
+                This step and those after it will run again. Earlier steps will not, even if a later
+                one has undone them, as a refund undoes a charge.
             </p>
         </Dialog>
     );
@@ -75,7 +76,10 @@ function StepEntry({ step, job }: { step: Step; job: Job }) {
                 <StateBadge state={state} />
                 {step.started_at && <Time at={step.started_at} />}
                 {job.state === "dead" && step.kind !== "signal" && (
-                    <DialogButton label="Retry from here" dialog={<RetryDialog step={step} job={job} title={title} />} />
+                    <DialogButton
+                        label="Retry from here"
+                        dialog={<RetryDialog step={step} job={job} title={title} />}
+                    />
                 )}
             </div>
             <p class="muted">

@@ -69,7 +69,12 @@ function AttemptEntry({
 }
 
 export function Timeline({ job }: { job: Job }) {
-    const { history, last_error: error } = job;
+    const { history, last_error } = job;
+    // A dead job's page begins with its last stack trace.
+    const error =
+        last_error && job.state === "dead"
+            ? { ...last_error, location: null, trace: null }
+            : last_error;
     // The summary of a recently completed job has only its last attempt.
     const isSummary =
         job.state === "done" && history.length < Math.min(job.attempt + job.releases, MAX_HISTORY);

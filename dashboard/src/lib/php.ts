@@ -58,8 +58,14 @@ function unserialize(bytes: string): unknown {
                 const isList = entries.every(([key], index) => key === String(index));
                 return isList ? entries.map(([, value]) => value) : Object.fromEntries(entries);
             }
-            case "O":
-                return { "@class": readString(':"', '":'), ...Object.fromEntries(readEntries()) };
+            case "O": {
+                const name = readString(':"', '":');
+                const fields = Object.fromEntries(readEntries());
+                // Laravel stores a reference in place of an Eloquent model.
+                return name === "Illuminate\\Contracts\\Database\\ModelIdentifier"
+                    ? `${fields.class}:${fields.id}`
+                    : { "@class": name, ...fields };
+            }
             case "C":
                 return { "@class": readString(':"', '":'), data: readString(":{", "}") };
             case "r":

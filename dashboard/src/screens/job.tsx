@@ -1,10 +1,11 @@
 // One job: its steps, attempts, payload, result and properties.
-import { Ban, EyeOff, RefreshCcw, RotateCcw, Send, Trash2 } from "lucide-preact";
+import { Ban, EyeOff, OctagonX, RefreshCcw, RotateCcw, Send, Trash2 } from "lucide-preact";
 import { useMemo } from "preact/hooks";
 import { ActionButton, DialogButton } from "../components/action";
 import { StateBadge } from "../components/badge";
-import { Json } from "../components/code";
+import { Json, Value } from "../components/code";
 import { Dialog } from "../components/dialog";
+import { JobError } from "../components/job-error";
 import { JobProgress, shownState } from "../components/job-table";
 import { Card, PageHeader, Properties } from "../components/page";
 import { FlowProgress } from "../components/progress";
@@ -13,7 +14,7 @@ import { explainWaiting, SignalDialog, StepsCard } from "../components/steps";
 import { Tags } from "../components/tags";
 import { Time } from "../components/time";
 import { Timeline } from "../components/timeline";
-import { post } from "../lib/api";
+import { post, serverInfo } from "../lib/api";
 import { plural } from "../lib/format";
 import { phpProperties } from "../lib/php";
 import { usePoll } from "../lib/poll";
@@ -53,6 +54,20 @@ function CancelDialog({ job }: { job: Job }) {
             <p>
                 The job <strong>{job.display_name}</strong> will not run. If it is running, it will
                 be asked to stop.
+            </p>
+        </Dialog>
+    );
+}
+
+function StopDialog({ job }: { job: Job }) {
+    const stop = () =>
+        post(path`jobs/${job.id}/cancel`, { hard: true }).then(() => "Stopping the job.");
+    return (
+        <Dialog title="Stop this job now?" submitLabel="Stop job" destructive onSubmit={stop}>
+            <p>
+                The job <strong>{job.display_name}</strong> will be interrupted, killed if it
+                continues, and kept as cancelled. An inline worker or a framework's own worker, such
+                as queue:work, cannot kill it.
             </p>
         </Dialog>
     );
@@ -102,6 +117,14 @@ function Actions({ job, steps }: JobProps) {
                     variant="caution"
                     dialog={<CancelDialog job={job} />}
                 />
+                {job.state === "reserved" && (
+                    <DialogButton
+                        label="Stop now"
+                        icon={OctagonX}
+                        variant="caution"
+                        dialog={<StopDialog job={job} />}
+                    />
+                )}
             </>
         );
     }
@@ -125,15 +148,9 @@ function Actions({ job, steps }: JobProps) {
     );
 }
 
-function ValueCard({
-    title,
-    value,
-    error,
-}: {
-    title: string;
-    value: unknown;
-    error: string | null;
-}) {
+type ValueProps = { title: string; value: unknown; error: string | null };
+
+function ValueCard({ title, value, error }: ValueProps) {
     return (
         <Card title={title}>
             {error ? (
@@ -145,8 +162,14 @@ function ValueCard({
     );
 }
 
+/** Returns the arguments of a Python task by position and name. */
+function taskArguments({ payload }: Job) {
+    const { args, kwargs } = Object(payload);
+    return Array.isArray(args) && kwargs instanceof Object && { ...args, ...kwargs };
+}
+
 function UserData({ job }: { job: Job }) {
-    const properties = useMemo(() => phpProperties(job), [job.payload]);
+    const properties = useMemo(() => phpProperties(job) ?? taskArguments(job), [job.payload]);
     if (job.payload_hidden) {
         return (
             <Card title="Payload">
@@ -158,8 +181,22 @@ function UserData({ job }: { job: Job }) {
     }
     return (
         <>
-            {properties != null && <ValueCard title="Properties" value={properties} error={null} />}
-            <ValueCard title="Payload" value={job.payload} error={job.payload_error} />
+            {properties ? (
+                <Card title="Properties">
+                    <Properties
+                        entries={Object.entries(properties).map(([name, value]) => [
+                            name,
+                            <Value value={value} />,
+                        ])}
+                    />
+                    <details>
+                        <summary class="card-body muted">Raw payload</summary>
+                        <Json label="Payload as JSON" value={job.payload} />
+                    </details>
+                </Card>
+            ) : (
+                <ValueCard title="Payload" value={job.payload} error={job.payload_error} />
+            )}
             {(job.result !== null || job.result_error) && (
                 <ValueCard title="Result" value={job.result} error={job.result_error} />
             )}
@@ -169,6 +206,7 @@ function UserData({ job }: { job: Job }) {
 
 function Details({ job }: { job: Job }) {
     const { queue, group } = job;
+    const batch = serverInfo.value?.batches && /^batch:([\w-]{36})$/.exec(job.tags[0] ?? "")?.[1];
     return (
         <Card title="Details">
             <Properties
@@ -178,6 +216,7 @@ function Details({ job }: { job: Job }) {
                         "Parent",
                         job.parent_id && <a href={jobLink(job.parent_id)}>View parent job</a>,
                     ],
+                    ["Batch", batch && <a href={link(path`batches/${batch}`)}>View batch</a>],
                     ["Handler", `${job.name}@${job.version}`],
                     ["Group", group && <a href={link("jobs", { queue, group })}>{group}</a>],
                     ["Tags", job.tags.length > 0 && <Tags tags={job.tags} />],
@@ -212,40 +251,49 @@ function MapCard({ title, map }: { title: string; map: object | null }) {
 
 function Body({ job, steps }: JobProps) {
     return (
-        <div class="with-aside">
-            <div class="stack">
-                {job.cancel_requested && (
-                    <Notice tone="warning">This job has been asked to stop.</Notice>
-                )}
-                {job.state === "delayed" && steps?.waiting_for && (
-                    <Notice tone="info">{explainWaiting(steps.waiting_for)}</Notice>
-                )}
-                {job.progress && (
-                    <Card title="Progress">
-                        <div class="card-body">
-                            <JobProgress progress={job.progress} />
-                        </div>
-                    </Card>
-                )}
-                {steps && <StepsCard list={steps} job={job} />}
-                <Card title="Timeline">
-                    <Timeline job={job} />
+        <>
+            {job.cancel_requested && (
+                <Notice tone="warning">This job has been asked to stop.</Notice>
+            )}
+            {job.state === "delayed" && steps?.waiting_for && (
+                <Notice tone="info">{explainWaiting(steps.waiting_for)}</Notice>
+            )}
+            {job.state === "dead" && job.last_error && (
+                <Card title="Error">
+                    <div class="card-body">
+                        <JobError {...job.last_error} />
+                    </div>
                 </Card>
-            </div>
-            <div class="stack">
-                <UserData job={job} />
-                <Details job={job} />
-                {job.flow && (
-                    <Card title="Flow" aside={<a href={flowLink(job.flow.id)}>View flow</a>}>
-                        <div class="card-body">
-                            <FlowProgress flow={job.flow} />
-                        </div>
+            )}
+            <UserData job={job} />
+            <div class="with-aside">
+                <div class="stack">
+                    {job.progress && (
+                        <Card title="Progress">
+                            <div class="card-body">
+                                <JobProgress progress={job.progress} />
+                            </div>
+                        </Card>
+                    )}
+                    {steps && <StepsCard list={steps} job={job} />}
+                    <Card title="Timeline">
+                        <Timeline job={job} />
                     </Card>
-                )}
-                <MapCard title="Options" map={job.options} />
-                <MapCard title="Context" map={job.context} />
+                </div>
+                <div class="stack">
+                    <Details job={job} />
+                    {job.flow && (
+                        <Card title="Flow" aside={<a href={flowLink(job.flow.id)}>View flow</a>}>
+                            <div class="card-body">
+                                <FlowProgress flow={job.flow} />
+                            </div>
+                        </Card>
+                    )}
+                    <MapCard title="Options" map={job.options} />
+                    <MapCard title="Context" map={job.context} />
+                </div>
             </div>
-        </div>
+        </>
     );
 }
 

@@ -3,14 +3,16 @@ import { MetricsCharts, periodStats, PeriodTabs, useOverview } from "../componen
 import { Card, PageHeader, Stats, type Stat } from "../components/page";
 import { QueueTable } from "../components/queue-table";
 import { SampleStatus } from "../components/sample";
-import { Loaded, Loading, Notice } from "../components/states";
+import { Loaded, Loading } from "../components/states";
 import { compact, duration } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link } from "../lib/router";
 import type { Overview, QueueList, WorkerList } from "../lib/types";
+import { RunningJobs } from "./workers";
 
+const JOBS_SHOWN = 5;
 const QUEUES_SHOWN = 8;
-const WORKERS_INTERVAL_MS = 10_000;
+const WORKERS_INTERVAL_MS = 5000;
 
 function currentStats({ totals }: Overview): Stat[] {
     const oldest = totals.oldest_ready_age;
@@ -31,14 +33,19 @@ function currentStats({ totals }: Overview): Stat[] {
     ];
 }
 
-/** Mounted only while jobs are ready, so that an idle store is not asked for its workers. */
-function NoWorkersNotice() {
-    const workers = usePoll<WorkerList>("workers", { limit: 1 }, WORKERS_INTERVAL_MS);
-    if (workers.data?.total !== 0) return null;
+/** Workers report the jobs that were running at their last heartbeat. */
+function LongestRunning() {
+    const { data } = usePoll<WorkerList>("workers", { limit: 200 }, WORKERS_INTERVAL_MS);
+    const jobs = (data?.workers ?? [])
+        .flatMap((worker) => worker.jobs.filter((job) => job.started_at))
+        .sort((a, b) => a.started_at!.localeCompare(b.started_at!));
+    if (jobs.length === 0) return null;
     return (
-        <Notice tone="warning" title="No workers are running.">
-            Jobs will wait until a worker starts.
-        </Notice>
+        <Card title="Longest running jobs" aside={<a href={link("workers")}>View workers</a>}>
+            <div class="card-body">
+                <RunningJobs jobs={jobs.slice(0, JOBS_SHOWN)} />
+            </div>
+        </Card>
     );
 }
 
@@ -59,8 +66,8 @@ export function OverviewScreen() {
                         <Loading />
                     ) : (
                         <>
-                            {data.totals.ready > 0 && <NoWorkersNotice />}
                             <Stats stats={[...periodStats(data), ...currentStats(data)]} />
+                            {data.totals.reserved > 0 && <LongestRunning />}
                             <MetricsCharts overview={data} />
                         </>
                     )

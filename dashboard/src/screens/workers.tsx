@@ -9,10 +9,9 @@ import { usePoll } from "../lib/poll";
 import { jobLink, queueLink, route } from "../lib/router";
 import type { Worker, WorkerList } from "../lib/types";
 
-function RunningJobs({ worker: { jobs, reserved } }: { worker: Worker }) {
+export function RunningJobs({ jobs, reserved }: { jobs: Worker["jobs"]; reserved?: number }) {
     // A worker's heartbeat omits short jobs, so an empty list does not mean that it is idle.
-    if (jobs.length === 0)
-        return <span class="muted">{reserved > 0 ? "None reported" : "Idle"}</span>;
+    if (jobs.length === 0) return <span class="muted">{reserved ? "None reported" : "Idle"}</span>;
     return (
         <ul class="lines">
             {jobs.map(({ id, name, started_at }) => (
@@ -52,7 +51,7 @@ const COLUMNS: Column<Worker>[] = [
                 </>
             )),
     },
-    { title: "Running jobs", kind: "text", cell: (worker) => <RunningJobs worker={worker} /> },
+    { title: "Running jobs", kind: "text", cell: (worker) => <RunningJobs {...worker} /> },
     { title: "Reserved", kind: "number", cell: ({ reserved }) => <Count value={reserved} /> },
     {
         title: "Processes",

@@ -3,6 +3,7 @@
 
     fail       raise an error with this message, unless the file named by `unless` exists
     hold       report progress with this note, and run until the job is cancelled
+    hang       never return, and never ask whether the job is cancelled
     crash      kill the process
     steps      run a step and a child job, and return the value of the signal "approved"
     result     return this value
@@ -30,6 +31,8 @@ def handle(job: Job, payload):
         call_service(payload["fail"])
     if "crash" in payload:
         os.kill(os.getpid(), signal.SIGKILL)
+    while "hang" in payload:
+        time.sleep(1)
     if "hold" in payload:
         job.progress(40, payload["hold"])
         while not job.is_cancelled() and not job.is_stopping():
