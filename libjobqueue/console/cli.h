@@ -9,6 +9,7 @@
 #ifndef JOBQ_CONSOLE_CLI_H
 #define JOBQ_CONSOLE_CLI_H
 
+#include <jobqueue/filter.h>
 #include <jobqueue/sys/console.h>
 #include <jobqueue/sys/fields.h>
 #include <stdio.h>
@@ -36,15 +37,16 @@ typedef struct {
 /* The options from options.c, named as on the command line. `args` are the positional arguments,
  * and `source` is the value of --exec, --bootstrap or --app. */
 typedef struct {
-    const char *dsn, *queue, *name, *reason, *group, *after, *source, *completion, *signal_key,
-        *step;
+    const char *dsn, *name, *group, *after, *source, *completion, *signal_key, *step;
     jobq__arg_list queues, contexts, args;
-    int64_t limit, older_than_ms, max_age_ms; /* the durations are -1 if not given */
-    int64_t watch_ms;                         /* 0: not given */
-    int64_t ttl_ms;                           /* 0: none */
-    int64_t minutes;                          /* 0: not given */
-    int64_t wait_ms;                          /* -1: not given */
-    const char *state;
+    int64_t limit, max_age_ms; /* the duration is -1 if not given */
+    int64_t watch_ms;          /* 0: not given */
+    int64_t ttl_ms;            /* 0: none */
+    int64_t minutes;           /* 0: not given */
+    int64_t wait_ms;           /* -1: not given */
+    jobq_filter filter;
+    bool has_filter;  /* an option other than --state has set a member of `filter` */
+    bool has_min_age; /* --older-than or --hours was given, perhaps as 0 */
     bool json, quiet, no_color, help, all, dry_run, man, raw, hard, force, reload;
     bool remove, fresh;
     bool pause_schedule, resume_schedule, run_schedule;

@@ -9,8 +9,13 @@
 
 #include "util/str.h"
 
-static const char dead_job_exit_codes[] =
+static const char action_exit_codes[] =
     "0 success, 1 no job matched, or some jobs were skipped or not found";
+
+enum {
+    ACTION_OPTIONS = JOBQ__OPTS_STATE | JOBQ__OPTS_FILTER | JOBQ__OPTS_ALL_JOBS |
+                     JOBQ__OPTS_DRY_RUN | JOBQ__OPTS_FORCE
+};
 
 static const jobq__command commands[] = {
     {
@@ -67,11 +72,13 @@ static const jobq__command commands[] = {
     },
     {
         .name = "jobs",
-        .arguments = "QUEUE|FLOW",
-        .summary = "list a queue's jobs in one state, or the members of a flow",
-        .details = "A queue's jobs are listed in execution order. FLOW is the id of a flow.",
-        .options = JOBQ__OPTS_STATE | JOBQ__OPTS_PAGE,
-        .min_args = 1,
+        .arguments = "[QUEUE|FLOW]",
+        .summary = "list the jobs that match a filter, or the members of a flow",
+        .details =
+            "Jobs of all states are listed by default, but QUEUE without a filter lists that "
+            "queue's ready jobs, in execution order. FLOW is the id of a flow, whose members "
+            "also have the states waiting (for other members), skipped and deleted.",
+        .options = JOBQ__OPTS_STATE | JOBQ__OPTS_FILTER | JOBQ__OPTS_PAGE,
         .max_args = 1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = "0 success, 1 no jobs found",
@@ -117,24 +124,28 @@ static const jobq__command commands[] = {
     {
         .name = "retry",
         .arguments = "[ID...|all]",
-        .summary = "requeue dead jobs and reset their attempt counters",
-        .details = "Cancelled jobs are retried only by id or with --reason=cancelled.",
-        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_ALL_DEAD | JOBQ__OPTS_DRY_RUN | JOBQ__OPTS_FRESH,
+        .summary = "requeue dead jobs, or run delayed jobs now",
+        .details = "A filter selects dead jobs, whose attempt counters are reset, unless it has "
+                   "--state=delayed. Cancelled jobs are retried only by id or with "
+                   "--reason=cancelled.",
+        .options = ACTION_OPTIONS | JOBQ__OPTS_FRESH,
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .exit_codes = dead_job_exit_codes,
+        .exit_codes = action_exit_codes,
         .run = jobq__cmd_retry,
     },
     {
         .name = "forget",
         .aliases = {"queue:flush"},
         .arguments = "[ID...]",
-        .summary = "delete dead jobs, including cancelled ones",
-        .details = "The alias queue:flush implies --all.",
-        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_ALL_DEAD | JOBQ__OPTS_DRY_RUN | JOBQ__OPTS_HOURS,
+        .summary = "delete jobs that are not running",
+        .details =
+            "Without --state, a filter selects dead and cancelled jobs, and an id any "
+            "finished job or flow. No failure hooks run. The alias queue:flush implies --all.",
+        .options = ACTION_OPTIONS | JOBQ__OPTS_HOURS,
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .exit_codes = dead_job_exit_codes,
+        .exit_codes = action_exit_codes,
         .run = jobq__cmd_forget,
     },
     {
@@ -151,15 +162,15 @@ static const jobq__command commands[] = {
     },
     {
         .name = "cancel",
-        .arguments = "ID...",
+        .arguments = "[ID...]",
         .summary = "cancel waiting or running jobs",
-        .details = "A waiting job is marked dead. A running job is asked to stop, and counts as "
+        .details = "Without --state, a filter selects waiting jobs. A waiting job is marked dead, "
+                   "and its failure hook runs. A running job is asked to stop, and counts as "
                    "done if its handler still returns normally. Use --hard to interrupt it.",
-        .options = JOBQ__OPTS_HARD,
+        .options = ACTION_OPTIONS | JOBQ__OPTS_HARD,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .min_args = 1,
         .max_args = -1,
-        .exit_codes = "0 success, 1 an id did not match a waiting or running job",
+        .exit_codes = "0 success, 1 the filter or an id did not match a waiting or running job",
         .run = jobq__cmd_cancel,
     },
     {

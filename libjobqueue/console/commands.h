@@ -12,8 +12,8 @@ enum {
     JOBQ__OPTS_GLOBAL = 1 << 0, /* --dsn, --json, --quiet, --no-color, --help */
     JOBQ__OPTS_STATE = 1 << 1,
     JOBQ__OPTS_PAGE = 1 << 2,     /* --limit, --after */
-    JOBQ__OPTS_FILTER = 1 << 3,   /* --queue, --name, --reason, --older-than */
-    JOBQ__OPTS_ALL_DEAD = 1 << 4, /* --all, meaning all dead jobs */
+    JOBQ__OPTS_FILTER = 1 << 3,   /* the members of jobq_filter other than the state */
+    JOBQ__OPTS_ALL_JOBS = 1 << 4, /* --all, meaning no filter */
     JOBQ__OPTS_CONTEXT = 1 << 5,
     JOBQ__OPTS_WORK = 1 << 6,     /* --queue, --reload, --exec or its equivalent */
     JOBQ__OPTS_GENERATE = 1 << 7, /* --man and --completion, both hidden */

@@ -65,7 +65,8 @@ int jobq_console_main(const jobq_console *console, int argc, char *const *argv)
     cli.program = cli.binding.program ? cli.binding.program : "jobqueue";
     cli.program_file = argc > 0 ? argv[0] : NULL;
     cli.parsed.limit = 50;
-    cli.parsed.older_than_ms = cli.parsed.max_age_ms = cli.parsed.wait_ms = -1;
+    cli.parsed.filter.size = sizeof(jobq_filter);
+    cli.parsed.max_age_ms = cli.parsed.wait_ms = -1;
     jobq__terminal_detect(&cli.terminal, /* no_color */ false);
     code = jobq__cli_parse(&cli, argc, argv);
     if (code == 0) {

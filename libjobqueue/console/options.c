@@ -86,9 +86,30 @@ static int set_seconds(jobq__cli *cli, const cli_option *option, const char *val
     return set_time(cli, option, value, "seconds", 1000);
 }
 
-static int set_hours(jobq__cli *cli, const cli_option *option, const char *value)
+/* Ignoring the first of two values would select other jobs than the user meant. */
+static int set_filter(jobq__cli *cli, const cli_option *option, const char *value)
 {
-    return set_time(cli, option, value, "hours", 3600000);
+    if (*(const char **)option_field(cli, option))
+        return jobq__cli_usage(cli, "option --%s may be given only once", option->name);
+    cli->parsed.has_filter |= option->group == JOBQ__OPTS_FILTER;
+    return set_string(cli, option, value);
+}
+
+static int set_min_age(jobq__cli *cli, const cli_option *option, const char *value)
+{
+    cli->parsed.has_filter = cli->parsed.has_min_age = true;
+    return option->group == JOBQ__OPTS_HOURS ? set_time(cli, option, value, "hours", 3600000)
+                                             : set_seconds(cli, option, value);
+}
+
+static int set_max_age(jobq__cli *cli, const cli_option *option, const char *value)
+{
+    const int code = set_seconds(cli, option, value);
+
+    cli->parsed.has_filter = true;
+    return code || cli->parsed.filter.newer_than_ms
+               ? code
+               : jobq__cli_usage(cli, "option --%s must be more than 0 seconds", option->name);
 }
 
 static int set_watch(jobq__cli *cli, const cli_option *option, const char *value)
@@ -130,24 +151,31 @@ static int add_list(jobq__cli *cli, const cli_option *option, const char *value)
 #define FIELD(member) offsetof(jobq__cli_args, member)
 static const cli_option options[] = {
     {"state", "STATE",
-     "ready (default), delayed, blocked, reserved, done or dead; for a flow also "
-     "waiting, skipped or deleted (default: all)",
-     JOBQ__OPTS_STATE, FIELD(state), set_string},
-    {"group", "GROUP", "with --state=blocked: only jobs of this group", JOBQ__OPTS_STATE,
-     FIELD(group), set_string},
+     "ready, delayed, blocked, waiting (those three), reserved (running), done, dead or any",
+     JOBQ__OPTS_STATE, FIELD(filter.state), set_filter},
     {"limit", "N", "maximum number of jobs to list, 1 to 1000 (default 50)", JOBQ__OPTS_PAGE,
      FIELD(limit), set_limit},
     {"after", "CURSOR", "continue from the cursor printed with the previous page", JOBQ__OPTS_PAGE,
      FIELD(after), set_string},
-    {"queue", "QUEUE", "only jobs in this queue", JOBQ__OPTS_FILTER, FIELD(queue), set_string},
-    {"name", "NAME", "only jobs with this name", JOBQ__OPTS_FILTER, FIELD(name), set_string},
-    {"reason", "REASON", "only jobs with this reason, as shown by \"dead\", or any",
-     JOBQ__OPTS_FILTER, FIELD(reason), set_string},
-    {"older-than", "SECONDS", "only jobs that have been dead for at least this long",
-     JOBQ__OPTS_FILTER, FIELD(older_than_ms), set_seconds},
-    {"hours", "N", "like --older-than, in hours", JOBQ__OPTS_HOURS, FIELD(older_than_ms),
-     set_hours},
-    {"all", NULL, "select all dead jobs", JOBQ__OPTS_ALL_DEAD, FIELD(all), set_flag},
+    {"queue", "QUEUE", "only jobs in this queue", JOBQ__OPTS_FILTER, FIELD(filter.queue),
+     set_filter},
+    {"name", "NAME", "only jobs with this name", JOBQ__OPTS_FILTER, FIELD(filter.name), set_filter},
+    {"tag", "TAG", "only jobs with exactly this tag", JOBQ__OPTS_FILTER, FIELD(filter.tag),
+     set_filter},
+    {"group", "GROUP", "only jobs of this group", JOBQ__OPTS_FILTER, FIELD(filter.group),
+     set_filter},
+    {"reason", "REASON", "only dead jobs with this reason, as shown by \"dead\", or any",
+     JOBQ__OPTS_FILTER, FIELD(filter.reason), set_filter},
+    {"search", "TEXT",
+     "only jobs with this text in the id, name, group, tags, error, payload or result",
+     JOBQ__OPTS_FILTER, FIELD(filter.search), set_filter},
+    {"older-than", "SECONDS", "only jobs that were pushed, or if dead died, at least this long ago",
+     JOBQ__OPTS_FILTER, FIELD(filter.older_than_ms), set_min_age},
+    {"newer-than", "SECONDS", "the opposite of --older-than", JOBQ__OPTS_FILTER,
+     FIELD(filter.newer_than_ms), set_max_age},
+    {"hours", "N", "like --older-than, in hours", JOBQ__OPTS_HOURS, FIELD(filter.older_than_ms),
+     set_min_age},
+    {"all", NULL, "select jobs without a filter", JOBQ__OPTS_ALL_JOBS, FIELD(all), set_flag},
     {"dry-run", NULL, "show what would be done without changing anything", JOBQ__OPTS_DRY_RUN,
      FIELD(dry_run), set_flag},
     {"fresh", NULL, "discard the stored steps and signals, so that the job starts again",
@@ -386,11 +414,4 @@ const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *vie
 int jobq__option_apply(jobq__cli *cli, const jobq__option_view *view, const char *value)
 {
     return view->definition->set(cli, view->definition, value);
-}
-
-bool jobq__filter_make(const jobq__cli_args *parsed, jobq_filter *out)
-{
-    *out = (jobq_filter){sizeof(*out), parsed->queue, parsed->name, parsed->reason,
-                         parsed->older_than_ms > 0 ? parsed->older_than_ms : 0};
-    return parsed->queue || parsed->name || parsed->reason || parsed->older_than_ms >= 0;
 }

@@ -46,7 +46,5 @@ const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *vie
 /* Sets a console option. `value` is NULL if none was given. Returns 0, or prints an error and
  * returns the exit code. */
 int jobq__option_apply(jobq__cli *cli, const jobq__option_view *view, const char *value);
-/* Builds a job filter from the parsed options. Returns true if any filter option was given. */
-bool jobq__filter_make(const jobq__cli_args *parsed, jobq_filter *out);
 
 #endif

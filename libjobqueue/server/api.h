@@ -10,10 +10,10 @@
 
 #include "server/request.h"
 
-extern const jobq__route jobq__api_dead_routes[], jobq__api_doctor_routes[],
-    jobq__api_flow_routes[], jobq__api_job_routes[], jobq__api_name_routes[],
-    jobq__api_queue_routes[], jobq__api_schedule_routes[], jobq__api_status_routes[],
-    jobq__api_step_routes[];
+extern const jobq__route jobq__api_bulk_routes[], jobq__api_dead_routes[],
+    jobq__api_doctor_routes[], jobq__api_flow_routes[], jobq__api_job_routes[],
+    jobq__api_name_routes[], jobq__api_queue_routes[], jobq__api_schedule_routes[],
+    jobq__api_status_routes[], jobq__api_step_routes[];
 
 enum {
     JOBQ__API_BUDGET_MS = 100,  /* no further page of jobs is loaded after this time */

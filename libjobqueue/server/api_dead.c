@@ -1,25 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers that group dead jobs by their failure key (see search.h), and retry or delete such a
- * group. The parameter `until` is the time at which the newest counted job died. It keeps an action
- * from affecting jobs that have died since the user saw the count.
+ * The handler that groups dead jobs by their failure key (see jobqueue/filter.h).
  */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "server/background.h"
 #include "server/scan.h"
-#include "server/search.h"
 
-enum { NAME_SIZE = 256, REASON_SIZE = 32, IDS_PER_CALL = 100 };
-
-/* ---- groups ---------------------------------------------------------------------------------- */
+enum { NAME_SIZE = 256, REASON_SIZE = 32 };
 
 /* All fields but `count` describe the group's latest job. "" stands for a missing string. */
 typedef struct {
-    char key[JOBQ__FAILURE_KEY_SIZE];
-    char id[JOBQ_ID_SIZE], name[NAME_SIZE], queue[JOBQ__SCAN_QUEUE_SIZE], reason[REASON_SIZE];
+    char key[JOBQ_FAILURE_KEY_SIZE];
+    char id[JOBQ_ID_SIZE], name[NAME_SIZE], queue[JOBQ_SCAN_QUEUE_SIZE], reason[REASON_SIZE];
     char error_class[NAME_SIZE], error_message[JOBQ__API_MAX_MESSAGE + 1];
     int64_t died_at_ms, count;
 } dead_group;
@@ -53,10 +47,10 @@ static void describe_group(dead_group *group, const char *key, const jobq_info *
 /* Returns false if the job needs a new group and the table is full. */
 static bool count_job(group_table *table, const jobq_info *job)
 {
-    char key[JOBQ__FAILURE_KEY_SIZE];
+    char key[JOBQ_FAILURE_KEY_SIZE];
     size_t i = 0;
 
-    jobq__failure_key(job, key);
+    jobq_info_failure_key(job, key);
     while (i < table->count && strcmp(table->items[i].key, key) != 0)
         i++;
     if (i == JOBQ__API_MAX_ITEMS)
@@ -98,29 +92,32 @@ static void write_group(jobq__json *json, const dead_group *group)
 
 int jobq__api_write_dead_groups(jobq__request *request)
 {
-    jobq__scan scan = {.state = JOBQ_DEAD};
+    const jobq_filter filter = {.size = sizeof(filter),
+                                .state = "dead",
+                                .queue = jobq__request_string(request, "queue"),
+                                .reason = jobq__request_string(request, "reason")};
+    const jobq_scan_options options = jobq__api_scan_options(request, /* expected */ 0);
     group_table *table = calloc(1, sizeof(*table));
     const jobq_info *job;
-    char until[24] = "";
-    const int rc = table ? jobq__scan_start(&scan, request) : JOBQ_ENOMEM;
+    jobq_scan_result result;
+    jobq_scan *scan;
+    int rc = table ? jobq_scan_start(request->queue, &filter, &options, &scan) : JOBQ_ENOMEM;
 
     if (rc < 0) {
         free(table);
         return rc;
     }
-    while ((job = jobq__scan_current(&scan)) != NULL && count_job(table, job))
-        jobq__scan_advance(&scan);
-    if (table->count > 0 && !jobq__request_string(request, "after"))
-        snprintf(until, sizeof(until), "%" PRId64, table->items[0].died_at_ms);
-    write_optional(request->json, "until", until);
-
+    while ((job = jobq_scan_next(scan)) != NULL && count_job(table, job))
+        continue;
+    rc = jobq_scan_finish(scan, &result);
+    jobq__api_write_scan(request->json, &result);
     qsort(table->items, table->count, sizeof(table->items[0]), compare_groups);
     jobq__json_open(request->json, "groups", '[');
     for (size_t i = 0; i < table->count; i++)
         write_group(request->json, &table->items[i]);
     jobq__json_close(request->json, ']');
     free(table);
-    return jobq__scan_finish(&scan);
+    return rc;
 }
 
 static int list_groups(jobq__request *request)
@@ -132,90 +129,7 @@ static int list_groups(jobq__request *request)
     return jobq__api_write_dead_groups(request);
 }
 
-/* ---- bulk actions ---------------------------------------------------------------------------- */
-
-typedef struct {
-    bool retries;
-    char ids[IDS_PER_CALL][JOBQ_ID_SIZE]; /* selected, but not yet passed to the store */
-    size_t id_count;
-    int64_t affected, skipped;
-} bulk_action;
-
-static int apply_to_selected(jobq__request *request, bulk_action *bulk)
-{
-    const size_t n = bulk->id_count;
-    const char *ids[IDS_PER_CALL];
-    int results[IDS_PER_CALL];
-    int64_t affected;
-
-    if (n == 0)
-        return 0;
-    for (size_t i = 0; i < n; i++)
-        ids[i] = bulk->ids[i];
-    bulk->id_count = 0;
-    affected = bulk->retries
-                   ? jobq_queue_retry_dead_ids(request->queue, ids, n,
-                                               /* flags */ 0, results)
-                   : jobq_queue_delete_ids(request->queue, ids, n, JOBQ_STATE_BIT(JOBQ_DEAD),
-                                           /* dry_run */ false, results);
-    if (affected < 0)
-        return jobq__request_fail_library(request, (int)affected);
-    bulk->affected += affected;
-    /* JOBQ_ENOTFOUND is not counted, because another client has already handled that job. */
-    for (size_t i = 0; i < n; i++)
-        bulk->skipped += results[i] < 0 && results[i] != JOBQ_ENOTFOUND;
-    return 0;
-}
-
-static int update_group(jobq__request *request, bool retries)
-{
-    jobq__scan scan = {.state = JOBQ_DEAD};
-    bulk_action bulk = {.retries = retries};
-    const char *key = "", *until_text;
-    const jobq_info *job;
-    int64_t until_ms = 0;
-    int rc = 0, scan_rc;
-
-    if (jobq__request_required(request, "key", &key) < 0 ||
-        jobq__request_required(request, "until", &until_text) < 0 ||
-        jobq__request_int(request, "until", 0, INT64_MAX, &until_ms) < 0 ||
-        jobq__scan_start(&scan, request) < 0)
-        return JOBQ_EINVAL;
-    while (rc == 0 && (job = jobq__scan_current(&scan)) != NULL) {
-        if (jobq_info_number(job, JOBQ_INFO_DIED_AT_MS) <= until_ms &&
-            jobq__failure_key_matches(job, key))
-            copy_string(bulk.ids[bulk.id_count++], JOBQ_ID_SIZE,
-                        jobq_info_text(job, JOBQ_INFO_ID, NULL));
-        jobq__scan_advance(&scan);
-        if (bulk.id_count < IDS_PER_CALL)
-            continue;
-        rc = apply_to_selected(request, &bulk);
-        if (jobq__api_is_past(scan.deadline_ms))
-            break;
-    }
-    if (scan.error == 0 && rc == 0)
-        rc = apply_to_selected(request, &bulk);
-    jobq__json_int(request->json, "affected", bulk.affected);
-    jobq__json_int(request->json, "skipped", bulk.skipped);
-    scan_rc = jobq__scan_finish(&scan);
-    return rc < 0 ? rc : scan_rc;
-}
-
-static int retry_group(jobq__request *request)
-{
-    return update_group(request, /* retries */ true);
-}
-
-static int delete_group(jobq__request *request)
-{
-    return update_group(request, /* retries */ false);
-}
-
 const jobq__route jobq__api_dead_routes[] = {
     {"GET", "/api/dead/groups", .handle = list_groups},
-    {"POST", "/api/dead/retry", .handle = retry_group, .changes = true,
-     .parameters = "key, until, queue, reason, after"},
-    {"POST", "/api/dead/delete", .handle = delete_group, .changes = true,
-     .parameters = "key, until, queue, reason, after"},
     {0},
 };

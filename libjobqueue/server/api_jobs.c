@@ -9,9 +9,6 @@
 #include <string.h>
 
 #include "server/scan.h"
-#include "server/search.h"
-
-enum { MAX_SEARCH_BYTES = 256 };
 
 static void write_display_name(jobq__json *json, const jobq_info *job)
 {
@@ -107,51 +104,6 @@ void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
 /* ---- listing and searching ------------------------------------------------------------------- */
 
 typedef struct {
-    const char *text, *group, *failure_key, *signal; /* NULL matches any job */
-    int state;                                       /* a jobq_state or JOBQ__SCAN_ALL_STATES */
-    int limit;
-    jobq_reader *reader; /* NULL unless payloads are searched */
-} job_query;
-
-static int parse_query(jobq__request *request, job_query *query)
-{
-    const char *state_name = jobq__request_string(request, "state");
-    jobq_state state = JOBQ_DEAD;
-
-    *query = (job_query){.text = jobq__request_string(request, "search"),
-                         .group = jobq__request_string(request, "group"),
-                         .failure_key = jobq__request_string(request, "key"),
-                         .signal = jobq__request_string(request, "signal"),
-                         .limit = jobq__api_limit(request)};
-    if (query->limit < 0 || (state_name && jobq_state_parse(state_name, &state) < 0))
-        return JOBQ_EINVAL;
-    if (query->failure_key && state != JOBQ_DEAD)
-        return jobq__request_fail(request, 400, "invalid_argument",
-                                  "parameter \"key\" applies only to dead jobs");
-    if (query->text && strlen(query->text) > MAX_SEARCH_BYTES)
-        return jobq__request_fail(request, 400, "invalid_argument",
-                                  "parameter \"search\" must have at most %d bytes",
-                                  MAX_SEARCH_BYTES);
-    query->state = state_name || query->failure_key || jobq__request_string(request, "reason")
-                       ? (int)state
-                       : JOBQ__SCAN_ALL_STATES;
-    if (query->signal && query->state == JOBQ__SCAN_ALL_STATES)
-        query->state = JOBQ_DELAYED;
-    return 0;
-}
-
-static bool query_matches(const job_query *query, const jobq_info *job)
-{
-    const char *group = jobq_info_text(job, JOBQ_INFO_GROUP, NULL);
-
-    if (query->group && (!group || strcmp(group, query->group) != 0))
-        return false;
-    if (query->failure_key && !jobq__failure_key_matches(job, query->failure_key))
-        return false;
-    return !query->text || jobq__search_matches(job, query->text, query->reader);
-}
-
-typedef struct {
     const char *text;
     bool matches; /* the last suspended step */
 } signal_search;
@@ -165,8 +117,9 @@ static void match_wait(const jobq_step_info *info, void *user_data)
                           (strcmp(search->text, "*") == 0 || strstr(info->signals, search->text));
 }
 
-/* Reads the steps of a job that may be suspended. A store error fails the scan. */
-static bool waits_for_signal(jobq__scan *scan, const jobq_info *job, const char *text)
+/* Reads the steps of a job that may be suspended. A store error fails the request. */
+static bool waits_for_signal(jobq__request *request, const jobq_info *job, const char *text,
+                             int *error_out)
 {
     signal_search search = {.text = text};
     int rc;
@@ -174,10 +127,10 @@ static bool waits_for_signal(jobq__scan *scan, const jobq_info *job, const char 
     if (jobq_info_number(job, JOBQ_INFO_STATE) != JOBQ_DELAYED ||
         jobq_info_number(job, JOBQ_INFO_SUSPENSIONS) == 0)
         return false;
-    rc = jobq_queue_steps(scan->request->queue, jobq_info_text(job, JOBQ_INFO_ID, NULL), match_wait,
+    rc = jobq_queue_steps(request->queue, jobq_info_text(job, JOBQ_INFO_ID, NULL), match_wait,
                           &search);
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
-        scan->error = jobq__request_fail_library(scan->request, rc);
+        *error_out = jobq__request_fail_library(request, rc);
     return search.matches;
 }
 
@@ -193,62 +146,61 @@ static int list_job_with_id(jobq__request *request, const char *id)
     jobq__json_open(json, "jobs", '[');
     jobq__api_write_summary(json, job);
     jobq__json_close(json, ']');
-    jobq__json_int(json, "scanned", 1);
-    jobq__json_bool(json, "complete", true);
-    jobq__json_null(json, "next");
+    jobq__api_write_scan(json, &(jobq_scan_result){.scanned = 1});
     jobq_info_free(job);
     return 0;
 }
 
-static int list_matching_jobs(jobq__request *request, const job_query *query)
+/* The scan stops at the first match that does not fit, so that the last page has no `next`. */
+static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limit)
 {
-    jobq__scan scan = {.state = query->state, .group = query->group};
+    const char *signal = jobq__request_string(request, "signal");
     const jobq_info *job;
-    int count = 0, rc;
+    jobq_scan_result result;
+    int rc = 0, scan_rc;
 
-    /* The scan stops at the first match that does not fit, so that the last page has no `next`. */
-    if (!query->text && !query->failure_key && !query->group)
-        scan.expected = (size_t)query->limit + 1;
-    scan.reason = query->state == JOBQ__SCAN_ALL_STATES ? "any" : NULL;
-    /* A search must not miss a job that has just been pushed. */
-    scan.may_use_sample = !query->text && !query->group && !query->signal;
-    if ((rc = jobq__scan_start(&scan, request)) < 0)
-        return rc;
     jobq__json_open(request->json, "jobs", '[');
-    for (; (job = jobq__scan_current(&scan)) != NULL; jobq__scan_advance(&scan)) {
-        const jobq_info *summary = jobq__scan_summary(&scan, job);
-
-        if (!query_matches(query, job) || (summary && query_matches(query, summary)))
+    while (rc == 0 && (job = jobq_scan_next(scan)) != NULL) {
+        if (signal && !waits_for_signal(request, job, signal, &rc))
             continue;
-        if (query->signal && !waits_for_signal(&scan, job, query->signal))
-            continue;
-        if (count++ == query->limit)
+        if (limit-- == 0)
             break;
         jobq__api_write_summary(request->json, job);
     }
     jobq__json_close(request->json, ']');
-    return jobq__scan_finish(&scan);
+    scan_rc = jobq_scan_finish(scan, &result);
+    jobq__api_write_scan(request->json, &result);
+    return rc < 0 ? rc : scan_rc;
+}
+
+/* A search must not miss a job that was pushed after the last sample. */
+static bool is_search(const jobq_filter *filter)
+{
+    return filter->search || filter->name || filter->tag || filter->group || filter->key;
 }
 
 static int list_jobs(jobq__request *request)
 {
-    job_query query;
-    int rc = parse_query(request, &query);
+    const char *signal = jobq__request_string(request, "signal");
+    const int limit = jobq__api_limit(request);
+    jobq_scan_options options = jobq__api_scan_options(request, (size_t)limit + 1);
+    int64_t sampled_at_ms;
+    jobq_filter filter;
+    jobq_scan *scan;
+    int rc;
 
-    if (rc < 0)
+    if (limit < 0 || jobq__api_read_filter(request, &filter) < 0)
+        return JOBQ_EINVAL;
+    if (filter.search && !options.after &&
+        (rc = list_job_with_id(request, filter.search)) != JOBQ_ENOTFOUND)
         return rc;
-    if (query.text && !jobq__request_string(request, "after") &&
-        (rc = list_job_with_id(request, query.text)) != JOBQ_ENOTFOUND)
-        return rc;
-    /* Searching hidden payloads would reveal them one character at a time. */
-    if (query.text && !request->server->options.hide_payloads) {
-        query.reader = jobq_reader_new();
-        if (!query.reader)
-            return JOBQ_ENOMEM;
-    }
-    rc = list_matching_jobs(request, &query);
-    jobq_reader_free(query.reader);
-    return rc;
+    if (signal && !filter.state)
+        filter.state = "delayed";
+    if (!signal && !is_search(&filter) &&
+        (sampled_at_ms = jobq__api_use_sample(request, &filter, &options)) != 0)
+        jobq__json_time(request->json, "sampled_at", sampled_at_ms);
+    rc = jobq_scan_start(request->queue, &filter, &options, &scan);
+    return rc < 0 ? rc : write_matching_jobs(request, scan, limit);
 }
 
 /* ---- one job --------------------------------------------------------------------------------- */

@@ -67,54 +67,57 @@ static int add_job(newest_jobs *list, const jobq_info *job)
 }
 
 /* These states are listed newest first, and for all queues together. */
-static int add_finished(jobq__scan *scan, newest_jobs *list)
+static int add_finished(jobq_scan *scan, newest_jobs *list)
 {
     const jobq_info *job;
     int rc = 0;
 
-    for (size_t i = 0; i < list->limit && rc == 0 && (job = jobq__scan_current(scan)); i++) {
+    for (size_t i = 0; i < list->limit && rc == 0 && (job = jobq_scan_next(scan)); i++)
         rc = add_job(list, job);
-        jobq__scan_advance(scan);
-    }
     return rc;
 }
 
 /* A long queue must not use up the time of the others. */
-static int add_unfinished(jobq__scan *scan, newest_jobs *list)
+static int add_unfinished(jobq_scan *scan, newest_jobs *list)
 {
-    char queue[JOBQ__SCAN_QUEUE_SIZE] = "";
+    char previous[JOBQ_SCAN_QUEUE_SIZE] = "";
     const jobq_info *job;
     int count = 0, rc = 0;
 
-    while (rc == 0 && (job = jobq__scan_current(scan)) != NULL) {
-        count = strcmp(queue, scan->queue) == 0 ? count + 1 : 1;
-        memcpy(queue, scan->queue, sizeof(queue));
+    while (rc == 0 && (job = jobq_scan_next(scan)) != NULL) {
+        const char *queue = jobq_info_text(job, JOBQ_INFO_QUEUE, NULL);
+
+        count = strcmp(previous, queue) == 0 ? count + 1 : 1;
+        snprintf(previous, sizeof(previous), "%s", queue);
         if (count > JOBS_PER_LISTING) {
             list->is_complete = false;
-            jobq__scan_skip_queue(scan);
+            jobq_scan_skip_queue(scan);
             continue;
         }
         rc = add_job(list, job);
-        jobq__scan_advance(scan);
     }
-    list->is_complete &= scan->is_complete && !scan->sampled_at_ms;
     return rc;
 }
 
 static int add_state(jobq__request *request, newest_jobs *list, jobq_state state)
 {
     const bool is_finished = state == JOBQ_DONE || state == JOBQ_DEAD;
-    jobq__scan scan = {.state = (int)state,
-                       .reason = "any",
-                       .expected = is_finished ? list->limit : 0,
-                       .may_use_sample = true};
-    int rc = jobq__scan_start(&scan, request);
+    const jobq_filter filter = {.size = sizeof(filter),
+                                .queue = jobq__request_string(request, "queue"),
+                                .state = jobq_state_name(state),
+                                .reason = state == JOBQ_DEAD ? "any" : NULL};
+    jobq_scan_options options = jobq__api_scan_options(request, is_finished ? list->limit : 0);
+    const bool is_sampled = jobq__api_use_sample(request, &filter, &options) != 0;
+    jobq_scan_result result;
+    jobq_scan *scan;
+    int scan_rc, rc = jobq_scan_start(request->queue, &filter, &options, &scan);
 
     if (rc < 0)
         return rc;
-    rc = is_finished ? add_finished(&scan, list) : add_unfinished(&scan, list);
-    jobq__scan_free(&scan);
-    return rc < 0 ? rc : scan.error;
+    rc = is_finished ? add_finished(scan, list) : add_unfinished(scan, list);
+    scan_rc = jobq_scan_finish(scan, &result);
+    list->is_complete &= is_finished || (!*result.next && !is_sampled);
+    return rc < 0 ? rc : scan_rc;
 }
 
 int jobq__api_list_newest(jobq__request *request)

@@ -11,7 +11,7 @@ static const jobq__route *const tables[] = {
     jobq__api_status_routes, jobq__api_queue_routes,  jobq__api_job_routes,
     jobq__api_name_routes,   jobq__api_dead_routes,   jobq__api_schedule_routes,
     jobq__api_flow_routes,   jobq__api_doctor_routes, jobq__overview_routes,
-    jobq__prometheus_routes, jobq__api_step_routes,
+    jobq__prometheus_routes, jobq__api_step_routes,   jobq__api_bulk_routes,
 };
 
 const jobq__route *jobq__routes_at(size_t i)

@@ -84,11 +84,10 @@ static zend_result read_argument(call *c, const jobq_parameter *p, uint32_t posi
     out->is_set = true;
     switch (p->type) {
     case JOBQ_ARGUMENT_STATE:
-        if (Z_TYPE_P(value) != IS_OBJECT || Z_OBJCE_P(value) != php_jobq_ce_state) {
-            return reject_type(position, "JobQueue\\State", value);
+        if (Z_TYPE_P(value) == IS_OBJECT && Z_OBJCE_P(value) == php_jobq_ce_state) {
+            value = zend_enum_fetch_case_value(Z_OBJ_P(value));
         }
-        out->string = Z_STRVAL_P(zend_enum_fetch_case_value(Z_OBJ_P(value)));
-        return SUCCESS;
+        return read_string(p, position, value, out);
     case JOBQ_ARGUMENT_KEY:
         if (Z_TYPE_P(value) == IS_LONG) {
             convert_to_string(value);

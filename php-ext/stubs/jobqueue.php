@@ -1155,14 +1155,22 @@ final class Queue implements QueueInterface
     public function wait(string $id, \DateInterval|int|float $timeout): mixed {}
 
     /**
-     * Returns a page of the jobs of one queue in one state, in the order in which they will run.
+     * Returns a page of the jobs that match a filter: every argument that is not null. They are listed by state, dead and done jobs
+     * newest first, and waiting jobs in the order in which they will run. The call may read all jobs of the selected queues and states.
      *
+     * @param State|string|null $state also "waiting" (ready, delayed or blocked) or "any". Recently completed jobs are listed as done even
+     *     if they were not retained, but then have no payload. State::Dead leaves out cancelled jobs unless there is a $reason.
+     * @param string|null $name with or without the prefix of a framework
+     * @param string|null $tag a whole tag
+     * @param string|null $reason why the job is dead (attempts_exhausted, timed_out, cancelled, ...), or "any"
+     * @param string|null $search text in the id, name, group, tags, last error, payload or result; ignores the case of ASCII letters
+     * @param \DateInterval|int|float|null $olderThan seconds since the job was pushed, or since a dead job died; likewise $newerThan
      * @param int $limit 1 to 1000
      * @param string|null $after the cursor of the last job on the previous page
      * @return array
      * @phpstan-return list<JobInfo>
      */
-    public function jobs(string $queue, State $state, int $limit = 50, ?string $after = null): array {}
+    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null): array {}
 
     /**
      * Returns a page of dead jobs, newest first. Cancelled jobs need the $reason "cancelled" or "any".
@@ -1175,28 +1183,39 @@ final class Queue implements QueueInterface
     public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array {}
 
     /**
-     * Requeues dead jobs, selected by id or by filter, and resets their counters. Cancelled jobs
-     * need their own ids, or the $reason "cancelled" or "any".
+     * Cancels the jobs that match a filter (see jobs()), each like cancel(), and returns their number. Running jobs need the $state
+     * "reserved" or "any". Jobs that are pushed meanwhile are left alone, and an interrupted call can be repeated.
+     *
+     * @param bool $all needed when no filter is given
+     * @param bool $dryRun only count the jobs
+     */
+    public function cancelAll(?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
+
+    /**
+     * Requeues dead jobs and resets their counters, or makes delayed jobs due now. A filter (see jobs()) selects dead jobs unless $state
+     * is State::Delayed. Ids can be combined only with $state. Cancelled jobs need their own ids, or the $reason "cancelled" or "any".
      *
      * @param array|string|null $ids one id or a non-empty list of ids; the id of a flow stands for its dead jobs
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
-     * @param bool $dryRun only count the jobs; $queue, $name, $reason and $olderThan filter as in dead()
+     * @param bool $dryRun only count the jobs
      * @param bool $fresh discard the stored steps and signals of the jobs, so that they start from the beginning
      * @param string|null $step with one id: run this step and those after it again
      * @return int the number of jobs requeued
      * @throws \ValueError if a job in $ids would only replay the failure of a step; a filter skips such jobs
-     * @throws NotFound if some ids do not belong to a retained dead job, after the others were retried
+     * @throws NotFound if some ids do not belong to a dead or delayed job, after the others were retried
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      */
-    public function retry(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int {}
+    public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int {}
 
     /**
-     * Deletes dead jobs, including cancelled ones, and returns their number. The arguments are as in retry().
+     * Deletes jobs without running failure hooks, and returns their number. The arguments are as in retry(). Without $state, a filter
+     * selects dead and cancelled jobs, and an id any finished job or flow.
      *
+     * @throws StoreException if some matching jobs are running, after the others were deleted
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
-    public function forget(array|string|null $ids = null, ?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, bool $all = false, bool $dryRun = false): int {}
+    public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false): int {}
 
     /**
      * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan

@@ -11,7 +11,7 @@ load helpers
     assert_usage_error 'empty name' pause mail,
     assert_usage_error 'queue must be' pause $'a\001'
     assert_usage_error 'unexpected argument "mail"' restart mail
-    assert_usage_error 'cancel needs ID...' cancel
+    assert_usage_error 'specify ids, a filter' cancel
     assert_usage_error 'clear needs QUEUE...' clear
     assert_usage_error 'needs --force' clear mail
 }

@@ -18,7 +18,7 @@ create_dead_jobs() {
     assert_usage_error 'not both' retry a --queue=b
     assert_usage_error 'specify ids, a filter' forget
     assert_usage_error 'not both' queue:flush a
-    assert_usage_error '"forget" does not accept --force' forget --force
+    assert_usage_error 'specify ids, a filter' forget --force
     assert_usage_error 'needs --older-than' prune --queue=a
     assert_usage_error 'unexpected argument "a"' queue:prune-failed a
 }

@@ -214,7 +214,6 @@ static void cancel_one(pool *p, jobq_state state)
 static void run_admin_operations(pool *p, int client_index)
 {
     unsigned seed = jobq_test_seed() + 200u + (unsigned)client_index;
-    int64_t skipped;
 
     while (!clients_should_stop(p)) {
         switch (rand_r(&seed) % 6) {
@@ -228,12 +227,13 @@ static void run_admin_operations(pool *p, int client_index)
             assert_ok(jobq_queue_clear(p->queue, "default", 7, NULL, NULL));
             break;
         case 3:
-            assert_ok(jobq_queue_delete_dead(p->queue, NULL, /* dry_run */ false, NULL, NULL));
+            assert_ok(jobq_queue_apply(p->queue, NULL,
+                                       &(jobq_action){.kind = JOBQ_ACTION_DELETE, .all = true}));
             break;
         default:
-            assert_ok(jobq_queue_retry_dead(
-                p->queue, &(jobq_filter){.size = sizeof(jobq_filter), .reason = "any"},
-                /* flags */ 0, &skipped, NULL, NULL));
+            assert_ok(jobq_queue_apply(p->queue,
+                                       &(jobq_filter){.size = sizeof(jobq_filter), .reason = "any"},
+                                       &(jobq_action){.kind = JOBQ_ACTION_RETRY}));
         }
         usleep(5000 + rand_r(&seed) % 10000);
     }

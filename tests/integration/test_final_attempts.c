@@ -35,7 +35,7 @@ static dead_summary summarize_dead(jobq_queue *queue, const pool *p, const char 
     jobq_list *list;
 
     do {
-        assert_ok(jobq_queue_dead(queue, NULL, 1000, next, &list));
+        assert_ok(jobq_queue_jobs(queue, "default", 7, JOBQ_DEAD, 1000, next, &list));
         for (size_t i = 0; i < jobq_list_count(list); i++)
             if (strcmp(jobq_info_text(jobq_list_get(list, i), JOBQ_INFO_NAME, NULL), name) == 0)
                 add_dead_job(p, jobq_list_get(list, i), name, &dead);

@@ -196,13 +196,13 @@ def test_dead_groups_and_bulk_actions(api: Api, queue: Queue) -> None:
     push_dead(queue, "ship", ValueError("card declined"), queue="other", unique="order-7")
     assert sorted(count_dead(api).values()) == [1, 1, 1, 3]
     assert list(count_dead(api, queue="other").values()) == [1]
-    counted = api.get("dead/groups")
-    group, until = counted["groups"][0], counted["until"]
+    group = api.get("dead/groups")["groups"][0]
+    until = api.post("bulk/delete", all=1, dry_run=1)["until"]
     assert sorted(api.job_ids(key=group["key"])) == sorted(orders)
     assert (group["display_name"], group["error_class"]) == ("pay", "ValueError")
 
     def apply(action: str, **query: Any) -> list[int]:
-        pages = api.pages(f"dead/{action}", "POST", until=until, **query)
+        pages = api.pages(f"bulk/{action}", "POST", until=until, **query)
         return [sum(page[count] for page in pages) for count in ("affected", "skipped")]
 
     time.sleep(0.01)  # the next job must not die in the same millisecond as the counted ones
@@ -212,8 +212,8 @@ def test_dead_groups_and_bulk_actions(api: Api, queue: Queue) -> None:
     assert sorted(api.job_ids(state="ready")) == sorted(orders)
 
     queue.push("ship", queue="other", unique="order-7")
-    assert apply("retry", key="all", queue="other") == [0, 1]
-    assert apply("delete", key="all") == [3, 0]
+    assert apply("retry", queue="other") == [0, 1]
+    assert apply("delete", all=1) == [3, 0]
     assert api.job_ids(state="dead") == [late]
 
 
@@ -332,6 +332,7 @@ def test_hidden_payloads_are_neither_sent_nor_searched(serve: Serve, queue: Queu
         assert reply.json["payload_hidden"] and "secret" not in reply.text
     assert "secret" not in str(api.pages("jobs"))
     assert api.job_ids(search="secret") == []
+    assert api.post("bulk/delete", state="any", search="secret", dry_run=1)["affected"] == 0
 
 
 def test_read_only_mode_refuses_every_action(serve: Serve, queue: Queue) -> None:
@@ -361,8 +362,8 @@ def test_invalid_parameters(api: Api, queue: Queue) -> None:
     for path in ("dead/groups", "workers", "schedules", "flows"):
         assert api.request("GET", path, after=b"\xff'").error == INVALID, path
     for path, query in (
-        ("dead/delete", {"key": "all"}),
-        ("dead/delete", {"until": 1}),
+        ("bulk/delete", {"state": "any"}),
+        ("bulk/delete", {"until": 1}),
         ("queues/{name}/capacity", {}),
         ("queues/{name}/capacity", {"value": -1}),
         ("queues/{name}/limit", {}),
@@ -402,7 +403,7 @@ def test_more_dead_groups_than_fit_into_a_reply(api: Api, queue: Queue) -> None:
     pages = api.pages("dead/groups", reason="cancelled")
     assert max(len(page["groups"]) for page in pages) <= 200
     assert list(count_dead(api, reason="cancelled").values()) == [1] * 250
-    pages = api.pages("dead/delete", "POST", reason="cancelled", key="all", until=pages[0]["until"])
+    pages = api.pages("bulk/delete", "POST", reason="cancelled")
     assert sum(page["affected"] for page in pages) == 250
 
 

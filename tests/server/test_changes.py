@@ -88,11 +88,10 @@ def test_a_mistyped_filter_does_not_widen_a_change(server, queue):
     queue.push("a", queue="x")
     queue.reserve("x").fail("no")
     queue.push("b", queue="x")
-    selection = f"key=all&until={server.get('/api/dead/groups')['until']}"
     for path, message in [
-        (f"/api/dead/delete?{selection}&queu=mail", "accepts key, until, queue, reason, after"),
-        (f"/api/dead/retry?{selection}&dry_run=1", 'unknown parameter "dry_run"'),
-        (f"/api/dead/delete?{selection}&queue=", '"queue" is empty'),
+        ("/api/bulk/delete?state=dead&queu=mail", "accepts queue, state, name, tag"),
+        ("/api/bulk/retry?state=dead&dryrun=1", 'unknown parameter "dryrun"'),
+        ("/api/bulk/delete?state=dead&queue=", '"queue" is empty'),
         ("/api/queues/x/clear?state=delayed", "accepts none"),
     ]:
         reply = server.request("POST", path)

@@ -280,7 +280,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function retryDead(string $id): bool
     {
         try {
-            return (bool) $this->native()->retry($id);
+            return (bool) $this->native()->retry($id, state: State::Dead);
         } catch (NotFound) {
             return false;
         }

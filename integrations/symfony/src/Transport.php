@@ -439,7 +439,7 @@ final class Transport implements
     {
         return $this->call(function () use ($id): bool {
             try {
-                return $this->store->retry($id) > 0;
+                return $this->store->retry($id, state: State::Dead) > 0;
             } catch (NotFound) {
                 return false;
             } catch (DuplicateJob | \ValueError $e) {

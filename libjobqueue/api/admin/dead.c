@@ -17,87 +17,12 @@
 
 enum { PAGE_LIMIT = 500 };
 
-static int check_reason(const char *name, uint8_t *reason_out)
-{
-    int reason = jobq__reason_parse(name);
-
-    if (!reason && strcmp(name, "any") != 0)
-        return jobq__error_invalid(
-            "reason",
-            "reason must be attempts_exhausted, timed_out, crashed, deadline_passed, expired, "
-            "undecodable, unknown_name, unsupported_version, failed_by_handler, not_retryable, "
-            "cancelled, released_too_often or any, got \"%.64s\"",
-            name);
-    *reason_out = (uint8_t)reason;
-    return 0;
-}
-
-/* Unless the filter names a reason, only a deletion includes the cancelled jobs. They would
- * otherwise outlast every pruning. */
-static int build_listing(const jobq_filter *f, size_t limit, bool deletes,
-                         jobq_list_params *listing)
-{
-    int rc;
-
-    *listing = (jobq_list_params){
-        .state = JOBQ_DEAD, .reason = deletes ? 0 : JOBQ_REASON_ANY_FAILURE, .limit = limit};
-    if (!f)
-        return 0;
-    if (f->size != sizeof(*f))
-        return jobq__error_set(JOBQ_EINVAL,
-                               "filter: size must be sizeof(jobq_filter) = %zu, got %zu",
-                               sizeof(*f), f->size);
-    if (f->older_than_ms < 0)
-        return jobq__error_invalid("older_than",
-                                   "older_than must be 0 or more seconds, got %lld ms",
-                                   (long long)f->older_than_ms);
-    listing->queue = jobq__slice_text(f->queue);
-    listing->name = jobq__slice_text(f->name);
-    listing->older_than_ms = f->older_than_ms;
-    rc = f->queue ? jobq__check_queue(f->queue, listing->queue.n) : 0;
-    if (rc == 0 && f->name)
-        rc = jobq__check_name(f->name, listing->name.n);
-    return rc < 0 || !f->reason ? rc : check_reason(f->reason, &listing->reason);
-}
-
-int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, const char *after,
-                    jobq_list **list_out)
-{
-    jobq_list_params listing;
-    int rc;
-
-    jobq__error_clear();
-    rc = build_listing(filter, limit, /* deletes */ false, &listing);
-    listing.after = jobq__slice_text(after);
-    return rc < 0 ? rc : jobq__list_load(queue, &listing, list_out);
-}
-
-/* ---- retrying and deleting ------------------------------------------------------------------- */
-
 typedef struct {
     jobq_queue *queue;
     jobq_update_dead_params update; /* without the ids */
     bool checks_steps;              /* see jobq__steps_check_retry */
-    int (*progress)(void *user_data, int64_t done);
-    void *user_data;
-    int64_t done, skipped;
-    char conflict_id[JOBQ_ID_SIZE]; /* the first job whose unique key was in use */
+    int64_t done;
 } bulk_action;
-
-int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter)
-{
-    jobq__error_clear();
-    if (has_ids && id_count == 0)
-        return jobq__error_set(JOBQ_EINVAL,
-                               "ids: the list is empty; omit it to select by a filter");
-    if (has_ids && has_filter)
-        return jobq__error_set(JOBQ_EINVAL, "specify either ids or a filter, not both");
-    if (!has_ids && !has_filter)
-        return jobq__error_set(
-            JOBQ_EINVAL,
-            "specify ids, a filter (queue, name, reason or age), or the option \"all\"");
-    return 0;
-}
 
 /* Applies the action to a page of ids in one store call, writing one code per id to `results`. */
 static int apply_to_ids(const bulk_action *bulk, const jobq_slice *ids, size_t n, int *results)
@@ -252,72 +177,4 @@ int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, size_t n, 
 {
     (void)queue, (void)ids, (void)n, (void)dry_run, (void)results;
     return jobq__error_set(JOBQ_EINVAL, "the store cannot run a delayed job now");
-}
-
-/* Pages run from newest to oldest, so a retried job that fails again is not visited twice. */
-static int apply_to_page(void *context, const jobq_batch *batch)
-{
-    bulk_action *bulk = context;
-    jobq_slice ids[PAGE_LIMIT];
-    int results[PAGE_LIMIT];
-    size_t n = 0;
-    int rc;
-
-    for (const jobq_record *r = batch->first; r && n < PAGE_LIMIT; r = r->next) {
-        rc = bulk->checks_steps ? jobq__steps_check_retry(bulk->queue->store, r->id, r) : 0;
-        if (rc == 0)
-            ids[n++] = r->id;
-        else if (rc == JOBQ_EINVAL)
-            bulk->skipped++;
-        else
-            return rc;
-    }
-    rc = apply_to_ids(bulk, ids, n, results);
-    for (size_t i = 0; i < n && rc == 0; i++) {
-        bulk->done += results[i] == 0;
-        /* A job is skipped if its unique key is in use (JOBQ_EEXISTS) or its retention has expired
-         * (JOBQ_ELIMIT). JOBQ_ENOTFOUND means that another client has already handled it. */
-        bulk->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
-        if (results[i] == JOBQ_EEXISTS && !bulk->conflict_id[0] &&
-            ids[i].n < sizeof(bulk->conflict_id))
-            memcpy(bulk->conflict_id, ids[i].p, ids[i].n);
-    }
-    return rc < 0 ? rc : jobq__report_progress(bulk->progress, bulk->user_data, bulk->done);
-}
-
-static int64_t update_by_filter(bulk_action bulk, const jobq_filter *filter, int64_t *skipped_out,
-                                int (*progress)(void *user_data, int64_t done), void *user_data)
-{
-    jobq_queue *queue = bulk.queue;
-    jobq_list_params listing;
-    int rc;
-
-    bulk.progress = progress;
-    bulk.user_data = user_data;
-    jobq__error_clear();
-    rc = build_listing(filter, PAGE_LIMIT, bulk.update.action == JOBQ_UPDATE_DEAD_DELETE, &listing);
-    listing.keys_only = true;
-    rc = rc < 0 ? rc : jobq__list_each_page(queue->store, listing, apply_to_page, &bulk);
-    if (rc < 0)
-        return jobq__count_if_failed(queue, rc);
-    if (skipped_out)
-        *skipped_out = bulk.skipped;
-    else if (bulk.conflict_id[0])
-        return jobq_queue_partial_error(queue, &(const char *){bulk.conflict_id}, 1,
-                                        &(int){JOBQ_EEXISTS});
-    jobq__error_clear();
-    return bulk.done;
-}
-
-int64_t jobq_queue_retry_dead(jobq_queue *queue, const jobq_filter *filter, unsigned flags,
-                              int64_t *skipped_out, int (*progress)(void *user_data, int64_t done),
-                              void *user_data)
-{
-    return update_by_filter(retry_with(queue, flags), filter, skipped_out, progress, user_data);
-}
-
-int64_t jobq_queue_delete_dead(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
-                               int (*progress)(void *user_data, int64_t done), void *user_data)
-{
-    return update_by_filter(deletion(queue, dry_run), filter, NULL, progress, user_data);
 }

@@ -354,24 +354,6 @@ int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state st
     return rc < 0 ? rc : jobq__list_load(queue, &l, list_out);
 }
 
-int jobq_queue_blocked(jobq_queue *queue, const char *name, size_t n, const char *group,
-                       size_t limit, const char *after, jobq_list **list_out)
-{
-    const jobq_list_params l = {.queue = jobq__slice(name, n),
-                                .group = jobq__slice_text(group),
-                                .state = JOBQ_BLOCKED,
-                                .limit = limit,
-                                .after = jobq__slice_text(after)};
-    int rc;
-
-    jobq__error_clear();
-    if (jobq__check_group(l.group.p, l.group.n) < 0)
-        return jobq__error_invalid("group", "group must be " JOBQ__GROUP_FORMAT ", got \"%.140s\"",
-                                   group);
-    rc = jobq__check_queue(name, n);
-    return rc < 0 ? rc : jobq__list_load(queue, &l, list_out);
-}
-
 size_t jobq_list_count(const jobq_list *list)
 {
     return list ? list->count : 0;

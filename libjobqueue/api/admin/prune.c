@@ -5,6 +5,8 @@
  */
 #include "api/admin/prune.h"
 
+#include <jobqueue/filter.h>
+
 #include "api/admin/list.h"
 #include "api/flows/flows.h"
 #include "core/job/failure_hook.h"
@@ -107,21 +109,19 @@ static int purge_expired(jobq_queue *queue)
     return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__flows_prune(queue->store));
 }
 
-int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
-                         int (*progress)(void *user_data, int64_t done), void *user_data)
+int jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, jobq_action *deletion)
 {
-    int64_t pruned;
+    const bool dry_run = deletion && deletion->dry_run;
     int rc;
 
     jobq__error_clear();
-    pruned = dry_run ? 0 : purge_expired(queue);
-    if (pruned == 0 && filter)
-        pruned = jobq_queue_delete_dead(queue, filter, dry_run, progress, user_data);
-    if (pruned < 0 || dry_run)
-        return pruned;
-    rc = jobq__count_if_failed(queue, prune_hook_jobs(queue->store, filter ? filter->queue : NULL));
-    if (rc < 0)
+    rc = dry_run ? 0 : purge_expired(queue);
+    if (rc == 0 && deletion)
+        rc = jobq_queue_apply(queue, filter, deletion);
+    if (rc < 0 || dry_run)
         return rc;
-    jobq__error_clear();
-    return pruned;
+    rc = jobq__count_if_failed(queue, prune_hook_jobs(queue->store, filter ? filter->queue : NULL));
+    if (rc == 0)
+        jobq__error_clear();
+    return rc;
 }

@@ -3,6 +3,7 @@
  * The administrative operations of jobqueue/sys/admin.h. Each calls the public API and emits one
  * value. Their table is at the end. The PHP stubs and jobqueue/_admin.py document the methods.
  */
+#include <jobqueue/filter.h>
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
 #include <string.h>
@@ -14,7 +15,7 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
-enum { MAX_FLOWS = 1000, MINUTES_PER_DAY = 1440 };
+enum { MAX_FLOWS = 1000, MAX_JOBS = 1000, MINUTES_PER_DAY = 1440 };
 
 /* One call of an operation. The arguments that it does not have are not set. */
 typedef struct {
@@ -24,7 +25,7 @@ typedef struct {
     bool has_error_properties;     /* the document belongs to an error */
     jobq_argument queue, name, id, ids, group, reason, state, key, after, options, step;
     jobq_argument limit, count, minutes, capacity, older_than, duration;
-    jobq_argument all, dry_run, fresh, hard;
+    jobq_argument tag, search, newer_than, all, dry_run, fresh, hard;
 } call;
 
 /* Expands to the two arguments, pointer and length, in which the public API takes a name. */
@@ -48,15 +49,6 @@ static int reply_found(call *c, int rc)
         return rc;
     jobq__emit_bool(c->out, NULL, rc >= 0);
     return 0;
-}
-
-/* Also frees the list. */
-static int reply_jobs(call *c, int rc, jobq_list *list)
-{
-    for (size_t i = 0; i < jobq_list_count(list); i++)
-        jobq__emit_job(c->out, NULL, jobq_list_get(list, i), /* payload_error */ NULL);
-    jobq_list_free(list);
-    return rc;
 }
 
 static void begin_map(call *c)
@@ -286,18 +278,6 @@ static int find_job(call *c)
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
-static int list_jobs(call *c)
-{
-    jobq_list *list = NULL;
-    jobq_state state;
-    int rc = jobq_state_parse(c->state.string, &state);
-
-    if (rc == 0)
-        rc = jobq_queue_jobs(c->handle, TEXT(c->queue), state, (size_t)c->limit.integer,
-                             c->after.string, &list);
-    return reply_jobs(c, rc, list);
-}
-
 static int cancel(call *c)
 {
     return reply_found(c, jobq_queue_cancel(c->handle, TEXT(c->id), c->hard.integer));
@@ -369,83 +349,120 @@ static int wait_for_end(call *c)
     return rc == JOBQ_ENOTFOUND ? fail_with_ids(c, &c->id.string, 1, &rc) : rc;
 }
 
-/* ---- dead jobs ------------------------------------------------------------------------------- */
+/* ---- sets of jobs ---------------------------------------------------------------------------- */
 
+/* In a filter, newer_than_ms = 0 would match every job instead of none. */
 static jobq_filter make_filter(const call *c)
 {
     return (jobq_filter){.size = sizeof(jobq_filter),
                          .queue = c->queue.string,
+                         .state = c->state.string,
                          .name = c->name.string,
+                         .tag = c->tag.string,
+                         .group = c->group.string,
                          .reason = c->reason.string,
-                         .older_than_ms = c->older_than.integer};
+                         .search = c->search.string,
+                         .older_than_ms = c->older_than.integer,
+                         .newer_than_ms = c->newer_than.is_set && !c->newer_than.integer
+                                              ? 1
+                                              : c->newer_than.integer};
+}
+
+static jobq_action make_action(const call *c, jobq_action_kind kind)
+{
+    static const char *const no_ids[1];
+
+    return (jobq_action){.kind = kind,
+                         .ids = c->ids.is_set && !c->ids.ids ? no_ids : c->ids.ids,
+                         .id_count = c->ids.id_count,
+                         .step = c->step.string,
+                         .all = c->all.integer || c->older_than.is_set,
+                         .dry_run = c->dry_run.integer,
+                         .fresh = c->fresh.integer,
+                         .hard = c->hard.integer};
+}
+
+static int list_jobs(call *c)
+{
+    const int64_t limit = c->limit.integer;
+    const jobq_filter filter = make_filter(c);
+    const jobq_scan_options options = {.after = c->after.string, .expected = (size_t)limit};
+    const jobq_info *job;
+    jobq_scan *scan;
+    int rc;
+
+    if (limit < 1 || limit > MAX_JOBS)
+        return jobq__error_invalid("limit", "limit must be 1 to %d, got %lld", MAX_JOBS,
+                                   (long long)limit);
+    if ((rc = jobq_scan_start(c->handle, &filter, &options, &scan)) < 0)
+        return rc;
+    for (int64_t i = 0; i < limit && (job = jobq_scan_next(scan)) != NULL; i++)
+        jobq__emit_job(c->out, NULL, job, /* payload_error */ NULL);
+    return jobq_scan_finish(scan, NULL);
 }
 
 static int list_dead(call *c)
 {
-    const jobq_filter filter = make_filter(c);
-    jobq_list *list = NULL;
-    const int rc =
-        jobq_queue_dead(c->handle, &filter, (size_t)c->limit.integer, c->after.string, &list);
-
-    return reply_jobs(c, rc, list);
+    c->state.string = "dead";
+    return list_jobs(c);
 }
 
-/* Fails if some ids could not be processed, after the others have been. */
-static int update_dead_by_id(call *c, bool retries, unsigned flags)
+/* Fails if some jobs could not be processed, after the others have been. */
+static int check_completion(call *c, const jobq_action *a)
 {
-    const char *const *ids = c->ids.ids;
-    const size_t n = c->ids.id_count;
-    int *results = jobq__zalloc((n + 1) * sizeof(*results));
     int rc;
 
-    if (!results)
-        return jobq__error_nomem();
-    rc = reply_count(
-        c, retries ? jobq_queue_retry_from_step(c->handle, ids, n, c->step.string, flags, results)
-                   : jobq_queue_delete_ids(c->handle, ids, n, JOBQ_STATE_BIT(JOBQ_DEAD),
-                                           c->dry_run.integer, results));
-    if (rc == 0 && (rc = jobq_queue_partial_error(c->handle, ids, n, results)) == JOBQ_ENOTFOUND)
-        fail_with_ids(c, ids, n, results);
-    jobq__free(results);
-    return rc;
+    if (*a->conflict_id)
+        return jobq_queue_partial_error(c->handle, &(const char *){a->conflict_id}, 1,
+                                        &(int){JOBQ_EEXISTS});
+    if (a->kind == JOBQ_ACTION_DELETE && a->skipped && !a->dry_run)
+        return jobq__error_set(
+            JOBQ_EBUSY,
+            "cannot delete %lld of %lld matching jobs, because they are running; "
+            "repeat the call when they have ended",
+            (long long)a->skipped, (long long)(a->skipped + a->affected));
+    rc = jobq_queue_partial_error(c->handle, a->ids, a->id_count, a->results);
+    return rc == JOBQ_ENOTFOUND ? fail_with_ids(c, a->ids, a->id_count, a->results) : rc;
 }
 
-static int update_dead(call *c, bool retries)
+static int apply(call *c, jobq_action_kind kind)
 {
     const jobq_filter filter = make_filter(c);
-    const bool dry_run = c->dry_run.integer;
-    const unsigned flags =
-        (dry_run ? JOBQ_RETRY_DRY_RUN : 0U) | (c->fresh.integer ? JOBQ_RETRY_FRESH : 0U);
-    const bool has_filter =
-        c->all.integer || filter.queue || filter.name || filter.reason || c->older_than.is_set;
-    const int rc = jobq_selection_check(c->ids.is_set, c->ids.id_count, has_filter);
+    jobq_action action = make_action(c, kind);
+    int rc;
 
-    if (rc < 0)
-        return rc;
-    if (c->ids.is_set || c->step.string)
-        return update_dead_by_id(c, retries, flags);
-    return reply_count(c, retries
-                              ? jobq_queue_retry_dead(c->handle, &filter, flags, NULL, NULL, NULL)
-                              : jobq_queue_delete_dead(c->handle, &filter, dry_run, NULL, NULL));
+    action.results = jobq__zalloc((action.id_count + 1) * sizeof(int));
+    rc = action.results ? jobq_queue_apply(c->handle, &filter, &action) : jobq__error_nomem();
+    rc = rc < 0 ? rc : check_completion(c, &action);
+    jobq__free(action.results);
+    return reply_count(c, rc < 0 ? rc : action.affected);
 }
 
-static int retry_dead(call *c)
+static int cancel_jobs(call *c)
 {
-    return update_dead(c, /* retries */ true);
+    return apply(c, JOBQ_ACTION_CANCEL);
 }
 
-static int delete_dead(call *c)
+static int retry_jobs(call *c)
 {
-    return update_dead(c, /* retries */ false);
+    return apply(c, JOBQ_ACTION_RETRY);
+}
+
+static int delete_jobs(call *c)
+{
+    return apply(c, JOBQ_ACTION_DELETE);
 }
 
 /* Dead jobs are deleted by age only if an age is given. */
 static int prune(call *c)
 {
     const jobq_filter filter = make_filter(c);
+    jobq_action deletion = make_action(c, JOBQ_ACTION_DELETE);
+    int rc = 0;
 
-    return reply_count(c, jobq_queue_prune(c->handle, c->older_than.is_set ? &filter : NULL,
-                                           c->dry_run.integer, /* progress */ NULL, NULL));
+    if (c->older_than.is_set || !deletion.dry_run)
+        rc = jobq_queue_prune(c->handle, &filter, c->older_than.is_set ? &deletion : NULL);
+    return reply_count(c, rc < 0 ? rc : deletion.affected);
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
@@ -603,8 +620,12 @@ typedef struct {
 #define FLAG(member) DEFAULT(member, BOOL, false)
 #define LIMIT DEFAULT(limit, INT, 50)
 #define PAGE LIMIT, NULLABLE(after, STRING)
-#define FILTER \
-    ANY_QUEUE, NULLABLE(name, STRING), NULLABLE(reason, STRING), NULLABLE(older_than, DURATION)
+#define STATE_FILTER ANY_QUEUE, NULLABLE(state, STATE)
+#define JOB_FILTER                                                                          \
+    NULLABLE(name, STRING), NULLABLE(tag, STRING), NULLABLE(group, STRING),                 \
+        NULLABLE(reason, STRING), NULLABLE(search, STRING), NULLABLE(older_than, DURATION), \
+        NULLABLE(newer_than, DURATION)
+#define ACTION STATE_FILTER, JOB_FILTER, FLAG(all), FLAG(dry_run)
 
 /* ONE emits one value, or nothing for null. MANY emits the items of a list. */
 typedef enum { ONE, MANY } cardinality;
@@ -636,15 +657,17 @@ static const jobq_operation operations[] = {
     {"set_capacity", set_capacity, ONE, {QUEUE, PARAMETER(capacity, "n", EXACT_INT, false, 0)}},
 
     {"find", find_job, ONE, {ID}},
-    {"jobs", list_jobs, MANY, {QUEUE, REQUIRED(state, STATE), PAGE}},
     {"cancel", cancel, ONE, {ID, FLAG(hard)}},
     {"steps", list_steps, MANY, {REQUIRED(id, STRING)}},
     {"wait", wait_for_end, ONE, {ID, PARAMETER(duration, "timeout", DURATION, false, 0)}},
 
-    {"dead", list_dead, MANY, {FILTER, PAGE}},
-    {"retry", retry_dead, ONE,
-     {NULLABLE(ids, IDS), FILTER, FLAG(all), FLAG(dry_run), FLAG(fresh), NULLABLE(step, STRING)}},
-    {"forget", delete_dead, ONE, {NULLABLE(ids, IDS), FILTER, FLAG(all), FLAG(dry_run)}},
+    {"jobs", list_jobs, MANY, {STATE_FILTER, PAGE, JOB_FILTER}},
+    {"dead", list_dead, MANY,
+     {ANY_QUEUE, NULLABLE(name, STRING), NULLABLE(reason, STRING), NULLABLE(older_than, DURATION),
+      PAGE}},
+    {"cancel_all", cancel_jobs, ONE, {ACTION, FLAG(hard)}},
+    {"retry", retry_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(fresh), NULLABLE(step, STRING)}},
+    {"forget", delete_jobs, ONE, {NULLABLE(ids, IDS), ACTION}},
     {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION)}},
 
     {"limit", set_limit, ONE, {QUEUE, NULLABLE(group, STRING), REQUIRED(options, OPTIONS)}},

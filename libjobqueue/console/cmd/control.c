@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The pause, resume, restart, cancel, signal and clear commands. They return once the store is
- * updated, without waiting for workers to react.
+ * The pause, resume, restart, signal and clear commands. They return once the store is updated,
+ * without waiting for workers to react.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/steps.h>
@@ -168,55 +168,6 @@ int jobq__cmd_restart(jobq__cli *cli)
         puts("restart requested: workers will finish their jobs; without --rolling-restart, their "
              "process manager must start them again");
     return JOBQ__EXIT_OK;
-}
-
-/* ---- cancel ---------------------------------------------------------------------------------- */
-
-typedef struct {
-    int64_t cancelled, requested, unknown;
-} cancel_totals;
-
-static int cancel_one(jobq__cli *cli, const char *id, cancel_totals *totals)
-{
-    const char *label = jobq__cli_sanitize(cli, id);
-    int rc = jobq_queue_cancel(cli->queue, id, strlen(id), cli->parsed.hard);
-
-    if (rc == JOBQ_ENOTFOUND) {
-        totals->unknown++;
-        jobq__cli_error(cli, "no waiting or running job with id \"%s\"", label);
-        return 0;
-    }
-    if (rc < 0)
-        return jobq__cli_fail(cli);
-    totals->cancelled += rc == JOBQ_CANCELLED;
-    totals->requested += rc == JOBQ_CANCEL_PENDING;
-    if (jobq__cli_prints_text(cli))
-        printf("%s: %s\n", label,
-               rc == JOBQ_CANCELLED ? "cancelled"
-               : cli->parsed.hard   ? "running, interruption requested"
-                                    : "running, cancellation requested");
-    return 0;
-}
-
-int jobq__cmd_cancel(jobq__cli *cli)
-{
-    const jobq__arg_list *args = &cli->parsed.args;
-    cancel_totals totals = {0};
-    int code = jobq__cli_open(cli);
-
-    for (size_t i = 0; i < args->count && code == 0; i++)
-        code = cancel_one(cli, args->items[i], &totals);
-    if (code)
-        return code;
-    if (jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_int(&j, "cancelled", totals.cancelled);
-        jobq__json_int(&j, "requested", totals.requested);
-        jobq__json_int(&j, "unknown", totals.unknown);
-        jobq__json_close(&j, '}');
-    }
-    return totals.unknown ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
 }
 
 /* ---- signal ---------------------------------------------------------------------------------- */

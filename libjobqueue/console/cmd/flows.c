@@ -129,7 +129,8 @@ static int print_page(jobq__cli *cli, const jobq_flow_members *members)
     else if (jobq__cli_prints_text(cli) && code == JOBQ__EXIT_OK)
         print_members(cli, members);
     else if (jobq__cli_prints_text(cli))
-        jobq__cli_notice(cli, "no members%s", parsed->state || parsed->after ? " match" : "");
+        jobq__cli_notice(cli, "no members%s",
+                         parsed->filter.state || parsed->after ? " match" : "");
     if (last && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "for the next page, use --after=%s", next);
     return code;
@@ -143,14 +144,15 @@ int jobq__flow_list_members(jobq__cli *cli, const char *id)
     int64_t after = -1;
     int code, rc;
 
-    if (parsed->group)
-        return jobq__cli_usage(cli, "--group needs a queue, not the id of a flow");
+    if (parsed->has_filter)
+        return jobq__cli_usage(cli, "the members of a flow can be filtered only by --state");
     if (parsed->after && !jobq__str_int(parsed->after, strlen(parsed->after), &after))
         return jobq__cli_usage(cli, "--after must be the position of a member, got \"%s\"",
                                jobq__cli_sanitize(cli, parsed->after));
     if ((code = jobq__cli_open(cli)) != 0)
         return code;
-    rc = jobq_queue_flow_members(cli->queue, id, strlen(id), parsed->state, after, limit, &members);
+    rc = jobq_queue_flow_members(cli->queue, id, strlen(id), parsed->filter.state, after, limit,
+                                 &members);
     if (rc < 0) {
         code = jobq__cli_fail(cli);
         /* Here JOBQ_EPAYLOAD means a damaged record, not invalid input. */

@@ -13,148 +13,166 @@
 
 /* ---- jobs, dead ------------------------------------------------------------------------------ */
 
-static void print_list_json(const jobq_list *list)
-{
-    jobq__json j = jobq__json_begin(stdout);
-
-    jobq__json_open(&j, "jobs", '[');
-    for (size_t i = 0; i < jobq_list_count(list); i++) {
-        jobq__json_open(&j, NULL, '{');
-        jobq__job_json(&j, jobq_list_get(list, i));
-        jobq__json_close(&j, '}');
-    }
-    jobq__json_close(&j, ']');
-    jobq__json_string(&j, "next", jobq_list_next(list));
-    jobq__json_close(&j, '}');
-}
-
 static const char *format_last_error(jobq__cli *cli, const jobq_info *info)
 {
     return jobq_info_number(info, JOBQ_INFO_SNOOZED) ? "snoozed: no matching handler yet"
                                                      : jobq__job_error_summary(cli, info);
 }
 
-static void print_dead(jobq__cli *cli, const jobq_list *list)
+/* The columns depend on the state, or are those for several states. */
+enum { SEVERAL_STATES = JOBQ_STATES };
+static const struct {
+    const char *title;
+    jobq_info_number_field field;
+} time_columns[JOBQ_STATES] = {[JOBQ_READY] = {"READY SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
+                               [JOBQ_DELAYED] = {"DUE", JOBQ_INFO_AVAILABLE_AT_MS},
+                               [JOBQ_BLOCKED] = {"BLOCKED SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
+                               [JOBQ_RESERVED] = {"RESERVED UNTIL", JOBQ_INFO_RESERVED_UNTIL_MS},
+                               [JOBQ_DONE] = {"KEPT UNTIL", JOBQ_INFO_KEPT_UNTIL_MS}};
+
+static void begin_table(jobq__table *t, jobq__cli *cli, int layout)
 {
-    jobq__table t;
-
-    jobq__table_begin(&t, cli, "ID", "QUEUE", "NAME", ">ATTEMPTS", "DIED", "REASON", "ERROR",
-                      (char *)NULL);
-    for (size_t i = 0; i < jobq_list_count(list); i++) {
-        const jobq_info *info = jobq_list_get(list, i);
-
-        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_ID));
-        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
-        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_NAME));
-        jobq__table_add_int(&t, jobq_info_number(info, JOBQ_INFO_FAILURES) +
-                                    jobq_info_number(info, JOBQ_INFO_CRASHES));
-        jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
-        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_REASON));
-        jobq__table_add(&t, format_last_error(cli, info));
-    }
-    jobq__table_end(&t);
+    if (layout == SEVERAL_STATES)
+        jobq__table_begin(t, cli, "ID", "QUEUE", "NAME", ">ATTEMPT", "ENQUEUED", "STATE",
+                          "LAST ERROR", (char *)NULL);
+    else if (layout == JOBQ_DEAD)
+        jobq__table_begin(t, cli, "ID", "QUEUE", "NAME", ">ATTEMPTS", "DIED", "REASON", "ERROR",
+                          (char *)NULL);
+    else
+        jobq__table_begin(t, cli, "ID", "NAME", ">PRIORITY", ">ATTEMPT", "ENQUEUED",
+                          time_columns[layout].title,
+                          layout == JOBQ_RESERVED ? "WORKER" : "LAST ERROR",
+                          layout == JOBQ_BLOCKED ? "GROUP" : NULL, (char *)NULL);
 }
 
-static void print_jobs(jobq__cli *cli, const jobq_list *list)
+static const char *format_state(jobq__cli *cli, const jobq_info *info, int layout)
 {
-    static const struct {
-        const char *title;
-        jobq_info_number_field field;
-    } time_columns[JOBQ_STATES] = {
-        [JOBQ_READY] = {"READY SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
-        [JOBQ_DELAYED] = {"DUE", JOBQ_INFO_AVAILABLE_AT_MS},
-        [JOBQ_BLOCKED] = {"BLOCKED SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
-        [JOBQ_RESERVED] = {"RESERVED UNTIL", JOBQ_INFO_RESERVED_UNTIL_MS},
-        [JOBQ_DONE] = {"KEPT UNTIL", JOBQ_INFO_KEPT_UNTIL_MS},
-        [JOBQ_DEAD] = {"DIED", JOBQ_INFO_DIED_AT_MS}};
-    const jobq_state state = (jobq_state)jobq_info_number(jobq_list_get(list, 0), JOBQ_INFO_STATE);
-    const bool reserved = state == JOBQ_RESERVED, blocked = state == JOBQ_BLOCKED;
-    jobq__table t;
+    const jobq_state state = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
+    const char *reason = jobq__job_string(cli, info, JOBQ_INFO_REASON);
 
-    jobq__table_begin(&t, cli, "ID", "NAME", ">PRIORITY", ">ATTEMPT", "ENQUEUED",
-                      time_columns[state].title, reserved ? "WORKER" : "LAST ERROR",
-                      blocked ? "GROUP" : NULL, (char *)NULL);
-    for (size_t i = 0; i < jobq_list_count(list); i++) {
-        const jobq_info *info = jobq_list_get(list, i);
-
-        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_ID));
-        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_NAME));
-        jobq__table_add_int(&t, jobq_info_number(info, JOBQ_INFO_PRIORITY));
-        jobq__table_add_int(&t, jobq_info_number(info, JOBQ_INFO_ATTEMPT));
-        jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS)));
-        jobq__table_add(&t, jobq__job_time(cli, info, time_columns[state].field));
-        jobq__table_add(&t, reserved ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY)
-                                     : format_last_error(cli, info));
-        if (blocked)
-            jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_GROUP));
-    }
-    jobq__table_end(&t);
+    if (layout == SEVERAL_STATES)
+        return state == JOBQ_DEAD ? jobq__cli_format(cli, "dead (%s)", reason)
+                                  : jobq_state_name(state);
+    return layout == JOBQ_DEAD ? reason : jobq__job_time(cli, info, time_columns[layout].field);
 }
 
-/* Prints and frees a page of jobs. Returns the number of jobs. */
-static size_t print_page(jobq__cli *cli, jobq_list *list,
-                         void (*print_table)(jobq__cli *, const jobq_list *))
+static void add_row(jobq__table *t, jobq__cli *cli, const jobq_info *info, int layout)
 {
-    const size_t count = jobq_list_count(list);
+    const bool has_queue = layout == SEVERAL_STATES || layout == JOBQ_DEAD;
+    const jobq_info_number_field time =
+        layout == JOBQ_DEAD ? JOBQ_INFO_DIED_AT_MS : JOBQ_INFO_ENQUEUED_AT_MS;
 
+    jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_ID));
+    if (has_queue)
+        jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
+    jobq__table_add(t, jobq_display_name(jobq__job_string(cli, info, JOBQ_INFO_NAME)));
+    if (!has_queue)
+        jobq__table_add_int(t, jobq_info_number(info, JOBQ_INFO_PRIORITY));
+    jobq__table_add_int(t, jobq_info_number(info, JOBQ_INFO_ATTEMPT));
+    jobq__table_add(t, jobq__cli_time(cli, jobq_info_number(info, time)));
+    jobq__table_add(t, format_state(cli, info, layout));
+    jobq__table_add(t, layout == JOBQ_RESERVED ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY)
+                                               : format_last_error(cli, info));
+    if (layout == JOBQ_BLOCKED)
+        jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_GROUP));
+}
+
+/* These two print a page, beginning with `job`, and finish the scan. They read one job more than
+ * they print, so that the last page has no cursor. */
+
+static int print_table(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
+{
+    const char *state_name = cli->parsed.filter.state;
+    jobq_state state;
+    const int layout =
+        state_name && jobq_state_parse(state_name, &state) == 0 ? (int)state : SEVERAL_STATES;
+    jobq_scan_result result;
+    jobq__table t;
+    int rc;
+
+    begin_table(&t, cli, layout);
+    for (int64_t i = 0; job && i < cli->parsed.limit; i++, job = jobq_scan_next(scan))
+        add_row(&t, cli, job, layout);
+    jobq__table_end(&t);
+    if ((rc = jobq_scan_finish(scan, &result)) == 0 && *result.next)
+        jobq__cli_notice(cli, "for the next page, use --after=%s", result.next);
+    return rc;
+}
+
+static int print_json(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
+{
+    jobq__json j = jobq__json_begin(stdout);
+    jobq_scan_result result;
+    int rc;
+
+    jobq__json_open(&j, "jobs", '[');
+    for (int64_t i = 0; job && i < cli->parsed.limit; i++, job = jobq_scan_next(scan)) {
+        jobq__json_open(&j, NULL, '{');
+        jobq__job_json(&j, job);
+        jobq__json_close(&j, '}');
+    }
+    jobq__json_close(&j, ']');
+    rc = jobq_scan_finish(scan, &result);
+    jobq__json_string(&j, "next", *result.next ? result.next : NULL);
+    jobq__json_close(&j, '}');
+    return rc;
+}
+
+/* If no job matches, prints `empty_notice` and returns `empty_code`. */
+static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const jobq_scan_options options = {.after = parsed->after,
+                                       .expected = (size_t)parsed->limit + 1};
+    const jobq_info *job;
+    jobq_scan *scan;
+    int rc = jobq__cli_open(cli);
+
+    if (rc)
+        return rc;
+    if (jobq_scan_start(cli->queue, &parsed->filter, &options, &scan) < 0)
+        return jobq__cli_fail(cli);
+    job = jobq_scan_next(scan);
+    if (!job || parsed->quiet)
+        rc = jobq_scan_finish(scan, NULL);
+    else
+        rc = parsed->json ? print_json(cli, scan, job) : print_table(cli, scan, job);
+    if (rc < 0)
+        return jobq__cli_fail(cli);
+    if (job)
+        return JOBQ__EXIT_OK;
     if (jobq__cli_prints_json(cli))
-        print_list_json(list);
-    if (jobq__cli_prints_text(cli) && count) {
-        print_table(cli, list);
-        if (jobq_list_next(list))
-            jobq__cli_notice(cli, "for the next page, use --after=%s", jobq_list_next(list));
-    }
-    jobq_list_free(list);
-    return count;
+        puts("{\"jobs\":[],\"next\":null}");
+    else
+        jobq__cli_notice(cli, "%s", empty_notice);
+    return empty_code;
 }
 
 int jobq__cmd_jobs(jobq__cli *cli)
 {
-    const char *queue = cli->parsed.args.items[0];
-    jobq_list *list;
-    const size_t limit = (size_t)cli->parsed.limit;
-    jobq_state state = JOBQ_READY;
-    size_t count;
-    int code;
+    const char *queue = cli->parsed.args.count ? cli->parsed.args.items[0] : NULL;
+    jobq_filter *filter = &cli->parsed.filter;
+    const char *notice = "no jobs match";
 
-    if (jobq_id_is_flow(queue, strlen(queue)))
+    if (queue && jobq_id_is_flow(queue, strlen(queue)))
         return jobq__flow_list_members(cli, queue);
-    if (cli->parsed.state && jobq_state_parse(cli->parsed.state, &state) < 0)
-        return jobq__cli_usage(cli, "option --state: %s", jobq_error_message(jobq_error_last()));
-    if (cli->parsed.group && state != JOBQ_BLOCKED)
-        return jobq__cli_usage(cli, "--group requires --state=blocked");
-    if ((code = jobq__cli_open(cli)) != 0)
-        return code;
-    code = cli->parsed.group
-               ? jobq_queue_blocked(cli->queue, queue, strlen(queue), cli->parsed.group, limit,
-                                    cli->parsed.after, &list)
-               : jobq_queue_jobs(cli->queue, queue, strlen(queue), state, limit, cli->parsed.after,
-                                 &list);
-    if (code < 0)
-        return jobq__cli_fail(cli);
-    count = print_page(cli, list, state == JOBQ_DEAD ? print_dead : print_jobs);
-    if (count == 0 && jobq__cli_prints_text(cli))
-        jobq__cli_notice(cli, "no %s jobs in queue \"%s\"", jobq_state_name(state), queue);
-    return count ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
+    if (queue && filter->queue)
+        return jobq__cli_usage(cli, "specify either QUEUE or --queue, not both");
+    if (queue)
+        filter->queue = queue;
+    if (queue && !cli->parsed.has_filter) {
+        filter->state = filter->state ? filter->state : "ready";
+        notice = jobq__cli_format(cli, "no %s jobs in queue \"%s\"", filter->state, queue);
+    }
+    return list_jobs(cli, notice, JOBQ__EXIT_FAILED);
 }
 
 int jobq__cmd_dead(jobq__cli *cli)
 {
-    const jobq__cli_args *parsed = &cli->parsed;
-    jobq_filter filter;
-    bool filtered = jobq__filter_make(parsed, &filter) || parsed->after;
-    jobq_list *list;
-    size_t count;
-    int code = jobq__cli_open(cli);
-
-    if (code)
-        return code;
-    if (jobq_queue_dead(cli->queue, &filter, (size_t)parsed->limit, parsed->after, &list) < 0)
-        return jobq__cli_fail(cli);
-    count = print_page(cli, list, print_dead);
-    if (count == 0 && jobq__cli_prints_text(cli))
-        jobq__cli_notice(cli, "no dead jobs%s", filtered ? " match" : "");
-    return count || !filtered ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
+    cli->parsed.filter.state = "dead";
+    return cli->parsed.has_filter || cli->parsed.after
+               ? list_jobs(cli, "no dead jobs match", JOBQ__EXIT_FAILED)
+               : list_jobs(cli, "no dead jobs", JOBQ__EXIT_OK);
 }
 
 /* ---- show ------------------------------------------------------------------------------------ */

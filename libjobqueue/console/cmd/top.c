@@ -228,15 +228,13 @@ static void toggle_pause(top_view *t, const char *queue)
 static void retry_dead(top_view *t, const char *queue)
 {
     const jobq_filter filter = {.size = sizeof(filter), .queue = queue};
-    int64_t skipped = 0;
-    int64_t done = jobq_queue_retry_dead(t->cli->queue, &filter,
-                                         /* flags */ 0, &skipped, NULL, NULL);
+    jobq_action retry = {.kind = JOBQ_ACTION_RETRY};
 
-    if (done < 0)
+    if (jobq_queue_apply(t->cli->queue, &filter, &retry) < 0)
         set_error_status(t);
     else
         set_status(t, "%s: %lld retried, %lld skipped (retry them by id to see why)", queue,
-                   (long long)done, (long long)skipped);
+                   (long long)retry.affected, (long long)retry.skipped);
 }
 
 static void handle_confirmation(top_view *t, char key)

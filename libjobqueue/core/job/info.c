@@ -128,7 +128,7 @@ const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, si
         [JOBQ_INFO_REASON] = jobq__slice_text(r->reason ? jobq__reason_name(r->reason) : NULL),
         [JOBQ_INFO_UNIQUE] = r->unique,
         [JOBQ_INFO_GROUP] = is_default_group ? jobq__slice(NULL, 0) : r->group,
-        [JOBQ_INFO_CURSOR] = r->cursor,
+        [JOBQ_INFO_CURSOR] = info->cursor ? jobq__slice_text(info->cursor) : r->cursor,
         [JOBQ_INFO_BLOCKED_BY] = jobq__slice_text(info->blocked_by),
         [JOBQ_INFO_FLOW_ID] =
             which == JOBQ_INFO_FLOW_ID ? decode_header(info)->header.flow.id : (jobq_slice){0},

@@ -26,6 +26,7 @@ struct jobq_info {
     bool header_read, options_built, result_read;
     bool deleted;           /* the job was deleted and is reconstructed from its failure hook */
     const char *blocked_by; /* static, or NULL */
+    const char *cursor;     /* of the scan that returned the job, or NULL */
     int64_t blocked_until_ms;
     jobq__header header;
     jobq__stored_result result;

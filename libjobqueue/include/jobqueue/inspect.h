@@ -156,24 +156,6 @@ JOBQ_API void jobq_list_free(jobq_list *list);
 JOBQ_API int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state state,
                              size_t limit, const char *after, jobq_list **list_out);
 
-/* Like jobq_queue_jobs, but lists the blocked jobs of one group, in the order in which they will be
- * admitted. @since 0.1 */
-JOBQ_API int jobq_queue_blocked(jobq_queue *queue, const char *name, size_t n, const char *group,
-                                size_t limit, const char *after, jobq_list **list_out);
-
-/* Selects dead jobs. Zero-initialise it and set `size`. NULL and 0 match any job, except that
- * cancelled jobs are listed and retried only if `reason` is "cancelled" or "any". */
-typedef struct {
-    size_t size; /* sizeof(jobq_filter) */
-    const char *queue, *name, *reason;
-    int64_t older_than_ms; /* minimum time since the job became dead */
-} jobq_filter;
-
-/* Lists the dead jobs that match `filter` (may be NULL), including those with an unreadable
- * body. The order, paging and return value are as in jobq_queue_jobs. */
-JOBQ_API int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit,
-                             const char *after, jobq_list **list_out);
-
 /* The `flags` of a retry. */
 enum {
     JOBQ_RETRY_DRY_RUN = 1,
@@ -214,35 +196,12 @@ JOBQ_API int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, s
  * JOBQ_EINVAL if that is one of the results, or else JOBQ_ENOTFOUND. @since 0.1 */
 JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
                                       const int *results);
-/* These retry or delete the dead jobs that match `filter` (may be NULL), page by page, and return
- * their number.
- *
- * A retry skips a job for any of the causes above.
- * `skipped_out` receives the number of skipped jobs. If `skipped_out` is NULL and a unique key was
- * in use, the call retries the other jobs and then fails with JOBQ_EEXISTS.
- *
- * `progress` (may be NULL) is called after each page. If it returns non-zero, the call stops and
- * fails with JOBQ_ECALLBACK. */
-JOBQ_API int64_t jobq_queue_retry_dead(jobq_queue *queue, const jobq_filter *filter, unsigned flags,
-                                       int64_t *skipped_out,
-                                       int (*progress)(void *user_data, int64_t done),
-                                       void *user_data);
-JOBQ_API int64_t jobq_queue_delete_dead(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
-                                        int (*progress)(void *user_data, int64_t done),
-                                        void *user_data);
 
 /* Finds the job that currently owns the unique key of the dead job `id`, and writes its id to
  * `owner_out` (JOBQ_ID_SIZE bytes). Writes "" if no owner is among the first 100,000 jobs of the
  * queue. Use it only for messages, because the owner can change at any time. Returns 0 or an error
  * code. @since 0.1 */
 JOBQ_API int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owner_out);
-
-/* Deletes finished jobs whose retention (keep_done) has expired, the dead jobs that match `filter`
- * (NULL: none), and pending failure hooks (`failed` callbacks) of deleted jobs. A dry run changes
- * nothing. `progress` is as in jobq_queue_retry_dead. Returns the number of dead jobs.
- * @since 0.1 */
-JOBQ_API int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
-                                  int (*progress)(void *user_data, int64_t done), void *user_data);
 
 /* ---- statistics ------------------------------------------------------------------------------ */
 

@@ -9,6 +9,7 @@
 #include <jobqueue/conf.h>
 #include <jobqueue/control.h>
 #include <jobqueue/error.h>
+#include <jobqueue/filter.h>
 #include <jobqueue/flow.h>
 #include <jobqueue/inspect.h>
 #include <jobqueue/job.h>

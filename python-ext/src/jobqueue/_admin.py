@@ -5,13 +5,33 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from datetime import datetime
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 
 from . import _core
 from .records import FlowInfo, JobInfo, State, Stats, StepInfo
 
 if TYPE_CHECKING:
     from .queue import Seconds
+
+
+class Filter(TypedDict, total=False):
+    """The keyword arguments that select jobs besides their queue and state. See Queue.jobs()."""
+
+    name: str | None
+    tag: str | None
+    group: str | None
+    reason: str | None
+    search: str | None
+    older_than: Seconds | None
+    newer_than: Seconds | None
+
+
+def _values(filter: Filter) -> list[object]:
+    """Returns the filter's values in the order of an operation's parameters."""
+    keys = Filter.__annotations__
+    for key in filter.keys() - keys:
+        raise TypeError(f"unexpected keyword argument {key!r}; a filter has {', '.join(keys)}")
+    return [filter.get(key) for key in keys]
 
 
 class AdminMethods(_core.Queue):
@@ -99,15 +119,6 @@ class AdminMethods(_core.Queue):
         """Returns the JobInfo of the job with this id, or None if it does not exist."""
         return self._administer("find", id)
 
-    def jobs(
-        self, queue: str, state: State | str, limit: int = 50, after: str | None = None
-    ) -> list[JobInfo]:
-        """Returns up to `limit` (1 to 1000) JobInfos for one queue and state, in run order.
-
-        For the next page, pass the last job's cursor as `after`.
-        """
-        return self._administer("jobs", queue, state, limit, after)
-
     def cancel(self, id: str, hard: bool = False) -> bool:
         """Cancels a job. Returns False if no waiting or running job has this id.
 
@@ -124,7 +135,31 @@ class AdminMethods(_core.Queue):
         """
         return self._administer("steps", id)
 
-    # ---- dead jobs ---------------------------------------------------------------------------
+    # ---- sets of jobs ------------------------------------------------------------------------
+
+    def jobs(
+        self,
+        queue: str | None = None,
+        state: State | str | None = None,
+        limit: int = 50,
+        after: str | None = None,
+        **filter: Unpack[Filter],
+    ) -> list[JobInfo]:
+        """Returns up to `limit` (1 to 1000) jobs that match every argument that is not None.
+
+        state may also be "waiting" (ready, delayed or blocked) or "any". "done" includes recently
+        completed jobs that were not retained, which have no payload. "dead" leaves out cancelled
+        jobs unless there is a reason.
+
+        name, tag, group and reason (why the job is dead, or "any") match exactly. search finds text
+        in the id, name, group, tags, last error, payload or result, ignoring the case of ASCII
+        letters. older_than and newer_than are seconds since the push, or since a dead job died.
+
+        Jobs are listed by state, dead and done ones newest first, and waiting ones in run order.
+        For the next page, pass the last job's cursor as `after`. The call may read all jobs of the
+        selected queues and states.
+        """
+        return self._administer("jobs", queue, state, limit, after, *_values(filter))
 
     def dead(
         self,
@@ -142,37 +177,54 @@ class AdminMethods(_core.Queue):
         """
         return self._administer("dead", queue, name, reason, older_than, limit, after)
 
+    def cancel_all(
+        self,
+        *,
+        queue: str | None = None,
+        state: State | str | None = None,
+        all: bool = False,
+        dry_run: bool = False,
+        hard: bool = False,
+        **filter: Unpack[Filter],
+    ) -> int:
+        """Cancels the jobs that match a filter (see jobs()) like cancel(), and returns their number.
+
+        Running jobs need the state "reserved" or "any". An empty filter raises ValueError unless
+        all=True. dry_run only counts the jobs. Jobs that are pushed meanwhile are left alone, and
+        an interrupted call can be repeated.
+        """
+        return self._administer("cancel_all", queue, state, *_values(filter), all, dry_run, hard)
+
     def retry(
         self,
         ids: str | Iterable[str] | None = None,
         *,
         queue: str | None = None,
-        name: str | None = None,
-        reason: str | None = None,
-        older_than: Seconds | None = None,
+        state: State | str | None = None,
         all: bool = False,
         dry_run: bool = False,
         fresh: bool = False,
         step: str | None = None,
+        **filter: Unpack[Filter],
     ) -> int:
-        """Requeues dead jobs, resets their counters and returns their number.
+        """Requeues dead jobs with reset counters, or runs delayed jobs now. Returns their number.
 
-        Select jobs with ids (one id or an iterable), with all=True, or with the filters queue,
-        name, reason and older_than (seconds since the job died). dry_run only counts the jobs. They
+        Select jobs with ids (one id or an iterable), with all=True, or with a filter as in jobs().
+        A filter selects dead jobs unless its state is "delayed". dry_run only counts the jobs. They
         keep their stored steps and signals unless `fresh` is set. Cancelled jobs need their own
         ids, or the reason "cancelled" or "any".
 
         With one id, `step` names a step that runs again with those after it. A job that would only
         replay the failure of a step is skipped, or raises ValueError if it is selected by id.
 
-        Raises ValueError if the selection is missing, ids is empty, or ids is combined with a
-        filter. If some jobs cannot be processed, the others still are, and NotFound lists the
+        Raises ValueError if the selection is missing, ids is empty, or ids is combined with more
+        than a state. If some jobs cannot be processed, the others still are, and NotFound lists the
         failed ids. If all failures are unique-key conflicts, DuplicateJob is raised instead, with
         the id of the job that owns the first key.
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer(
-            "retry", ids, queue, name, reason, older_than, all, dry_run, fresh, step
+            "retry", ids, queue, state, *_values(filter), all, dry_run, fresh, step
         )
 
     def forget(
@@ -180,15 +232,18 @@ class AdminMethods(_core.Queue):
         ids: str | Iterable[str] | None = None,
         *,
         queue: str | None = None,
-        name: str | None = None,
-        reason: str | None = None,
-        older_than: Seconds | None = None,
+        state: State | str | None = None,
         all: bool = False,
         dry_run: bool = False,
+        **filter: Unpack[Filter],
     ) -> int:
-        """Deletes dead jobs, including cancelled ones. Arguments and result are as in retry()."""
+        """Deletes jobs without running failure hooks. Arguments and result are as in retry().
+
+        Without a state, a filter selects dead and cancelled jobs, and an id any finished job or
+        flow. If some matching jobs are running, deletes the others and raises StoreError.
+        """
         ids = [ids] if isinstance(ids, str) else ids
-        return self._administer("forget", ids, queue, name, reason, older_than, all, dry_run)
+        return self._administer("forget", ids, queue, state, *_values(filter), all, dry_run)
 
     def prune(self, dry_run: bool = False, older_than: Seconds | None = None) -> int:
         """Deletes finished jobs whose retention has expired, and dead jobs older than older_than.

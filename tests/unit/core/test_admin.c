@@ -66,35 +66,41 @@ static void detached_info_outlives_list(void **state)
     jobq_list_free(NULL);
 }
 
+/* Returns the number of matching jobs or an error code, and writes the id of the first one. */
+static int count_matches(jobq_queue *queue, jobq_filter filter, char id_out[JOBQ_ID_SIZE])
+{
+    const jobq_info *job;
+    jobq_scan *scan;
+    int count;
+
+    filter.size = sizeof(filter);
+    if ((count = jobq_scan_start(queue, &filter, &(jobq_scan_options){0}, &scan)) < 0)
+        return count;
+    while ((job = jobq_scan_next(scan)) != NULL)
+        if (count++ == 0)
+            snprintf(id_out, JOBQ_ID_SIZE, "%s", jobq_info_text(job, JOBQ_INFO_ID, NULL));
+    assert_ok(jobq_scan_finish(scan, NULL));
+    return count;
+}
+
 static void filters_dead_jobs(void **state)
 {
     jobq_queue *queue = *state;
-    jobq_filter filter = {.size = sizeof(filter), .queue = "q", .name = "a"};
-    char first[JOBQ_ID_SIZE], last[JOBQ_ID_SIZE];
-    jobq_list *list;
+    char first[JOBQ_ID_SIZE], last[JOBQ_ID_SIZE], id[JOBQ_ID_SIZE];
+    jobq_scan *scan;
 
     create_dead_job(queue, "a", first);
     create_dead_job(queue, "b", last);
-    assert_ok(jobq_queue_dead(queue, NULL, 10, NULL, &list));
-    assert_int_equal(jobq_list_count(list), 2);
-    assert_string_equal(jobq_info_text(jobq_list_get(list, 0), JOBQ_INFO_ID, NULL),
-                        last); /* newest first */
-    jobq_list_free(list);
-    assert_ok(jobq_queue_dead(queue, &filter, 10, NULL, &list));
-    assert_int_equal(jobq_list_count(list), 1);
-    assert_string_equal(jobq_info_text(jobq_list_get(list, 0), JOBQ_INFO_ID, NULL), first);
-    jobq_list_free(list);
-    filter = (jobq_filter){.size = sizeof(filter), .reason = "expired"};
-    assert_ok(jobq_queue_dead(queue, &filter, 10, NULL, &list));
-    assert_int_equal(jobq_list_count(list), 0);
-    jobq_list_free(list);
-    filter.reason = "no_such_reason";
-    assert_code(jobq_queue_dead(queue, &filter, 10, NULL, &list), JOBQ_EINVAL);
+    assert_int_equal(count_matches(queue, (jobq_filter){.state = "dead"}, id), 2);
+    assert_string_equal(id, last); /* newest first */
+    assert_int_equal(count_matches(queue, (jobq_filter){.queue = "q", .name = "a"}, id), 1);
+    assert_string_equal(id, first);
+    assert_int_equal(count_matches(queue, (jobq_filter){.reason = "expired"}, id), 0);
+    assert_code(count_matches(queue, (jobq_filter){.reason = "no_such_reason"}, id), JOBQ_EINVAL);
     assert_error_contains("attempts_exhausted");
-    filter = (jobq_filter){.size = sizeof(filter), .older_than_ms = -1};
-    assert_code(jobq_queue_dead(queue, &filter, 10, NULL, &list), JOBQ_EINVAL);
-    filter.size = 0;
-    assert_code(jobq_queue_dead(queue, &filter, 10, NULL, &list), JOBQ_EINVAL);
+    assert_code(count_matches(queue, (jobq_filter){.older_than_ms = -1}, id), JOBQ_EINVAL);
+    assert_code(jobq_scan_start(queue, &(jobq_filter){.size = 0}, &(jobq_scan_options){0}, &scan),
+                JOBQ_EINVAL);
 }
 
 static void resolves_dead_jobs_by_id(void **state)
@@ -182,7 +188,7 @@ static void resolves_dead_jobs_by_filter(void **state)
     enum { JOBS = 620 };
     jobq_queue *queue = *state;
     jobq_filter filter = {.size = sizeof(filter), .queue = "q"};
-    int64_t skipped = -1;
+    jobq_action action = {.kind = JOBQ_ACTION_RETRY, .dry_run = true};
     jobq_job *job;
 
     for (int i = 0; i < JOBS; i++)
@@ -193,23 +199,21 @@ static void resolves_dead_jobs_by_filter(void **state)
         jobq_job_free(job);
     }
     push(queue, "n", "unique", "k", NULL);
-    assert_int_equal(
-        assert_ok(jobq_queue_retry_dead(queue, &filter, JOBQ_RETRY_DRY_RUN, &skipped, NULL, NULL)),
-        JOBS);
-    assert_int_equal(skipped, 1);
-    assert_code(
-        jobq_queue_retry_dead(queue, &filter, /* flags */ 0, NULL, abort_after_first_page, NULL),
-        JOBQ_ECALLBACK);
-    assert_int_equal(stat(queue, JOBQ_STAT_DEAD),
-                     JOBS + 1 - 499); /* one page of 500, minus the job with the key conflict */
-    assert_int_equal(assert_ok(jobq_queue_retry_dead(queue, &filter,
-                                                     /* flags */ 0, &skipped, NULL, NULL)),
-                     JOBS - 499);
-    assert_int_equal(skipped, 1);
+    assert_ok(jobq_queue_apply(queue, &filter, &action));
+    assert_int_equal(action.affected, JOBS);
+    assert_int_equal(action.skipped, 1);
+    action = (jobq_action){.kind = JOBQ_ACTION_RETRY, .progress = abort_after_first_page};
+    assert_code(jobq_queue_apply(queue, &filter, &action), JOBQ_ECALLBACK);
+    /* One batch of 400, minus the job with the key conflict. */
+    assert_int_equal(stat(queue, JOBQ_STAT_DEAD), JOBS + 1 - 399);
+    action.progress = NULL;
+    assert_ok(jobq_queue_apply(queue, &filter, &action));
+    assert_int_equal(action.affected, JOBS - 399);
+    assert_int_equal(action.skipped, 1);
     assert_int_equal(stat(queue, JOBQ_STAT_READY), JOBS + 1);
-    assert_int_equal(assert_ok(jobq_queue_delete_dead(queue, NULL,
-                                                      /* dry_run */ false, NULL, NULL)),
-                     1);
+    action = (jobq_action){.kind = JOBQ_ACTION_DELETE, .all = true};
+    assert_ok(jobq_queue_apply(queue, NULL, &action));
+    assert_int_equal(action.affected, 1);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 0);
 }
 

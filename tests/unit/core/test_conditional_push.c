@@ -310,7 +310,7 @@ static void deduplicates_idempotent_push(void **state)
     assert_true(jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS) > 0);
     jobq_info_free(info);
     advance_clock(61000);
-    assert_ok(jobq_queue_prune(queue, NULL, /* dry_run */ false, NULL, NULL));
+    assert_ok(jobq_queue_prune(queue, NULL, NULL));
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0); /* the id has expired */
     advance_clock(-61000);
     jobq_message_free(m);

@@ -171,7 +171,7 @@ static int64_t inspect_jobs(fixture *f)
 {
     const char *name, *value;
     jobq_info *info = NULL;
-    jobq_list *list = NULL;
+    jobq_scan *scan = NULL;
     char **names = NULL;
     size_t n = 0;
     int rc = jobq_queue_find(f->queue, f->dead_id, strlen(f->dead_id), &info);
@@ -182,17 +182,20 @@ static int64_t inspect_jobs(fixture *f)
         jobq_info_attempt(info, 0, NULL, NULL, NULL, NULL, NULL, NULL);
         jobq_info_option(info, 0, &name, &value);
     }
-    rc = rc ? rc : jobq_queue_dead(f->queue, NULL, 10, NULL, &list);
+    rc = rc ? rc : jobq_scan_start(f->queue, NULL, &(jobq_scan_options){0}, &scan);
+    while (rc == 0 && jobq_scan_next(scan))
+        continue;
+    rc = rc ? rc : jobq_scan_finish(scan, NULL);
     rc = rc ? rc : jobq_queue_names(f->queue, &names, &n);
     jobq_info_free(info);
-    jobq_list_free(list);
     jobq_names_free(names, n);
     return rc;
 }
 
 static int64_t retry_dead_jobs(fixture *f)
 {
-    return jobq_queue_retry_dead(f->queue, NULL, JOBQ_RETRY_DRY_RUN, NULL, NULL, NULL);
+    return jobq_queue_apply(
+        f->queue, NULL, &(jobq_action){.kind = JOBQ_ACTION_RETRY, .all = true, .dry_run = true});
 }
 
 /* The rate changes with every call, so that there is always something to write. */

@@ -366,7 +366,7 @@ static void test_paused_parent_outlasts_the_flow(void **state)
     run_children("a");
     assert_true(count_flow_keys() > 0);
     advance(2 * DAY_MS);
-    assert_ok(jobq_queue_prune(queue, NULL, /* dry_run */ false, NULL, NULL));
+    assert_ok(jobq_queue_prune(queue, NULL, NULL));
     assert_int_equal(count_flow_keys(), 0);
     assert_ok(jobq_queue_resume(queue, "default", strlen("default")));
     job = resume(JOBQ_STEP_DONE);

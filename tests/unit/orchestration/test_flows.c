@@ -1028,7 +1028,7 @@ static void test_prune_deletes_an_expired_flow_of_a_queue_without_a_worker(void 
     assert_runs("x then finally");
     advance(2 * DAY_MS);
     assert_diagnosis("has expired");
-    assert_int_equal(jobq_queue_prune(queue, NULL, false, NULL, NULL), 0);
+    assert_int_equal(jobq_queue_prune(queue, NULL, NULL), 0);
     assert_int_equal(count_keys("a", JOBQ__KEY_FLOW) + count_keys("a", JOBQ__KEY_FLOW_DATA), 0);
 }
 

@@ -787,7 +787,8 @@ static void check_queue_is_empty(jobq_slice queue)
 
 static void check_nothing_is_left(void)
 {
-    assert_ok(jobq_queue_delete_dead(sim.queue, NULL, /* dry_run */ false, NULL, NULL));
+    assert_ok(
+        jobq_queue_apply(sim.queue, NULL, &(jobq_action){.kind = JOBQ_ACTION_DELETE, .all = true}));
     for (int i = 0; i < 40 + sim.stepped_back_ms / 200; i++) {
         pass_time(200);
         run_round(NULL, queue_name, MAX_HELD);

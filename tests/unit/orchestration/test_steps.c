@@ -389,7 +389,9 @@ static void test_retry_is_refused_only_if_a_handled_failure_ended_the_job(void *
     assert_int_equal(begin("ship"), JOBQ_STEP_FAILED);
     jobq_job_set_error(job, NULL, 0, NULL, 0, step.error_where, strlen(step.error_where), NULL, 0);
     assert_ok(jobq_job_fail(job));
-    assert_int_equal(jobq_queue_retry_dead(queue, NULL, 0, NULL, NULL, NULL), 0);
+    jobq_action retry = {.kind = JOBQ_ACTION_RETRY, .all = true};
+    assert_ok(jobq_queue_apply(queue, NULL, &retry));
+    assert_int_equal(retry.affected, 0);
     assert_int_equal(retry_from(NULL, 0), JOBQ_EINVAL);
     assert_error_contains("after step \"ship\" failed");
     assert_int_equal(retry_from("ship", 0), 1);

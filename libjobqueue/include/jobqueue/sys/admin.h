@@ -32,7 +32,7 @@ JOBQ_API jobq_document *jobq_info_document(const jobq_info *info, const char *pa
 typedef enum {
     JOBQ_ARGUMENT_STRING,    /* `string`, without NUL bytes */
     JOBQ_ARGUMENT_ANY_ID,    /* `string`; an invalid id, even with a NUL byte, is just not found */
-    JOBQ_ARGUMENT_STATE,     /* `string`: the name of a job's state */
+    JOBQ_ARGUMENT_STATE,     /* `string`: the `state` of a jobq_filter */
     JOBQ_ARGUMENT_KEY,       /* `string`: the key of a flow's member, or its position in decimal */
     JOBQ_ARGUMENT_IDS,       /* `ids` and `id_count`; the methods also accept a single id */
     JOBQ_ARGUMENT_BOOL,      /* `integer` is 0 or 1; never coerced, because "no" would be true */
@@ -60,7 +60,7 @@ typedef struct {
     const jobq_conf *options;
 } jobq_argument;
 
-#define JOBQ_MAX_ARGUMENTS 9
+#define JOBQ_MAX_ARGUMENTS 14
 
 typedef struct jobq_operation jobq_operation;
 

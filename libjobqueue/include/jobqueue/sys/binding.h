@@ -81,10 +81,6 @@ typedef struct {
 /* Returns the current mark, or the unknown mark if the store is unavailable. @since 0.1 */
 JOBQ_API jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue);
 
-/* Validates a user's selection of dead jobs: either at least one id, or a filter (which may be
- * "all"). Returns 0 or JOBQ_EINVAL. An empty list of ids never means all jobs. @since 0.1 */
-JOBQ_API int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter);
-
 /* ---- flows ----------------------------------------------------------------------------------- */
 
 /* Makes the flow validate its members and callbacks without changing the store. A dry run and

@@ -1,0 +1,285 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Validates a filter, and compares jobs with it (see jobqueue/filter.h). Nothing here depends on the
+ * locale of the host program.
+ */
+#include "api/admin/filter.h"
+
+#include <inttypes.h>
+#include <jobqueue/sys/array.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/job/info.h"
+#include "core/job/retry.h"
+#include "core/queue.h"
+#include "util/error.h"
+#include "util/hash.h"
+#include "util/str.h"
+
+enum { MAX_SEARCH_BYTES = 256 };
+
+/* ---- validation ------------------------------------------------------------------------------ */
+
+static int parse_reason(const char *name, uint8_t *reason_out)
+{
+    int reason = jobq__reason_parse(name);
+
+    if (!reason && strcmp(name, "any") != 0)
+        return jobq__error_invalid(
+            "reason",
+            "reason must be attempts_exhausted, timed_out, crashed, deadline_passed, expired, "
+            "undecodable, unknown_name, unsupported_version, failed_by_handler, not_retryable, "
+            "cancelled, released_too_often or any, got \"%.64s\"",
+            name);
+    *reason_out = (uint8_t)reason;
+    return 0;
+}
+
+static int parse_states(const char *name, unsigned *states_out)
+{
+    jobq_state state;
+
+    if (strcmp(name, "any") == 0)
+        *states_out = JOBQ_ANY_STATE;
+    else if (strcmp(name, "waiting") == 0)
+        *states_out = JOBQ__ANY_WAITING;
+    else if (jobq_state_parse(name, &state) == 0)
+        *states_out = JOBQ_STATE_BIT(state);
+    else
+        return jobq__error_invalid("state",
+                                   "state must be ready, delayed, blocked, reserved, done, dead, "
+                                   "waiting or any, got \"%.64s\"",
+                                   name);
+    return 0;
+}
+
+/* An empty string is usually a variable that was not set, and must not select every job. */
+static int check_values(const jobq_filter *f)
+{
+    const char *age = f->older_than_ms < 0 ? "older_than" : "newer_than";
+
+    if (f->older_than_ms < 0 || f->newer_than_ms < 0)
+        return jobq__error_invalid(age, "%s must be 0 or more seconds", age);
+    if (f->search && (!*f->search || strlen(f->search) > MAX_SEARCH_BYTES))
+        return jobq__error_invalid("search", "search must have 1 to %d bytes, got %zu",
+                                   MAX_SEARCH_BYTES, strlen(f->search));
+    if (f->tag && !*f->tag)
+        return jobq__error_invalid("tag", "tag must not be empty");
+    if (f->group && jobq__check_group(f->group, strlen(f->group)) < 0)
+        return jobq__error_invalid("group", "group must be " JOBQ__GROUP_FORMAT ", got \"%.140s\"",
+                                   f->group);
+    if (f->queue && jobq__check_queue(f->queue, strlen(f->queue)) < 0)
+        return JOBQ_EINVAL;
+    return f->name ? jobq__check_name(f->name, strlen(f->name)) : 0;
+}
+
+/* Only dead jobs have a reason and a failure key. */
+static int select_dead(jobq__selection *s)
+{
+    const jobq_filter *f = &s->filter;
+    const char *member = f->key ? "key" : "reason";
+
+    if (!(s->states & JOBQ__ONLY_DEAD))
+        return jobq__error_invalid(member, "%s applies only to dead jobs", member);
+    s->states = JOBQ__ONLY_DEAD;
+    s->reason = JOBQ_REASON_ANY_FAILURE;
+    return f->reason ? parse_reason(f->reason, &s->reason) : 0;
+}
+
+int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jobq__selection *out)
+{
+    const jobq_filter *f = &out->filter;
+
+    jobq__error_clear();
+    *out = (jobq__selection){.states = default_states};
+    if (filter && filter->size != sizeof(*f))
+        return jobq__error_set(JOBQ_EINVAL,
+                               "filter: size must be sizeof(jobq_filter) = %zu, got %zu",
+                               sizeof(*f), filter->size);
+    if (filter)
+        out->filter = *filter;
+    if (check_values(f) < 0 || (f->state && parse_states(f->state, &out->states) < 0))
+        return JOBQ_EINVAL;
+    return f->reason || f->key || out->states == JOBQ__ONLY_DEAD ? select_dead(out) : 0;
+}
+
+bool jobq__filter_tests_jobs(const jobq_filter *f)
+{
+    return f->name || f->tag || f->group || f->key || f->search || f->older_than_ms ||
+           f->newer_than_ms;
+}
+
+/* ---- text search ----------------------------------------------------------------------------- */
+
+static bool string_contains(const char *string, const char *text)
+{
+    return string && jobq__str_icontains(string, strlen(string), text);
+}
+
+static bool token_contains(const jobq_token *token, const char *text)
+{
+    char digits[24] = "";
+
+    if (token->kind == JOBQ_STR || token->kind == JOBQ_BYTES)
+        return jobq__str_icontains(token->as.text.p, token->as.text.n, text);
+    if (token->kind == JOBQ_INT)
+        snprintf(digits, sizeof(digits), "%" PRId64, token->as.integer);
+    else if (token->kind == JOBQ_UINT)
+        snprintf(digits, sizeof(digits), "%" PRIu64, token->as.unsigned_integer);
+    return string_contains(digits, text);
+}
+
+/* A corrupt body is searched up to the first error. */
+static bool body_contains(jobq_reader *reader, int format, const void *p, size_t n,
+                          const char *text)
+{
+    jobq_token token;
+
+    if (!p)
+        return false;
+    jobq_reader_open(reader, format, p, n);
+    while (jobq_reader_next(reader, &token) == 1)
+        if (token_contains(&token, text))
+            return true;
+    return false;
+}
+
+static bool job_contains(const jobq_info *job, const char *text, jobq_reader *reader)
+{
+    static const jobq_info_text_field fields[] = {JOBQ_INFO_ID, JOBQ_INFO_NAME, JOBQ_INFO_GROUP};
+    const char *class_name, *message;
+    const void *body;
+    size_t n;
+    int format;
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
+        if (string_contains(jobq_info_text(job, fields[i], NULL), text))
+            return true;
+    for (size_t i = 0; (body = jobq_info_tag(job, i, &n)) != NULL; i++)
+        if (jobq__str_icontains(body, n, text))
+            return true;
+    if (jobq_info_error(job, &class_name, &message, NULL, NULL) &&
+        (string_contains(class_name, text) || string_contains(message, text)))
+        return true;
+    if (!reader)
+        return false;
+    body = jobq_info_body(job, &n, &format);
+    if (body_contains(reader, format, body, n, text))
+        return true;
+    body = jobq_info_result(job, &n, &format, NULL);
+    return body_contains(reader, format, body, n, text);
+}
+
+/* ---- failure keys ---------------------------------------------------------------------------- */
+
+/* Includes the NUL byte, which separates the string from the next one. */
+static uint64_t hash_string(uint64_t hash, const char *string)
+{
+    return string ? jobq__hash64(hash, string, strlen(string) + 1) : jobq__hash64(hash, "", 1);
+}
+
+/* The hyphen keeps a UUID in one word. */
+static bool is_word_character(char c)
+{
+    return jobq__is_digit(c) || c == '-' || (jobq__to_lower(c) >= 'a' && jobq__to_lower(c) <= 'z');
+}
+
+static bool introduces_status(const char *word, size_t n)
+{
+    static const char *const words[] = {"http", "status", "code", "error"};
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(words); i++)
+        if (strlen(words[i]) == n && jobq__str_icontains(word, n, words[i]))
+            return true;
+    return false;
+}
+
+/* The "/" and "." of a URL or a version can be followed by three digits that are no status. */
+static bool looks_like_status(const char *word, size_t n)
+{
+    return n == 3 && strspn(word, "0123456789") == n && word[-1] != '/' && word[-1] != '.';
+}
+
+static uint64_t hash_message(uint64_t hash, const char *message)
+{
+    bool expects_status = false; /* stays set across the version in "HTTP/1.1 404" */
+
+    while (*message) {
+        bool has_digit = false;
+        size_t n = 0;
+
+        for (; is_word_character(message[n]); n++)
+            has_digit |= jobq__is_digit(message[n]);
+        if (expects_status && looks_like_status(message, n))
+            has_digit = false;
+        if (n > 0 && !has_digit)
+            expects_status = introduces_status(message, n);
+        n = n ? n : 1;
+        hash = has_digit ? jobq__hash64(hash, "0", 1) : jobq__hash64(hash, message, n);
+        message += n;
+    }
+    return hash;
+}
+
+void jobq_info_failure_key(const jobq_info *job, char key_out[JOBQ_FAILURE_KEY_SIZE])
+{
+    const char *name = jobq_display_name(jobq_info_text(job, JOBQ_INFO_NAME, NULL));
+    const char *class_name, *message;
+    uint64_t hash = hash_string(JOBQ__HASH64_START, name);
+
+    if (jobq_info_error(job, &class_name, &message, NULL, NULL))
+        hash = hash_message(hash_string(hash, class_name), message ? message : "");
+    else
+        hash = hash_string(hash, jobq_info_text(job, JOBQ_INFO_REASON, NULL));
+    snprintf(key_out, JOBQ_FAILURE_KEY_SIZE, "%016" PRIx64, hash);
+}
+
+/* ---- matching -------------------------------------------------------------------------------- */
+
+static bool has_name(const jobq_info *job, const char *name)
+{
+    const char *own = jobq_info_text(job, JOBQ_INFO_NAME, NULL);
+
+    return own && (strcmp(own, name) == 0 || strcmp(jobq_display_name(own), name) == 0);
+}
+
+static bool has_tag(const jobq_info *job, const char *tag)
+{
+    const char *own;
+    size_t n;
+
+    for (size_t i = 0; (own = jobq_info_tag(job, i, &n)) != NULL; i++)
+        if (jobq__slice_equal(jobq__slice(own, n), jobq__slice_text(tag)))
+            return true;
+    return false;
+}
+
+static bool has_failure_key(const jobq_info *job, const char *key)
+{
+    char own[JOBQ_FAILURE_KEY_SIZE];
+
+    jobq_info_failure_key(job, own);
+    return strcmp(own, key) == 0;
+}
+
+/* A job that dies during an action on all states is not a new job. */
+static bool has_age(const jobq__selection *s, const jobq_record *job)
+{
+    const int64_t since_ms = job->state == JOBQ_DEAD ? job->died_at_ms : job->enqueued_at_ms;
+    const jobq_filter *f = &s->filter;
+
+    return (s->states == JOBQ__ONLY_DEAD ? since_ms : job->enqueued_at_ms) <= s->until_ms &&
+           (!f->older_than_ms || since_ms <= s->until_ms - f->older_than_ms) &&
+           (!f->newer_than_ms || since_ms > s->until_ms - f->newer_than_ms);
+}
+
+bool jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq_reader *reader)
+{
+    const jobq_filter *f = &s->filter;
+
+    return (!s->until_ms || has_age(s, job->record)) && (!f->name || has_name(job, f->name)) &&
+           (!f->group || jobq__slice_equal(job->record->group, jobq__slice_text(f->group))) &&
+           (!f->tag || has_tag(job, f->tag)) && (!f->key || has_failure_key(job, f->key)) &&
+           (!f->search || job_contains(job, f->search, reader));
+}

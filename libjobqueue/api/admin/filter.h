@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Validates a filter, and compares jobs with it.
+ */
+#ifndef JOBQ_API_ADMIN_FILTER_H
+#define JOBQ_API_ADMIN_FILTER_H
+
+#include <jobqueue/filter.h>
+
+enum {
+    JOBQ__ONLY_DEAD = JOBQ_STATE_BIT(JOBQ_DEAD),
+    JOBQ__ANY_WAITING =
+        JOBQ_STATE_BIT(JOBQ_READY) | JOBQ_STATE_BIT(JOBQ_DELAYED) | JOBQ_STATE_BIT(JOBQ_BLOCKED)
+};
+
+/* A valid filter, with its defaults applied. */
+typedef struct {
+    jobq_filter filter;
+    unsigned states;  /* a mask of JOBQ_STATE_BIT */
+    uint8_t reason;   /* as in jobq_list_params */
+    int64_t until_ms; /* as in jobq_action, and the time at which ages are measured; 0 = none */
+} jobq__selection;
+
+/* `filter` may be NULL. Returns 0 or JOBQ_EINVAL. */
+int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jobq__selection *out);
+/* Whether the filter has more than a queue, state and reason. */
+bool jobq__filter_tests_jobs(const jobq_filter *filter);
+/* Tests all but the queue, state and reason, by which the store lists jobs. Payloads and results are
+ * searched unless `reader` is NULL. */
+bool jobq__selection_matches(const jobq__selection *selection, const jobq_info *job,
+                             jobq_reader *reader);
+
+#endif

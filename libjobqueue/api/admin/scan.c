@@ -1,0 +1,389 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Resumable scans over jobs (see jobqueue/filter.h). A scan has a stage for each state, in which it
+ * reads the queues in the order of their names. Its cursor is "STAGE,QUEUE,STORE'S CURSOR", which
+ * is unambiguous because a queue's name contains no comma.
+ */
+#include "api/admin/scan.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/admin/list.h"
+#include "driver/common.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+
+/* The number of jobs to load per store call, which includes their payloads. Pages double while they
+ * have less than SMALL_PAGE_BYTES. */
+enum { FIRST_PAGE = 25, LARGEST_PAGE = 800, SMALL_PAGE_BYTES = 1 << 20 };
+enum { MIN_PAGES = 32 }; /* see is_out_of_time */
+
+/* Done jobs take two stages: the summaries of recent jobs, and then the jobs that are retained. */
+enum { RECENT_STAGE = JOBQ_STATES - 1, STAGES = JOBQ_STATES + 1 };
+static const jobq_state listing_order[STAGES] = {
+    JOBQ_DEAD, JOBQ_RESERVED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_DELAYED, JOBQ_DONE, JOBQ_DONE};
+/* An action follows the life of a job, so that it still finds one that moves on meanwhile. */
+static const jobq_state action_order[STAGES] = {
+    JOBQ_DELAYED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_RESERVED, JOBQ_DEAD, JOBQ_DONE, JOBQ_DONE};
+
+struct jobq_scan {
+    jobq_queue *handle;
+    jobq__selection selection;
+    jobq_scan_options options;
+    bool is_for_action;
+    jobq_reader *reader; /* NULL unless payloads are searched */
+    char **names;        /* of all queues; loaded when first needed */
+    size_t name_count;
+    int64_t started_ms, scanned, pages_loaded;
+    bool is_stopped;
+    int error;
+
+    /* The position. The queue "" comes before the first, and `stage` is STAGES at the end. */
+    size_t stage;
+    char queue[JOBQ_SCAN_QUEUE_SIZE], store_cursor[256];
+    size_t page_size; /* of the next page */
+    jobq_list *page;
+    size_t index; /* of the next job in the page */
+
+    jobq_info *job;                     /* the one that jobq_scan_next has returned */
+    char before[JOBQ_SCAN_CURSOR_SIZE]; /* the cursor that continues with `job` */
+    char after[JOBQ_SCAN_CURSOR_SIZE];  /* the cursor that continues after it */
+    jobq_list *recent;                  /* loaded with the first retained done job */
+    const jobq_info **recent_by_id;
+};
+
+/* ---- the position ---------------------------------------------------------------------------- */
+
+static jobq_state current_state(const jobq_scan *scan)
+{
+    return (scan->is_for_action ? action_order : listing_order)[scan->stage];
+}
+
+static bool is_selected_stage(const jobq_scan *scan)
+{
+    return scan->selection.states & JOBQ_STATE_BIT(current_state(scan));
+}
+
+static void start_stage(jobq_scan *scan, size_t stage)
+{
+    scan->queue[0] = '\0';
+    for (scan->stage = stage; scan->stage < STAGES && !is_selected_stage(scan);)
+        scan->stage++;
+}
+
+static void write_cursor(const jobq_scan *scan, char out[JOBQ_SCAN_CURSOR_SIZE])
+{
+    jobq__format(out, JOBQ_SCAN_CURSOR_SIZE, "%zu,%s,%s", scan->stage, scan->queue,
+                 scan->store_cursor);
+}
+
+static int parse_cursor(jobq_scan *scan, const char *text)
+{
+    const char *comma = text[0] && text[1] == ',' ? strchr(text + 2, ',') : NULL;
+
+    scan->stage = (size_t)(text[0] - '0');
+    if (!comma || scan->stage >= STAGES || !is_selected_stage(scan) ||
+        (size_t)(comma - text - 2) >= sizeof(scan->queue) ||
+        strlen(comma + 1) >= sizeof(scan->store_cursor))
+        return jobq__error_invalid_cursor();
+    memcpy(scan->queue, text + 2, (size_t)(comma - text - 2));
+    jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s", comma + 1);
+    return 0;
+}
+
+static bool iterates_queues(const jobq_scan *scan)
+{
+    return !scan->selection.filter.queue && current_state(scan) != JOBQ_DEAD &&
+           scan->stage != RECENT_STAGE;
+}
+
+static bool move_to_next_queue(jobq_scan *scan)
+{
+    if (scan->options.next_queue)
+        return scan->options.next_queue(scan->options.user_data, current_state(scan), scan->queue);
+    if (!scan->names)
+        scan->error = jobq_queue_names(scan->handle, &scan->names, &scan->name_count);
+    for (size_t i = 0; i < scan->name_count; i++) {
+        if (strcmp(scan->names[i], scan->queue) > 0) {
+            jobq__format(scan->queue, sizeof(scan->queue), "%s", scan->names[i]);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void free_page(jobq_scan *scan)
+{
+    jobq_list_free(scan->page);
+    scan->page = NULL;
+    scan->index = 0;
+}
+
+void jobq_scan_skip_queue(jobq_scan *scan)
+{
+    free_page(scan);
+    scan->store_cursor[0] = '\0';
+    if (!iterates_queues(scan) || !move_to_next_queue(scan))
+        start_stage(scan, scan->stage + 1);
+}
+
+/* ---- recent jobs ----------------------------------------------------------------------------- */
+
+static const char *id_of(const jobq_info *job)
+{
+    return job->record->id.p;
+}
+
+static long long finished_at_ms(const jobq_info *summary)
+{
+    int64_t at_ms = 0;
+
+    jobq_info_attempt(summary, 0, NULL, &at_ms, NULL, NULL, NULL, NULL);
+    return at_ms;
+}
+
+/* The summaries are one page, and the cursor is "TIME.ID" of the last one that was visited. If that
+ * one has been deleted, the others of its millisecond are visited again. */
+static int load_recent(jobq_scan *scan)
+{
+    const jobq_filter *filter = &scan->selection.filter;
+    const bool is_first_page =
+        scan->options.expected && !scan->store_cursor[0] && !jobq__filter_tests_jobs(filter);
+    char *id;
+    const long long at_ms = strtoll(scan->store_cursor, &id, 10);
+    const jobq_info *job;
+    const int rc =
+        jobq_queue_recent(scan->handle, filter->queue,
+                          is_first_page ? scan->options.expected : JOBQ_RECENT_MAX, &scan->page);
+
+    for (size_t i = 0;
+         *id == '.' && (job = jobq_list_get(scan->page, i)) && finished_at_ms(job) >= at_ms; i++)
+        if (finished_at_ms(job) > at_ms || strcmp(id_of(job), id + 1) == 0)
+            scan->index = i + 1;
+    return rc;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return strcmp(id_of(*(const jobq_info *const *)a), id_of(*(const jobq_info *const *)b));
+}
+
+static int index_summaries(jobq_scan *scan)
+{
+    const int rc = jobq_queue_recent(scan->handle, scan->selection.filter.queue, JOBQ_RECENT_MAX,
+                                     &scan->recent);
+    const size_t count = jobq_list_count(scan->recent);
+
+    if (rc < 0)
+        return rc;
+    scan->recent_by_id = jobq__zalloc((count + 1) * sizeof(jobq_info *));
+    if (!scan->recent_by_id)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < count; i++)
+        scan->recent_by_id[i] = jobq_list_get(scan->recent, i);
+    qsort(scan->recent_by_id, count, sizeof(jobq_info *), compare_ids);
+    return 0;
+}
+
+/* Whether a retained done job has already been returned because its summary matched. */
+static bool was_returned(const jobq_scan *scan, const jobq_info *job)
+{
+    const jobq_info **summary =
+        scan->recent_by_id ? bsearch(&job, scan->recent_by_id, jobq_list_count(scan->recent),
+                                     sizeof(jobq_info *), compare_ids)
+                           : NULL;
+
+    return summary && jobq__selection_matches(&scan->selection, *summary, NULL);
+}
+
+/* Replaces the current summary with the whole job, if that is retained. */
+static int load_retained(jobq_scan *scan)
+{
+    const jobq_record *summary = scan->job->record;
+    jobq_info *stored = NULL;
+    const int rc =
+        jobq__info_find(scan->handle, summary->queue, summary->id.p, summary->id.n, &stored);
+    const bool is_retained = rc == 0 && stored->record->state == JOBQ_DONE;
+
+    jobq_info_free(is_retained ? scan->job : stored);
+    if (is_retained)
+        scan->job = stored;
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}
+
+/* ---- pages ----------------------------------------------------------------------------------- */
+
+static size_t next_page_size(const jobq_scan *scan)
+{
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < jobq_list_count(scan->page); i++)
+        bytes += jobq_list_get(scan->page, i)->record->body.n;
+    if (bytes >= SMALL_PAGE_BYTES)
+        return FIRST_PAGE;
+    return 2 * scan->page_size < LARGEST_PAGE ? 2 * scan->page_size : LARGEST_PAGE;
+}
+
+static int load_page(jobq_scan *scan)
+{
+    const jobq_filter *f = &scan->selection.filter;
+    const jobq_state state = current_state(scan);
+    const jobq_list_params listing = {
+        .queue = jobq__slice_text(iterates_queues(scan) ? scan->queue : f->queue),
+        .group = jobq__slice_text(state == JOBQ_BLOCKED ? f->group : NULL),
+        .state = (uint8_t)state,
+        .reason = scan->selection.reason,
+        .older_than_ms = f->older_than_ms,
+        .limit = scan->page_size,
+        .after = jobq__slice_text(scan->store_cursor[0] ? scan->store_cursor : NULL),
+        .keys_only = scan->is_for_action && !f->tag && !f->key && !f->search};
+    const int rc = jobq__list_load(scan->handle, &listing, &scan->page);
+
+    if (jobq_list_next(scan->page))
+        scan->page_size = next_page_size(scan);
+    return state == JOBQ_DONE && !scan->recent && jobq_list_count(scan->page) > 0
+               ? index_summaries(scan)
+               : rc;
+}
+
+/* The budget applies only after MIN_PAGES store calls, or after FIRST_PAGE jobs and the expected
+ * ones. A listing, or a search of a few jobs, is therefore complete even if the store is slow or
+ * the process pauses briefly. */
+static bool is_out_of_time(const jobq_scan *scan)
+{
+    const bool has_enough =
+        scan->scanned >= FIRST_PAGE && (size_t)scan->scanned >= scan->options.expected;
+
+    return scan->options.budget_ms && (has_enough || scan->pages_loaded >= MIN_PAGES) &&
+           jobq__clock_mono_ms() - scan->started_ms >= scan->options.budget_ms;
+}
+
+void jobq__scan_check_budget(jobq_scan *scan)
+{
+    scan->is_stopped = is_out_of_time(scan);
+}
+
+/* Takes one step towards the next page that has jobs. */
+static void turn_page(jobq_scan *scan)
+{
+    const bool is_at_end =
+        scan->page ? !jobq_list_next(scan->page) : iterates_queues(scan) && !scan->queue[0];
+
+    if (is_at_end) {
+        jobq_scan_skip_queue(scan);
+    } else if (scan->page) {
+        jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s",
+                     jobq_list_next(scan->page));
+        free_page(scan);
+    } else if (is_out_of_time(scan)) {
+        scan->is_stopped = true;
+    } else {
+        scan->error = scan->stage == RECENT_STAGE ? load_recent(scan) : load_page(scan);
+        scan->pages_loaded++;
+    }
+}
+
+/* ---- iterating ------------------------------------------------------------------------------- */
+
+/* Moves past a job of the page, and makes it the current job if it matches. */
+static void visit(jobq_scan *scan, const jobq_info *job)
+{
+    if (jobq__selection_matches(&scan->selection, job, scan->reader) && !was_returned(scan, job)) {
+        scan->job = jobq_list_take(scan->page, scan->index);
+        write_cursor(scan, scan->before);
+    }
+    if (scan->stage == RECENT_STAGE)
+        jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%lld.%s", finished_at_ms(job),
+                     id_of(job));
+    else
+        jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s",
+                     (const char *)job->record->cursor.p);
+    scan->index++;
+    scan->scanned++;
+}
+
+const jobq_info *jobq_scan_next(jobq_scan *scan)
+{
+    jobq_info_free(scan->job);
+    scan->job = NULL;
+    while (!scan->job) {
+        const jobq_info *job = jobq_list_get(scan->page, scan->index);
+
+        if (scan->stage == STAGES || scan->error || scan->is_stopped)
+            return NULL;
+        if (job)
+            visit(scan, job);
+        else
+            turn_page(scan);
+    }
+    if (scan->is_for_action)
+        return scan->job;
+    if (scan->stage == RECENT_STAGE && !scan->options.prefers_summaries)
+        scan->error = load_retained(scan);
+    write_cursor(scan, scan->after);
+    scan->job->cursor = scan->after;
+    return scan->error ? NULL : scan->job;
+}
+
+int jobq__scan_open(jobq_queue *queue, const jobq__selection *selection,
+                    const jobq_scan_options *options, bool is_for_action, jobq_scan **scan_out)
+{
+    const size_t expected = options->expected;
+    jobq_scan *scan = jobq__zalloc(sizeof(*scan));
+
+    if (!scan)
+        return jobq__error_nomem();
+    *scan = (jobq_scan){.handle = queue,
+                        .selection = *selection,
+                        .options = *options,
+                        .is_for_action = is_for_action,
+                        .started_ms = jobq__clock_mono_ms(),
+                        .page_size = expected && expected < FIRST_PAGE ? expected : FIRST_PAGE};
+    start_stage(scan, 0);
+    if (selection->filter.search && !selection->filter.hide_payloads &&
+        !(scan->reader = jobq_reader_new()))
+        scan->error = JOBQ_ENOMEM;
+    else if (options->after)
+        scan->error = parse_cursor(scan, options->after);
+    if (scan->error)
+        return jobq_scan_finish(scan, NULL);
+    *scan_out = scan;
+    return 0;
+}
+
+int jobq_scan_start(jobq_queue *queue, const jobq_filter *filter, const jobq_scan_options *options,
+                    jobq_scan **scan_out)
+{
+    jobq__selection selection;
+    int rc = jobq__selection_parse(filter, JOBQ_ANY_STATE, &selection);
+
+    if (rc == 0 && (selection.filter.older_than_ms || selection.filter.newer_than_ms))
+        rc = jobq__count_if_failed(queue, jobq__store_now(queue->store, &selection.until_ms));
+    return rc < 0
+               ? rc
+               : jobq__scan_open(queue, &selection, options, /* is_for_action */ false, scan_out);
+}
+
+int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out)
+{
+    const int rc = scan->error;
+
+    if (result_out) {
+        *result_out = (jobq_scan_result){.scanned = scan->scanned - (scan->job != NULL)};
+        if (scan->job)
+            memcpy(result_out->next, scan->before, sizeof(scan->before));
+        else if (scan->stage < STAGES)
+            write_cursor(scan, result_out->next);
+    }
+    jobq_info_free(scan->job);
+    jobq_list_free(scan->page);
+    jobq_list_free(scan->recent);
+    jobq__free(scan->recent_by_id);
+    jobq_names_free(scan->names, scan->name_count);
+    jobq_reader_free(scan->reader);
+    jobq__free(scan);
+    return rc;
+}

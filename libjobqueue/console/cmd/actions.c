@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The cancel, retry, forget and prune commands, which select jobs by id or by filter. Skipped and
+ * unknown jobs are reported and result in exit code 1.
+ */
+#include <jobqueue/control.h>
+#include <jobqueue/flow.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "console/format/print.h"
+#include "console/options.h"
+#include "payload/json_writer.h"
+#include "util/str.h"
+
+typedef struct {
+    jobq_action_kind kind;
+    const char *done_label; /* summary label and JSON key, such as "retried" */
+    const char *progress_label;
+    const char *question; /* followed by the number of jobs */
+} verb;
+
+static const verb cancel = {JOBQ_ACTION_CANCEL, "cancelled", "cancelling",
+                            "Cancel, and run the failure hooks of,"};
+static const verb retry = {JOBQ_ACTION_RETRY, "retried", "retrying", "Run"};
+static const verb forget = {JOBQ_ACTION_DELETE, "forgotten", "forgetting", "Permanently delete"};
+static const verb prune = {JOBQ_ACTION_DELETE, "pruned", "pruning", NULL};
+
+/* Ids for which there was nothing to do. */
+typedef struct {
+    int64_t jobs, flows;
+} unknown_ids;
+
+static int apply(jobq__cli *cli, const verb *v, jobq_action *action, jobq__progress progress)
+{
+    int rc;
+
+    action->progress = jobq__progress_show;
+    action->user_data = &progress;
+    rc = (v == &prune ? jobq_queue_prune : jobq_queue_apply)(cli->queue, &cli->parsed.filter,
+                                                             action);
+    action->user_data = NULL;
+    jobq__progress_end(&progress);
+    return rc < 0 ? jobq__cli_fail(cli) : 0;
+}
+
+static bool selects_only_dead(const verb *v, const jobq_filter *filter)
+{
+    return filter->state ? strcmp(filter->state, "dead") == 0 : v != &cancel;
+}
+
+/* On a terminal, a dry run provides the total for the progress bar and the confirmation. */
+static int apply_to_filter(jobq__cli *cli, const verb *v, jobq_action *action)
+{
+    const bool asks =
+        !cli->parsed.force && !action->dry_run && !selects_only_dead(v, &cli->parsed.filter);
+    int code = asks && v == &forget
+                   ? jobq__cli_require_force_or_terminal(cli, "forget --state deletes jobs")
+                   : 0;
+
+    if (code == 0 && cli->terminal.tty_err && !action->dry_run) {
+        action->dry_run = true;
+        code = apply(cli, v, action, jobq__cli_progress(cli, "counting", 0));
+        action->dry_run = false;
+    }
+    if (code)
+        return code;
+    if (asks && action->affected && isatty(STDIN_FILENO) == 1 &&
+        !jobq__cli_confirm("%s %lld job%s?", v->question, (long long)action->affected,
+                           jobq__plural(action->affected))) {
+        jobq__cli_notice(cli, "nothing was %s", v->done_label);
+        return JOBQ__EXIT_FAILED;
+    }
+    return apply(cli, v, action, jobq__cli_progress(cli, v->progress_label, action->affected));
+}
+
+static int apply_to_ids(jobq__cli *cli, jobq_action *action, unknown_ids *unknown)
+{
+    const jobq__arg_list *args = &cli->parsed.args;
+
+    action->ids = args->items;
+    action->id_count = args->count;
+    action->results = jobq__arena_alloc(&cli->arena, args->count * sizeof(int));
+    if (!action->results)
+        return jobq__cli_out_of_memory(cli);
+    if (jobq_queue_apply(cli->queue, &cli->parsed.filter, action) < 0)
+        return jobq__cli_fail(cli);
+    for (size_t i = 0; i < args->count; i++) {
+        if (action->results[i] != JOBQ_ENOTFOUND)
+            action->skipped += action->results[i] < 0;
+        else if (jobq_id_is_flow(args->items[i], strlen(args->items[i])))
+            unknown->flows++;
+        else
+            unknown->jobs++;
+        if (jobq_queue_partial_error(cli->queue, &args->items[i], 1, &action->results[i]) < 0)
+            jobq__cli_fail(cli);
+    }
+    return 0;
+}
+
+/* "3 retried, 1 skipped, 1 unknown". Each explicit id has had its own message. */
+static void print_totals(const verb *v, const jobq_action *action, unknown_ids unknown)
+{
+    const char *tense = action->dry_run ? "would be " : "";
+    const char *hint = v == &retry ? " (retry them by id to see why)"
+                                   : " (they are running; repeat this when they have ended)";
+
+    printf("%lld %s%s", (long long)action->affected, tense, v->done_label);
+    if (action->skipped)
+        printf(", %lld %sskipped%s", (long long)action->skipped, tense, action->ids ? "" : hint);
+    if (unknown.flows)
+        printf(", %lld flow%s without dead jobs", (long long)unknown.flows,
+               jobq__plural(unknown.flows));
+    if (unknown.jobs)
+        printf(", %lld unknown", (long long)unknown.jobs);
+    putchar('\n');
+}
+
+static int run_action(jobq__cli *cli, const verb *v)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    jobq_action action = {.kind = v->kind,
+                          .step = parsed->step,
+                          .all = parsed->all || parsed->has_filter,
+                          .dry_run = parsed->dry_run,
+                          .fresh = parsed->fresh,
+                          .hard = parsed->hard};
+    unknown_ids unknown = {0};
+    int code = jobq__cli_open(cli);
+
+    if (code == 0)
+        code = parsed->args.count ? apply_to_ids(cli, &action, &unknown)
+                                  : apply_to_filter(cli, v, &action);
+    if (code)
+        return code;
+    if (jobq__cli_prints_text(cli))
+        print_totals(v, &action, unknown);
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
+        jobq__json_int(&j, v->done_label, action.affected);
+        jobq__json_int(&j, "skipped", action.skipped);
+        jobq__json_int(&j, "unknown", unknown.jobs + unknown.flows);
+        jobq__json_bool(&j, "dry_run", action.dry_run);
+        jobq__json_close(&j, '}');
+    }
+    return action.affected && !action.skipped && !unknown.jobs && !unknown.flows
+               ? JOBQ__EXIT_OK
+               : JOBQ__EXIT_FAILED;
+}
+
+/* "retry all" is "retry --all". */
+int jobq__cmd_retry(jobq__cli *cli)
+{
+    jobq__cli_args *parsed = &cli->parsed;
+
+    if (parsed->args.count == 1 && strcmp(parsed->args.items[0], "all") == 0) {
+        parsed->all = true;
+        parsed->args.count = 0;
+    }
+    return run_action(cli, &retry);
+}
+
+int jobq__cmd_forget(jobq__cli *cli)
+{
+    const jobq_filter *f = &cli->parsed.filter;
+
+    /* Someone who erases a person's jobs must not believe that they are all gone. */
+    if (!f->state && !f->reason && (f->tag || f->group || f->search))
+        jobq__cli_notice(cli, "only dead jobs are selected; add --state=any for the others");
+    return run_action(cli, &forget);
+}
+
+int jobq__cmd_prune(jobq__cli *cli)
+{
+    if (!cli->parsed.has_min_age)
+        return jobq__cli_usage(cli, "prune needs --older-than=SECONDS or --hours=N");
+    return run_action(cli, &prune);
+}
+
+/* ---- cancel ---------------------------------------------------------------------------------- */
+
+typedef struct {
+    int64_t cancelled, requested, unknown;
+} cancel_totals;
+
+static int cancel_one(jobq__cli *cli, const char *id, cancel_totals *totals)
+{
+    const char *label = jobq__cli_sanitize(cli, id);
+    int rc = jobq_queue_cancel(cli->queue, id, strlen(id), cli->parsed.hard);
+
+    if (rc == JOBQ_ENOTFOUND) {
+        totals->unknown++;
+        jobq__cli_error(cli, "no waiting or running job with id \"%s\"", label);
+        return 0;
+    }
+    if (rc < 0)
+        return jobq__cli_fail(cli);
+    totals->cancelled += rc == JOBQ_CANCELLED;
+    totals->requested += rc == JOBQ_CANCEL_PENDING;
+    if (jobq__cli_prints_text(cli))
+        printf("%s: %s\n", label,
+               rc == JOBQ_CANCELLED ? "cancelled"
+               : cli->parsed.hard   ? "running, interruption requested"
+                                    : "running, cancellation requested");
+    return 0;
+}
+
+static int cancel_by_id(jobq__cli *cli)
+{
+    const jobq__arg_list *args = &cli->parsed.args;
+    cancel_totals totals = {0};
+    int code = jobq__cli_open(cli);
+
+    for (size_t i = 0; i < args->count && code == 0; i++)
+        code = cancel_one(cli, args->items[i], &totals);
+    if (code)
+        return code;
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
+        jobq__json_int(&j, "cancelled", totals.cancelled);
+        jobq__json_int(&j, "requested", totals.requested);
+        jobq__json_int(&j, "unknown", totals.unknown);
+        jobq__json_close(&j, '}');
+    }
+    return totals.unknown ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
+}
+
+int jobq__cmd_cancel(jobq__cli *cli)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+
+    if (parsed->args.count == 0)
+        return run_action(cli, &cancel);
+    if (parsed->has_filter || parsed->filter.state || parsed->all || parsed->dry_run)
+        return jobq__cli_usage(cli, "ids cannot be combined with a filter, --all or --dry-run");
+    return cancel_by_id(cli);
+}

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Selects jobs with a filter, to list, cancel, retry or delete them. The stores have no index for
+ * filters, so the jobs of the selected queues and states are read page by page, in bounded memory.
+ * A job that changes its state meanwhile may be missed or visited twice.
+ *
+ * A scan belongs to the thread and the process that use its queue handle.
+ */
+#ifndef JOBQUEUE_FILTER_H
+#define JOBQUEUE_FILTER_H
+
+#include <jobqueue/inspect.h>
+
+JOBQ_BEGIN_DECLS
+
+/* Zero-initialise it and set `size`. A job must match every member that is not NULL or 0. An empty
+ * string is an error. */
+typedef struct {
+    size_t size; /* sizeof(jobq_filter) */
+    const char *queue;
+    /* The name of a state, "waiting" (ready, delayed or blocked) or "any". "done" includes the
+     * summaries of jobq_queue_recent. "dead" leaves out cancelled jobs unless `reason` is set. */
+    const char *state;
+    const char *name; /* the job's name or its jobq_display_name */
+    const char *tag, *group;
+    const char *reason; /* why the job is dead, or "any" */
+    const char *key;    /* the jobq_info_failure_key of a dead job */
+    /* Up to 256 bytes that occur in the id, name, group, a tag or the last error, or in a key,
+     * string or integer of the payload or result. The case of ASCII letters is ignored. */
+    const char *search;
+    /* The age of a dead job counts from its death, and that of another job from its push. */
+    int64_t older_than_ms, newer_than_ms;
+    bool hide_payloads; /* do not search payloads and results */
+} jobq_filter;
+
+#define JOBQ_FAILURE_KEY_SIZE 17
+/* Writes 16 hexadecimal digits. Dead jobs have the same key if their display name, error class and
+ * error message are the same. Words that contain a digit are ignored in the message, because they
+ * are usually ids. The exception is a three-digit number after "HTTP", "status", "code" or "error".
+ * A job without an error contributes its reason instead. @since 0.1 */
+JOBQ_API void jobq_info_failure_key(const jobq_info *job, char key_out[JOBQ_FAILURE_KEY_SIZE]);
+
+/* ---- listing --------------------------------------------------------------------------------- */
+
+/* An iterator over the jobs that match a filter. It visits the dead jobs, newest first; then the
+ * reserved, ready, blocked and delayed jobs, by queue and in the order of execution; and then the
+ * done jobs, beginning with the most recent. */
+typedef struct jobq_scan jobq_scan;
+
+#define JOBQ_SCAN_QUEUE_SIZE 129
+#define JOBQ_SCAN_CURSOR_SIZE 400
+
+/* All members may be NULL or 0. */
+typedef struct {
+    const char
+        *after;      /* the `next` of an earlier scan, or the JOBQ_INFO_CURSOR of one of its jobs */
+    size_t expected; /* how many jobs the caller will read */
+    int64_t budget_ms; /* load no further page after this time, once some progress has been made */
+    bool prefers_summaries; /* saves a store call per done job, but omits payloads and results */
+    /* For a caller that knows which queues are empty: replaces `queue` with the first name after it
+     * that may have jobs in the state, or returns false. */
+    bool (*next_queue)(void *user_data, jobq_state state, char queue[JOBQ_SCAN_QUEUE_SIZE]);
+    void *user_data;
+} jobq_scan_options;
+
+typedef struct {
+    int64_t scanned;                  /* jobs that were compared with the filter */
+    char next[JOBQ_SCAN_CURSOR_SIZE]; /* where to continue; "" if the scan is complete */
+} jobq_scan_result;
+
+/* Starts a scan. Without a state, the filter selects all states, or the dead jobs if it has a reason
+ * or key. Its strings must outlive the scan. Returns 0, after which jobq_scan_finish must be
+ * called, or an error code. @since 0.1 */
+JOBQ_API int jobq_scan_start(jobq_queue *queue, const jobq_filter *filter,
+                             const jobq_scan_options *options, jobq_scan **scan_out);
+/* Returns the next matching job, which is valid until the next call on the scan. Returns NULL at the
+ * end, when the budget is used up, and after an error. @since 0.1 */
+JOBQ_API const jobq_info *jobq_scan_next(jobq_scan *scan);
+/* Skips the remaining jobs with the queue and state of the unfinished job that was just returned.
+ * @since 0.1 */
+JOBQ_API void jobq_scan_skip_queue(jobq_scan *scan);
+/* Frees the scan, and returns 0 or the error that ended it. `result_out` may be NULL. If the last
+ * call of jobq_scan_next returned a job, `next` continues with that job. @since 0.1 */
+JOBQ_API int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out);
+
+/* ---- actions --------------------------------------------------------------------------------- */
+
+/* The comments say which jobs a filter without a state selects. */
+typedef enum {
+    JOBQ_ACTION_CANCEL, /* waiting jobs */
+    JOBQ_ACTION_RETRY,  /* dead jobs; with the state "delayed", it makes jobs due now */
+    JOBQ_ACTION_DELETE  /* dead jobs, including cancelled ones; running jobs are always skipped */
+} jobq_action_kind;
+
+/* Zero-initialise it. */
+typedef struct {
+    jobq_action_kind kind;
+    /* Unless NULL, these jobs or flows are retried or deleted, and the filter may have only a state.
+     * Without one, dead and delayed jobs are retried, and dead and done jobs are deleted. `results`
+     * receives a code for each id, for jobq_queue_partial_error. */
+    const char *const *ids;
+    size_t id_count;
+    int *results;
+    const char *step; /* with one id: see jobq_queue_retry_from_step */
+
+    bool all;     /* allows an empty filter */
+    bool dry_run; /* only count the jobs */
+    bool fresh;   /* see JOBQ_RETRY_FRESH */
+    bool hard;    /* see jobq_queue_cancel */
+    /* Jobs that were pushed after this time on the store's clock are left alone, or those that died
+     * after it if only dead jobs are selected. 0 is replaced with the current time. */
+    int64_t until_ms;
+    const char *after; /* the `scan.next` of an earlier call that used up its budget */
+    int64_t budget_ms; /* 0: no limit */
+    /* Called after each batch. A result other than 0 ends the action with JOBQ_ECALLBACK. */
+    int (*progress)(void *user_data, int64_t affected);
+    void *user_data;
+
+    /* Output, also after an error: */
+    int64_t affected;
+    int64_t skipped;                /* matching jobs for which the action was refused */
+    char conflict_id[JOBQ_ID_SIZE]; /* one of those whose unique key was in use, or "" */
+    jobq_scan_result scan;
+} jobq_action;
+
+/* Applies an action to the jobs that match `filter`, which may be NULL. Each job is changed
+ * atomically, but not all together: an interrupted action can be repeated. Returns 0, JOBQ_EINVAL
+ * before any change, or another error code. @since 0.1 */
+JOBQ_API int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *action);
+
+/* Deletes the finished jobs whose retention has expired, applies `deletion` unless it is NULL, and
+ * then deletes the pending failure hooks (`failed` callbacks) of deleted jobs. A dry run changes
+ * nothing. Returns 0 or an error code. @since 0.1 */
+JOBQ_API int jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, jobq_action *deletion);
+
+JOBQ_END_DECLS
+#endif

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The handlers that cancel, retry or delete the jobs that match a filter. The parameter `until`
+ * keeps an action from affecting jobs that have arrived since the user saw the count of a dry run.
+ */
+#include <inttypes.h>
+
+#include "server/scan.h"
+
+#define PARAMETERS JOBQ__FILTER_PARAMETERS ", all, dry_run, until, after"
+
+static int apply(jobq__request *request, jobq_action_kind kind)
+{
+    jobq_action action = {.kind = kind,
+                          .after = jobq__request_string(request, "after"),
+                          .budget_ms = JOBQ__API_BUDGET_MS};
+    jobq_filter filter;
+    char until[24];
+    int rc;
+
+    if (jobq__api_read_filter(request, &filter) < 0 ||
+        jobq__request_bool(request, "all", &action.all) < 0 ||
+        jobq__request_bool(request, "dry_run", &action.dry_run) < 0 ||
+        jobq__request_bool(request, "hard", &action.hard) < 0 ||
+        jobq__request_int(request, "until", 1, INT64_MAX, &action.until_ms) < 0)
+        return JOBQ_EINVAL;
+    rc = jobq_queue_apply(request->queue, &filter, &action);
+    snprintf(until, sizeof(until), "%" PRId64, action.until_ms);
+    jobq__json_int(request->json, "affected", action.affected);
+    jobq__json_int(request->json, "skipped", action.skipped);
+    jobq__json_string(request->json, "until", until);
+    jobq__api_write_scan(request->json, &action.scan);
+    return rc;
+}
+
+static int cancel_jobs(jobq__request *request)
+{
+    return apply(request, JOBQ_ACTION_CANCEL);
+}
+
+static int retry_jobs(jobq__request *request)
+{
+    return apply(request, JOBQ_ACTION_RETRY);
+}
+
+static int delete_jobs(jobq__request *request)
+{
+    return apply(request, JOBQ_ACTION_DELETE);
+}
+
+const jobq__route jobq__api_bulk_routes[] = {
+    {"POST", "/api/bulk/cancel", .handle = cancel_jobs, .changes = true,
+     .parameters = PARAMETERS ", hard"},
+    {"POST", "/api/bulk/retry", .handle = retry_jobs, .changes = true, .parameters = PARAMETERS},
+    {"POST", "/api/bulk/delete", .handle = delete_jobs, .changes = true, .parameters = PARAMETERS},
+    {0},
+};

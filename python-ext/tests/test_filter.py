@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: MIT
+"""Tests listing, cancelling, retrying and deleting jobs by a filter (rule F7)."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from stores import STORES, fresh_store
+
+from jobqueue import JobInfo, NotFound, Queue, StoreError, Worker
+
+STATES = ["dead", "reserved", "ready", "blocked", "delayed", "done"]
+
+
+@pytest.fixture(params=STORES)
+def store(request: pytest.FixtureRequest, directory: Path) -> Iterator[Queue]:
+    for dsn in fresh_store(request.param, directory):
+        with Queue(dsn) as queue:
+            queue.migrate()
+            yield queue
+
+
+@pytest.fixture
+def mixed(store: Queue) -> Iterator[Queue]:
+    """Users 4 and 42 have a job in each state, in the queue that is named after the state."""
+    options: dict[str, Any] = {"blocked": {"group": "shop"}, "delayed": {"delay": 600}}
+    for state in STATES:
+        for user in (4, 42):
+            store.push("mail", queue=state, tags=[f"user:{user}"], **options.get(state, {}))
+    Worker(store, processes=0, output="quiet").handle("mail", lambda *_: None).run(
+        ["done"], stop_when_empty=True
+    )
+    while job := store.reserve("dead"):
+        job.fail("no")
+    running = [store.reserve("reserved") for _ in range(2)]
+    yield store
+    del running
+
+
+def states(jobs: list[JobInfo]) -> list[str]:
+    return [job.state for job in jobs]
+
+
+def ids(jobs: list[JobInfo]) -> list[str]:
+    return [job.id for job in jobs]
+
+
+def test_a_cursor_continues_across_queues_and_states(mixed: Queue) -> None:
+    found: list[JobInfo] = []
+    while page := mixed.jobs(tag="user:4", limit=1, after=found[-1].cursor if found else None):
+        found += page
+    assert states(found) == STATES
+
+
+def test_cancelling_selects_waiting_jobs_by_default(mixed: Queue) -> None:
+    assert mixed.cancel_all(tag="user:4", dry_run=True) == 3
+    assert mixed.cancel_all(tag="user:4") == 3
+    assert states(mixed.jobs(tag="user:4")) == ["dead"] * 4 + ["reserved", "done"]
+    assert states(mixed.jobs(tag="user:42")) == STATES
+
+
+@pytest.mark.smoke
+def test_deleting_reports_the_running_job_that_it_leaves(mixed: Queue) -> None:
+    assert mixed.forget(state="any", tag="user:4", dry_run=True) == 5
+    with pytest.raises(StoreError, match="1 of 6 matching jobs"):
+        mixed.forget(state="any", tag="user:4")
+    assert states(mixed.jobs(tag="user:4")) == ["reserved"]
+    assert states(mixed.jobs(tag="user:42")) == STATES
+
+
+@pytest.mark.parametrize("action", ["cancel_all", "forget"])
+def test_no_job_of_a_limited_group_is_missed(store: Queue, action: str) -> None:
+    store.limit("default", "shop", concurrency=1)
+    store.push_many([("mail", i, {"group": "shop"}) for i in range(60)])
+    job = store.reserve()
+    assert job
+    job.release()
+    assert getattr(store, action)(state="waiting", group="shop") == 60
+    assert store.stats("default").backlog == 0
+
+
+def test_an_action_covers_many_pages_and_batches(store: Queue) -> None:
+    store.push_many([("odd" if i % 2 else "even", i, {"delay": 600}) for i in range(1000)])
+    assert store.retry(state="delayed", name="odd") == 500
+    assert store.forget(state="waiting", name="even") == 500
+    assert store.stats("default").backlog == 500
+
+
+def test_ids_are_limited_to_a_state(queue: Queue) -> None:
+    job_id = queue.push("mail", delay=600)
+    with pytest.raises(NotFound):
+        queue.retry(job_id, state="dead")
+    with pytest.raises(NotFound):
+        queue.forget(job_id)
+    assert queue.forget(job_id, state="waiting") == 1
+
+
+def test_a_retained_job_is_listed_once_with_its_result(queue: Queue) -> None:
+    queue.push("sum", track=True)
+    Worker(queue, processes=0, output="quiet").handle("sum", lambda *_: 7).run(stop_when_empty=True)
+    assert [job.result for job in queue.jobs(name="sum")] == [7]
+
+
+@pytest.mark.parametrize(
+    ("filter", "expected"),
+    [
+        ({"name": "App\\Mail"}, ["old"]),
+        ({"name": "laravel:App\\Mail"}, ["old"]),
+        ({"name": "Mail"}, []),
+        ({"search": "ADA@"}, ["old"]),
+        ({"older_than": 600}, ["old"]),
+        ({"newer_than": 600}, ["new"]),
+        ({"group": "shop"}, ["new"]),
+        ({"group": "shop", "search": "ada@"}, []),
+    ],
+)
+def test_lists_and_actions_select_the_same_jobs(filter: Any, expected: list[str]) -> None:
+    queue = Queue("memory:")
+    queue.push("laravel:App\\Mail", {"to": "ada@example.com"}, id="old")
+    queue._advance_time(3600)
+    queue.push("report", id="new", group="shop")
+    assert ids(queue.jobs(**filter)) == expected
+    queue.cancel_all(**filter)
+    assert ids(queue.dead(reason="cancelled")) == expected
+
+
+@pytest.mark.parametrize(
+    ("action", "arguments", "message"),
+    [
+        ("cancel_all", {"tag": None}, 'option "all"'),
+        ("cancel_all", {"tag": ""}, "must not be empty"),
+        ("cancel_all", {"all": True, "hard": True}, "reserved or any"),
+        ("cancel_all", {"state": "dead"}, "only waiting and reserved"),
+        ("cancel_all", {"reason": "expired"}, "only to dead jobs"),
+        ("forget", {"state": "any"}, 'option "all"'),
+        ("forget", {"state": "any", "search": ""}, "1 to 256 bytes"),
+        ("forget", {"state": "waiting", "tags": "a"}, "unexpected keyword argument 'tags'"),
+        ("forget", {"state": "waiting", "ids": []}, "the list is empty"),
+        ("retry", {"state": "waiting"}, "dead or delayed, got waiting"),
+    ],
+)
+def test_an_invalid_selection_changes_nothing(
+    queue: Queue, action: str, arguments: Any, message: str
+) -> None:
+    queue.push("mail", delay=600)
+    with pytest.raises((ValueError, TypeError), match=message):
+        getattr(queue, action)(**arguments)
+    assert states(queue.jobs()) == ["delayed"]

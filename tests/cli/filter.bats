@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: MIT
+#
+# Selecting jobs with a filter (rule F7).
+
+load helpers
+
+@test "jobs lists all queues and states under their display names" {
+    push 'laravel:App\Mail' --id=first --tags=user:4 --queue=mail --delay=60
+    push report --id=second --tags=user:4
+    push report --id=third --tags=user:42
+    jobqueue cancel second --quiet
+    run_jobqueue 0 jobs --tag=user:4
+    assert_stdout_contains first delayed second 'dead (cancelled)'
+    refute_stdout_contains third laravel:
+}
+
+@test "cancel by filter asks for confirmation on a terminal and shows progress" {
+    push_many 30 '{"name":"a"}'
+    run_on_terminal 1 'cancel --name=a' <<<n
+    assert_stdout_contains '30 jobs? [y/N]' 'nothing was cancelled'
+    run_on_terminal 0 'cancel --name=a' <<<y
+    grep -q 'cancelling \[#*\.*\] [0-9]* of 30' stdout.txt
+    assert_stdout_contains '30 cancelled'
+}
+
+@test "a script needs --force to delete jobs that are not dead" {
+    push a
+    assert_usage_error 'needs --force' forget --state=any --name=a
+    run_jobqueue 0 forget --state=any --name=a --force
+    assert_stdout '1 forgotten'
+}
+
+@test "forget by tag says that it selects only dead jobs" {
+    push a --tags=user:4
+    run_jobqueue 1 forget --tag=user:4
+    assert_stderr_contains '--state=any'
+}
+
+@test "no part of a selection is ignored" {
+    push a --id=a
+    assert_usage_error 'only once' cancel --name=b --name=a
+    assert_usage_error 'more than 0' cancel --newer-than=0
+    assert_usage_error 'cannot be combined' cancel a --dry-run
+    assert_job a '"state":"ready"'
+}
