@@ -62,7 +62,6 @@ static const jobq__command commands[] = {
     },
     {
         .name = "stats",
-        .aliases = {"status"},
         .arguments = "[QUEUE...]",
         .summary = "show job counts for each queue",
         .options = JOBQ__OPTS_MINUTES,
@@ -294,6 +293,18 @@ static const jobq__command commands[] = {
         .arguments = "",
         .summary = "list live workers",
         .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .run = jobq__cmd_workers,
+    },
+    {
+        .name = "status",
+        .arguments = "[QUEUE...]",
+        .summary = "check that a worker is alive, or that each QUEUE has one",
+        .details =
+            "Prints the same as \"workers\". A worker that was killed counts until its "
+            "lease expires. Laravel's queue:work and Symfony's messenger:consume do not report their queues.",
+        .max_args = -1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = "0 success, 3 a worker is missing",
         .run = jobq__cmd_workers,
     },
     {

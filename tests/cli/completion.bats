@@ -42,7 +42,7 @@ assert_zsh_completes() {
 @test "bash completes the options of the current command" {
     load_bash_completion
     assert_bash_completes 'jobqueue jobs q --st' --state=
-    assert_bash_completes 'jobqueue status --mi' --minutes=
+    assert_bash_completes 'jobqueue failed --rea' --reason=
     assert_bash_completes 'jobqueue work --max-t' --max-time=
     assert_bash_completes 'jobqueue push a --max-t'
     for command in $(command_names); do

@@ -65,6 +65,18 @@ load helpers
         '{"queue":"unused","ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":0,"oldest_ready_age":null,"paused":false,"capacity":null,"paused_until":null}]}'
 }
 
+@test "status fails unless the queues have a live worker (rule N4)" {
+    run_jobqueue 3 status
+    start_jobqueue work --exec=true --queue=alpha,beta
+    wait_until "$JOBQUEUE_BIN" status --quiet
+    run_jobqueue 0 status alpha beta
+    run_jobqueue 3 status alpha gamma
+    assert_stderr_contains 'queue "gamma" has no live worker'
+    kill "$PID"
+    wait_for_exit 0
+    run_jobqueue 3 status
+}
+
 @test "workers reports that no worker is running (rule N4)" {
     run_jobqueue 0 workers
     assert_stdout ''

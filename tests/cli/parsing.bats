@@ -20,7 +20,7 @@ load helpers
 }
 
 @test "commands have aliases and accept the queue: prefix" {
-    run_jobqueue 0 status
+    run_jobqueue 0 queue:stats
     for alias in queue:table queue:migrate; do
         run_jobqueue 0 "$alias"
         assert_stdout_contains 'up to date'

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The workers command: lists the workers whose lease has not expired. A table title that starts
- * with '>' is aligned to the right.
+ * The workers and status commands, which list the workers whose lease has not expired. A table
+ * title that starts with '>' is aligned to the right.
  */
 
 #include <jobqueue/sys/array.h>
+#include <string.h>
 
 #include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
+#include "core/workers.h"
 #include "payload/json_writer.h"
 
 typedef const char *(*item_getter)(const jobq_workers *workers, size_t i, size_t k);
@@ -103,6 +105,19 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers, const job
     jobq__table_end(&t);
 }
 
+static int check_workers(jobq__cli *cli, const jobq_workers *workers)
+{
+    int code = jobq_workers_count(workers) ? JOBQ__EXIT_OK : JOBQ__EXIT_ALARM;
+
+    for (size_t i = 0; i < cli->parsed.args.count; i++)
+        if (!jobq__is_served(workers, jobq__slice_text(cli->parsed.args.items[i]),
+                             /* has_reserved */ false)) {
+            jobq__cli_error(cli, "queue \"%s\" has no live worker", cli->parsed.args.items[i]);
+            code = JOBQ__EXIT_ALARM;
+        }
+    return code;
+}
+
 int jobq__cmd_workers(jobq__cli *cli)
 {
     jobq__pauses pauses = {.first = NULL};
@@ -121,6 +136,8 @@ int jobq__cmd_workers(jobq__cli *cli)
         print_workers(cli, workers, &pauses);
     if (code == 0 && jobq__cli_prints_text(cli) && !jobq_workers_count(workers))
         jobq__cli_notice(cli, "no live workers");
+    if (code == 0 && strcmp(cli->command->name, "status") == 0)
+        code = check_workers(cli, workers);
     jobq_workers_free(workers);
     jobq__pauses_free(&pauses);
     return code;

@@ -35,7 +35,7 @@ static const char *find_choices(jobq__cli *cli, const jobq__option_view *o)
     return choices;
 }
 
-/* Prints a `case` pattern for the name and aliases without the "queue:" prefix: "stats|status". */
+/* Prints a `case` pattern for the name and aliases without the "queue:" prefix: "dead|failed". */
 static void print_case_pattern(const jobq__command *c)
 {
     fputs(c->name, stdout);
