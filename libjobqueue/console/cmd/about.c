@@ -132,7 +132,7 @@ static void print_options(jobq__cli *cli, const jobq__command *command,
     char syntax[96];
 
     for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &o); i++) {
-        if (o.section != section)
+        if (o.section != section || (cli->binding.ready_worker && strcmp(o.name, "dsn") == 0))
             continue;
         if (!printed_title)
             printf("\n%s:\n", titles[section]);

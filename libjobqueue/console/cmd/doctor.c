@@ -25,16 +25,15 @@ static void print_finding(void *user_data, const jobq_finding *f)
 {
     doctor_report *r = user_data;
     jobq__cli *cli = r->cli;
+    const char *text = f->advice ? jobq__cli_format(cli, "%s: %s", f->text, f->advice) : f->text;
     bool color = cli->terminal.color_out && f->severity == JOBQ_FINDING_PROBLEM;
 
     if (!jobq__cli_prints_text(cli))
         return;
-    printf("%s%-8s%s %-11s %s", jobq__terminal_style(color, JOBQ__STYLE_RED),
+    printf("%s%-8s%s %-11s ", jobq__terminal_style(color, JOBQ__STYLE_RED),
            jobq_finding_severity_name(f->severity), jobq__terminal_style(color, JOBQ__STYLE_OFF),
-           f->check, jobq__cli_sanitize(cli, f->text));
-    if (f->advice)
-        printf(": %s", jobq__cli_sanitize(cli, f->advice));
-    putchar('\n');
+           f->check);
+    jobq__cli_print_hint(cli, stdout, jobq__cli_sanitize(cli, text));
     fflush(stdout); /* the next check may take long */
 }
 

@@ -95,7 +95,7 @@ static int check_source(const jobq__cli *cli)
     return jobq__cli_usage(cli, "work needs --%s=%s%s", source.name, source.placeholder,
                            strcmp(source.name, "exec")
                                ? ""
-                               : "; for PHP handlers use \"php artisan work\", "
+                               : "; for PHP handlers use \"vendor/bin/jobqueue work\", "
                                  "for Python handlers \"python -m jobqueue work --app\"");
 }
 

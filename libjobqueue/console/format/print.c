@@ -15,8 +15,18 @@
 
 enum { LINE_SIZE = 2048 };
 
+void jobq__cli_print_hint(const jobq__cli *cli, FILE *out, const char *text)
+{
+    for (const char *p; (p = strstr(text, "jobqueue ")) != NULL; text = p + strlen("jobqueue")) {
+        const bool is_command = p > text && (p[-1] == '"' || p[-1] == '`');
+
+        fprintf(out, "%.*s%s", (int)(p - text), text, is_command ? cli->program : "jobqueue");
+    }
+    fprintf(out, "%s\n", text);
+}
+
 JOBQ_PRINTF(4, 0)
-static void print_message(const char *prefix, const char *style, const char *reset, const char *fmt,
+static void print_message(const jobq__cli *cli, const char *prefix, bool color, const char *fmt,
                           va_list args)
 {
     char raw[LINE_SIZE], line[LINE_SIZE];
@@ -28,16 +38,9 @@ static void print_message(const char *prefix, const char *style, const char *res
     if (strchr(raw, '"')) /* a quoted argument may be a misplaced DSN */
         jobq__dsn_mask_within(strchr(raw, '"'));
     jobq__str_one_line(line, sizeof(line), raw, strlen(raw));
-    fprintf(stderr, "%s%s%s %s\n", style, prefix, reset, line);
-}
-
-JOBQ_PRINTF(2, 0)
-static void print_error(const jobq__cli *cli, const char *fmt, va_list args)
-{
-    bool color = cli->terminal.color_err;
-
-    print_message("error:", jobq__terminal_style(color, JOBQ__STYLE_RED),
-                  jobq__terminal_style(color, JOBQ__STYLE_OFF), fmt, args);
+    fprintf(stderr, "%s%s%s ", jobq__terminal_style(color, JOBQ__STYLE_RED), prefix,
+            jobq__terminal_style(color, JOBQ__STYLE_OFF));
+    jobq__cli_print_hint(cli, stderr, line);
 }
 
 void jobq__cli_error(const jobq__cli *cli, const char *fmt, ...)
@@ -45,7 +48,7 @@ void jobq__cli_error(const jobq__cli *cli, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    print_error(cli, fmt, args);
+    print_message(cli, "error:", cli->terminal.color_err, fmt, args);
     va_end(args);
 }
 
@@ -54,7 +57,7 @@ int jobq__cli_usage(const jobq__cli *cli, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    print_error(cli, fmt, args);
+    print_message(cli, "error:", cli->terminal.color_err, fmt, args);
     va_end(args);
     return JOBQ__EXIT_USAGE;
 }
@@ -72,7 +75,7 @@ void jobq__cli_notice(const jobq__cli *cli, const char *fmt, ...)
     if (cli->parsed.quiet)
         return;
     va_start(args, fmt);
-    print_message("note:", "", "", fmt, args);
+    print_message(cli, "note:", /* color */ false, fmt, args);
     va_end(args);
 }
 
