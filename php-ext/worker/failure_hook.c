@@ -42,7 +42,7 @@ static void log_dead_job(const jobq_info *dead)
     const char *message = NULL;
     jobq_info_error(dead, NULL, &message, NULL, NULL);
     php_jobq_report("Queue job %s %s failed permanently: %.2000s",
-                    jobq_info_text(dead, JOBQ_INFO_NAME, NULL),
+                    jobq_display_name(jobq_info_text(dead, JOBQ_INFO_NAME, NULL)),
                     jobq_info_text(dead, JOBQ_INFO_ID, NULL),
                     message && *message ? message : jobq_info_text(dead, JOBQ_INFO_REASON, NULL));
 }

@@ -416,10 +416,8 @@ final class PoolWorker extends Worker
     /** The pool hides a crash from the process supervisor, so the application's log has to show it. */
     private function reportCrash(Event $event): void
     {
-        $this->app['log']->error(
-            "The process running job {$event->job->name} ({$event->job->id}) crashed.",
-            $event->data,
-        );
+        $name = substr($event->job->name, strlen(Queue::PREFIX));
+        $this->app['log']->error("The process running job $name ({$event->job->id}) crashed.", $event->data);
     }
 
     private function raiseLongWait(Event $event): void

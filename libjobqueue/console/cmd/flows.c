@@ -33,7 +33,7 @@ static void print_table(jobq__cli *cli, const jobq_flow_status *list, size_t cou
         jobq__table_add_int(&t, s->skipped);
         jobq__table_add(&t, jobq__cli_time(cli, s->created_at_ms));
         jobq__table_add(&t, jobq__cli_sanitize(cli, s->queue));
-        jobq__table_add(&t, jobq__cli_sanitize(cli, s->name));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, jobq_display_name(s->name)));
     }
     jobq__table_end(&t);
 }
@@ -91,7 +91,8 @@ static void print_members(jobq__cli *cli, const jobq_flow_members *members)
 
     jobq__table_begin(&t, cli, "KEY", "STATE", "ID", "QUEUE", "NAME", "ERROR", (char *)NULL);
     for (size_t i = 0; (m = jobq_flow_members_get(members, i)) != NULL; i++) {
-        const char *const cells[] = {m->key, m->state, m->job_id, m->queue, m->name, m->error};
+        const char *const cells[] = {
+            m->key, m->state, m->job_id, m->queue, jobq_display_name(m->name), m->error};
 
         for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(cells); k++)
             jobq__table_add(&t, cells[k] ? jobq__cli_sanitize(cli, cells[k]) : "-");
@@ -186,7 +187,7 @@ static void print_status(jobq__cli *cli, const jobq_flow_status *s)
         return;
     printf("%-10s %s\n", "id", jobq__cli_sanitize(cli, s->id));
     printf("%-10s %s\n", "kind", jobq_flow_kind_name(s->kind));
-    printf("%-10s %s\n", "name", jobq__cli_sanitize(cli, s->name));
+    printf("%-10s %s\n", "name", jobq__cli_sanitize(cli, jobq_display_name(s->name)));
     printf("%-10s %s\n", "queue", jobq__cli_sanitize(cli, s->queue));
     printf("%-10s %s\n", "state", jobq_flow_state_name(s->state));
     printf("%-10s %" PRId64 " (%" PRId64 " pending, %" PRId64 " done, %" PRId64 " failed, %" PRId64

@@ -20,8 +20,9 @@ const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_te
 {
     size_t n = 0;
     const char *p = jobq_info_text(info, field, &n);
+    const char *text = jobq__cli_sanitize_n(cli, p, n);
 
-    return jobq__cli_sanitize_n(cli, p, n);
+    return field == JOBQ_INFO_NAME ? jobq_display_name(text) : text;
 }
 
 const char *jobq__job_time(jobq__cli *cli, const jobq_info *info, jobq_info_number_field field)

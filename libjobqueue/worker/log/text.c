@@ -2,6 +2,7 @@
  *
  * Human-readable log format.
  */
+#include <jobqueue/inspect.h>
 #include <string.h>
 #include <time.h>
 
@@ -57,10 +58,13 @@ static void add_attempt(jobq__buf *line, const jobq__delivery *delivery)
 
 static void begin_line(jobq__logger *logger, const char *verb, const jobq__delivery *delivery)
 {
+    const char *name = jobq_display_name(delivery->name);
+
     jobq__text_timestamp(logger);
     jobq__buf_adds(&logger->line, verb);
     jobq__buf_adds(&logger->line, ": ");
-    jobq__text_append_sanitized(&logger->line, delivery->name, delivery->name_n,
+    jobq__text_append_sanitized(&logger->line, name,
+                                delivery->name_n - (size_t)(name - delivery->name),
                                 JOBQ__LOG_NAME_MAX);
     jobq__buf_addc(&logger->line, ' ');
     jobq__text_append_sanitized(&logger->line, delivery->id, strlen(delivery->id),

@@ -287,10 +287,7 @@ final class Pool
     /** The pool hides a crash from the process supervisor, so the application's log has to show it. */
     private function logCrash(Event $event): void
     {
-        $this->logger->critical(
-            'The process handling message {id} ({name}) crashed.',
-            ['id' => $event->job?->id, 'name' => $event->job?->name] + $event->data,
-        );
+        $this->logger->critical('The process handling message {id} ({name}) crashed.', self::logContext($event));
     }
 
     /**
@@ -301,7 +298,15 @@ final class Pool
     {
         $this->logger->error(
             'Message {id} ({name}) exceeded the timeout, and its process was killed.',
-            ['id' => $event->job?->id, 'name' => $event->job?->name] + $event->data,
+            self::logContext($event),
         );
+    }
+
+    /** @return array<mixed> */
+    private static function logContext(Event $event): array
+    {
+        $name = str_replace(Transport::PREFIX, '', $event->job->name ?? '');
+
+        return ['id' => $event->job?->id, 'name' => $name] + $event->data;
     }
 }
