@@ -118,15 +118,40 @@ static const char *program_name(const char *script)
     return script;
 }
 
+/* The library prints to the process's own streams, which PHP's output buffering cannot capture. */
+static int run_captured(const jobq_console *console, const php_jobq_names *argv, zval *output)
+{
+    php_stream *file = php_stream_fopen_tmpfile();
+    int fd;
+    if (!file || php_stream_cast(file, PHP_STREAM_AS_FD, (void **)&fd, 0) == FAILURE) {
+        zend_throw_error(NULL, "cannot create a temporary file for the output of the command");
+        return 1;
+    }
+    const int saved_out = dup(STDOUT_FILENO), saved_err = dup(STDERR_FILENO);
+    dup2(fd, STDOUT_FILENO);
+    dup2(fd, STDERR_FILENO);
+    const int code = jobq_console_main(console, (int)argv->count, (char *const *)argv->names);
+    dup2(saved_out, STDOUT_FILENO);
+    dup2(saved_err, STDERR_FILENO);
+    close(saved_out);
+    close(saved_err);
+    php_stream_rewind(file);
+    zend_string *text = php_stream_copy_to_mem(file, PHP_STREAM_COPY_ALL, 0);
+    php_stream_close(file);
+    ZEND_TRY_ASSIGN_REF_STR(output, text ? text : ZSTR_EMPTY_ALLOC());
+    return code;
+}
+
 ZEND_METHOD(JobQueue_Console, run)
 {
     HashTable *list;
-    zval *given_worker = NULL, loaded_worker;
+    zval *given_worker = NULL, *output = NULL, loaded_worker;
     php_jobq_names argv;
-    ZEND_PARSE_PARAMETERS_START(1, 2)
+    ZEND_PARSE_PARAMETERS_START(1, 3)
         Z_PARAM_ARRAY_HT(list)
         Z_PARAM_OPTIONAL
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(given_worker, php_jobq_ce_worker)
+        Z_PARAM_ZVAL(output)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_worker *worker = given_worker ? php_jobq_worker_get(given_worker) : NULL;
     if (EG(exception) || php_jobq_strings_read(&argv, list, "argv") == FAILURE) {
@@ -148,7 +173,8 @@ ZEND_METHOD(JobQueue_Console, run)
         jobq_mask_process_title();
         php_jobq_signals_keep_nohup();
     }
-    RETVAL_LONG(jobq_console_main(&console, (int)argv.count, (char *const *)argv.names));
+    RETVAL_LONG(output ? run_captured(&console, &argv, output)
+                       : jobq_console_main(&console, (int)argv.count, (char *const *)argv.names));
     zval_ptr_dtor(&loaded_worker);
     php_jobq_names_free(&argv);
 }

@@ -14,6 +14,8 @@ final class Console
      *
      * @phpstan-param list<string> $argv
      * @param Worker|null $worker the worker for the `work` command; if null, that command needs --bootstrap
+     * @param string|null $output if given, receives the standard output and error of the whole process during the
+     *     command. Do not use it with `work` or in a threaded server.
      */
-    public static function run(#[\SensitiveParameter] array $argv, ?Worker $worker = null): int {}
+    public static function run(#[\SensitiveParameter] array $argv, ?Worker $worker = null, ?string &$output = null): int {}
 }
