@@ -36,7 +36,10 @@ final class Connector implements ConnectorInterface
         }
         $dsn = $this->store->dsn($config);
         $database = $this->store->databaseOf($config);
-        $native = new \JobQueue\Queue($dsn, $this->nativeOptions($dsn, $config['options'] ?? []));
+        $native = new \JobQueue\Queue(
+            $dsn,
+            $this->nativeOptions($dsn, $config['options'] ?? [], $config['queue'] ?? null),
+        );
 
         return new Queue(
             $native,
@@ -51,11 +54,14 @@ final class Connector implements ConnectorInterface
      * Unless the DSN or the options say otherwise, the driver behaves like Laravel's own. They limit neither crashes
      * nor payload size, and wait for SQLite's write lock as long as PDO does.
      */
-    private function nativeOptions(#[\SensitiveParameter] string $dsn, array $options): array
+    private function nativeOptions(#[\SensitiveParameter] string $dsn, array $options, mixed $queue): array
     {
         $defaults = ['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES];
         if (str_starts_with($dsn, 'sqlite:')) {
             $defaults['read_timeout'] = 60;
+        }
+        if (is_string($queue) && $queue !== '') {
+            $defaults['queue'] = explode(',', $queue)[0]; // Workers accept a list here.
         }
         foreach ($defaults as $name => $value) {
             if (!isset($options[$name]) && !preg_match("/[?&]$name=/", $dsn)) {

@@ -149,7 +149,7 @@ final class ServiceProvider extends Base
         $this->addDashboardRoute();
 
         if ($this->app->runningInConsole()) {
-            $this->commands([InstallCommand::class, StartCommand::class, WorkCommand::class, ServeCommand::class]);
+            $this->commands([InstallCommand::class, StartCommand::class, WorkCommand::class, ConsoleCommand::class]);
         }
     }
 

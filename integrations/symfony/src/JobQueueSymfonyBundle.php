@@ -29,7 +29,7 @@ use Symfony\Component\HttpKernel\Log\Logger;
 use function Symfony\Component\DependencyInjection\Loader\Configurator\service;
 
 /**
- * Registers the `jobqueue:` Messenger transport, the jobqueue:work and jobqueue:serve commands, and the dashboard's
+ * Registers the `jobqueue:` Messenger transport, the jobqueue and jobqueue:work commands, and the dashboard's
  * controller.
  */
 final class JobQueueSymfonyBundle extends AbstractBundle
@@ -124,7 +124,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->set('jobqueue.transports', Transports::class)
             ->args([service('messenger.receiver_locator')])
             ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'checkConsumeCommand'])
-            ->set('jobqueue.serve_command', ServeCommand::class)
+            ->set('jobqueue.console_command', ConsoleCommand::class)
             ->args([service('jobqueue.transports')])
             ->tag('console.command')
             ->set('jobqueue.stop_workers_listener', StopWorkersListener::class)

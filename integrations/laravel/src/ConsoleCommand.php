@@ -1,0 +1,113 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Console\Command;
+use JobQueue\Console;
+use JobQueue\Worker;
+use Symfony\Component\Console\Attribute\AsCommand;
+use Symfony\Component\Console\Input\ArgvInput;
+use Symfony\Component\Console\Output\ConsoleOutputInterface;
+
+/** `artisan jobqueue COMMAND`: the library's command line on the store of a queue connection. */
+#[AsCommand(name: 'jobqueue')]
+final class ConsoleCommand extends Command
+{
+    private const PROGRAM = 'php artisan jobqueue';
+    private const FRAMEWORK_OPTION = '/^(-[nv]+$|--(connection|env|ansi|no-interaction|verbose)(=|$))/';
+    private const DELETION_NOTE =
+        'note: deleting a waiting job does not release its unique lock or update its batch; ' .
+        'for that, cancel it and let a worker fail it first';
+
+    protected $signature = 'jobqueue
+        {arguments?* : A command with its arguments and options}
+        {--connection= : The name of the queue connection}';
+
+    protected $description = 'Inspect and control jobs, queues and workers: status, doctor, jobs, retry and more';
+
+    protected function configure(): void
+    {
+        $this->ignoreValidationErrors(); // The library knows the options.
+    }
+
+    public function handle(): int
+    {
+        if ($this->input instanceof ArgvInput) {
+            $arguments = $this->forwarded($this->input->getRawTokens());
+        } else {
+            $this->input->bind($this->getDefinition()); // Throws for an option that would be lost.
+            $arguments = array_map(strval(...), (array) $this->argument('arguments'));
+        }
+        $command = self::commandOf($arguments);
+        if (preg_match('/^(queue:)?(work|listen)$/', $command)) {
+            $this->components->error('Start workers with "php artisan jobqueue:start" or "php artisan jobqueue:work".');
+
+            return self::INVALID;
+        }
+        $name = $this->input->getParameterOption('--connection', null, onlyParams: true);
+        $default = config('queue.default');
+        $connection = $name ?? (Queue::of($this->laravel, $default) ? $default : Settings::CONNECTION);
+        if (!($driver = Queue::of($this->laravel, $connection))) {
+            $this->components->error("The [$connection] connection does not use the jobqueue driver.");
+
+            return self::INVALID;
+        }
+        $argv = [self::PROGRAM . ($name ? " --connection=$name" : ''), ...$arguments ?: ['help']];
+        // The console takes the store from a worker, so the connection's options apply. The worker is never started.
+        $worker = new Worker($driver->native());
+        if ($this->output->getOutput() instanceof ConsoleOutputInterface) {
+            if (in_array($command, ['forget', 'clear'], true)) {
+                $this->output->getErrorStyle()->writeln(self::DELETION_NOTE);
+            }
+
+            return Console::run($argv, $worker);
+        }
+        $status = Console::run($argv, $worker, $text);
+        $this->output->write($text, false, ConsoleOutputInterface::OUTPUT_RAW);
+
+        return $status;
+    }
+
+    /** The console handles --help itself and does not pass on its input, so this reads the process's arguments. */
+    public function getProcessedHelp(): string
+    {
+        $words = (new ArgvInput())->getRawTokens();
+        if (extension_loaded('jobqueue') && in_array('jobqueue', $words, true)) {
+            $topic = self::commandOf(array_diff($this->forwarded($words), ['help']));
+            Console::run([self::PROGRAM, $topic, '--help'], new Worker(new \JobQueue\Queue('memory:')), $help);
+        }
+
+        return $help ?? '';
+    }
+
+    /** @param array<string> $arguments */
+    private static function commandOf(array $arguments): string
+    {
+        return current(array_filter($arguments, static fn($word) => !str_starts_with($word, '-'))) ?: 'help';
+    }
+
+    /**
+     * Removes the name of this command and the options that the framework has handled, such as --env.
+     *
+     * @param list<string> $words
+     * @return list<string>
+     */
+    private function forwarded(array $words): array
+    {
+        $kept = [];
+        while ($words && $words[0] !== '--') {
+            $word = array_shift($words);
+            if (in_array($word, ['--connection', '--env'], true)) {
+                array_shift($words);
+            } elseif (!preg_match(self::FRAMEWORK_OPTION, $word)) {
+                $kept[] = ['-q' => '--quiet', '--silent' => '--quiet', '--no-ansi' => '--no-color'][$word] ?? $word;
+            }
+        }
+        unset($kept[(int) array_search('jobqueue', $kept, true)]);
+
+        return [...$kept, ...$words];
+    }
+}

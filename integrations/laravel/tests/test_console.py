@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: MIT
+"""`artisan jobqueue` runs the library's commands on the application's connection."""
+import http.client
+import json
+import re
+from contextlib import closing
+
+import pytest
+
+from application import wait_until
+
+
+@pytest.mark.smoke
+def test_serves_the_default_connection(pool):
+    server = pool.start("jobqueue", "serve", "--listen=127.0.0.1:0", "--read-only")
+    pattern = re.compile(r"127\.0\.0\.1:(\d+)/#token=(\w+)\n")
+    wait_until(lambda: pattern.search(server.log.read_text()), "the URL")
+    port, token = pattern.search(server.log.read_text()).groups()
+    with closing(
+        http.client.HTTPConnection("127.0.0.1", int(port), timeout=60)
+    ) as client:
+        client.request("GET", "/api/info", headers={"Authorization": f"Bearer {token}"})
+        info = json.load(client.getresponse())
+    assert (info["read_only"], info["hide_payloads"]) == (True, False)
+    server.terminate()
+    assert server.status() == 0
+
+
+def test_refuses_another_driver(pool):
+    command = pool.start("jobqueue", "stats", "--json", "--connection", "sync")
+    assert "does not use the jobqueue driver" in command.output(2)
+
+
+def test_uses_the_default_queue_and_skips_the_options_of_artisan(pool):
+    pool.artisan(
+        "-n", "jobqueue", "push", "a", "--id", "first", "--env", "local", "--no-ansi"
+    )
+    assert (
+        json.loads(pool.artisan("jobqueue", "show", "first", "--json"))["queue"]
+        == pool.queue
+    )
+
+
+def test_shows_job_names_without_the_prefix(pool):
+    pool.php(r"dispatch(new Fixtures\EmptyJob);")
+    assert r" Fixtures\EmptyJob" in pool.artisan("jobqueue", "jobs", pool.queue)
+
+
+def test_status_fails_until_a_worker_runs(pool):
+    pool.start("jobqueue", "status", pool.queue).output(3)
+    pool.start_worker()
+    wait_until(
+        lambda: pool.start("jobqueue", "status", pool.queue).status() == 0, "the worker"
+    )
+
+
+def test_help_describes_the_command(pool):
+    assert "Usage: php artisan jobqueue retry" in pool.artisan(
+        "jobqueue", "retry", "--help"
+    )
+
+
+def test_hints_name_artisan(pool):
+    pool.artisan("jobqueue", "push", "a")
+    pool.artisan("jobqueue", "pause", pool.queue)
+    doctor = pool.start("jobqueue", "doctor", "--connection=tested")
+    doctor.status()
+    assert '"php artisan jobqueue --connection=tested resume"' in doctor.log.read_text()
+
+
+def test_work_refers_to_the_worker_of_the_package(pool):
+    assert "jobqueue:work" in pool.start("jobqueue", "--json", "work").output(2)
+
+
+@pytest.mark.parametrize(
+    "call",
+    ["'jobqueue version --json'", "'jobqueue', ['arguments' => ['version', '--json']]"],
+)
+def test_artisan_call_captures_the_output(pool, call):
+    assert pool.php(f"Artisan::call({call}); record(Artisan::output());") == ""
+    assert "sqlite" in json.loads(pool.notes()[0])["drivers"]
+
+
+def test_artisan_call_does_not_drop_an_option(pool):
+    pool.php("rescue(fn () => Artisan::call('jobqueue', ['--dry-run' => true]));")
+    assert 'The "--dry-run" option does not exist' in pool.log()

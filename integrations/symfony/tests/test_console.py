@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: MIT
+"""`bin/console jobqueue` runs the library's commands on the store of a transport."""
+import http.client
+import json
+import re
+from contextlib import closing
+
+import pytest
+from symfony_app import wait_until
+
+
+@pytest.mark.smoke
+def test_serves_the_store_of_a_transport(pool):
+    pool.send("")
+    server = pool.console(
+        "jobqueue", "serve", "--listen=127.0.0.1:0", "--read-only", "--allow-host=ops"
+    )
+    pattern = re.compile(r"127\.0\.0\.1:(\d+)/#token=(\w+)\n")
+    wait_until(lambda: pattern.search(server.log.read_text()))
+    port, token = pattern.search(server.log.read_text()).groups()
+    with closing(
+        http.client.HTTPConnection("127.0.0.1", int(port), timeout=60)
+    ) as client:
+
+        def get(path):
+            client.request(
+                "GET", path, headers={"Authorization": f"Bearer {token}", "Host": "ops"}
+            )
+            return json.load(client.getresponse())
+
+        info = get("/api/info")
+        assert (info["read_only"], info["hide_payloads"]) == (True, False)
+        assert [job["display_name"] for job in get("/api/jobs")["jobs"]] == ["App\\Run"]
+    server.terminate()
+    server.output()
+
+
+def test_uses_the_queue_of_the_transport(pool):
+    pool.console(
+        "jobqueue", "push", "a", "--priority", "0", "--transport", "failed"
+    ).output()
+    assert (pool.count("async"), pool.count("failed")) == (0, 1)
+
+
+def test_returns_the_exit_code(pool):
+    assert "has no live worker" in pool.console(
+        "jobqueue", "status", "unserved"
+    ).output(3)
+
+
+def test_help_describes_the_command(pool):
+    assert (
+        "Usage: bin/console jobqueue retry"
+        in pool.console("jobqueue", "retry", "-h").output()
+    )
+
+
+def test_work_refers_to_the_worker_of_the_bundle(pool):
+    assert "jobqueue:work" in pool.console("jobqueue", "work").output(2)
+
+
+def test_a_signal_ends_a_command_that_waits(pool):
+    pool.console("jobqueue", "push", "a", "--id=awaited", "--track").output()
+    command = pool.console("jobqueue", "wait", "awaited")
+    pool.count("async")  # gives the command time to start waiting
+    command.terminate()
+    wait_until(lambda: command.poll() is not None)
