@@ -23,6 +23,7 @@ enum {
     CHUNKS = JOBQ_RECENT_PER_QUEUE / JOBS_PER_CHUNK + 1, /* the newest may be almost empty */
     HEADER_MAX = 8192,
     ENTRIES_PER_WRITE = 256,
+    KEPT_NAMES = (JOBQ_NAMES_PER_QUEUE + 1) * (JOBQ__ACTIVITY_RETENTION_MS / JOBQ__NAME_PERIOD_MS),
     /* A process that ends sooner never counts its queues. */
     FIRST_SAMPLE_MS = 5000,
     /* Counting takes time in proportion to the backlog, and may use one part in this many. */
@@ -31,9 +32,12 @@ enum {
 
 /* The weight of each kind that the store keeps for a queue. */
 static const int64_t kept_weight[] = {[JOBQ__ACTIVITY_RECENT] = JOBQ_RECENT_PER_QUEUE,
-                                      [JOBQ__ACTIVITY_NAME] =
-                                          (int64_t)(JOBQ_NAMES_PER_QUEUE + 1) *
-                                          (JOBQ__ACTIVITY_RETENTION_MS / JOBQ__NAME_PERIOD_MS)};
+                                      [JOBQ__ACTIVITY_NAME] = KEPT_NAMES,
+                                      [JOBQ__ACTIVITY_USAGE] = KEPT_NAMES};
+
+typedef struct {
+    jobq_activity attempts, usage;
+} name_entries;
 
 /* The summaries that become one entry. */
 typedef struct {
@@ -48,7 +52,7 @@ struct jobq__queue_activity {
     size_t newest_chunk;
     /* The entries of the job names in this period, sorted by label. They stay after a flush,
      * with their weight and counters reset, so that the limit applies to the whole period. */
-    jobq_activity *names;
+    name_entries *names;
     size_t name_count;
     jobq__arena labels;
     /* The weight of each kind that may still be written before the queue is trimmed again. */
@@ -62,7 +66,8 @@ struct jobq__queue_activity {
     {                                                                                      \
         &(a)->version, &(a)->priority, &(a)->counters.deliveries, &(a)->counters.failures, \
             &(a)->counters.crashes, &(a)->counters.releases, &(a)->enqueued_at_ms,         \
-            &(a)->ended_at_ms, &(a)->wait_ms, &(a)->run_us, &(a)->tracked, &(a)->dedup_ms  \
+            &(a)->ended_at_ms, &(a)->wait_ms, &(a)->run_us, &(a)->tracked, &(a)->dedup_ms, \
+            &(a)->usage.cpu_us, &(a)->usage.peak_kb                                        \
     }
 #define SUMMARY_STRINGS(a)                              \
     {                                                   \
@@ -171,7 +176,7 @@ static jobq_slice queue_name_at(const void *queues, size_t i)
 
 static jobq_slice label_at(const void *entries, size_t i)
 {
-    return ((const jobq_activity *)entries)[i].label;
+    return ((const name_entries *)entries)[i].attempts.label;
 }
 
 /* Returns whether a sorted array has the name. *index_out is where it is or belongs. */
@@ -218,10 +223,17 @@ static jobq__queue_activity *find_queue(jobq__activity *activity, jobq_slice nam
     return queue;
 }
 
-/* Returns NULL if out of memory. */
-static jobq_activity *find_name(jobq__queue_activity *queue, jobq_slice name)
+static void reset_name(name_entries *entries, jobq_slice queue, jobq_slice name)
 {
-    jobq_activity *names;
+    entries->attempts = entries->usage = (jobq_activity){
+        .kind = JOBQ__ACTIVITY_NAME, .queue = queue, .label = name, .data = {"", 0}};
+    entries->usage.kind = JOBQ__ACTIVITY_USAGE;
+}
+
+/* Returns NULL if out of memory. */
+static name_entries *find_name(jobq__queue_activity *queue, jobq_slice name)
+{
+    name_entries *names;
     size_t i;
     bool exists = search(queue->names, queue->name_count, label_at, name, &i);
 
@@ -237,15 +249,15 @@ static jobq_activity *find_name(jobq__queue_activity *queue, jobq_slice name)
         return NULL;
     queue->names = names;
     memmove(names + i + 1, names + i, (queue->name_count++ - i) * sizeof(*names));
-    names[i] = (jobq_activity){
-        .kind = JOBQ__ACTIVITY_NAME, .queue = queue->name, .label = name, .data = {"", 0}};
+    reset_name(&names[i], queue->name, name);
     return &names[i];
 }
 
 static void count_name(jobq__queue_activity *queue, const jobq__ended_attempt *attempt,
                        bool is_done, bool is_failure)
 {
-    jobq_activity *entry = find_name(queue, attempt->name);
+    name_entries *entries = find_name(queue, attempt->name);
+    jobq_activity *entry = entries ? &entries->attempts : NULL;
 
     if (!entry)
         return;
@@ -260,6 +272,14 @@ static void count_name(jobq__queue_activity *queue, const jobq__ended_attempt *a
     entry->sums[JOBQ__SUM_RUN_US] += attempt->run_us;
     if (entry->peak < attempt->run_us)
         entry->peak = attempt->run_us;
+    if (attempt->usage.cpu_us <= 0)
+        return;
+    entries->usage.at_ms = entry->at_ms;
+    entries->usage.weight = 1;
+    entries->usage.sums[JOBQ__SUM_MEASURED]++;
+    entries->usage.sums[JOBQ__SUM_CPU_US] += attempt->usage.cpu_us;
+    if (entries->usage.peak < attempt->usage.peak_kb)
+        entries->usage.peak = attempt->usage.peak_kb;
 }
 
 static void add_summary(jobq__queue_activity *queue, const jobq__ended_attempt *summary)
@@ -332,9 +352,12 @@ static void collect_entries(jobq__queue_activity *queue, jobq__buf *out)
         if (c->count > 0)
             jobq__buf_add(out, &entry, sizeof(entry));
     }
-    for (size_t i = 0; i < queue->name_count; i++)
-        if (queue->names[i].weight > 0)
-            jobq__buf_add(out, &queue->names[i], sizeof(jobq_activity));
+    for (size_t i = 0; i < queue->name_count; i++) {
+        if (queue->names[i].attempts.weight > 0)
+            jobq__buf_add(out, &queue->names[i].attempts, sizeof(jobq_activity));
+        if (queue->names[i].usage.weight > 0)
+            jobq__buf_add(out, &queue->names[i].usage, sizeof(jobq_activity));
+    }
     for (size_t offset = start; offset < out->n; offset += sizeof(jobq_activity)) {
         const jobq_activity *entry = (const void *)(out->p + offset);
 
@@ -410,10 +433,8 @@ static void reset_queues(jobq__activity *activity)
             queue->name_count = 0;
             jobq__arena_free(&queue->labels);
         }
-        for (jobq_activity *e = queue->names; e && e < queue->names + queue->name_count; e++) {
-            memset(e->sums, 0, sizeof(e->sums));
-            e->weight = e->peak = 0;
-        }
+        for (size_t k = 0; k < queue->name_count; k++)
+            reset_name(&queue->names[k], queue->name, label_at(queue->names, k));
         activity->queues[kept++] = queue;
     }
     activity->count = kept;

@@ -8,6 +8,8 @@
 #ifndef JOBQ_CORE_ACTIVITY_H
 #define JOBQ_CORE_ACTIVITY_H
 
+#include <jobqueue/inspect.h>
+
 #include "driver/common.h"
 
 /* The kinds of entries. */
@@ -21,11 +23,15 @@ enum {
     JOBQ__ACTIVITY_NAME,
     /* The peak is the backlog in the minute that starts at the entry's time. */
     JOBQ__ACTIVITY_BACKLOG,
-    /* The last kind is JOBQ_ACTIVITY_METRICS, which metrics.h describes. */
-    JOBQ__ACTIVITY_KINDS = JOBQ_ACTIVITY_METRICS + 1
+    /* Accompanies a JOBQ__ACTIVITY_NAME entry. The peak is the memory in KB. The kind before this
+     * one is described in metrics.h. */
+    JOBQ__ACTIVITY_USAGE = JOBQ_ACTIVITY_METRICS + 1,
+    JOBQ__ACTIVITY_KINDS
 };
 /* The sums of a JOBQ__ACTIVITY_NAME entry. */
 enum { JOBQ__SUM_DONE, JOBQ__SUM_FAILED, JOBQ__SUM_RUNS, JOBQ__SUM_RUN_US };
+/* The sums of a JOBQ__ACTIVITY_USAGE entry. */
+enum { JOBQ__SUM_MEASURED, JOBQ__SUM_CPU_US };
 
 /* A backlog stands for this many minutes after its own, unless there is a newer one. */
 enum { JOBQ__BACKLOG_GAP_MINUTES = 5 };
@@ -41,6 +47,7 @@ typedef struct {
     int64_t wait_ms;                     /* how long the job had been ready at the start */
     int64_t run_us;                      /* -1 if the handler never started */
     bool has_error;                      /* an error was recorded, whatever the outcome */
+    jobq_usage usage;
 } jobq__ended_attempt;
 
 typedef struct jobq__queue_activity jobq__queue_activity;

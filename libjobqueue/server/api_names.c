@@ -14,8 +14,22 @@ static int64_t mean_run_us(const jobq_name_metrics *metrics)
     return metrics->runs ? metrics->run_sum_us / metrics->runs : -1;
 }
 
-typedef enum { BY_RUN_MEAN, BY_RUN_MAX, BY_RUN_TOTAL, BY_DONE, BY_FAILED } sort_order;
-static const char *const sort_names[] = {"run_mean", "run_max", "run_total", "done", "failed"};
+static int64_t mean_cpu_us(const jobq_name_metrics *metrics)
+{
+    return metrics->measured ? metrics->usage.cpu_us / metrics->measured : -1;
+}
+
+typedef enum {
+    BY_RUN_MEAN,
+    BY_RUN_MAX,
+    BY_RUN_TOTAL,
+    BY_DONE,
+    BY_FAILED,
+    BY_CPU,
+    BY_PEAK
+} sort_order;
+static const char *const sort_names[] = {"run_mean", "run_max",  "run_total",  "done",
+                                         "failed",   "cpu_time", "peak_memory"};
 
 typedef struct {
     int64_t key;
@@ -24,11 +38,10 @@ typedef struct {
 
 static int64_t sort_key(const jobq_name_metrics *m, sort_order order)
 {
-    const int64_t keys[] = {[BY_RUN_MEAN] = mean_run_us(m),
-                            [BY_RUN_MAX] = m->run_max_us,
-                            [BY_RUN_TOTAL] = m->run_sum_us,
-                            [BY_DONE] = m->done,
-                            [BY_FAILED] = m->failed};
+    const int64_t keys[] = {[BY_RUN_MEAN] = mean_run_us(m), [BY_RUN_MAX] = m->run_max_us,
+                            [BY_RUN_TOTAL] = m->run_sum_us, [BY_DONE] = m->done,
+                            [BY_FAILED] = m->failed,        [BY_CPU] = mean_cpu_us(m),
+                            [BY_PEAK] = m->usage.peak_kb};
 
     return keys[order];
 }
@@ -53,13 +66,13 @@ static int parse_order(jobq__request *request)
             return (int)i;
     return jobq__request_fail(
         request, 400, "invalid_argument",
-        "sort must be run_mean, run_max, run_total, done or failed, got \"%s\"", name);
+        "sort must be run_mean, run_max, run_total, done, failed, cpu_time or peak_memory, got \"%s\"",
+        name);
 }
 
-static void write_run_time(jobq__json *json, const char *key, const jobq_name_metrics *metrics,
-                           int64_t us)
+static void write_time(jobq__json *json, const char *key, int64_t attempts, int64_t us)
 {
-    if (metrics->runs > 0)
+    if (attempts > 0)
         jobq__json_real(json, key, (double)us / 1e6);
     else
         jobq__json_null(json, key);
@@ -73,9 +86,14 @@ static void write_name(jobq__json *json, const jobq_name_metrics *metrics)
     jobq__json_string(json, "queue", metrics->queue);
     jobq__json_int(json, "done", metrics->done);
     jobq__json_int(json, "failed", metrics->failed);
-    write_run_time(json, "run_mean", metrics, mean_run_us(metrics));
-    write_run_time(json, "run_max", metrics, metrics->run_max_us);
-    write_run_time(json, "run_total", metrics, metrics->run_sum_us);
+    write_time(json, "run_mean", metrics->runs, mean_run_us(metrics));
+    write_time(json, "run_max", metrics->runs, metrics->run_max_us);
+    write_time(json, "run_total", metrics->runs, metrics->run_sum_us);
+    write_time(json, "cpu_time", metrics->measured, mean_cpu_us(metrics));
+    if (metrics->usage.peak_kb > 0)
+        jobq__json_int(json, "peak_memory", metrics->usage.peak_kb * 1024);
+    else
+        jobq__json_null(json, "peak_memory");
     jobq__json_close(json, '}');
 }
 

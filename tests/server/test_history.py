@@ -50,6 +50,7 @@ def test_completed_jobs_are_listed_and_counted_by_name(dsn, queue, server):
         ("report", "a", 1, 0),
     ]
     assert names[1]["run_mean"] == names[1]["run_max"] == names[1]["run_total"] >= 0.2
+    assert 0 < names[1]["cpu_time"] < 0.2 and names[1]["peak_memory"] > 100_000
     assert api.get("names", queue="a")["total"] == 1
     assert api.request("GET", "names", sort="colour").status == 400
 

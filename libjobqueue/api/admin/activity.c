@@ -80,6 +80,7 @@ static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq__bu
 {
     const jobq__history_entry attempt = {.started_at_ms = job->ended_at_ms - job->run_us / 1000,
                                          .ended_at_ms = job->ended_at_ms,
+                                         .usage = job->usage,
                                          .outcome = jobq__slice_text("done")};
     jobq_slice *history = jobq_batch_alloc(out, sizeof(*history));
     jobq_record *record = history ? jobq_batch_add(out) : NULL;
@@ -231,6 +232,39 @@ static void add_saturating(int64_t *sum, int64_t value)
     *sum = value < INT64_MAX - *sum ? *sum + value : INT64_MAX;
 }
 
+static void add_entry(jobq_name_metrics *sum, const jobq_activity *entry)
+{
+    if (entry->kind == JOBQ__ACTIVITY_USAGE) {
+        add_saturating(&sum->measured, entry->sums[JOBQ__SUM_MEASURED]);
+        add_saturating(&sum->usage.cpu_us, entry->sums[JOBQ__SUM_CPU_US]);
+        if (sum->usage.peak_kb < entry->peak && entry->peak <= INT64_MAX / 1024)
+            sum->usage.peak_kb = entry->peak;
+        return;
+    }
+    add_saturating(&sum->done, entry->sums[JOBQ__SUM_DONE]);
+    add_saturating(&sum->failed, entry->sums[JOBQ__SUM_FAILED]);
+    add_saturating(&sum->runs, entry->sums[JOBQ__SUM_RUNS]);
+    add_saturating(&sum->run_sum_us, entry->sums[JOBQ__SUM_RUN_US]);
+    if (sum->run_max_us < entry->peak)
+        sum->run_max_us = entry->peak;
+}
+
+/* Adds the usage entries to the name entries that `range` has. */
+static int append_usage(jobq_queue *queue, const char *name, jobq_activity_range *range)
+{
+    jobq_activity_range usage = {.kind = JOBQ__ACTIVITY_USAGE,
+                                 .from_ms = range->from_ms,
+                                 .weight = range->weight,
+                                 .out = range->out};
+    const int rc = read_entries(queue, name, &usage);
+    jobq_activity **end = &range->entries;
+
+    while (*end)
+        end = &(*end)->next;
+    *end = usage.entries;
+    return rc;
+}
+
 /* The list is one allocation, with the strings after the elements. */
 static int sum_names(const jobq_activity_range *range, jobq_name_metrics **list_out,
                      size_t *count_out)
@@ -257,12 +291,7 @@ static int sum_names(const jobq_activity_range *range, jobq_name_metrics **list_
             sum->queue = copy_text(&text, entry->queue);
             sum->name = entry->label.n ? copy_text(&text, entry->label) : NULL;
         }
-        add_saturating(&sum->done, entry->sums[JOBQ__SUM_DONE]);
-        add_saturating(&sum->failed, entry->sums[JOBQ__SUM_FAILED]);
-        add_saturating(&sum->runs, entry->sums[JOBQ__SUM_RUNS]);
-        add_saturating(&sum->run_sum_us, entry->sums[JOBQ__SUM_RUN_US]);
-        if (sum->run_max_us < entry->peak)
-            sum->run_max_us = entry->peak;
+        add_entry(sum, entry);
     }
     *list_out = list;
     *count_out = names;
@@ -282,6 +311,7 @@ int jobq_queue_name_metrics(jobq_queue *queue, const char *name, int64_t minutes
         return rc;
     range.from_ms = (now_ms - minutes * MINUTE_MS) / JOBQ__NAME_PERIOD_MS * JOBQ__NAME_PERIOD_MS;
     rc = read_entries(queue, name, &range);
+    rc = rc < 0 ? rc : append_usage(queue, name, &range);
     rc = rc < 0 ? rc : sum_names(&range, list_out, count_out);
     if (rc == 0)
         *span_ms_out = now_ms - range.from_ms;

@@ -144,6 +144,7 @@ static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
          jobq_info_attempt(info, i, &started, &ended, &worker, &outcome, &class_name, &message);
          i++) {
         const char *trace = jobq_info_attempt_trace(info, i);
+        const jobq_usage usage = jobq_info_attempt_usage(info, i);
 
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP);
         jobq__emit_time(v, "started", started);
@@ -152,6 +153,11 @@ static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
         jobq__emit_string(v, "outcome", outcome);
         jobq__emit_string(v, "class", class_name);
         jobq__emit_string(v, "message", message);
+        JOBQ__EMIT(v, .name = "cpu_time", .type = usage.cpu_us ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
+                   .real = (double)usage.cpu_us / 1e6);
+        JOBQ__EMIT(v, .name = "peak_memory",
+                   .type = usage.peak_kb ? JOBQ_FIELD_INT : JOBQ_FIELD_NULL,
+                   .integer = usage.peak_kb * 1024);
         if (trace)
             jobq__emit_string(v, "trace", trace);
         if (jobq_info_attempt_shared(info, i))

@@ -17,6 +17,8 @@ typedef struct {
     int64_t paused_until_ms; /* 0: until it is resumed */
     jobq_metrics *metrics;   /* one entry per minute with activity; only with --minutes */
     size_t minutes;
+    jobq_name_metrics *names; /* only with --minutes */
+    size_t name_count;
 } stats_row;
 
 static const jobq_stat columns[] = {JOBQ_STAT_READY,    JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
@@ -27,12 +29,16 @@ enum { COLUMN_COUNT = JOBQ_ARRAY_LENGTH(columns) };
 static int fetch_row(jobq__cli *cli, stats_row *row)
 {
     const size_t n = strlen(row->queue);
+    int64_t span_ms;
 
     if (jobq_queue_stats(cli->queue, row->queue, n, row->values) < 0 ||
         (row->values[JOBQ_STAT_PAUSED] &&
          jobq_queue_is_paused(cli->queue, row->queue, n, &row->paused_until_ms) < 0) ||
         (cli->parsed.minutes && jobq_queue_metrics(cli->queue, row->queue, n, cli->parsed.minutes,
-                                                   &row->metrics, &row->minutes) < 0))
+                                                   &row->metrics, &row->minutes) < 0) ||
+        (cli->parsed.minutes &&
+         jobq_queue_name_metrics(cli->queue, row->queue, cli->parsed.minutes, &row->names,
+                                 &row->name_count, &span_ms) < 0))
         return jobq__cli_fail(cli);
     return 0;
 }
@@ -154,12 +160,36 @@ static void print_metrics(jobq__cli *cli, const stats_row *rows, size_t n)
     jobq__table_end(&t);
 }
 
+static void print_names(jobq__cli *cli, const stats_row *row)
+{
+    jobq__table t;
+
+    printf("\njob names of %s, in whole periods of 10 minutes:\n",
+           jobq__cli_sanitize(cli, row->queue));
+    jobq__table_begin(&t, cli, "NAME", ">DONE", ">FAILED", ">MEAN TIME", ">MEAN CPU",
+                      ">PEAK MEMORY", (char *)NULL);
+    for (const jobq_name_metrics *m = row->names; m < row->names + row->name_count; m++) {
+        const int64_t cpu_ms = m->measured ? m->usage.cpu_us / m->measured / 1000 : -1;
+
+        jobq__table_add(&t, m->name ? jobq__cli_sanitize(cli, jobq_display_name(m->name)) : "...");
+        jobq__table_add_int(&t, m->done);
+        jobq__table_add_int(&t, m->failed);
+        jobq__table_add(&t, jobq__cli_duration(cli, m->runs ? m->run_sum_us / m->runs / 1000 : -1));
+        jobq__table_add(&t, jobq__cli_duration(cli, cpu_ms));
+        jobq__table_add(&t, jobq__cli_memory(cli, m->usage.peak_kb));
+    }
+    jobq__table_end(&t);
+}
+
 static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
 {
     if (n)
         print_table(cli, rows, n);
     if (n && cli->parsed.minutes)
         print_metrics(cli, rows, n);
+    for (size_t i = 0; i < n; i++)
+        if (rows[i].name_count > 0)
+            print_names(cli, &rows[i]);
     if (n == 0)
         jobq__cli_notice(cli, "the store has no queues yet");
 }
@@ -180,8 +210,10 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
         print_json(cli, rows, queues->count);
     if (code == 0 && jobq__cli_prints_text(cli))
         print_tables(cli, rows, queues->count);
-    for (size_t i = 0; i < queues->count; i++)
+    for (size_t i = 0; i < queues->count; i++) {
         jobq_metrics_free(rows[i].metrics);
+        jobq_name_metrics_free(rows[i].names);
+    }
     return code;
 }
 

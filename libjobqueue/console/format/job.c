@@ -330,14 +330,18 @@ static void print_history(jobq__cli *cli, const jobq_info *info)
     for (size_t i = 0;
          jobq_info_attempt(info, i, &started, &ended, &worker, &outcome, &class_name, &message);
          i++) {
+        const jobq_usage usage = jobq_info_attempt_usage(info, i);
+
         if (i == 0) {
             puts("history");
-            jobq__table_begin(&t, cli, "STARTED", ">DURATION", "OUTCOME", "WORKER", "ERROR",
-                              (char *)NULL);
+            jobq__table_begin(&t, cli, "STARTED", ">DURATION", ">CPU", ">MEMORY", "OUTCOME",
+                              "WORKER", "ERROR", (char *)NULL);
         }
         jobq__table_add(&t, jobq__cli_time(cli, started));
         jobq__table_add(&t, started && ended >= started ? jobq__cli_duration(cli, ended - started)
                                                         : "");
+        jobq__table_add(&t, jobq__cli_duration(cli, usage.cpu_us ? usage.cpu_us / 1000 : -1));
+        jobq__table_add(&t, jobq__cli_memory(cli, usage.peak_kb));
         jobq__table_add(&t, jobq_info_attempt_shared(info, i) ? "crashed (shared process)"
                                                               : jobq__cli_sanitize(cli, outcome));
         jobq__table_add(&t, jobq__cli_sanitize(cli, worker));

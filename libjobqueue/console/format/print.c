@@ -174,6 +174,11 @@ const char *jobq__cli_format(jobq__cli *cli, const char *fmt, ...)
     return string;
 }
 
+const char *jobq__cli_memory(jobq__cli *cli, int64_t kb)
+{
+    return kb ? jobq__cli_format(cli, "%lld MB", (long long)(kb + 1023) / 1024) : "-";
+}
+
 const char *jobq__cli_limit(jobq__cli *cli, int64_t n)
 {
     return n ? jobq__cli_format(cli, "%lld", (long long)n) : "-";

@@ -425,6 +425,15 @@ const char *jobq_info_attempt_trace(const jobq_info *info, size_t i)
     return entry.trace.p;
 }
 
+jobq_usage jobq_info_attempt_usage(const jobq_info *info, size_t i)
+{
+    jobq__history_entry entry = {0};
+
+    if (i < info->record->history_count)
+        jobq__history_entry_read(info->record->history[i], &((jobq_info *)info)->arena, &entry);
+    return entry.usage;
+}
+
 bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,
                        int64_t *ended_at_ms, const char **worker, const char **outcome,
                        const char **class_name, const char **message)

@@ -125,18 +125,17 @@ static void put_short_trace(jobq__buf *out, jobq_slice trace)
 void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
 {
     jobq__buf_reset(out);
-    /* a list of 7 or 6 */
-    jobq__buf_addc(out, entry->had_concurrent_jobs || entry->trace.p ? '\x97' : '\x96');
+    jobq__buf_addc(out, '\x9a'); /* list of 10 */
     put_int(out, entry->started_at_ms);
     put_int(out, entry->ended_at_ms);
     put_string(out, entry->worker, WORKER_MAX);
     put_string(out, entry->outcome, OUTCOME_MAX);
     put_string(out, entry->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
     put_string(out, entry->message, JOBQ__HISTORY_MESSAGE_MAX);
-    if (entry->had_concurrent_jobs)
-        jobq__buf_addc(out, '\xc3'); /* true */
-    else if (entry->trace.p)
-        put_short_trace(out, entry->trace);
+    put_short_trace(out, entry->trace);
+    jobq__buf_addc(out, entry->had_concurrent_jobs ? '\xc3' : '\xc2'); /* true or false */
+    put_int(out, entry->usage.cpu_us);
+    put_int(out, entry->usage.peak_kb);
     if (out->failed)
         jobq__buf_reset(out);
 }
@@ -191,36 +190,47 @@ static bool read_strings(jobq_reader *r, jobq__arena *arena, jobq_slice *out, si
     return true;
 }
 
-static bool read_seventh_value(jobq_reader *r, jobq__arena *arena, jobq__history_entry *entry)
+static int64_t quantity_of(const jobq_token *token)
+{
+    return token->kind == JOBQ_INT && token->as.integer > 0 && token->as.integer < INT64_MAX / 1024
+               ? token->as.integer
+               : 0;
+}
+
+/* Reads the values after the message. One that is missing or has another type is unknown. */
+static bool read_details(jobq_reader *r, jobq__arena *arena, jobq__history_entry *entry)
 {
     jobq_token token;
 
-    if (jobq_reader_next(r, &token) != 1)
+    if (!read_strings(r, arena, &entry->trace, 1))
         return false;
-    if (token.kind == JOBQ_STR)
-        entry->trace = jobq__arena_slice(arena, token.as.text.p, token.as.text.n);
-    entry->had_concurrent_jobs = token.kind == JOBQ_BOOL && token.as.boolean;
-    return token.kind != JOBQ_STR || entry->trace.p;
+    if (jobq_reader_next(r, &token) == 1)
+        entry->had_concurrent_jobs = token.kind == JOBQ_BOOL && token.as.boolean;
+    if (jobq_reader_next(r, &token) == 1)
+        entry->usage.cpu_us = quantity_of(&token);
+    if (jobq_reader_next(r, &token) == 1)
+        entry->usage.peak_kb = quantity_of(&token);
+    return true;
 }
 
 /* Reads a list of `int_count` integers and `string_count` strings or nils. If `entry` is not NULL,
- * the seventh value of a history entry may follow. Further values belong to a later version. */
+ * the details of a history entry may follow. Further values belong to a later version. */
 static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int64_t *ints,
                       size_t int_count, jobq_slice *strings, size_t string_count,
                       jobq__history_entry *entry)
 {
     jobq_token token;
-    bool has_seventh;
+    bool has_details;
     int rc;
 
     jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
     if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_LIST)
         return false;
-    has_seventh = entry && token.as.count > int_count + string_count;
+    has_details = entry && token.as.count > int_count + string_count;
     if (token.as.count < int_count + string_count || !read_ints(r, ints, int_count) ||
         !read_strings(r, arena, strings, string_count))
         return false;
-    if (has_seventh && !read_seventh_value(r, arena, entry))
+    if (has_details && !read_details(r, arena, entry))
         return false;
     while ((rc = jobq_reader_next(r, &token)) == 1)
         continue;
@@ -252,18 +262,17 @@ bool jobq__history_entry_read(jobq_slice bytes, jobq__arena *arena, jobq__histor
 {
     jobq_slice strings[4];
     int64_t times[2];
-    jobq__history_entry seventh = {0};
+    jobq__history_entry entry = {0};
 
     memset(out, 0, sizeof(*out));
-    if (!read_record(bytes, arena, times, 2, strings, 4, &seventh))
+    if (!read_record(bytes, arena, times, 2, strings, 4, &entry))
         return false;
-    *out = (jobq__history_entry){times[0],
-                                 times[1],
-                                 strings[0],
-                                 strings[1],
-                                 strings[2],
-                                 strings[3],
-                                 seventh.had_concurrent_jobs,
-                                 seventh.trace};
+    entry.started_at_ms = times[0];
+    entry.ended_at_ms = times[1];
+    entry.worker = strings[0];
+    entry.outcome = strings[1];
+    entry.class_name = strings[2];
+    entry.message = strings[3];
+    *out = entry;
     return true;
 }

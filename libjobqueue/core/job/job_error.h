@@ -5,14 +5,17 @@
  * the error if memory runs out.
  *
  *     error    msgpack list [class, message, where, trace], at most 64 KiB
- *     entry    msgpack list [started_ms, ended_ms, worker, outcome, class, message]
+ *     entry    msgpack list [started_ms, ended_ms, worker, outcome, class, message,
+ *                            trace, shared, cpu_us, peak_kb]
  *
- * An entry's message is limited to 1 KiB. It may have a seventh value: either true, which means
- * that other jobs were running in the process that crashed, or a stack trace of at most 2 KiB.
+ * An entry's message is limited to 1 KiB, and its stack trace to 2 KiB. The values after the
+ * message may be missing. `shared` means that other jobs were running in the process that crashed.
  * Values that a later version appends to either list are ignored.
  */
 #ifndef JOBQ_CORE_JOB_JOB_ERROR_H
 #define JOBQ_CORE_JOB_JOB_ERROR_H
+
+#include <jobqueue/inspect.h>
 
 #include "driver/interface.h"
 #include "util/buf.h"
@@ -36,6 +39,7 @@ typedef struct {
     jobq_slice worker, outcome, class_name, message;
     bool had_concurrent_jobs;
     jobq_slice trace;
+    jobq_usage usage;
 } jobq__history_entry;
 
 bool jobq__job_error_is_empty(const jobq__job_error *error);

@@ -67,6 +67,7 @@ static void encode_history(const jobq__ended_delivery *ended, const jobq_settlem
     jobq__history_entry entry = {.started_at_ms = ended->started_at_ms,
                                  .ended_at_ms = ended->ended_at_ms,
                                  .worker = ended->worker,
+                                 .usage = ended->usage,
                                  .class_name = error->class_name,
                                  .message = error->message,
                                  .had_concurrent_jobs = ended->had_concurrent_jobs};

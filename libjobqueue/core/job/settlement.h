@@ -35,10 +35,11 @@ typedef struct {
     jobq_outcome outcome;
     int64_t started_at_ms, ended_at_ms, now_ms;
     jobq_slice error, result, progress; /* encoded; each may be empty */
-    bool started;                       /* the job was passed to the application */
-    bool had_concurrent_jobs;           /* other jobs were running in the process that crashed */
-    bool failure_hook;                  /* if the job becomes dead, queue its `failed` callback */
-    bool class_only; /* store the error's class, but not its message or stack trace */
+    jobq_usage usage;
+    bool started;             /* the job was passed to the application */
+    bool had_concurrent_jobs; /* other jobs were running in the process that crashed */
+    bool failure_hook;        /* if the job becomes dead, queue its `failed` callback */
+    bool class_only;          /* store the error's class, but not its message or stack trace */
 } jobq__ended_delivery;
 
 /* Builds the settlement with its result, error, history entry and failure hook. It points into

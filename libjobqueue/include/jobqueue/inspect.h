@@ -106,6 +106,13 @@ JOBQ_API bool jobq_info_attempt_shared(const jobq_info *info, size_t i);
 /* Returns the stack trace of the i-th attempt, shortened to 2 KiB, or NULL if it has none. The
  * trace of an attempt after which the job became dead is only in jobq_info_error. @since 0.1 */
 JOBQ_API const char *jobq_info_attempt_trace(const jobq_info *info, size_t i);
+/* What an attempt used. A value is 0 if it is unknown (rule N10). */
+typedef struct {
+    int64_t cpu_us;  /* user and system time, including the subprocesses that it waited for */
+    int64_t peak_kb; /* the greatest resident size of its process */
+} jobq_usage;
+/* Returns what the i-th attempt used. @since 0.1 */
+JOBQ_API jobq_usage jobq_info_attempt_usage(const jobq_info *info, size_t i);
 /* Reads the last reported progress. Both output pointers may be NULL, and *note_out is NULL if
  * there is no note. Returns false if the job has not reported any progress. @since 0.1 */
 JOBQ_API bool jobq_info_progress(const jobq_info *info, double *percent_out, const char **note_out);
@@ -296,6 +303,8 @@ typedef struct {
     int64_t failed;                 /* attempts that failed, timed out or crashed */
     int64_t runs;                   /* attempts whose handler was started */
     int64_t run_sum_us, run_max_us; /* of those attempts */
+    int64_t measured;               /* attempts whose usage is known */
+    jobq_usage usage;               /* the sum of their CPU times, and the greatest peak */
 } jobq_name_metrics;
 /* Reads the metrics per job name for at least the last `minutes` (1 to 1440), sorted by queue and
  * name. They are stored in periods of 10 minutes, and *span_ms_out is the time that they cover.

@@ -162,6 +162,8 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
     if (jobq__outcome_was_started(outcome)) {
         result.ran_us = now_us - attempt_of(job)->started_us;
+        if (child->exclusive)
+            result.usage = jobq__usage_end(&slot->meter, now_us);
         if (!is_failure_hook(job))
             atomic_fetch_add(&slot->jobs_run, 1);
     }
@@ -401,6 +403,8 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
         jobq__loop_job_started(worker);
     child->attempts[i].delivery_number = delivery_number;
     child->attempts[i].started_us = now_us;
+    if (child->exclusive)
+        jobq__usage_begin(&child->slot->meter, now_us);
     atomic_store(&run->started_ms, now_ms);
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
     atomic_store(&run->grace_ms, message->policy.timeout_grace_ms);

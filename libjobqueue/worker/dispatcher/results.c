@@ -68,6 +68,7 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
     child->last_stuck_ms = 0;
     inflight->delay_ms = message->delay_ms;
     inflight->ran_us = message->ran_us;
+    inflight->usage = message->usage;
     inflight->ended_mono_ms = clamp_end_time(scheduler, inflight, message->ended_mono_ms);
     n -= sizeof(*message);
     if (message->job_error_n > 0 && message->job_error_n <= n)
@@ -270,6 +271,8 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
     }
     inflight->ran_us =
         since > 0 && since <= scheduler->now_ms ? (scheduler->now_ms - since) * 1000 : 0;
+    if (inflight->delivery->concurrency <= 1)
+        inflight->usage = slot->final_usage;
     if (outcome == JOBQ_OUTCOME_TIMED_OUT)
         jobq__format(text, sizeof(text),
                      "the job exceeded its timeout of %.6g s, did not stop and was killed",

@@ -34,6 +34,7 @@ struct jobq__inline {
     jobq__os_timer timer;
     jobq__buf result_data;
     jobq__memory_gauge memory;
+    jobq__usage_meter meter;
     jobq_event event;
     jobq_job event_job;
     jobq__buf event_payload; /* the header and body of event_job */

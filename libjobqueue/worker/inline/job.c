@@ -186,6 +186,7 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
     inflight->delay_ms = delay_ms;
     if (jobq__outcome_was_started(outcome)) {
         inflight->ran_us = jobq__clock_mono_us() - state->started_us;
+        inflight->usage = jobq__usage_end(&state->meter, state->started_us + inflight->ran_us);
         jobq__jobs_count_run(scheduler, inflight);
         scheduler->input.fetch.rest_until_ms =
             scheduler->settings->rest_ms > 0 && inflight->ran
@@ -427,6 +428,7 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     jobq__jobs_assign(scheduler, inflight);
     state->current = inflight;
     state->started_us = jobq__clock_mono_us();
+    jobq__usage_begin(&state->meter, state->started_us);
     state->timeout_received = state->stop_received = false;
     state->deadline_ms = inflight->delivery->policy.timeout_ms > 0
                              ? state->started_us / 1000 + inflight->delivery->policy.timeout_ms

@@ -13,6 +13,7 @@
 #define JOBQ_WORKER_IPC_SHM_H
 
 #include "util/fd.h"
+#include "util/usage.h"
 #include "worker/ipc/control_block.h"
 
 /* A ring message is a fixed header followed by strings, in the order of their length fields. */
@@ -45,6 +46,7 @@ typedef struct {
     int64_t delay_ms;     /* -1 = none */
     int64_t ran_us;       /* handler time; -1 = it never started */
     int64_t ended_mono_ms;
+    jobq_usage usage;
     /* Length of the encoded result, which follows the error or is in the overflow buffer. */
     uint32_t result_n;
     uint8_t result_in_overflow;
@@ -159,6 +161,8 @@ typedef struct {
     jobq__atomic_u64 large_result_owner;
     jobq__atomic_u32 progress_updates; /* child: incremented with each progress report */
     jobq__atomic_i64 jobs_run;         /* child: handlers it ran */
+    jobq__usage_meter meter;           /* child */
+    jobq_usage final_usage;            /* master, before DEAD: of the job that was running */
     /* Child: the options of a handler that the resolver found (scheduler/resolve.h). */
     jobq__policy resolved_policy;
     jobq__ring jobs, results;

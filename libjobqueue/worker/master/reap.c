@@ -129,6 +129,7 @@ static void reap_child(jobq__master *master, uint32_t i)
 {
     jobq__child_process *process = &master->children[i];
     jobq__slot *slot = jobq__master_slot(master, i);
+    struct rusage usage;
     siginfo_t info = {0};
     int status = 0;
 
@@ -136,7 +137,8 @@ static void reap_child(jobq__master *master, uint32_t i)
         if (info.si_pid != process->pid)
             return;
         kill_subprocesses(slot, &info);
-        waitpid(process->pid, &status, 0);
+        if (wait4(process->pid, &status, 0, &usage) > 0)
+            slot->final_usage = jobq__usage_at_exit(&slot->meter, &usage);
     } else if (errno == EINTR) {
         return;
     } /* otherwise it was reaped elsewhere and its status is unknown */

@@ -38,6 +38,7 @@ typedef struct jobq__inflight {
     /* outcome of the attempt */
     jobq_outcome outcome;
     int64_t delay_ms, ran_us, ended_mono_ms;
+    jobq_usage usage;
     jobq_slice job_error; /* encoded; points into a result ring or own_job_error */
     char *own_job_error;
     jobq_slice result_data; /* encoded; points into shared memory or own_result */

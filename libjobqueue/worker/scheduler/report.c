@@ -35,6 +35,7 @@ static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *infl
         .ended_at_ms = jobq__scheduler_store_now(scheduler),
         .wait_ms = delivery->waited_ms + (prefetched_ms > 0 ? prefetched_ms : 0),
         .has_error = inflight->job_error.n > 0,
+        .usage = inflight->usage,
         .run_us = inflight->ran_us};
     int counter = jobq__outcome_counter[inflight->outcome];
 

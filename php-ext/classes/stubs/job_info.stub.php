@@ -84,8 +84,9 @@ final class JobInfo
     /**
      * Up to 10 attempts, oldest first. "shared" marks a crash of a process that was also running other jobs.
      * "trace" is the shortened stack trace of an attempt that was retried automatically.
+     * "cpuTime" is in seconds, and "peakMemory" is the resident size of the process in bytes.
      *
-     * @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, trace?: string, shared?: true}>
+     * @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, cpuTime: ?float, peakMemory: ?int, trace?: string, shared?: true}>
      */
     public readonly array $history;
     /**

@@ -50,6 +50,7 @@ class JobInfo:
     reason: str | None  # why the job is dead, such as "attempts_exhausted"
     last_error: dict[str, str | None] | None  # class, message, location, trace
     # Per attempt: started, ended, worker, outcome, class, message and, if it was retried, trace.
+    # cpu_time (seconds) and peak_memory (bytes) are None if unknown.
     history: list[dict[str, Any]]
     progress: dict[str, Any] | None = None  # {"percent": 40.0, "note": "page 4"}
     result: Any = None
