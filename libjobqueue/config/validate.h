@@ -12,9 +12,16 @@
 
 #define JOBQ__FLOW_ID_PREFIX "flow~" /* no job id contains "~" */
 
-/* In a queue that has a limit of its own, jobs without a group are put into this group. Users
- * cannot name it, because it is a control character. */
+/* A job without a group is put into a hidden group if it has to wait: into this one for the limit
+ * of its queue, and into one with this prefix for a rule about its name or tag. Users cannot name
+ * these groups, because this is a control character. */
 #define JOBQ__DEFAULT_GROUP "\x01"
+enum { JOBQ__HIDDEN_GROUP_SIZE = 18 };
+
+static inline bool jobq__group_is_visible(jobq_slice group)
+{
+    return group.n > 0 && *(const char *)group.p != *JOBQ__DEFAULT_GROUP;
+}
 
 #define JOBQ__QUEUE_FORMAT \
     "1 to 128 bytes of UTF-8 without commas, control characters, or leading or trailing spaces"

@@ -49,6 +49,7 @@ typedef struct {
     bool has_min_age; /* --older-than or --hours was given, perhaps as 0 */
     bool json, quiet, no_color, help, all, dry_run, man, raw, hard, force, reload;
     bool remove, fresh;
+    jobq_selector selector;
     bool pause_schedule, resume_schedule, run_schedule;
     int64_t next_runs; /* 0: not given */
     const char *listen, *token_file, *path_prefix, *assets;

@@ -214,11 +214,10 @@ static const jobq__command commands[] = {
         .name = "limit",
         .arguments = "QUEUE [GROUP]",
         .summary = "set or remove a concurrency or rate limit",
-        .details =
-            "Without GROUP, the limit applies to the total of the queue's jobs. A GROUP that "
-            "ends with * applies separately to each group with that prefix. The options "
-            "replace all options that were set earlier for the same QUEUE and GROUP.",
-        .options = JOBQ__OPTS_REMOVE_LIMIT,
+        .details = "By default, the limit applies to the total of the queue's jobs. A GROUP that "
+                   "ends with * applies separately to each group with that prefix. The options "
+                   "replace all options that were set earlier for the same jobs.",
+        .options = JOBQ__OPTS_SELECTOR | JOBQ__OPTS_REMOVE_LIMIT,
         .scope = JOBQ_SCOPE_LIMIT,
         .min_args = 1,
         .max_args = 2,
@@ -259,10 +258,10 @@ static const jobq__command commands[] = {
     {
         .name = "pause",
         .arguments = "[QUEUE...]",
-        .summary = "stop workers from fetching jobs from queues",
+        .summary = "pause queues, or one job name, tag or group",
         .details = "Running jobs finish normally, and pushes are still accepted. The global pause "
                    "set by --all is separate from the pauses of individual queues.",
-        .options = JOBQ__OPTS_ALL_QUEUES | JOBQ__OPTS_TTL,
+        .options = JOBQ__OPTS_SELECTOR | JOBQ__OPTS_ALL_QUEUES | JOBQ__OPTS_TTL,
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_pause,
@@ -271,8 +270,9 @@ static const jobq__command commands[] = {
         .name = "resume",
         .aliases = {"continue"},
         .arguments = "[QUEUE...]",
-        .summary = "resume paused queues",
-        .options = JOBQ__OPTS_ALL_QUEUES,
+        .summary = "resume paused queues or jobs",
+        .exit_codes = "0 success, 1 the name, tag or group was not paused",
+        .options = JOBQ__OPTS_SELECTOR | JOBQ__OPTS_ALL_QUEUES,
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_resume,

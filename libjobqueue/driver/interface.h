@@ -65,6 +65,7 @@ typedef struct jobq_record {
     bool tracked;       /* see jobq_push */
     uint8_t flow_check; /* used by the core; drivers leave it 0 */
     int64_t dedup_ms;   /* see jobq_push */
+    const struct jobq__hold *hold; /* used by the core; drivers leave it NULL */
     /* Set only by find and list: */
     jobq_slice reserved_by;   /* worker id */
     jobq_slice error;         /* last error record */
@@ -207,7 +208,7 @@ typedef struct {
     jobq_slice error;         /* replaces the last error; absent = keep the stored one */
     jobq_slice history;       /* appended, the last 10 are kept; absent = none */
     jobq_slice stored_result; /* DONE with keep_ms, DEAD, PROGRESS: opaque result or progress */
-    jobq_slice group;         /* BLOCK: the group for a job that has none */
+    jobq_slice group;         /* BLOCK: the job's new group; absent = unchanged */
     /* An optional failure-hook job, inserted atomically with a successful settlement. It is skipped
      * if its id already exists. */
     const struct jobq_push *failure_hook;
@@ -222,7 +223,8 @@ typedef struct {
 /* The flags that the coordinator stores for a queue. */
 enum {
     JOBQ_QUEUE_HAS_RUNNABLE = 1, /* blocked jobs would be admitted if a worker asked for them */
-    JOBQ_QUEUE_LIMITED = 2       /* opaque to drivers: jobs without a group need an admission too */
+    JOBQ_QUEUE_LIMITED = 2,      /* opaque to drivers: jobs without a group need an admission too */
+    JOBQ_QUEUE_SELECTIVE = 4 /* likewise: fetched jobs must be compared with the queue's rules */
 };
 
 /* Tells whether the coordinator has work to do for a queue (doc/internals/coordination.md). */

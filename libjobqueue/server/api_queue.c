@@ -67,24 +67,37 @@ static int get_queue(jobq__request *request)
     return write_limits(request);
 }
 
+static jobq_selector read_selector(jobq__request *request)
+{
+    return (jobq_selector){jobq__request_string(request, "group"),
+                           jobq__request_string(request, "job"),
+                           jobq__request_string(request, "tag")};
+}
+
 static int pause_queue(jobq__request *request)
 {
     const char *name = request->segment;
+    int64_t ttl = 0;
+    int rc = jobq__request_int(request, "ttl", 0, INT32_MAX, &ttl);
 
-    return jobq__api_reply_ok(request,
-                              jobq_queue_pause(request->queue, name, strlen(name), /* ttl */ 0));
+    if (rc == 0)
+        rc = jobq_queue_pause_jobs(request->queue, name, strlen(name), read_selector(request),
+                                   ttl * 1000);
+    return jobq__api_reply_ok(request, rc);
 }
 
 static int resume_queue(jobq__request *request)
 {
     const char *name = request->segment;
+    const jobq_selector jobs = read_selector(request);
     bool all = false;
     int rc = jobq__request_bool(request, "all", &all);
 
-    rc = rc < 0 ? rc : jobq_queue_resume(request->queue, name, strlen(name));
+    rc = rc < 0 ? rc : jobq_queue_resume_jobs(request->queue, name, strlen(name), jobs);
     if (rc >= 0 && all)
         rc = jobq_queue_resume(request->queue, NULL, 0);
-    rc = rc < 0 ? rc : jobq_queue_is_paused(request->queue, name, strlen(name), NULL);
+    if (rc >= 0 && !jobs.group && !jobs.job && !jobs.tag)
+        rc = jobq_queue_is_paused(request->queue, name, strlen(name), NULL);
     if (rc > 0)
         return jobq__request_fail(request, 409, "conflict",
                                   "queue \"%s\" is still paused, because all queues are; run "
@@ -134,7 +147,7 @@ static int set_capacity(jobq__request *request)
 static int set_limit(jobq__request *request)
 {
     static const char *const option_names[] = {"concurrency", "rate", "per", "weight", "ordered"};
-    const char *name = request->segment, *group = jobq__request_string(request, "group");
+    const char *name = request->segment;
     jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
     int rc = options ? 0 : JOBQ_ENOMEM;
 
@@ -145,31 +158,31 @@ static int set_limit(jobq__request *request)
             rc = jobq_conf_set(options, option_names[i], value, strlen(value));
     }
     if (rc == 0)
-        rc = jobq_queue_limit(request->queue, name, strlen(name), group, group ? strlen(group) : 0,
-                              options);
+        rc = jobq_queue_limit(request->queue, name, strlen(name), read_selector(request), options);
     jobq_conf_free(options);
     return jobq__api_reply_ok(request, rc);
 }
 
 static int remove_limit(jobq__request *request)
 {
-    const char *name = request->segment, *group = jobq__request_string(request, "group");
+    const char *name = request->segment;
 
     return jobq__api_reply_ok(request, jobq_queue_remove_limit(request->queue, name, strlen(name),
-                                                               group, group ? strlen(group) : 0));
+                                                               read_selector(request)));
 }
 
 const jobq__route jobq__api_queue_routes[] = {
     {"GET", "/api/queues/{name}", .handle = get_queue},
-    {"POST", "/api/queues/{name}/pause", .handle = pause_queue, .changes = true},
+    {"POST", "/api/queues/{name}/pause", .handle = pause_queue, .changes = true,
+     .parameters = "group, job, tag, ttl"},
     {"POST", "/api/queues/{name}/resume", .handle = resume_queue, .changes = true,
-     .parameters = "all"},
+     .parameters = "group, job, tag, all"},
     {"POST", "/api/queues/{name}/clear", .handle = clear_queue, .changes = true},
     {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .changes = true,
      .parameters = "value"},
     {"POST", "/api/queues/{name}/limit", .handle = set_limit, .changes = true,
-     .parameters = "group, concurrency, rate, per, weight, ordered"},
+     .parameters = "group, job, tag, concurrency, rate, per, weight, ordered"},
     {"POST", "/api/queues/{name}/remove-limit", .handle = remove_limit, .changes = true,
-     .parameters = "group"},
+     .parameters = "group, job, tag"},
     {0},
 };

@@ -198,6 +198,7 @@ static int get_overview(jobq__request *request)
     const char *name = jobq__request_string(request, "queue");
     const jobq__snapshot *snapshot;
     jobq_metrics *list = NULL;
+    jobq_limits *pauses = NULL;
     jobq__backlogs backlogs;
     period p;
     size_t count = 0;
@@ -213,6 +214,7 @@ static int get_overview(jobq__request *request)
         rc = jobq_queue_metrics(request->queue, name, strlen(name), minutes, &list, &count);
     p = choose_period(minutes);
     rc = rc < 0 ? rc : read_backlogs(request, name, p, &backlogs);
+    rc = rc < 0 ? rc : jobq_queue_pauses(request->queue, name, name ? strlen(name) : 0, &pauses);
     if (rc < 0) {
         jobq_metrics_free(list);
         return rc;
@@ -223,9 +225,11 @@ static int get_overview(jobq__request *request)
         const series_source one = {list, count, &backlogs};
 
         write_overview(request->json, snapshot, name, name ? &one : &all, p);
+        jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(request->json));
         jobq__sampler_unlock(request->server->sampler);
     }
     jobq_metrics_free(list);
+    jobq_limits_free(pauses);
     /* The dashboard opens with the overview, so the other pages are ready when they are needed. */
     for (int kind = 0; kind < JOBQ__BACKGROUND_KINDS; kind++)
         jobq__background_prepare(request->server, (jobq__background_kind)kind);

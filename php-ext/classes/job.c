@@ -221,6 +221,25 @@ ZEND_METHOD(JobQueue_Job, release)
     }
 }
 
+ZEND_METHOD(JobQueue_Job, throttle)
+{
+    double delay;
+    int64_t ms;
+    php_jobq_accept_interval(execute_data, 1);
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_DOUBLE(delay)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_undecided(ZEND_THIS);
+    if (!job || php_jobq_seconds(delay, "delay", &ms) == FAILURE) {
+        return;
+    }
+    if (jobq_job_throttle(job->job, ms) < 0) {
+        php_jobq_throw_last();
+        return;
+    }
+    set_outcome(job, JOBQ_OUTCOME_RELEASED, ms, NULL);
+}
+
 ZEND_METHOD(JobQueue_Job, fail)
 {
     zend_object *exception = NULL;

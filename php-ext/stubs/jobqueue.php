@@ -445,6 +445,9 @@ final class Job
      */
     public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void {}
 
+    /** Pauses the job's group, or else its name, for $delay seconds, and releases the job without counting that. */
+    public function throttle(\DateInterval|int|float $delay): void {}
+
     /** Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error. */
     public function fail(string|\Throwable $reason): void {}
 
@@ -752,7 +755,7 @@ final class JobInfo
     public readonly ?string $group;
     /**
      * What a blocked job waits for: group_concurrency, group_rate, queue_concurrency, queue_rate,
-     * ordered_retry (the retry of an earlier job in its ordered group) or turn.
+     * ordered_retry (the retry of an earlier job in its ordered group), paused or turn.
      */
     public readonly ?string $blockedBy;
     /** When the rate limit that blocks the job next lets a job start, if that is known. */
@@ -1268,10 +1271,12 @@ final class Queue implements QueueInterface
 
     /**
      * Sets a limit that applies to all workers together, and replaces all options of an earlier
-     * limit for the same $queue and $group. Setting an unchanged limit writes nothing.
+     * limit for the same jobs. Setting an unchanged limit writes nothing.
      *
      * @param string|null $group null limits the total of the queue's jobs, "shop:42" one group, and
      *     "shop:*" each group with that prefix separately. Each option comes from the longest match.
+     * @param string|null $name instead limits the jobs of this name that have no group
+     * @param string|null $tag likewise for a tag, except for jobs whose name has a limit
      * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
      * @param ?int $rate maximum number of jobs that start in any period, including retries
      * @param \DateInterval|int|float|null $per length of the period for the rate (default 1)
@@ -1279,12 +1284,12 @@ final class Queue implements QueueInterface
      * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
      * @throws \ValueError no option is given, or the options contradict each other
      */
-    public function limit(string $queue, ?string $group = null, ?int $concurrency = null, ?int $rate = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?int $concurrency = null, ?int $rate = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
 
     /**
-     * Removes the limit that was set for $queue and $group. Returns false if there was none.
+     * Removes the limit that was set for these jobs. Returns false if there was none.
      */
-    public function removeLimit(string $queue, ?string $group = null): bool {}
+    public function removeLimit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null): bool {}
 
     /**
      * Returns the limits of one queue or of all queues. Options that a limit does not set are null.
@@ -1292,7 +1297,7 @@ final class Queue implements QueueInterface
      * unreadable is true if the limit is damaged or was written by a later version.
      *
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool}>
+     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool}>
      */
     public function limits(?string $queue = null): array {}
 
@@ -1396,16 +1401,25 @@ final class Queue implements QueueInterface
 
     /**
      * Stops workers from reserving jobs of the queue. Jobs can still be pushed.
+     * One of $group, $name and $tag pauses only those jobs, including the ones that already wait.
      *
      * @param string|null $queue null sets a global pause, independent of per-queue pauses
      * @param \DateInterval|int|float $ttl seconds; 0 pauses until resume() is called
      */
-    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0): void {}
+    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null): void {}
 
     /**
-     * Ends a queue's pause, or the global pause if $queue is null.
+     * Ends the pause that was set with the same arguments.
+     * @throws NotFound the group, name or tag is not paused
      */
-    public function resume(?string $queue = null): void {}
+    public function resume(?string $queue = null, ?string $group = null, ?string $name = null, ?string $tag = null): void {}
+
+    /**
+     * Returns the paused groups, job names and tags of one queue or of all queues.
+     * @return array
+     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, until: ?\DateTimeImmutable}>
+     */
+    public function pauses(?string $queue = null): array {}
 
     /**
      * Whether the queue is paused, individually or globally. Unlike stats(), this counts no jobs.

@@ -27,13 +27,13 @@ show('reserved', $queue->reserve('sync')->name);
 show('limits of sync', count($queue->limits('sync')));
 show('limits of other', count($queue->limits('other')));
 
-foreach ([['sync'], ['sync', null, 2], ['sync', 'concurency' => 2], ['sync', "a\0b", 'rate' => 1], ['sync', 'a', 'ordered' => 'no']] as $arguments) {
+foreach ([['sync'], ['sync', null, null, null, 2], ['sync', 'concurency' => 2], ['sync', "a\0b", 'rate' => 1], ['sync', 'a', 'ordered' => 'no']] as $arguments) {
     echo exception_class(fn () => $queue->limit(...$arguments)), "\n";
 }
 ?>
 --EXPECT--
-{"queue":"sync","group":null,"concurrency":5,"rate":null,"per":null,"weight":null,"ordered":null,"concurrencyUsed":1,"rateUsed":0,"unreadable":false}
-{"queue":"sync","group":"shop:*","concurrency":null,"rate":1,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null,"unreadable":false}
+{"queue":"sync","group":null,"job":null,"tag":null,"concurrency":5,"rate":null,"per":null,"weight":null,"ordered":null,"concurrencyUsed":1,"rateUsed":0,"unreadable":false}
+{"queue":"sync","group":"shop:*","job":null,"tag":null,"concurrency":null,"rate":1,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null,"unreadable":false}
 group_concurrency
 group_rate DateTimeImmutable
 limit removed: true

@@ -17,6 +17,8 @@ def test_sets_lists_and_removes_limits() -> None:
         {
             "queue": "sync",
             "group": "shop:1",
+            "job": None,
+            "tag": None,
             "concurrency": None,
             "rate": 100,
             "per": 60.0,

@@ -9,17 +9,17 @@ load helpers
     assert_stdout 'sync: limit set'
     run_jobqueue 0 limit sync 'shop:*' --concurrency=2
     run_jobqueue 0 limit sync 'shop:*' --rate=100 --per=0.5 --ordered --json
-    assert_stdout '{"queue":"sync","group":"shop:*","result":"set"}'
+    assert_stdout '{"queue":"sync","group":"shop:*","job":null,"tag":null,"result":"set"}'
     run_jobqueue 0 limits
     assert_stdout_contains '0 of 5' '100  0.5 s' 'yes'
     run_jobqueue 0 limit sync --remove
     run_jobqueue 1 limit sync --remove
     assert_stdout 'sync: limit not found'
     run_jobqueue 0 limits sync --json
-    assert_stdout_contains '{"limits":[{"queue":"sync","group":"shop:*","concurrency":null,"rate":100,' \
-        '"weight":null,"ordered":true,"concurrency_used":null,"rate_used":null,"unreadable":false}]}'
+    assert_stdout_contains '{"limits":[{"queue":"sync","group":"shop:*","job":null,"tag":null,"concurrency":null,"rate":100,' \
+        '"weight":null,"ordered":true,"concurrency_used":null,"rate_used":null,"unreadable":false}],'
     run_jobqueue 0 limits other --json
-    assert_stdout '{"limits":[]}'
+    assert_stdout '{"limits":[],"pauses":[]}'
 }
 
 @test "limit rejects impossible limits" {
@@ -54,4 +54,29 @@ load helpers
     grep -Eq '^sync +b +0 of 4 ' stdout.txt
     run_jobqueue 0 limits --json
     assert_stdout_contains '"rate_used":null,"unreadable":true}'
+}
+
+# Rule U8.
+@test "a paused job name is listed, and waits until it is resumed" {
+    jobqueue push laravel:mail --id=held
+    run_jobqueue 0 pause default --name=mail
+    assert_stdout 'default name mail: paused'
+    [ ! -s stderr.txt ]
+    run_jobqueue 0 work --exec=true --stop-when-empty
+    run_jobqueue 0 show held
+    assert_stdout_contains 'blocked: its name, tag or group is paused'
+    run_jobqueue 0 stats
+    assert_stdout_contains partly 'default name mail: paused until it is resumed'
+    run_jobqueue 0 resume default --name=mail
+    run_jobqueue 0 work --exec=true --stop-when-empty
+    assert_stdout_contains 'Processed: mail held'
+}
+
+@test "pause, limit and resume report a selection that matches nothing" {
+    jobqueue push mail --group=shop
+    run_jobqueue 0 pause default --name=mial
+    assert_stderr_contains 'name mial matches none'
+    run_jobqueue 0 limit default --name=mail --concurrency=1
+    assert_stderr_contains 'jobs without a group'
+    assert_error 1 'no such pause' resume default --name=mail
 }

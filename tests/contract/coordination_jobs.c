@@ -449,11 +449,20 @@ static void test_coordination_block(void **state)
     assert_true(job->fence == 2 && job->counters.deliveries == 2);
     /* An admitted job goes to the front, and keeps its group. */
     block = settlement(job, JOBQ_OP_BLOCK);
-    block.group = TEXT("other");
     assert_int_equal(settle_with("w", &block), 0);
     expect_journal("g:1", "g:1>0", "");
     list_blocked("g", 10);
     expect_ids("a b");
+    /* A job that changes its group frees its slot in the old one, and does not go to the front. */
+    push_grouped("c", "other");
+    pass_time(10, 10);
+    admit("g", 1, ADMITTED);
+    block = settlement(reserve_one("w", "q", "a"), JOBQ_OP_BLOCK);
+    block.group = TEXT("other");
+    assert_int_equal(settle_with("w", &block), 0);
+    expect_journal("other:2", "g:1>0", "");
+    list_blocked("other", 10);
+    expect_ids("c a");
     contract_check();
 }
 

@@ -540,8 +540,8 @@ static void set_limit(int queue, const char *group, const char *options)
 {
     jobq_conf *conf = new_conf(JOBQ_SCOPE_LIMIT, options);
 
-    expect_ok(jobq_queue_limit(run.queue, queue_names[queue], strlen(queue_names[queue]), group,
-                               group ? strlen(group) : 0, conf));
+    expect_ok(jobq_queue_limit(run.queue, queue_names[queue], strlen(queue_names[queue]),
+                               (jobq_selector){.group = group}, conf));
     jobq_conf_free(conf);
 }
 

@@ -94,7 +94,7 @@ static void set_concurrency(pool *p, const char *group, int concurrency)
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
 
     assert_ok(jobq_conf_set_int(conf, "concurrency", concurrency));
-    assert_ok(jobq_queue_limit(p->queue, "default", 7, group, group ? strlen(group) : 0, conf));
+    assert_ok(jobq_queue_limit(p->queue, "default", 7, (jobq_selector){.group = group}, conf));
     jobq_conf_free(conf);
 }
 

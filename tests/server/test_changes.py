@@ -120,3 +120,11 @@ def test_every_documented_parameter_of_a_change_is_accepted(server):
         if query := {p["name"]: 1 for p in listed if p["in"] == "query"}:
             reply = server.request("POST", re.sub(r"{\w+}", "x", path), **query)
             assert "unknown parameter" not in reply.text, path
+
+
+def test_pauses_and_resumes_a_job_name(server, queue):
+    server.request("POST", "/api/queues/mail/pause", job="send", ttl=600)
+    (pause,) = server.request("GET", "/api/overview").json["pauses"]
+    assert (pause["queue"], pause["job"]) == ("mail", "send") and pause["until"]
+    server.request("POST", "/api/queues/mail/resume", job="send")
+    assert queue.pauses() == []

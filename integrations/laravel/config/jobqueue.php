@@ -46,6 +46,7 @@ return [
     // Limits across all workers. They are stored when a worker starts.
     'limits' => [
         // ['queue' => 'default', 'group' => 'shop:*', 'concurrency' => 2, 'rate' => 100, 'per' => 60],
+        // ['queue' => 'default', 'job' => App\Jobs\BuildReport::class, 'concurrency' => 2],
     ],
 
     // How long every completed job is kept. The dashboard lists recent jobs without this.

@@ -291,11 +291,22 @@ final class Job extends Base implements JobContract
 
     public function release($delay = 0)
     {
+        $this->releaseWith(fn() => $this->releaseInStore($this->secondsUntil($delay)));
+    }
+
+    /** Pauses the job's group, or else its class, and releases the job without using an attempt. */
+    public function throttle(\DateTimeInterface|\DateInterval|int|float $delay): void
+    {
+        $seconds = max(0, self::toSeconds($delay));
+        $this->releaseWith(fn() => $this->settle(fn() => $this->native->throttle($seconds)));
+    }
+
+    private function releaseWith(\Closure $release): void
+    {
         if ($this->isSuspended()) {
             return;
         }
-        parent::release($delay);
-        $release = fn() => $this->releaseInStore($this->secondsUntil($delay));
+        parent::release();
         $this->isInTransaction() ? ($this->postponed ??= $release) : $release();
     }
 

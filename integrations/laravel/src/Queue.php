@@ -380,11 +380,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function storeLimits(?Native $store = null): void
     {
         foreach ($this->settings['limits'] ?? [] as $i => $limit) {
-            $options = Arr::whereNotNull(Arr::except($limit, ['queue', 'group']));
+            $options = Arr::whereNotNull(Arr::except($limit, ['queue', 'group', 'job', 'tag']));
             try {
                 ($store ?? $this->native())->{$options ? 'limit' : 'removeLimit'}(
                     $limit['queue'],
                     $limit['group'] ?? null,
+                    $limit['job'] ?? null,
+                    $limit['tag'] ?? null,
                     ...$options,
                 );
             } catch (\ValueError | \TypeError $e) {

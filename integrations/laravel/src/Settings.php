@@ -52,6 +52,8 @@ final class Settings
     private const LIMIT_KEYS = [
         'queue' => 'a string',
         'group' => 'a string',
+        'job' => 'a string',
+        'tag' => 'a string',
         'concurrency' => 'a number',
         'rate' => 'a number',
         'per' => 'a number',

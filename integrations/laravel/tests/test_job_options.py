@@ -184,6 +184,26 @@ def test_limits_of_the_configuration_apply(make_app, worker):
 
 
 @pytest.mark.parametrize("worker", [DRIVER, POOL])
+def test_throttle_pauses_the_class(make_app, worker):
+    with make_app(worker) as app:
+        app.php("dispatch(job('a', fn ($job) => $job->job->throttle(3600)));")
+        app.work("--tries=1")
+        app.php("dispatch(job('b'));")
+        app.work()
+        assert (app.notes(), app.failed_jobs()) == (["a 1"], [])
+
+
+@pytest.mark.parametrize("worker", [DRIVER, POOL])
+def test_throttle_uses_no_attempt(make_app, worker):
+    with make_app(worker) as app:
+        app.php(
+            "dispatch(job('a', fn ($j) => $j->job->native()->fence > 1 || $j->job->throttle(0)));"
+        )
+        app.work("--tries=1")
+        assert (app.notes(), app.failed_jobs()) == (["a 1", "a 1"], [])
+
+
+@pytest.mark.parametrize("worker", [DRIVER, POOL])
 def test_an_attempt_that_threw_counts_as_a_failure(make_app, worker):
     with make_app(worker) as app:
         job_id = app.php(

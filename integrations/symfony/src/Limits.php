@@ -21,7 +21,8 @@ final class Limits
 
     /**
      * @param list<array{
-     *     transport: string, group?: string, concurrency?: int, rate?: int, per?: float, weight?: int, ordered?: bool
+     *     transport: string, group?: string, concurrency?: int, rate?: int, per?: float, weight?: int, ordered?: bool,
+     *     message?: string, tag?: string
      * }> $limits
      */
     public function __construct(
@@ -54,7 +55,8 @@ final class Limits
         foreach ($this->limits as $index => $limit) {
             try {
                 $transport = $this->transports->get($limit['transport']);
-                unset($limit['transport']);
+                $limit['name'] = $limit['message'] ?? null;
+                unset($limit['transport'], $limit['message']);
                 $transport->store->limit($transport->queue, ...$limit);
             } catch (\ValueError | InvalidArgumentException $e) {
                 throw new InvalidArgumentException("jobqueue.limits.$index: {$e->getMessage()}");

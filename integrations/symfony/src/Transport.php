@@ -420,14 +420,14 @@ final class Transport implements
         $this->settle($stamp, static fn() => $stamp->job?->release($delay, $error));
     }
 
-    /** @internal Settles a job that a step has suspended. Its next run skips the handlers that have a HandledStamp. */
-    public function suspend(JobStamp $stamp, Envelope $envelope): void
+    /** @internal Settles a suspended or throttled job. Its next run skips the handlers that have a HandledStamp. */
+    public function suspend(JobStamp $stamp, Envelope $envelope, ?Throttled $throttled): void
     {
-        $this->settle($stamp, static function () use ($stamp, $envelope): void {
+        $this->settle($stamp, static function () use ($stamp, $envelope, $throttled): void {
             if (($note = self::noteOf($envelope)) !== '') {
                 $stamp->job?->progress(0, $note);
             }
-            $stamp->job?->release();
+            $throttled ? $stamp->job?->throttle(max(0, $throttled->seconds)) : $stamp->job?->release();
         });
     }
 

@@ -96,3 +96,17 @@ def test_an_attempt_that_threw_is_a_failure_even_if_a_copy_replaces_the_job(make
                 'copies' => $this->transports->get('failed')->getMessageCount()]"""
         )
         assert counts == {"failed": 3, "done": 0, "dead": 0, "copies": 1}
+
+
+@pytest.mark.parametrize("worker", [TRANSPORT, POOL])
+def test_throttled_pauses_the_class_without_a_retry(make_app, worker):
+    with make_app(worker) as app:
+        [id] = app.send("throw new JobQueue\\Symfony\\Throttled(3600)")
+        app.work_until_empty("async")
+        assert (
+            app.run(
+                f"""$job = {STORE}->find('{id}');
+            return [$job->state, $job->failures, array_column({STORE}->pauses(), 'job')]"""
+            )
+            == ["delayed", 0, ["App\\Run"]]
+        )

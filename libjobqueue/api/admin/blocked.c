@@ -11,7 +11,11 @@
 /* The group's own limits come first, because they are the more specific explanation. */
 static void explain(jobq_info *info, const jobq__usage *group, const jobq__usage *queue)
 {
-    if (!jobq__usage_has_slot(group)) {
+    if (group->rule.paused_until_ms) {
+        info->blocked_by = "paused";
+        if (group->rule.paused_until_ms < JOBQ__UNTIL_RESUMED)
+            info->blocked_until_ms = group->rule.paused_until_ms;
+    } else if (!jobq__usage_has_slot(group)) {
         info->blocked_by = group->retrying > 0 ? "ordered_retry" : "group_concurrency";
     } else if (!jobq__usage_has_permit(group)) {
         info->blocked_by = "group_rate";

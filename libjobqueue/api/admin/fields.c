@@ -325,10 +325,29 @@ static void emit_int_from(const jobq_field_visitor *v, const char *name, int64_t
                .integer = value);
 }
 
-void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *v)
+static void emit_selector(const jobq_limit *limit, const jobq_field_visitor *v)
 {
     jobq__emit_string(v, "queue", limit->queue);
     jobq__emit_string(v, "group", limit->group);
+    jobq__emit_string(v, "job", limit->job);
+    jobq__emit_string(v, "tag", limit->tag);
+}
+
+void jobq_pauses_fields(const jobq_limits *pauses, const char *name, const jobq_field_visitor *v)
+{
+    jobq__emit_marker(v, name, JOBQ_FIELD_LIST);
+    for (size_t i = 0; i < jobq_limits_count(pauses); i++) {
+        jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP);
+        emit_selector(jobq_limits_get(pauses, i), v);
+        jobq__emit_time(v, "until", jobq_limits_get(pauses, i)->until_ms);
+        jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+    }
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
+}
+
+void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *v)
+{
+    emit_selector(limit, v);
     emit_int_from(v, "concurrency", limit->concurrency, 1);
     emit_int_from(v, "rate", limit->rate, 1);
     emit_seconds(v, "per", limit->rate ? limit->per_ms : -1);

@@ -79,7 +79,7 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
     if (disposition->op == JOBQ_OP_DEAD)
         queue->counters[JOBQ__COUNT_DEAD]++;
     else if (disposition->op == JOBQ_OP_RETRY && jobq__outcome_was_started(outcome) &&
-             outcome != JOBQ_OUTCOME_RELEASED && outcome != JOBQ_OUTCOME_SUSPENDED)
+             !jobq__outcome_is_release(outcome) && outcome != JOBQ_OUTCOME_SUSPENDED)
         queue->counters[JOBQ__COUNT_RETRIED]++;
 }
 
@@ -122,7 +122,7 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
         ended.result = jobq__slice(res->result.p, res->result.n);
     }
     jobq__settlement_build(&ended, disposition, &job->arena, &res->scratch, out);
-    if (outcome == JOBQ_OUTCOME_RELEASED) /* keep the previously stored error */
+    if (jobq__outcome_is_release(outcome)) /* keep the previously stored error */
         out->error = jobq__slice(NULL, 0);
 }
 

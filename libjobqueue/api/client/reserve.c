@@ -32,7 +32,8 @@ enum {
     MAINTAIN_EVERY_MS = 1000,
     MAX_CONTACT_GAP_MS = 2000, /* a longer gap between calls may have hidden an outage */
     QUEUES_MAX = 100000,
-    MAX_REFETCHES = 16 /* per call, after rounds of the coordinator */
+    MAX_POSTPONED = 1000, /* paused jobs per call, which could otherwise come due again forever */
+    MAX_REFETCHES = 16    /* in a row, after rounds of the coordinator */
 };
 
 typedef struct {
@@ -48,6 +49,8 @@ typedef struct {
     bool must_block;    /* the fetched job has to wait for the coordinator to admit it */
     uint8_t flow_check; /* of the fetched job */
     bool maintained, overdue; /* whether maintenance ran in this call, or else is overdue */
+    jobq__disposition block;  /* for must_block */
+    int refetches, postponed;
 } reserve_context;
 
 /* Ensures that the handle has an idle worker record with at least half of its lease left. */
@@ -177,8 +180,9 @@ static int run_maintenance(reserve_context *ctx)
 static int coordinate(reserve_context *ctx, const jobq_exchange *fetch)
 {
     const jobq_record *record = fetch->out->first;
-    const int rc = jobq__coordinate_after_fetch(ctx->queue, fetch);
+    int rc = jobq__match_rules(ctx->queue->store, fetch);
 
+    rc = rc < 0 ? rc : jobq__coordinate_after_fetch(ctx->queue, fetch);
     ctx->fetch_again = rc > 0;
     for (size_t i = 0; record && i < fetch->queue_count; i++)
         if (jobq__slice_equal(record->queue, fetch->queues[i]))
@@ -231,6 +235,7 @@ static int fetch_job(reserve_context *ctx)
         jobq__metrics_count_push(&queue->metrics, queue->batch.first->queue,
                                  queue->batch.first->enqueued_at_ms, exchange.now_ms);
     jobq__steps_correct_counters(queue->store, queue->batch.first, &queue->batch.first->counters);
+    ctx->block = jobq__block_disposition(queue->batch.first);
     rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, exchange.now_ms);
     ctx->res->group = queue->batch.first->group;
     if (ctx->res->group.p)
@@ -390,11 +395,13 @@ static int requeue_job(reserve_context *ctx)
 /* Makes the job wait for an admission, and with it a batch of the jobs behind it. */
 static int block_job(reserve_context *ctx)
 {
-    const jobq__disposition block = {.op = JOBQ_OP_BLOCK, .counters = ctx->res->job.counters};
     jobq_queue *queue = ctx->queue;
-    int rc = settle_undelivered(ctx, &block, JOBQ_OUTCOME_UNSTARTED);
+    int rc = settle_undelivered(ctx, &ctx->block, JOBQ_OUTCOME_UNSTARTED);
 
-    if (rc == 0 && !ctx->res->admission)
+    ctx->refetches = 0;
+    ctx->postponed += ctx->block.op == JOBQ_OP_RETRY;
+    rc = rc < 0 ? rc : !ctx->res->admission;
+    while (rc > 0 && (rc = ensure_idle_lease(queue, ctx->lease_ms)) == 0)
         rc = jobq__block_ready_jobs(queue->store, jobq__slice_text(queue->idle_lease.id),
                                     ctx->lease_ms, ctx->res->job.queue, &queue->metrics);
     if (rc < 0 && queue->idle_lease.id[0])
@@ -429,8 +436,8 @@ static bool may_have_resumed(const reserve_context *ctx)
 static int fetch_deliverable_job(reserve_context *ctx)
 {
     bool polled_again = false;
-    int refetches = 0;
 
+    ctx->refetches = 0;
     ctx->control_version = ctx->queue->pauses.control_version;
     for (;;) {
         int rc = choose_queues(ctx);
@@ -442,7 +449,7 @@ static int fetch_deliverable_job(reserve_context *ctx)
             polled_again = true;
             continue;
         }
-        if (ctx->fetch_again && ++refetches > MAX_REFETCHES)
+        if (ctx->fetch_again && ++ctx->refetches > MAX_REFETCHES)
             ctx->fetch_again = false;
         if (rc == 0 && ctx->fetch_again)
             continue;
@@ -452,7 +459,7 @@ static int fetch_deliverable_job(reserve_context *ctx)
          * then runs maintenance, which makes them ready, and fetches again. */
         if (ctx->overdue)
             return requeue_job(ctx);
-        if ((rc = deliver_or_settle(ctx)) != 0)
+        if ((rc = deliver_or_settle(ctx)) != 0 || ctx->postponed >= MAX_POSTPONED)
             return rc;
     }
 }

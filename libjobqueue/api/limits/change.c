@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates, sets and removes limits. A rule is a limit in its stored form (see rules.h).
+ * Validates, sets and removes limits and pauses of jobs. A rule is their stored form (rules.h).
  */
+#include <jobqueue/control.h>
 #include <jobqueue/limits.h>
 #include <string.h>
 
+#include "core/job/job.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/txn/aside.h"
+#include "orchestration/coordinator/txn/index.h"
 #include "orchestration/limits/admission.h"
 #include "orchestration/limits/rules.h"
 #include "orchestration/limits/state.h"
@@ -14,9 +17,11 @@
 #include "util/str.h"
 
 typedef struct {
-    jobq_slice group; /* as the caller gave it; absent for the queue's own limit */
-    jobq__rule rule;  /* empty to remove the limit */
-    bool changed;     /* output: the store had a different rule */
+    /* The subject is absent for the queue's own limit. An empty rule removes the stored one. */
+    jobq__shared_rule item;
+    bool is_pause, is_throttle;
+    int64_t ttl_ms; /* of a pause that has an end */
+    bool changed;   /* output: the store had a different rule */
 } rule_change;
 
 static bool is_prefix(jobq_slice group)
@@ -40,6 +45,29 @@ static int check_group(jobq_slice group)
                                printable);
 }
 
+static int read_selector(const char *name, size_t n, jobq_selector jobs, jobq__shared_rule *out)
+{
+    jobq__error_clear();
+    if (!name)
+        return jobq__error_invalid("queue", "a group, job name or tag requires a queue");
+    if (jobq__check_queue(name, n) < 0 || check_group(jobq__slice_text(jobs.group)) < 0 ||
+        (jobs.job && jobq__check_name(jobs.job, strlen(jobs.job)) < 0))
+        return JOBQ_EINVAL;
+    if (!!jobs.group + !!jobs.job + !!jobs.tag > 1)
+        return jobq__error_invalid("group", "select either a group, a job name or a tag");
+    if (jobs.tag && !jobq__is_queue_name(jobq__slice_text(jobs.tag)))
+        return jobq__error_invalid("tag", "tag must be " JOBQ__QUEUE_FORMAT);
+    out->kind = jobs.job ? JOBQ__BY_NAME : jobs.tag ? JOBQ__BY_TAG : JOBQ__BY_GROUP;
+    out->subject = jobq__slice_text(jobs.job   ? jobq_display_name(jobs.job)
+                                    : jobs.tag ? jobs.tag
+                                               : jobs.group);
+    if (jobs.group && is_prefix(out->subject)) {
+        out->kind = JOBQ__BY_PREFIX;
+        out->subject.n--;
+    }
+    return 0;
+}
+
 /* `problem` completes the sentence that starts with the option's name. */
 static int reject_option(const jobq_conf *options, const char *option, const char *problem)
 {
@@ -49,15 +77,18 @@ static int reject_option(const jobq_conf *options, const char *option, const cha
     return jobq__error_invalid(name, "option \"%s\" %s", name, problem);
 }
 
-static int check_rule(const jobq_conf *options, const jobq__rule *rule, jobq_slice group)
+static int check_rule(const jobq_conf *options, const jobq__shared_rule *item, const char *group)
 {
+    const jobq__rule *rule = &item->rule;
+    const bool is_queue_weight = rule->weight && !item->subject.p;
+
     if (jobq__conf_is_set(options, per_ms) && !rule->rate)
         return reject_option(options, "per", "requires a rate");
     if (jobq__rule_is_empty(rule))
         return jobq__error_invalid("options", "a limit must set at least one of concurrency, rate, "
                                               "weight and ordered");
-    if (!group.p && (rule->weight || rule->ordered == JOBQ__ORDERED_YES))
-        return reject_option(options, rule->weight ? "weight" : "ordered",
+    if (is_queue_weight || (!group && rule->ordered == JOBQ__ORDERED_YES))
+        return reject_option(options, is_queue_weight ? "weight" : "ordered",
                              "applies to groups, so it requires a group or a prefix such as \"*\"");
     if (rule->ordered == JOBQ__ORDERED_YES && rule->concurrency > 1)
         return reject_option(options, "ordered",
@@ -65,7 +96,7 @@ static int check_rule(const jobq_conf *options, const jobq__rule *rule, jobq_sli
     return 0;
 }
 
-static jobq__rule rule_from_options(const jobq_conf *options, jobq_slice group)
+static jobq__rule rule_from_options(const jobq_conf *options, const char *group)
 {
     const jobq__settings *s = &options->s;
     jobq__rule rule = {.concurrency = s->concurrency,
@@ -74,80 +105,94 @@ static jobq__rule rule_from_options(const jobq_conf *options, jobq_slice group)
                        .weight = jobq__conf_is_set(options, weight) ? s->weight : 0};
 
     /* An explicit false matters only for a group, where it overrides a shorter prefix. */
-    if (s->ordered || (group.p && jobq__conf_is_set(options, ordered)))
+    if (s->ordered || (group && jobq__conf_is_set(options, ordered)))
         rule.ordered = s->ordered ? JOBQ__ORDERED_YES : JOBQ__ORDERED_NO;
     return rule;
 }
 
 /* ---- storing --------------------------------------------------------------------------------- */
 
-/* Returns false if the rule would be one too many. */
-static bool replace_prefix_rule(jobq__shared_rules *rules, jobq__prefix_rule replacement)
+static int compare_with_change(const jobq__shared_rule *item, const rule_change *change)
 {
-    jobq__prefix_rule *at = rules->prefixes, *end = at + rules->prefix_count;
-
-    while (at < end && jobq__slice_compare(at->prefix, replacement.prefix) < 0)
-        at++;
-    if (at < end && jobq__slice_compare(at->prefix, replacement.prefix) == 0) {
-        end--;
-        memmove(at, at + 1, (size_t)(end - at) * sizeof(*at));
-        rules->prefix_count--;
-    }
-    if (jobq__rule_is_empty(&replacement.rule))
-        return true;
-    if (rules->prefix_count == JOBQ__MAX_PREFIX_RULES)
-        return false;
-    memmove(at + 1, at, (size_t)(end - at) * sizeof(*at));
-    *at = replacement;
-    rules->prefix_count++;
-    return true;
+    if ((item->rule.paused_until_ms > 0) != change->is_pause)
+        return change->is_pause ? 1 : -1;
+    if (item->kind != change->item.kind)
+        return item->kind < change->item.kind ? -1 : 1;
+    return jobq__slice_compare(item->subject, change->item.subject);
 }
 
-static void change_shared_rules(jobq__txn *txn, const rule_change *change)
+static int replace_rule(const jobq__txn *txn, jobq__shared_rules *rules, const rule_change *change)
 {
-    const jobq_slice group = change->group;
+    /* Handlers must leave room for an operator's pauses. */
+    const int max = change->is_throttle ? JOBQ__MAX_PAUSES / 2
+                    : change->is_pause  ? JOBQ__MAX_PAUSES
+                                        : JOBQ__MAX_SHARED_LIMITS;
+    jobq__shared_rule *at = rules->items, *end = at + rules->count, item = change->item;
+    int others = 0;
+
+    if (change->ttl_ms)
+        item.rule.paused_until_ms = txn->now_ms + change->ttl_ms;
+    while (at < end && compare_with_change(at, change) < 0)
+        at++;
+    if (at < end && compare_with_change(at, change) == 0) {
+        if (change->is_throttle && at->rule.paused_until_ms > item.rule.paused_until_ms)
+            return 0;
+        end--;
+        memmove(at, at + 1, (size_t)(end - at) * sizeof(*at));
+        rules->count--;
+    }
+    if (jobq__rule_is_empty(&item.rule))
+        return 0;
+    for (size_t i = 0; i < rules->count; i++)
+        others += (rules->items[i].rule.paused_until_ms > 0) == change->is_pause;
+    if (others >= max || rules->count == JOBQ__MAX_PAUSES + JOBQ__MAX_SHARED_LIMITS)
+        return jobq__error_invalid("group", "queue \"%.*s\" already has the maximum of %d %s",
+                                   (int)txn->queue.n, (const char *)txn->queue.p, max,
+                                   change->is_pause ? "pauses"
+                                                    : "limits with a prefix, job name or tag");
+    memmove(at + 1, at, (size_t)(end - at) * sizeof(*at));
+    *at = item;
+    rules->count++;
+    return 0;
+}
+
+static void change_shared_rules(jobq__txn *txn, const rule_change *change, jobq_slice group)
+{
     jobq__shared_rules rules;
 
     /* Replacing one part of an unreadable record would silently remove the other limits in it. */
-    if (!jobq__shared_rules_load(txn, &rules) && (group.p || !jobq__rule_is_empty(&change->rule)))
+    if (!jobq__shared_rules_load(txn, &rules) &&
+        (group.p || !jobq__rule_is_empty(&change->item.rule)))
         jobq__txn_fail(txn, jobq__error_set(JOBQ_EPROTO,
                                             "cannot change the limits of queue \"%.*s\": their "
                                             "record " JOBQ__IS_UNREADABLE "; upgrade, or remove "
                                             "the queue's limit and set all limits again",
                                             (int)txn->queue.n, (const char *)txn->queue.p));
     else if (!group.p)
-        rules.queue = change->rule;
-    else if (!replace_prefix_rule(&rules,
-                                  (jobq__prefix_rule){{group.p, group.n - 1}, change->rule}))
-        jobq__txn_fail(txn,
-                       jobq__error_invalid("group",
-                                           "cannot limit \"%.*s\": queue \"%.*s\" already has "
-                                           "the maximum of %d limits with a prefix",
-                                           (int)group.n, (const char *)group.p, (int)txn->queue.n,
-                                           (const char *)txn->queue.p, JOBQ__MAX_PREFIX_RULES));
+        rules.queue = change->item.rule;
+    else
+        jobq__txn_fail(txn, replace_rule(txn, &rules, change));
     jobq__shared_rules_save(txn, &rules);
-    txn->flags &= (uint8_t)~JOBQ_QUEUE_LIMITED;
-    if (!jobq__rule_is_empty(&rules.queue))
-        txn->flags |= JOBQ_QUEUE_LIMITED;
 }
 
 static void change_rule(jobq__txn *txn, void *user_data)
 {
     rule_change *change = user_data;
+    const jobq_slice group = jobq__rule_group(txn, &change->item);
 
-    if (!change->group.p || is_prefix(change->group)) {
-        change_shared_rules(txn, change);
+    if (!group.p || change->item.kind != JOBQ__BY_GROUP || change->is_pause) {
+        change_shared_rules(txn, change, group);
     } else {
         /* A transaction skips a write only if it has read the same value. */
-        jobq__txn_get(txn, jobq__group_rule_key(txn, change->group));
-        jobq__group_rule_save(txn, change->group, &change->rule);
+        jobq__txn_get(txn, jobq__group_rule_key(txn, group));
+        jobq__group_rule_save(txn, group, &change->item.rule);
     }
-    if (jobq__rule_is_empty(&change->rule))
-        jobq__state_reset_if_unreadable(txn, change->group);
+    if (jobq__rule_is_empty(&change->item.rule))
+        jobq__state_reset_if_unreadable(txn, group);
     change->changed = txn->commit.write_count > 0;
     if (!change->changed)
         return;
-    jobq__limits_announce_change(txn, change->group);
+    jobq__limits_announce_change(txn, group);
     jobq__aside_retry_now(txn); /* the old rule may have been unreadable */
 }
 
@@ -168,30 +213,86 @@ static int store_change(jobq_queue *queue, jobq_slice name, rule_change *change)
     return jobq__count_if_failed(queue, rc);
 }
 
-int jobq_queue_limit(jobq_queue *queue, const char *name, size_t n, const char *group,
-                     size_t group_n, const jobq_conf *options)
+int jobq_queue_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                     const jobq_conf *options)
 {
-    rule_change change = {.group = jobq__slice(group, group ? group_n : 0)};
+    rule_change change = {0};
 
-    jobq__error_clear();
     if (!options || options->scope != JOBQ_SCOPE_LIMIT)
         return jobq__error_invalid("options", "options must have the scope JOBQ_SCOPE_LIMIT");
-    change.rule = rule_from_options(options, change.group);
-    if (jobq__check_queue(name, n) < 0 || check_group(change.group) < 0 ||
-        check_rule(options, &change.rule, change.group) < 0)
+    change.item.rule = rule_from_options(options, jobs.group);
+    if (read_selector(name, n, jobs, &change.item) < 0 ||
+        check_rule(options, &change.item, jobs.group) < 0)
         return JOBQ_EINVAL;
     return store_change(queue, jobq__slice(name, n), &change);
 }
 
-int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t n, const char *group,
-                            size_t group_n)
+int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
-    rule_change change = {.group = jobq__slice(group, group ? group_n : 0)};
+    rule_change change = {0};
+    int rc = read_selector(name, n, jobs, &change.item);
+
+    rc = rc < 0 ? rc : store_change(queue, jobq__slice(name, n), &change);
+    return rc < 0 ? rc : change.changed;
+}
+
+/* ---- pauses ---------------------------------------------------------------------------------- */
+
+static int store_pause(jobq__store *store, jobq_slice queue, jobq_selector jobs, rule_change change)
+{
+    int rc = read_selector(queue.p, queue.n, jobs, &change.item);
+
+    change.is_pause = true;
+    change.item.rule.paused_until_ms = JOBQ__UNTIL_RESUMED;
+    rc = rc < 0 ? rc : jobq__index_add_queue(store, JOBQ__KEY_SHARED_RULES, queue);
+    return rc < 0 ? rc : jobq__txn_run(store, queue, change_rule, &change);
+}
+
+int jobq_queue_pause_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                          int64_t ttl_ms)
+{
+    if (!jobs.group && !jobs.job && !jobs.tag)
+        return jobq_queue_pause(queue, name, n, ttl_ms);
+    if (ttl_ms < 0 || ttl_ms > JOBQ__TEN_YEARS_MS)
+        return jobq__error_invalid("ttl", "ttl must be 0 (until resumed) to 315619200 seconds");
+    return jobq__count_if_failed(queue, store_pause(queue->store, jobq__slice(name, n), jobs,
+                                                    (rule_change){.ttl_ms = ttl_ms}));
+}
+
+int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
+{
+    const char *subject = jobs.job ? jobs.job : jobs.tag ? jobs.tag : jobs.group;
+    rule_change change = {.is_pause = true};
     int rc;
 
+    if (!subject)
+        return jobq_queue_resume(queue, name, n);
+    rc = read_selector(name, n, jobs, &change.item);
+    rc = rc < 0 ? rc : store_change(queue, jobq__slice(name, n), &change);
+    if (rc < 0 || change.changed)
+        return rc;
+    return jobq__error_set(JOBQ_ENOTFOUND, "cannot resume \"%s\": queue \"%.*s\" has no such pause",
+                           subject, (int)n, name);
+}
+
+int jobq_job_throttle(jobq_job *job, int64_t delay_ms)
+{
+    const rule_change change = {.is_throttle = true, .ttl_ms = delay_ms};
+    jobq__job_store_access access = {0};
+
+    if (!job || delay_ms < 0 || delay_ms > JOBQ__TEN_YEARS_MS)
+        return jobq__error_invalid("delay", "throttling needs a job and 0 to 315619200 seconds");
+    job->is_throttled = true;
+    if (delay_ms > 0 && jobq__job_acquire_store(job, &access) == 0) {
+        jobq_selector jobs = {.job = job->name.p};
+        int rc =
+            jobq__store_find(access.store, job->queue, jobq__slice_text(job->id), &job->scratch);
+
+        if (rc == 0 && jobq__group_is_visible(job->scratch.first->group))
+            jobs = (jobq_selector){.group = job->scratch.first->group.p};
+        rc = rc < 0 ? rc : store_pause(access.store, job->queue, jobs, change);
+        jobq__job_release_store(job, &access, /* for_done */ false, rc);
+    }
     jobq__error_clear();
-    if (jobq__check_queue(name, n) < 0 || check_group(change.group) < 0)
-        return JOBQ_EINVAL;
-    rc = store_change(queue, jobq__slice(name, n), &change);
-    return rc < 0 ? rc : change.changed;
+    return 0;
 }

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists limits together with how much of them is in use.
+ * Lists limits together with how much of them is in use, and the pauses of jobs.
  */
 #include <jobqueue/limits.h>
 #include <string.h>
 
 #include "core/queue.h"
+#include "orchestration/coordinator/txn/index.h"
 #include "orchestration/limits/state.h"
 #include "util/alloc.h"
 #include "util/error.h"
@@ -13,6 +14,7 @@
 struct jobq_limits {
     jobq__buf items; /* an array of jobq_limit */
     jobq__arena strings;
+    bool has_pauses; /* instead of limits */
 };
 
 /* Returns `name` followed by `suffix` as a string that the list owns. */
@@ -47,13 +49,19 @@ static void add_unreadable(jobq_limits *list, jobq__txn *txn, const char *group)
     append(list, txn, &limit);
 }
 
-/* `usage` is NULL for a prefix. */
-static void add_limit(jobq_limits *list, jobq__txn *txn, const char *group, const jobq__rule *rule,
+/* `usage` is NULL for a prefix or a pause. */
+static void add_limit(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule *item,
                       const jobq__usage *usage)
 {
+    const jobq__rule *rule = &item->rule;
+    const char *suffix = item->kind == JOBQ__BY_PREFIX ? "*" : "";
+    const char *subject = item->subject.p ? copy_name(list, txn, item->subject, suffix) : NULL;
     const jobq_limit limit = {
         .queue = copy_name(list, txn, txn->queue, ""),
-        .group = group,
+        .group = item->kind > JOBQ__BY_TAG ? subject : NULL,
+        .job = item->kind == JOBQ__BY_NAME ? subject : NULL,
+        .tag = item->kind == JOBQ__BY_TAG ? subject : NULL,
+        .until_ms = rule->paused_until_ms < JOBQ__UNTIL_RESUMED ? rule->paused_until_ms : 0,
         .concurrency = rule->concurrency,
         .rate = rule->rate,
         .per_ms = rule->per_ms,
@@ -72,10 +80,26 @@ static void add_shared_rules(jobq_limits *list, jobq__txn *txn, const jobq__queu
     if (!jobq__shared_rules_load(txn, &rules))
         add_unreadable(list, txn, NULL);
     if (!jobq__rule_is_empty(&rules.queue))
-        add_limit(list, txn, NULL, &rules.queue, &state->usage);
-    for (size_t i = 0; i < rules.prefix_count; i++)
-        add_limit(list, txn, copy_name(list, txn, rules.prefixes[i].prefix, "*"),
-                  &rules.prefixes[i].rule, NULL);
+        add_limit(list, txn, &(jobq__shared_rule){.rule = rules.queue}, &state->usage);
+    for (const jobq__shared_rule *item = rules.items; item < rules.items + rules.count; item++) {
+        jobq__usage usage;
+
+        if (item->rule.paused_until_ms)
+            continue;
+        if (item->kind != JOBQ__BY_PREFIX)
+            usage = jobq__group_state_load(txn, state, jobq__rule_group(txn, item)).usage;
+        add_limit(list, txn, item, item->kind != JOBQ__BY_PREFIX ? &usage : NULL);
+    }
+}
+
+static void add_pauses(jobq_limits *list, jobq__txn *txn)
+{
+    jobq__shared_rules rules;
+
+    jobq__shared_rules_load(txn, &rules);
+    for (size_t i = 0; i < rules.count; i++)
+        if (rules.items[i].rule.paused_until_ms > txn->now_ms)
+            add_limit(list, txn, &rules.items[i], NULL);
 }
 
 /* Adds one page of the limits for single groups. It starts after the group *after, or with the
@@ -102,7 +126,7 @@ static void add_page(jobq_limits *list, jobq__txn *txn, const char **after)
 
         *after = copy_name(list, txn, name, "");
         if (jobq__rule_decode(page.items[i].value, &rule))
-            add_limit(list, txn, *after, &rule, &group.usage);
+            add_limit(list, txn, &(jobq__shared_rule){JOBQ__BY_GROUP, name, rule}, &group.usage);
         else
             add_unreadable(list, txn, *after);
     }
@@ -119,7 +143,10 @@ static int add_queue(jobq_limits *list, jobq__store *store, jobq_slice name)
         jobq__txn txn;
 
         jobq__txn_init(&txn, store, name);
-        add_page(list, &txn, &after);
+        if (list->has_pauses)
+            add_pauses(list, &txn);
+        else
+            add_page(list, &txn, &after);
         rc = txn.error;
         jobq__txn_free(&txn);
     } while (rc == 0 && after);
@@ -129,7 +156,8 @@ static int add_queue(jobq_limits *list, jobq__store *store, jobq_slice name)
 static int add_all_queues(jobq_limits *list, jobq__store *store)
 {
     jobq_batch queues = {0};
-    int rc = jobq__store_queues(store, &queues);
+    int rc = list->has_pauses ? jobq__index_queues(store, JOBQ__KEY_SHARED_RULES, &queues)
+                              : jobq__store_queues(store, &queues);
 
     for (const jobq_record *record = queues.first; rc == 0 && record; record = record->next)
         rc = add_queue(list, store, record->queue);
@@ -137,7 +165,8 @@ static int add_all_queues(jobq_limits *list, jobq__store *store)
     return rc;
 }
 
-int jobq_queue_limits(jobq_queue *queue, const char *name, size_t n, jobq_limits **limits_out)
+static int list_rules(jobq_queue *queue, const char *name, size_t n, bool pauses,
+                      jobq_limits **limits_out)
 {
     jobq_limits *list;
     int rc;
@@ -148,6 +177,7 @@ int jobq_queue_limits(jobq_queue *queue, const char *name, size_t n, jobq_limits
     list = jobq__zalloc(sizeof(*list));
     if (!list)
         return jobq__error_nomem();
+    list->has_pauses = pauses;
     rc = name ? add_queue(list, queue->store, jobq__slice(name, n))
               : add_all_queues(list, queue->store);
     if (jobq__count_if_failed(queue, rc) < 0) {
@@ -156,6 +186,16 @@ int jobq_queue_limits(jobq_queue *queue, const char *name, size_t n, jobq_limits
     }
     *limits_out = list;
     return 0;
+}
+
+int jobq_queue_limits(jobq_queue *queue, const char *name, size_t n, jobq_limits **limits_out)
+{
+    return list_rules(queue, name, n, /* pauses */ false, limits_out);
+}
+
+int jobq_queue_pauses(jobq_queue *queue, const char *name, size_t n, jobq_limits **pauses_out)
+{
+    return list_rules(queue, name, n, /* pauses */ true, pauses_out);
 }
 
 size_t jobq_limits_count(const jobq_limits *limits)

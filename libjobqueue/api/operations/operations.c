@@ -237,14 +237,29 @@ static int read_all_stats(call *c)
     return rc;
 }
 
+static jobq_selector make_selector(const call *c)
+{
+    return (jobq_selector){c->group.string, c->name.string, c->tag.string};
+}
+
 static int pause_queue(call *c)
 {
-    return jobq_queue_pause(c->handle, TEXT(c->queue), c->duration.integer);
+    return jobq_queue_pause_jobs(c->handle, TEXT(c->queue), make_selector(c), c->duration.integer);
 }
 
 static int resume_queue(call *c)
 {
-    return jobq_queue_resume(c->handle, TEXT(c->queue));
+    return jobq_queue_resume_jobs(c->handle, TEXT(c->queue), make_selector(c));
+}
+
+static int list_pauses(call *c)
+{
+    jobq_limits *pauses = NULL;
+    const int rc = jobq_queue_pauses(c->handle, TEXT(c->queue), &pauses);
+
+    jobq_pauses_fields(pauses, NULL, c->out);
+    jobq_limits_free(pauses);
+    return rc;
 }
 
 static int is_paused(call *c)
@@ -469,12 +484,12 @@ static int prune(call *c)
 
 static int set_limit(call *c)
 {
-    return jobq_queue_limit(c->handle, TEXT(c->queue), TEXT(c->group), c->options.options);
+    return jobq_queue_limit(c->handle, TEXT(c->queue), make_selector(c), c->options.options);
 }
 
 static int remove_limit(call *c)
 {
-    const int rc = jobq_queue_remove_limit(c->handle, TEXT(c->queue), TEXT(c->group));
+    const int rc = jobq_queue_remove_limit(c->handle, TEXT(c->queue), make_selector(c));
 
     jobq__emit_bool(c->out, NULL, rc > 0);
     return rc;
@@ -617,6 +632,7 @@ typedef struct {
 #define ANY_QUEUE NULLABLE(queue, STRING)
 #define ID REQUIRED(id, ANY_ID)
 #define NAME REQUIRED(name, STRING)
+#define SELECTOR NULLABLE(group, STRING), NULLABLE(name, STRING), NULLABLE(tag, STRING)
 #define FLAG(member) DEFAULT(member, BOOL, false)
 #define LIMIT DEFAULT(limit, INT, 50)
 #define PAGE LIMIT, NULLABLE(after, STRING)
@@ -650,8 +666,10 @@ static const jobq_operation operations[] = {
     {"queues", list_queues, MANY, {NULL}},
     {"stats", read_stats, ONE, {QUEUE, DEFAULT(minutes, INT, 60)}},
     {"all_stats", read_all_stats, ONE, {DEFAULT(minutes, INT, 0)}},
-    {"pause", pause_queue, ONE, {ANY_QUEUE, PARAMETER(duration, "ttl", DURATION, false, 0)}},
-    {"resume", resume_queue, ONE, {ANY_QUEUE}},
+    {"pause", pause_queue, ONE,
+     {ANY_QUEUE, PARAMETER(duration, "ttl", DURATION, false, 0), SELECTOR}},
+    {"resume", resume_queue, ONE, {ANY_QUEUE, SELECTOR}},
+    {"pauses", list_pauses, ONE, {ANY_QUEUE}},
     {"is_paused", is_paused, ONE, {QUEUE}},
     {"clear", clear_queue, ONE, {QUEUE}},
     {"set_capacity", set_capacity, ONE, {QUEUE, PARAMETER(capacity, "n", EXACT_INT, false, 0)}},
@@ -670,8 +688,8 @@ static const jobq_operation operations[] = {
     {"forget", delete_jobs, ONE, {NULLABLE(ids, IDS), ACTION}},
     {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION)}},
 
-    {"limit", set_limit, ONE, {QUEUE, NULLABLE(group, STRING), REQUIRED(options, OPTIONS)}},
-    {"remove_limit", remove_limit, ONE, {QUEUE, NULLABLE(group, STRING)}},
+    {"limit", set_limit, ONE, {QUEUE, SELECTOR, REQUIRED(options, OPTIONS)}},
+    {"remove_limit", remove_limit, ONE, {QUEUE, SELECTOR}},
     {"limits", list_limits, MANY, {ANY_QUEUE}},
 
     {"pause_schedule", pause_schedule, ONE, {NAME}},

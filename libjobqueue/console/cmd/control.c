@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "api/admin/unknown_queues.h"
+#include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "payload/json_writer.h"
@@ -73,6 +74,10 @@ static void print_pause_json(const jobq__cli *cli, const jobq__arg_list *queues,
 
 static const char *queue_label(jobq__cli *cli, const char *queue)
 {
+    const char *jobs = jobq__selector_label(cli, cli->parsed.selector);
+
+    if (jobs)
+        return jobq__cli_format(cli, "%s %s", jobq__cli_sanitize(cli, queue), jobs);
     return queue ? jobq__cli_sanitize(cli, queue) : "all queues";
 }
 
@@ -91,7 +96,9 @@ static int warn_if_globally_paused(jobq__cli *cli, const char *queue)
 
     if (paused < 0)
         return jobq__cli_fail(cli);
-    if (paused)
+    if (paused && jobq__selector_label(cli, cli->parsed.selector))
+        jobq__cli_notice(cli, "the whole queue is still paused");
+    else if (paused)
         jobq__cli_notice(cli, "%s is still paused by the global pause; run \"%s resume --all\"",
                          queue_label(cli, queue), cli->program);
     return 0;
@@ -100,13 +107,16 @@ static int warn_if_globally_paused(jobq__cli *cli, const char *queue)
 static int change_pause(jobq__cli *cli, const char *queue, bool pause)
 {
     size_t n = queue ? strlen(queue) : 0;
-    int rc = pause ? jobq_queue_pause(cli->queue, queue, n, cli->parsed.ttl_ms)
-                   : jobq_queue_resume(cli->queue, queue, n);
+    int rc = pause ? jobq_queue_pause_jobs(cli->queue, queue, n, cli->parsed.selector,
+                                           cli->parsed.ttl_ms)
+                   : jobq_queue_resume_jobs(cli->queue, queue, n, cli->parsed.selector);
 
     if (rc < 0)
         return jobq__cli_fail(cli);
     if (jobq__cli_prints_text(cli))
         print_pause(cli, queue, pause);
+    if (pause)
+        jobq__selector_warn_unmatched(cli, queue);
     return pause ? 0 : warn_if_globally_paused(cli, queue);
 }
 

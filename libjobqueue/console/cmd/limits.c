@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "config/settings.h"
+#include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
@@ -19,38 +20,46 @@ static size_t length_of(const char *string)
 
 /* ---- limit ----------------------------------------------------------------------------------- */
 
-static void print_change(jobq__cli *cli, const char *queue, const char *group, const char *result)
+static void print_change(jobq__cli *cli, const char *queue, jobq_selector jobs, const char *result)
 {
+    const char *label = jobq__selector_label(cli, jobs);
+
     if (jobq__cli_prints_json(cli)) {
         jobq__json j = jobq__json_begin(stdout);
 
         jobq__json_string(&j, "queue", queue);
-        jobq__json_string(&j, "group", group);
+        jobq__json_string(&j, "group", jobs.group);
+        jobq__json_string(&j, "job", jobs.job);
+        jobq__json_string(&j, "tag", jobs.tag);
         jobq__json_string(&j, "result", result);
         jobq__json_close(&j, '}');
     } else if (jobq__cli_prints_text(cli)) {
-        printf("%s%s%s: limit %s\n", jobq__cli_sanitize(cli, queue), group ? " " : "",
-               jobq__cli_sanitize(cli, group), result);
+        printf("%s%s%s: limit %s\n", jobq__cli_sanitize(cli, queue), label ? " " : "",
+               label ? label : "", result);
     }
 }
 
-static int remove_limit(jobq__cli *cli, const char *queue, const char *group)
+static int remove_limit(jobq__cli *cli, const char *queue, jobq_selector jobs)
 {
-    const int removed =
-        jobq_queue_remove_limit(cli->queue, queue, strlen(queue), group, length_of(group));
+    const int removed = jobq_queue_remove_limit(cli->queue, queue, strlen(queue), jobs);
 
     if (removed < 0)
         return jobq__cli_fail(cli);
-    print_change(cli, queue, group, removed ? "removed" : "not found");
+    print_change(cli, queue, jobs, removed ? "removed" : "not found");
     return removed ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }
 
 int jobq__cmd_limit(jobq__cli *cli)
 {
     const jobq__arg_list *args = &cli->parsed.args;
-    const char *queue = args->items[0], *group = args->count > 1 ? args->items[1] : NULL;
+    const char *queue = args->items[0];
+    jobq_selector jobs = cli->parsed.selector;
     int code;
 
+    if (args->count > 1 && jobs.group)
+        return jobq__cli_usage(cli, "limit takes either GROUP or --group, not both");
+    if (args->count > 1)
+        jobs.group = args->items[1];
     if (cli->parsed.remove && cli->conf->set_count > 0)
         return jobq__cli_usage(cli, "--remove removes the whole limit and takes no other options; "
                                     "to drop one option, set the limit again without it");
@@ -60,16 +69,17 @@ int jobq__cmd_limit(jobq__cli *cli)
     if (code)
         return code;
     if (cli->parsed.remove)
-        return remove_limit(cli, queue, group);
-    if (jobq_queue_limit(cli->queue, queue, strlen(queue), group, length_of(group), cli->conf) < 0)
+        return remove_limit(cli, queue, jobs);
+    if (jobq_queue_limit(cli->queue, queue, strlen(queue), jobs, cli->conf) < 0)
         return jobq__cli_fail(cli);
-    print_change(cli, queue, group, "set");
+    print_change(cli, queue, jobs, "set");
+    jobq__selector_warn_unmatched(cli, queue);
     return JOBQ__EXIT_OK;
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
 
-static void print_limits_json(const jobq_limits *limits)
+static void print_limits_json(const jobq_limits *limits, const jobq_limits *pauses)
 {
     jobq__json j = jobq__json_begin(stdout);
 
@@ -80,6 +90,7 @@ static void print_limits_json(const jobq_limits *limits)
         jobq__json_close(&j, '}');
     }
     jobq__json_close(&j, ']');
+    jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(&j));
     jobq__json_close(&j, '}');
 }
 
@@ -96,11 +107,14 @@ static void print_limits(jobq__cli *cli, const jobq_limits *limits)
     const jobq_limit *limit;
     jobq__table t;
 
-    jobq__table_begin(&t, cli, "QUEUE", "GROUP", ">CONCURRENCY", ">RATE", ">PER", ">WEIGHT",
+    jobq__table_begin(&t, cli, "QUEUE", "JOBS", ">CONCURRENCY", ">RATE", ">PER", ">WEIGHT",
                       "ORDERED", (char *)NULL);
     for (size_t i = 0; (limit = jobq_limits_get(limits, i)) != NULL; i++) {
+        const char *jobs =
+            jobq__selector_label(cli, (jobq_selector){limit->group, limit->job, limit->tag});
+
         jobq__table_add(&t, jobq__cli_sanitize(cli, limit->queue));
-        jobq__table_add(&t, limit->group ? jobq__cli_sanitize(cli, limit->group) : "-");
+        jobq__table_add(&t, jobs ? jobs : "-");
         jobq__table_add(&t, limit->unreadable
                                 ? "unreadable"
                                 : format_usage(cli, limit->concurrency_used, limit->concurrency));
@@ -116,19 +130,22 @@ static void print_limits(jobq__cli *cli, const jobq_limits *limits)
 int jobq__cmd_limits(jobq__cli *cli)
 {
     const char *queue = cli->parsed.args.count > 0 ? cli->parsed.args.items[0] : NULL;
-    jobq_limits *limits;
-    const int code = jobq__cli_open(cli);
+    jobq_limits *limits = NULL, *pauses = NULL;
+    int code = jobq__cli_open(cli);
 
     if (code)
         return code;
-    if (jobq_queue_limits(cli->queue, queue, length_of(queue), &limits) < 0)
-        return jobq__cli_fail(cli);
-    if (jobq__cli_prints_json(cli))
-        print_limits_json(limits);
+    if (jobq_queue_limits(cli->queue, queue, length_of(queue), &limits) < 0 ||
+        jobq_queue_pauses(cli->queue, queue, length_of(queue), &pauses) < 0)
+        code = jobq__cli_fail(cli);
+    else if (jobq__cli_prints_json(cli))
+        print_limits_json(limits, pauses);
     else if (jobq_limits_count(limits) == 0)
         jobq__cli_notice(cli, "no limits");
     else if (jobq__cli_prints_text(cli))
         print_limits(cli, limits);
+    jobq__print_job_pauses(cli, pauses);
+    jobq_limits_free(pauses);
     jobq_limits_free(limits);
-    return JOBQ__EXIT_OK;
+    return code;
 }

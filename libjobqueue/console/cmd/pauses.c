@@ -2,9 +2,14 @@
  *
  * Finds out which queues are paused, for display by "jobqueue workers" and "jobqueue top". The
  * store has one entry per paused queue, and one without a queue name for the global pause.
+ * Also displays the pauses of job names, tags and groups.
  */
 #include "console/cmd/pauses.h"
 
+#include <string.h>
+
+#include "api/admin/filter.h"
+#include "console/format/print.h"
 #include "core/pauses.h"
 
 int jobq__pauses_fetch(jobq__cli *cli, jobq__pauses *out)
@@ -37,4 +42,52 @@ void jobq__pauses_free(jobq__pauses *pauses)
 {
     jobq__batch_free(&pauses->memory);
     pauses->first = NULL;
+}
+
+const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs)
+{
+    if (jobs.job || jobs.tag)
+        return jobq__cli_format(cli, "%s %s", jobs.job ? "name" : "tag",
+                                jobq__cli_sanitize(cli, jobs.job ? jobs.job : jobs.tag));
+    return jobs.group ? jobq__cli_sanitize(cli, jobs.group) : NULL;
+}
+
+void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue)
+{
+    enum { SAMPLE = 1000 };
+    const jobq_selector jobs = cli->parsed.selector;
+    const char *label = jobq__selector_label(cli, jobs);
+    /* Only `limit` has library options. Its names and tags do not cover jobs with a group. */
+    const bool skips_groups = cli->conf && !jobs.group;
+    const jobq__selection selection = {
+        .filter = {.name = jobs.job, .tag = jobs.tag, .group = jobs.group}};
+    bool found = !label || (jobs.group && strchr(jobs.group, '*')); /* a filter has no prefixes */
+
+    for (jobq_state state = 0; state < JOBQ_STATES && !found; state++) {
+        jobq_list *list = NULL;
+
+        if (state == JOBQ_DONE)
+            jobq_queue_recent(cli->queue, queue, SAMPLE, &list);
+        else
+            jobq_queue_jobs(cli->queue, queue, strlen(queue), state, SAMPLE, NULL, &list);
+        for (size_t i = 0; i < jobq_list_count(list); i++)
+            found |=
+                jobq__selection_matches(&selection, jobq_list_get(list, i), NULL) &&
+                !(skips_groups && jobq_info_text(jobq_list_get(list, i), JOBQ_INFO_GROUP, NULL));
+        jobq_list_free(list);
+    }
+    if (!found)
+        jobq__cli_notice(
+            cli, "%s matches none of the next or recent jobs%s in \"%s\"; check the spelling",
+            label, skips_groups ? " without a group" : "", jobq__cli_sanitize(cli, queue));
+}
+
+void jobq__print_job_pauses(jobq__cli *cli, const jobq_limits *pauses)
+{
+    const jobq_limit *p;
+
+    for (size_t i = 0; jobq__cli_prints_text(cli) && (p = jobq_limits_get(pauses, i)) != NULL; i++)
+        printf("%s %s: paused until %s\n", jobq__cli_sanitize(cli, p->queue),
+               jobq__selector_label(cli, (jobq_selector){p->group, p->job, p->tag}),
+               p->until_ms ? jobq__cli_time(cli, p->until_ms) : "it is resumed");
 }

@@ -21,4 +21,11 @@ bool jobq__pauses_is_paused(const jobq__pauses *pauses, const char *queue);
 bool jobq__pauses_has_entry(const jobq__pauses *pauses, const char *queue);
 void jobq__pauses_free(jobq__pauses *pauses);
 
+/* Returns the group, "name NAME" or "tag TAG" for display, or NULL if nothing is selected. */
+const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs);
+/* Warns if a sample of the queue's jobs has none that the command's selector matches. */
+void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue);
+/* Prints a line for each of the `pauses` from jobq_queue_pauses. */
+void jobq__print_job_pauses(jobq__cli *cli, const jobq_limits *pauses);
+
 #endif

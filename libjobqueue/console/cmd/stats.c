@@ -6,6 +6,7 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
@@ -19,6 +20,7 @@ typedef struct {
     size_t minutes;
     jobq_name_metrics *names; /* only with --minutes */
     size_t name_count;
+    jobq_limits *pauses;
 } stats_row;
 
 static const jobq_stat columns[] = {JOBQ_STAT_READY,    JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
@@ -32,6 +34,7 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
     int64_t span_ms;
 
     if (jobq_queue_stats(cli->queue, row->queue, n, row->values) < 0 ||
+        jobq_queue_pauses(cli->queue, row->queue, n, &row->pauses) < 0 ||
         (row->values[JOBQ_STAT_PAUSED] &&
          jobq_queue_is_paused(cli->queue, row->queue, n, &row->paused_until_ms) < 0) ||
         (cli->parsed.minutes && jobq_queue_metrics(cli->queue, row->queue, n, cli->parsed.minutes,
@@ -54,6 +57,7 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
         jobq__json_open(&j, NULL, '{');
         jobq_stats_fields(row->queue, strlen(row->queue), row->values, JOBQ__JSON_FIELDS(&j));
         jobq__json_time(&j, "paused_until", row->paused_until_ms);
+        jobq_pauses_fields(row->pauses, "pauses", JOBQ__JSON_FIELDS(&j));
         if (cli->parsed.minutes)
             jobq_metrics_fields(row->metrics, row->minutes, JOBQ__JSON_FIELDS(&j));
         jobq__json_close(&j, '}');
@@ -66,7 +70,7 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
 static const char *format_paused(jobq__cli *cli, const stats_row *row)
 {
     if (!row->values[JOBQ_STAT_PAUSED])
-        return "no";
+        return jobq_limits_count(row->pauses) ? "partly" : "no";
     if (!row->paused_until_ms)
         return "yes";
     return jobq__cli_format(cli, "until %s", jobq__cli_time(cli, row->paused_until_ms));
@@ -185,6 +189,8 @@ static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
 {
     if (n)
         print_table(cli, rows, n);
+    for (size_t i = 0; i < n; i++)
+        jobq__print_job_pauses(cli, rows[i].pauses);
     if (n && cli->parsed.minutes)
         print_metrics(cli, rows, n);
     for (size_t i = 0; i < n; i++)
@@ -213,6 +219,7 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
     for (size_t i = 0; i < queues->count; i++) {
         jobq_metrics_free(rows[i].metrics);
         jobq_name_metrics_free(rows[i].names);
+        jobq_limits_free(rows[i].pauses);
     }
     return code;
 }

@@ -187,6 +187,7 @@ static const char *describe_blockage(jobq__cli *cli, const jobq_info *info)
                   {"queue_concurrency", "the queue's concurrency limit is reached"},
                   {"queue_rate", "the queue's rate limit is reached"},
                   {"ordered_retry", "an earlier job of its ordered group waits for a retry"},
+                  {"paused", "its name, tag or group is paused"},
                   {"turn", "waiting for its turn and a free worker"}};
     const char *cause = jobq__job_string(cli, info, JOBQ_INFO_BLOCKED_BY);
     const char *until = jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));

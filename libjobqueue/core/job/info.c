@@ -118,8 +118,6 @@ static jobq_info *decode_header(const jobq_info *const_info)
 const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, size_t *n_out)
 {
     const jobq_record *r = info->record;
-    const bool is_default_group =
-        jobq__slice_equal(r->group, jobq__slice_text(JOBQ__DEFAULT_GROUP));
     const jobq_slice values[] = {
         [JOBQ_INFO_ID] = r->id,
         [JOBQ_INFO_NAME] = r->name,
@@ -127,8 +125,8 @@ const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, si
         [JOBQ_INFO_RESERVED_BY] = r->reserved_by,
         [JOBQ_INFO_REASON] = jobq__slice_text(r->reason ? jobq__reason_name(r->reason) : NULL),
         [JOBQ_INFO_UNIQUE] = r->unique,
-        [JOBQ_INFO_GROUP] = is_default_group ? jobq__slice(NULL, 0) : r->group,
         [JOBQ_INFO_CURSOR] = info->cursor ? jobq__slice_text(info->cursor) : r->cursor,
+        [JOBQ_INFO_GROUP] = jobq__group_is_visible(r->group) ? r->group : jobq__slice(NULL, 0),
         [JOBQ_INFO_BLOCKED_BY] = jobq__slice_text(info->blocked_by),
         [JOBQ_INFO_FLOW_ID] =
             which == JOBQ_INFO_FLOW_ID ? decode_header(info)->header.flow.id : (jobq_slice){0},

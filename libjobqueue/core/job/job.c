@@ -264,6 +264,8 @@ static void apply_steps(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
         *outcome = job->has_concurrent_wait ? JOBQ_OUTCOME_NOT_RETRYABLE : JOBQ_OUTCOME_SUSPENDED;
         *delay_ms = left_ms > 0 ? left_ms : 0;
         job->job_error = job->suspension_error;
+    } else if (*outcome == JOBQ_OUTCOME_RELEASED && job->is_throttled) {
+        *outcome = JOBQ_OUTCOME_THROTTLED;
     } else if (*outcome == JOBQ_OUTCOME_SUSPENDED) {
         *outcome = JOBQ_OUTCOME_FAILED;
         jobq_job_set_error(job, NULL, 0, misuse, sizeof(misuse) - 1, NULL, 0, NULL, 0);

@@ -75,6 +75,7 @@ struct jobq_job {
     char fingerprint[65];         /* computed on first use */
     bool cooperative;             /* see jobq_job_set_cooperative */
     jobq_outcome handler_outcome; /* set before ops->settle; a suspension does not replace it */
+    bool is_throttled;            /* see jobq_job_throttle */
     bool settled;                 /* the attempt has ended with the outcome below */
     bool lease_lost;              /* the store rejected the settlement because the lease was lost */
     jobq_outcome outcome;

@@ -67,6 +67,8 @@ const char *jobq_outcome_display_name(jobq_outcome outcome)
     const bool final = outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER ||
                        outcome == JOBQ_OUTCOME_NOT_RETRYABLE || outcome == JOBQ_OUTCOME_UNDECODABLE;
 
+    if (outcome == JOBQ_OUTCOME_THROTTLED)
+        outcome = JOBQ_OUTCOME_RELEASED;
     return jobq_outcome_name(final ? JOBQ_OUTCOME_FAILED : outcome);
 }
 

@@ -317,7 +317,7 @@ static void schedule_retry(decision *d, int64_t delay_ms)
 /* A run that was released or suspended may not have reached the step that a stall interrupted. */
 static void reset_streaks(decision *d)
 {
-    if (d->end->outcome != JOBQ_OUTCOME_RELEASED && d->end->outcome != JOBQ_OUTCOME_SUSPENDED)
+    if (!jobq__outcome_is_release(d->end->outcome) && d->end->outcome != JOBQ_OUTCOME_SUSPENDED)
         d->out->counters.stalls = 0;
     d->out->counters.snoozes = 0;
     d->out->counters.snoozed_since_ms = d->out->counters.snoozed_for_ms = 0;
@@ -377,7 +377,7 @@ static void decide_stall(decision *d)
 static void decide_release(decision *d)
 {
     reset_streaks(d);
-    d->out->counters.releases++;
+    d->out->counters.releases += d->end->outcome == JOBQ_OUTCOME_RELEASED;
     if (d->policy->max_releases > 0 && d->out->counters.releases > d->policy->max_releases)
         bury(d, JOBQ__REASON_RELEASED_TOO_OFTEN);
     else
@@ -463,6 +463,7 @@ static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {
     [JOBQ_OUTCOME_CRASHED] = decide_crash,
     [JOBQ_OUTCOME_LEASE_LOST] = decide_stall,
     [JOBQ_OUTCOME_RELEASED] = decide_release,
+    [JOBQ_OUTCOME_THROTTLED] = decide_release,
     [JOBQ_OUTCOME_CLEANUP_FAILED] = decide_failure,
     [JOBQ_OUTCOME_STOPPED] = decide_requeue,
     [JOBQ_OUTCOME_FAILED_BY_HANDLER] = decide_final,

@@ -9,6 +9,7 @@
 #include <jobqueue/job.h>
 
 #include "config/settings.h"
+#include "config/validate.h"
 #include "driver/interface.h"
 #include "payload/header.h"
 
@@ -72,6 +73,7 @@ typedef struct {
     bool has_result;        /* DONE: the settlement includes the result */
     jobq_counters counters; /* the updated counters */
     bool is_skipped;        /* DONE: the job is a member of a stopped flow, and did not run */
+    char group[JOBQ__HIDDEN_GROUP_SIZE]; /* BLOCK: the job's new group, or "" */
 } jobq__disposition;
 
 /* The history message of a job that was cancelled while waiting. */
@@ -102,6 +104,10 @@ bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counte
 
 /* Returns false for outcomes that are determined before the handler starts. */
 bool jobq__outcome_was_started(jobq_outcome outcome);
+static inline bool jobq__outcome_is_release(jobq_outcome outcome)
+{
+    return outcome == JOBQ_OUTCOME_RELEASED || outcome == JOBQ_OUTCOME_THROTTLED;
+}
 /* Whether a run of the job has ended since it was pushed or retried manually. */
 bool jobq__job_was_attempted(const jobq_counters *counters);
 /* Forgets the runs before the job's latest stored step or checkpoint (rule S15). */

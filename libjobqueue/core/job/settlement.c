@@ -8,7 +8,6 @@
 
 #include <jobqueue/sys/worker.h>
 
-#include "config/validate.h"
 #include "core/job/failure_hook.h"
 #include "core/job/result.h"
 #include "driver/driver.h"
@@ -111,8 +110,8 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
                              .awaits = disposition->awaits,
                              .counters = disposition->counters,
                              .stored_result = select_result(ended, disposition)};
-    if (out->op == JOBQ_OP_BLOCK)
-        out->group = jobq__slice_text(JOBQ__DEFAULT_GROUP);
+    if (out->op == JOBQ_OP_BLOCK && disposition->group[0])
+        out->group = jobq__slice_text(disposition->group);
     if (ended->error.n > 0)
         jobq__job_error_read(ended->error, arena, &error);
     if (ended->class_only)

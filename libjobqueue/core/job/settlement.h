@@ -43,7 +43,7 @@ typedef struct {
 } jobq__ended_delivery;
 
 /* Builds the settlement with its result, error, history entry and failure hook. It points into
- * `ended` and `arena`; `scratch` is overwritten. Details are omitted if memory runs out. */
+ * the arguments; `scratch` is overwritten. Details are omitted if memory runs out. */
 void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,
                             jobq__arena *arena, jobq__buf *scratch, jobq_settlement *out);
 /* Returns a settlement that requeues a reserved job without using a try. */

@@ -312,8 +312,10 @@ static void journal_settlement(mysql_store *store, const jobq_settlement *s, del
     mysql_journal_job *job = &settled->journal;
     jobq_journal_entry change = {.new_admission = job->admission};
 
-    if (s->op == JOBQ_OP_BLOCK && !job->group.p)
+    if (s->op == JOBQ_OP_BLOCK && s->group.p) {
+        jobq__mysql_journal_change(store, job, (jobq_journal_entry){.new_admission = 0});
         job->group = s->group;
+    }
     if (s->op == JOBQ_OP_BLOCK || (s->op == JOBQ_OP_RETRY && retry_delay(s, settled) == 0)) {
         jobq__mysql_journal_available(store, job);
         return;

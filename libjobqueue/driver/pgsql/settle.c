@@ -122,7 +122,8 @@ static bool may_share_series(const jobq_settlement *settlement)
 {
     const int op = settlement->op;
 
-    return op == JOBQ_OP_DONE || op == JOBQ_OP_RETRY || op == JOBQ_OP_DEAD || op == JOBQ_OP_REQUEUE;
+    return op == JOBQ_OP_DONE || op == JOBQ_OP_RETRY || op == JOBQ_OP_DEAD ||
+           op == JOBQ_OP_REQUEUE || op == JOBQ_OP_BLOCK;
 }
 
 static bool are_same_series(const jobq_settlement *a, const jobq_settlement *b)
@@ -134,6 +135,7 @@ static bool are_same_series(const jobq_settlement *a, const jobq_settlement *b)
            jobq__slice_equal(a->queue, b->queue) && a->reason == b->reason &&
            a->keep_ms == b->keep_ms && a->keep_tombstone == b->keep_tombstone &&
            a->awaits == b->awaits && jobq__sql_has_details(a) == jobq__sql_has_details(b) &&
+           (a->op != JOBQ_OP_BLOCK || jobq__slice_equal(a->group, b->group)) &&
            (!has_counters || jobq__sql_same_counters(&a->counters, &b->counters));
 }
 

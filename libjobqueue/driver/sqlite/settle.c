@@ -80,11 +80,14 @@ static int requeue(sqlite_store *store, const jobq_settlement *settlement, int64
 static int block(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
     int64_t has_group = false;
-    const int rc = jobq__sqlite_select_integer(
-        store, SQL_RETURN_TO_GROUP,
-        ARGS(INTEGER(seq), INTEGER(jobq__sql_has_details(settlement)), STRING(settlement->group)),
-        &has_group);
+    int rc = settlement->group.p ? jobq__sqlite_change_job(store, seq, (sqlite_change){0}) : 0;
 
+    if (rc == 0)
+        rc = jobq__sqlite_select_integer(store, SQL_RETURN_TO_GROUP,
+                                         ARGS(INTEGER(seq),
+                                              INTEGER(jobq__sql_has_details(settlement)),
+                                              STRING(settlement->group)),
+                                         &has_group);
     if (rc < 0)
         return rc;
     return has_group ? jobq__sqlite_block(store, seq)

@@ -4,40 +4,62 @@
  * job belongs to the group that its push option `group` names. Limits are saved in the store and
  * apply to all workers together. A job that waits for a limit is blocked, which uses no attempt.
  *
- * In these functions, `name` is the queue (`n` bytes), and `group` (`group_n` bytes) is one of:
- *
- *     NULL        the total of all jobs in the queue
- *     "shop:42"   one group
- *     "shop:*"    each group whose name starts with "shop:", separately; "*" matches all groups
- *
- * If several limits match a group, each option comes from the longest match that sets it.
+ * Jobs can also be limited by name or tag, and be paused. In these functions, `name` is the queue
+ * (`n` bytes).
  */
 #ifndef JOBQUEUE_LIMITS_H
 #define JOBQUEUE_LIMITS_H
 
 #include <jobqueue/inspect.h>
+#include <jobqueue/job.h>
 
 JOBQ_BEGIN_DECLS
 
-/* Sets a limit, and replaces all options of an earlier limit with the same `name` and `group`.
- * `options` has the scope JOBQ_SCOPE_LIMIT and must set at least one option. `weight` and `ordered`
- * require a group. Jobs that are already running are not affected.
+/* Some jobs of a queue. At most one field is set; with none, it selects the total of all jobs. */
+typedef struct {
+    /* One group, or with "shop:*" each group with that prefix separately. If several limits match
+     * a group, each option comes from the longest match that sets it. */
+    const char *group;
+    /* A job name, which is compared as by jobq_display_name, or a tag. A job obeys one such limit,
+     * preferably that of its name, and none if it has a group. It obeys every pause. */
+    const char *job, *tag;
+} jobq_selector;
+
+/* Sets a limit, and replaces all options of an earlier limit with the same `name` and `jobs`.
+ * `options` has the scope JOBQ_SCOPE_LIMIT and must set at least one option. `weight` requires a
+ * selection and `ordered` a group. Jobs that are already running are not affected.
  *
  * An unchanged limit costs one read and no write, so an application may set its limits whenever it
- * starts. Returns 0, JOBQ_EINVAL (also for the 101st prefix in a queue) or a store error.
+ * starts. Returns 0, JOBQ_EINVAL (also for the 101st prefix, name or tag) or a store error.
  * @since 0.1 */
-JOBQ_API int jobq_queue_limit(jobq_queue *queue, const char *name, size_t n, const char *group,
-                              size_t group_n, const jobq_conf *options);
+JOBQ_API int jobq_queue_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                              const jobq_conf *options);
 
-/* Removes the limit that was set with the same `name` and `group`. Returns 1, 0 if there was no
+/* Removes the limit that was set with the same `name` and `jobs`. Returns 1, 0 if there was no
  * such limit, or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t n,
-                                     const char *group, size_t group_n);
+                                     jobq_selector jobs);
 
-/* One limit as it was set. A numeric option that it does not set is 0. */
+/* Keeps the selected jobs from starting for `ttl_ms`, or until they are resumed if that is 0. They
+ * use no attempt, and their limits stay. Without a selection, this is jobq_queue_pause. Returns 0,
+ * JOBQ_EINVAL (also for a queue's 201st pause) or a store error. @since 0.1 */
+JOBQ_API int jobq_queue_pause_jobs(jobq_queue *queue, const char *name, size_t n,
+                                   jobq_selector jobs, int64_t ttl_ms);
+/* Ends that pause. Without a selection, this is jobq_queue_resume. Returns 0, JOBQ_ENOTFOUND if the
+ * selection has no pause, or another error code. @since 0.1 */
+JOBQ_API int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n,
+                                    jobq_selector jobs);
+
+/* Pauses a running job's group, or else its name, unless that has a longer pause. The caller then
+ * releases the job with the same delay, and that release is not counted. Returns 0 or JOBQ_EINVAL.
+ * If the pause cannot be stored, only this job is delayed. @since 0.1 */
+JOBQ_API int jobq_job_throttle(jobq_job *job, int64_t delay_ms);
+
+/* One limit or pause as it was set. A numeric option that it does not set is 0. */
 typedef struct {
     const char *queue;
-    const char *group; /* NULL for the queue's own limit */
+    const char *group, *job, *tag; /* as in jobq_selector */
+    int64_t until_ms;              /* the end of a pause, or 0 if it lasts until it is resumed */
     int64_t concurrency, rate, per_ms, weight;
     int ordered; /* 1, 0, or -1 if not set */
     /* How much is in use, as last recorded by a worker. Both are -1 for a prefix, because each
@@ -45,7 +67,7 @@ typedef struct {
     int64_t concurrency_used; /* jobs that are running or about to */
     int64_t rate_used;        /* starts in the last `per_ms`, and jobs that are about to start */
     /* 1 if the record is damaged or from a later version. No option is then set, and the usage is
-     * -1. The queue's own limit also stands for its prefixes, which are in the same record. */
+     * -1. The queue's own limit also stands for prefixes, names, tags and pauses. */
     int unreadable;
 } jobq_limit;
 
@@ -53,10 +75,13 @@ typedef struct {
 typedef struct jobq_limits jobq_limits;
 
 /* Lists the limits of one queue, or of all queues if `name` is NULL. For each queue, its own limit
- * is followed by the prefixes and then the single groups, both sorted by name. Free *limits_out
+ * is followed by job names, tags, prefixes and single groups, each sorted. Free *limits_out
  * with jobq_limits_free. Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_limits(jobq_queue *queue, const char *name, size_t n,
                                jobq_limits **limits_out);
+/* Likewise lists the pauses of groups, job names and tags. @since 0.1 */
+JOBQ_API int jobq_queue_pauses(jobq_queue *queue, const char *name, size_t n,
+                               jobq_limits **pauses_out);
 /* Returns the number of limits in the snapshot, or 0 if `limits` is NULL. */
 JOBQ_API size_t jobq_limits_count(const jobq_limits *limits);
 /* Returns the i-th limit, or NULL if `i` is out of range. */

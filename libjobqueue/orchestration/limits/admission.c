@@ -63,6 +63,26 @@ static jobq_slice announced_group(const jobq_journal_entry *entry)
     return jobq__decode_rest(&in);
 }
 
+/* Removes the pauses that have ended, and requests a round for the end of the others. */
+static void expire_pauses(jobq__txn *txn, jobq__shared_rules *rules)
+{
+    const size_t count = rules->count;
+
+    rules->count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const int64_t until_ms = rules->items[i].rule.paused_until_ms;
+
+        if (until_ms > 0 && until_ms <= txn->now_ms)
+            jobq__limits_announce_change(txn, jobq__rule_group(txn, &rules->items[i]));
+        else
+            rules->items[rules->count++] = rules->items[i];
+        if (until_ms > txn->now_ms && until_ms < JOBQ__UNTIL_RESUMED)
+            jobq__txn_wake_by(txn, until_ms);
+    }
+    if (rules->count < count)
+        jobq__shared_rules_save(txn, rules);
+}
+
 /* Returns the next page of active groups if a changed prefix rule has not reached them all yet. */
 static jobq_kv_range scan_groups(admitter *self, const jobq__round *round)
 {
@@ -431,6 +451,7 @@ void jobq__limits_run(const jobq__round *round, const jobq_kv_range *next_groups
         next_groups = &probed;
     }
     jobq__queue_state_load(txn, &self.queue);
+    expire_pauses(txn, &self.queue.rules);
     if (!self.queue.unreadable)
         load_groups(&self, round, next_groups);
     set_aside_inputs(&self, round);

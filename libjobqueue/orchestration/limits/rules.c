@@ -4,15 +4,19 @@
  */
 #include "orchestration/limits/rules.h"
 
+#include <jobqueue/sys/array.h>
+
 #include "config/settings.h"
 #include "config/validate.h"
 #include "orchestration/coordinator/txn/round.h"
+#include "util/hash.h"
 
 enum { MAX_WEIGHT = 1000 }; /* as for the option */
 
 bool jobq__rule_is_empty(const jobq__rule *rule)
 {
-    return !rule->concurrency && !rule->rate && !rule->weight && !rule->ordered;
+    return !rule->concurrency && !rule->rate && !rule->weight && !rule->ordered &&
+           !rule->paused_until_ms;
 }
 
 static void encode_rule(jobq__buf *out, const jobq__rule *rule)
@@ -26,7 +30,7 @@ static void encode_rule(jobq__buf *out, const jobq__rule *rule)
 
 static jobq__rule decode_rule(jobq__decoder *in)
 {
-    jobq__rule rule;
+    jobq__rule rule = {0};
 
     rule.concurrency = jobq__decode_int_in(in, 0, INT32_MAX);
     rule.rate = jobq__decode_int_in(in, 0, INT32_MAX);
@@ -75,17 +79,20 @@ bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out)
     jobq__decoder in = jobq__record_open(jobq__txn_get(txn, jobq__shared_rules_key(txn)));
 
     out->queue = decode_rule(&in);
-    out->prefix_count = 0;
-    while (in.n > 0 && !in.failed && out->prefix_count < JOBQ__MAX_PREFIX_RULES) {
-        jobq__prefix_rule *next = &out->prefixes[out->prefix_count++];
+    out->count = 0;
+    while (in.n > 0 && !in.failed && out->count < JOBQ_ARRAY_LENGTH(out->items)) {
+        jobq__shared_rule *next = &out->items[out->count++];
 
-        next->prefix = jobq__decode_bytes(&in);
+        next->kind = (jobq__rule_kind)jobq__decode_int_in(&in, 0, JOBQ__BY_GROUP);
+        next->subject = jobq__decode_bytes(&in);
         next->rule = decode_rule(&in);
+        next->rule.paused_until_ms = jobq__decode_int_in(&in, 0, JOBQ__UNTIL_RESUMED);
+        in.failed |= !next->subject.p;
     }
     if (jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE)
         return true;
     out->queue = (jobq__rule){0};
-    out->prefix_count = 0;
+    out->count = 0;
     return false;
 }
 
@@ -94,16 +101,48 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
     const jobq_slice key = jobq__shared_rules_key(txn);
     jobq__buf *value = jobq__txn_encoder(txn);
 
-    if (jobq__rule_is_empty(&rules->queue) && rules->prefix_count == 0) {
+    txn->flags &= (uint8_t) ~(JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE);
+    if (!jobq__rule_is_empty(&rules->queue)) {
+        txn->flags |= JOBQ_QUEUE_LIMITED;
+    } else if (rules->count == 0) {
         jobq__txn_delete(txn, key);
         return;
     }
     encode_rule(value, &rules->queue);
-    for (size_t i = 0; i < rules->prefix_count; i++) {
-        jobq__encode_bytes(value, rules->prefixes[i].prefix);
-        encode_rule(value, &rules->prefixes[i].rule);
+    for (size_t i = 0; i < rules->count; i++) {
+        const jobq__shared_rule *item = &rules->items[i];
+
+        jobq__encode_int(value, item->kind);
+        jobq__encode_bytes(value, item->subject);
+        encode_rule(value, &item->rule);
+        jobq__encode_int(value, item->rule.paused_until_ms);
+        if (item->kind <= JOBQ__BY_TAG || item->rule.paused_until_ms)
+            txn->flags |= JOBQ_QUEUE_SELECTIVE;
     }
     jobq__txn_update(txn, key, jobq__txn_sealed(txn));
+}
+
+jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item)
+{
+    const jobq_slice subject = item->subject;
+    const unsigned long long hash = jobq__hash64(JOBQ__HASH64_START, subject.p, subject.n);
+
+    if (item->kind == JOBQ__BY_GROUP)
+        return subject;
+    if (item->kind == JOBQ__BY_PREFIX)
+        jobq__buf_addf(jobq__txn_encoder(txn), "%.*s*", (int)subject.n, (const char *)subject.p);
+    else /* a name can be longer than a group */
+        jobq__buf_addf(jobq__txn_encoder(txn), JOBQ__DEFAULT_GROUP "%llx", hash << 1 | item->kind);
+    return jobq__txn_encoded(txn);
+}
+
+bool jobq__rule_covers_group(jobq__txn *txn, const jobq__shared_rule *item, jobq_slice group)
+{
+    if (!jobq__group_is_visible(group)) /* not even "*" matches it */
+        return item->kind <= JOBQ__BY_TAG && jobq__slice_equal(group, jobq__rule_group(txn, item));
+    if (item->kind == JOBQ__BY_PREFIX && group.n > item->subject.n)
+        group.n = item->subject.n;
+    return item->kind > JOBQ__BY_TAG && jobq__slice_compare(item->subject, group) == 0;
 }
 
 static void override_options(jobq__rule *rule, const jobq__rule *specific)
@@ -118,6 +157,8 @@ static void override_options(jobq__rule *rule, const jobq__rule *specific)
         rule->weight = specific->weight;
     if (specific->ordered)
         rule->ordered = specific->ordered;
+    if (specific->paused_until_ms > rule->paused_until_ms)
+        rule->paused_until_ms = specific->paused_until_ms;
 }
 
 bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq_slice group,
@@ -126,15 +167,10 @@ bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq
     jobq__rule exact;
 
     *out = (jobq__rule){.weight = 1};
-    if (jobq__slice_equal(group, jobq__slice_text(JOBQ__DEFAULT_GROUP)))
-        return true; /* to the user these jobs have no group, so not even "*" matches them */
     /* Among the prefixes of one name, the sorted order is from the shortest to the longest. */
-    for (size_t i = 0; i < shared->prefix_count; i++) {
-        const jobq_slice prefix = shared->prefixes[i].prefix;
-
-        if (prefix.n <= group.n && jobq__slice_compare(prefix, jobq__slice(group.p, prefix.n)) == 0)
-            override_options(out, &shared->prefixes[i].rule);
-    }
+    for (size_t i = 0; i < shared->count; i++)
+        if (jobq__rule_covers_group(txn, &shared->items[i], group))
+            override_options(out, &shared->items[i].rule);
     if (!jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &exact))
         return false;
     override_options(out, &exact);

@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * How limits are stored, and which of them apply to a group of jobs. A rule is one limit as the
- * user set it: for a whole queue, for one group, or for each group whose name has a given prefix.
+ * How limits and pauses of jobs are stored, and which of them apply to a group of jobs. A rule is
+ * one limit or pause as the user set it.
  *
- * A rule for one group has its own key, because there may be very many. The queue's rule and the
- * prefix rules share one key, which every round of the coordinator reads.
+ * A limit for one group has its own key, because there may be very many. All other rules of a queue
+ * share one key, which every round of the coordinator reads.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_RULES_H
 #define JOBQ_ORCHESTRATION_LIMITS_RULES_H
 
 #include "orchestration/coordinator/txn/txn.h"
 
-enum { JOBQ__MAX_PREFIX_RULES = 100 };
+enum { JOBQ__MAX_SHARED_LIMITS = 100, JOBQ__MAX_PAUSES = 200 };
+#define JOBQ__UNTIL_RESUMED JOBQ__RECORD_NUMBER_MAX
 
 typedef enum { JOBQ__ORDERED_UNSET, JOBQ__ORDERED_NO, JOBQ__ORDERED_YES } jobq__ordered;
 
@@ -19,17 +20,22 @@ typedef enum { JOBQ__ORDERED_UNSET, JOBQ__ORDERED_NO, JOBQ__ORDERED_YES } jobq__
 typedef struct {
     int64_t concurrency, rate, per_ms, weight;
     jobq__ordered ordered;
+    int64_t paused_until_ms; /* a stored rule has either this or the options above */
 } jobq__rule;
 
+typedef enum { JOBQ__BY_NAME, JOBQ__BY_TAG, JOBQ__BY_PREFIX, JOBQ__BY_GROUP } jobq__rule_kind;
+
 typedef struct {
-    jobq_slice prefix; /* without the "*" */
+    jobq__rule_kind kind;
+    jobq_slice subject; /* a display name, a tag, a prefix without the "*", or a group */
     jobq__rule rule;
-} jobq__prefix_rule;
+} jobq__shared_rule;
 
 typedef struct {
     jobq__rule queue;
-    jobq__prefix_rule prefixes[JOBQ__MAX_PREFIX_RULES]; /* sorted by prefix */
-    size_t prefix_count;
+    /* The pauses and then the limits, each sorted by kind and subject. */
+    jobq__shared_rule items[JOBQ__MAX_PAUSES + JOBQ__MAX_SHARED_LIMITS];
+    size_t count;
 } jobq__shared_rules;
 
 bool jobq__rule_is_empty(const jobq__rule *rule);
@@ -44,7 +50,12 @@ void jobq__group_rule_save(jobq__txn *txn, jobq_slice group, const jobq__rule *r
 jobq_slice jobq__shared_rules_key(jobq__txn *txn);
 /* Like jobq__rule_decode. */
 bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out);
+/* Also sets the queue's flags. */
 void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules);
+
+/* Returns the rule's group, its prefix followed by "*", or the hidden group of its name or tag. */
+jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item);
+bool jobq__rule_covers_group(jobq__txn *txn, const jobq__shared_rule *item, jobq_slice group);
 
 /* Finds the options that apply to a group. Each comes from the most specific rule that sets it.
  * The result always has a weight, and has a concurrency of 1 if the group is ordered. Returns false

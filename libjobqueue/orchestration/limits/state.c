@@ -93,8 +93,9 @@ jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit)
 
 bool jobq__group_is_runnable(const jobq__group_state *group)
 {
-    return !group->unreadable && group->arrived > group->taken &&
-           jobq__usage_has_slot(&group->usage) && jobq__usage_has_permit(&group->usage);
+    return !group->unreadable && !group->usage.rule.paused_until_ms &&
+           group->arrived > group->taken && jobq__usage_has_slot(&group->usage) &&
+           jobq__usage_has_permit(&group->usage);
 }
 
 static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)

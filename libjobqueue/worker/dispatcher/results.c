@@ -284,7 +284,7 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
         jobq__retry_reset_counters(&inflight->delivery->counters);
     outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
     if (outcome != JOBQ_OUTCOME_STOPPED && outcome != JOBQ_OUTCOME_DONE &&
-        outcome != JOBQ_OUTCOME_RELEASED && outcome != JOBQ_OUTCOME_SUSPENDED)
+        !jobq__outcome_is_release(outcome) && outcome != JOBQ_OUTCOME_SUSPENDED)
         set_error(slot, inflight, &error);
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;

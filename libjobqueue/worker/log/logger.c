@@ -203,6 +203,8 @@ static const label result_lost = {"Result lost", "result_lost", true};
  * what the retry policy decided. */
 static const label *label_of(jobq_outcome outcome, const jobq__disposition *disposition, int status)
 {
+    if (outcome == JOBQ_OUTCOME_THROTTLED)
+        outcome = JOBQ_OUTCOME_RELEASED;
     if (status == 0)
         return disposition->reason == JOBQ__REASON_CANCELLED ? &cancelled : &outcomes[outcome];
     return status == JOBQ_ELEASE     ? &lease_lost

@@ -144,7 +144,7 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
             add_seconds(line, disposition->delay_ms);
         }
         jobq__text_error(line, end->job_error);
-    } else if (end->outcome == JOBQ_OUTCOME_RELEASED) {
+    } else if (jobq__outcome_is_release(end->outcome)) {
         jobq__buf_adds(line, " retrying in ");
         add_seconds(line, disposition->delay_ms);
     } else {

@@ -123,8 +123,8 @@ static bool awaits_handler_limits(const jobq__inflight *inflight, int reason)
 static void block_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->decided = true;
-    inflight->disposition =
-        (jobq__disposition){.op = JOBQ_OP_BLOCK, .counters = inflight->delivery->counters};
+    inflight->disposition = jobq__block_disposition(inflight->record);
+    inflight->disposition.counters = inflight->delivery->counters;
     jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
 }
 

@@ -220,9 +220,8 @@ bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_e
         if (!report->reported)
             continue;
         queue->status = *report;
-        queue->has_unadmitted_backlog |= report->flags & JOBQ_QUEUE_LIMITED &&
-                                         state->demands[i].unadmitted > 0 &&
-                                         exchange->out->count == exchange->want;
+        queue->has_unadmitted_backlog |=
+            state->demands[i].to_block > 0 && exchange->out->count == exchange->want;
     }
     return exchange->want > 0 && state->omitted_queues &&
            !holds_up_later_queues(scheduler, exchange->queues[exchange->queue_count - 1]);
@@ -250,14 +249,14 @@ static int block_backlog(jobq__scheduler *scheduler, size_t i)
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
     int rc;
 
-    queue->has_unadmitted_backlog = false;
     queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__block_ready_jobs(scheduler->store, scheduler->id, scheduler->settings->lease_ms,
                                 scheduler->queues[i], scheduler->metrics);
     if (rc < 0)
         scheduler->reconcile->needed = scheduler->reconcile->when_idle = true;
-    return rc;
+    queue->has_unadmitted_backlog = rc > 0 && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
+    return rc < 0 ? rc : 0;
 }
 
 static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
@@ -329,6 +328,8 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
     if (round.added > 0 || round.status.flags & JOBQ_QUEUE_HAS_RUNNABLE)
         queue->demand = 0; /* the next fetch measures it again */
     queue->status = round.status;
+    if (queue->has_unadmitted_backlog)
+        queue->status.due_at_ms = round.now_ms;
     queue->round_store_ms = round.now_ms;
     queue->timer_distance_ms =
         round.status.due_at_ms > round.now_ms ? round.status.due_at_ms - round.now_ms : 0;

@@ -144,7 +144,8 @@ static int run_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange)
     rc = jobq__store_exchange(scheduler->store, exchange);
     if (rc == 0)
         jobq__prefetch_record_round_trip(&scheduler->prefetch, jobq__clock_mono_ms() - start_ms);
-    if (rc == 0 && (rc = jobq__deferred_refetch(scheduler->store, exchange)) < 0)
+    if (rc == 0 && ((rc = jobq__deferred_refetch(scheduler->store, exchange)) < 0 ||
+                    (rc = jobq__match_rules(scheduler->store, exchange)) < 0))
         scheduler->reconcile->needed = true;
     return rc;
 }

@@ -68,6 +68,9 @@ final class Job
      */
     public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void {}
 
+    /** Pauses the job's group, or else its name, for $delay seconds, and releases the job without counting that. */
+    public function throttle(\DateInterval|int|float $delay): void {}
+
     /** Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error. */
     public function fail(string|\Throwable $reason): void {}
 

@@ -42,7 +42,7 @@ final class JobInfo
     public readonly ?string $group;
     /**
      * What a blocked job waits for: group_concurrency, group_rate, queue_concurrency, queue_rate,
-     * ordered_retry (the retry of an earlier job in its ordered group) or turn.
+     * ordered_retry (the retry of an earlier job in its ordered group), paused or turn.
      */
     public readonly ?string $blockedBy;
     /** When the rate limit that blocks the job next lets a job start, if that is known. */

@@ -387,22 +387,24 @@ final class Queue implements QueueInterface
 
     /**
      * Sets a limit that applies to all workers together, and replaces all options of an earlier
-     * limit for the same $queue and $group. Setting an unchanged limit writes nothing.
+     * limit for the same jobs. Setting an unchanged limit writes nothing.
      *
      * @param string|null $group null limits the total of the queue's jobs, "shop:42" one group, and
      *     "shop:*" each group with that prefix separately. Each option comes from the longest match.
+     * @param string|null $name instead limits the jobs of this name that have no group
+     * @param string|null $tag likewise for a tag, except for jobs whose name has a limit
      * @param mixed $options concurrency, rate, per (seconds, default 1), and for groups weight and
      *     ordered; see doc/reference/configuration.md
      * @throws \ValueError no option is given, or the options contradict each other
      * @implementation-alias jobqueue_administer
      */
-    public function limit(string $queue, ?string $group = null, mixed ...$options): void {}
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, mixed ...$options): void {}
 
     /**
-     * Removes the limit that was set for $queue and $group. Returns false if there was none.
+     * Removes the limit that was set for these jobs. Returns false if there was none.
      * @implementation-alias jobqueue_administer
      */
-    public function removeLimit(string $queue, ?string $group = null): bool {}
+    public function removeLimit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null): bool {}
 
     /**
      * Returns the limits of one queue or of all queues. Options that a limit does not set are null.
@@ -410,7 +412,7 @@ final class Queue implements QueueInterface
      * unreadable is true if the limit is damaged or was written by a later version.
      *
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool}>
+     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool}>
      * @implementation-alias jobqueue_administer
      */
     public function limits(?string $queue = null): array {}
@@ -495,18 +497,28 @@ final class Queue implements QueueInterface
 
     /**
      * Stops workers from reserving jobs of the queue. Jobs can still be pushed.
+     * One of $group, $name and $tag pauses only those jobs, including the ones that already wait.
      *
      * @param string|null $queue null sets a global pause, independent of per-queue pauses
      * @param \DateInterval|int|float $ttl seconds; 0 pauses until resume() is called
      * @implementation-alias jobqueue_administer
      */
-    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0): void {}
+    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null): void {}
 
     /**
-     * Ends a queue's pause, or the global pause if $queue is null.
+     * Ends the pause that was set with the same arguments.
+     * @throws NotFound the group, name or tag is not paused
      * @implementation-alias jobqueue_administer
      */
-    public function resume(?string $queue = null): void {}
+    public function resume(?string $queue = null, ?string $group = null, ?string $name = null, ?string $tag = null): void {}
+
+    /**
+     * Returns the paused groups, job names and tags of one queue or of all queues.
+     * @return array
+     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, until: ?\DateTimeImmutable}>
+     * @implementation-alias jobqueue_administer
+     */
+    public function pauses(?string $queue = null): array {}
 
     /**
      * Whether the queue is paused, individually or globally. Unlike stats(), this counts no jobs.

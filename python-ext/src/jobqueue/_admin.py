@@ -89,17 +89,36 @@ class AdminMethods(_core.Queue):
         """Returns the Stats of every queue, keyed by name. See stats()."""
         return self._administer("all_stats", minutes)
 
-    def pause(self, queue: str | None = None, ttl: Seconds = 0) -> None:
+    def pause(
+        self,
+        queue: str | None = None,
+        ttl: Seconds = 0,
+        *,
+        group: str | None = None,
+        name: str | None = None,
+        tag: str | None = None,
+    ) -> None:
         """Stops workers from reserving jobs of the queue, or of all queues if it is None.
 
         The pause lasts until resume(), or for ttl seconds if ttl is not 0. Jobs can still be
-        pushed.
+        pushed. One of group, name and tag pauses only those jobs, including waiting ones.
         """
-        self._administer("pause", queue, ttl)
+        self._administer("pause", queue, ttl, group, name, tag)
 
-    def resume(self, queue: str | None = None) -> None:
-        """Ends the pause of one queue, or the global pause if queue is None."""
-        self._administer("resume", queue)
+    def resume(
+        self,
+        queue: str | None = None,
+        *,
+        group: str | None = None,
+        name: str | None = None,
+        tag: str | None = None,
+    ) -> None:
+        """Ends a pause. Raises NotFound for a group, name or tag that is not paused."""
+        self._administer("resume", queue, group, name, tag)
+
+    def pauses(self, queue: str | None = None) -> list[dict[str, Any]]:
+        """Lists the paused groups, names and tags, as dicts of queue, group, job, tag and until."""
+        return self._administer("pauses", queue)
 
     def clear(self, queue: str) -> int:
         """Deletes the ready, delayed and blocked jobs of a queue and returns their number."""
@@ -259,6 +278,8 @@ class AdminMethods(_core.Queue):
         queue: str,
         group: str | None = None,
         *,
+        name: str | None = None,
+        tag: str | None = None,
         concurrency: int | None = None,
         rate: int | None = None,
         per: Seconds | None = None,
@@ -269,26 +290,34 @@ class AdminMethods(_core.Queue):
 
         group=None limits the total of the queue's jobs, "shop:42" one group, and "shop:*" each
         group with that prefix separately. Each option comes from the longest match setting it.
+        name or tag instead limits such jobs if they have no group. A name goes before a tag.
 
         concurrency is the number of jobs that may run at once, and rate the number that may start
         in any `per` seconds (default 1). weight is a group's share of the starts (default 1). An
         ordered group runs one job at a time, and no job overtakes a retry.
 
-        The call replaces all options of an earlier limit for the same queue and group, and writes
+        The call replaces all options of an earlier limit for the same jobs, and writes
         nothing if they are unchanged. Raises ValueError if no option is given or the options
         contradict each other.
         """
         options = dict(concurrency=concurrency, rate=rate, per=per, weight=weight, ordered=ordered)
-        self._administer("limit", queue, group, options)
+        self._administer("limit", queue, group, name, tag, options)
 
-    def remove_limit(self, queue: str, group: str | None = None) -> bool:
-        """Removes the limit of this queue and group. Returns False if there was none."""
-        return self._administer("remove_limit", queue, group)
+    def remove_limit(
+        self,
+        queue: str,
+        group: str | None = None,
+        *,
+        name: str | None = None,
+        tag: str | None = None,
+    ) -> bool:
+        """Removes the limit of these jobs. Returns False if there was none."""
+        return self._administer("remove_limit", queue, group, name, tag)
 
     def limits(self, queue: str | None = None) -> list[dict[str, Any]]:
         """Returns a dict for each limit of one queue or of all queues.
 
-        Its keys are queue, group, concurrency, rate, per, weight and ordered (None if not set), and
+        Its keys are queue, group, job, tag, concurrency, rate, per, weight, ordered (or None), and
         concurrency_used and rate_used (None for a prefix, whose groups are counted separately). The
         key unreadable is True if the limit is damaged or was written by a later version.
         """

@@ -66,6 +66,12 @@ class JobMethods:
         _require_undecided(self, "release")
         self._set_outcome(_core.OUTCOME_RELEASED, delay, None)
 
+    def throttle(self: Any, delay: Seconds) -> None:
+        """Pauses the job's group, or else its name, and releases the job without counting that."""
+        _require_undecided(self, "throttle")
+        self._throttle(delay)
+        self.release(delay)
+
     def fail(self: Any, reason: str | BaseException) -> None:
         """Marks the job as dead without retrying it. reason is a string or an exception."""
         if not isinstance(reason, (str, BaseException)):

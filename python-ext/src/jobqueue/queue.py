@@ -531,6 +531,7 @@ class Queue(AdminMethods):
     aset_capacity = _async_variant(AdminMethods.set_capacity)
     alimit = _async_variant(AdminMethods.limit)
     aremove_limit = _async_variant(AdminMethods.remove_limit)
+    apauses = _async_variant(AdminMethods.pauses)
     alimits = _async_variant(AdminMethods.limits)
     abatch = _async_variant(batch)
     achain = _async_variant(chain)

@@ -60,7 +60,7 @@ class JobInfo:
     unique: str | None = None  # the unique key
     group: str | None = None
     # What a blocked job waits for: "group_concurrency", "group_rate", "queue_concurrency",
-    # "queue_rate", "ordered_retry" (the retry of an earlier job in its ordered group) or "turn".
+    # "queue_rate", "ordered_retry" (the retry of a job in its ordered group), "paused" or "turn".
     blocked_by: str | None = None
     blocked_until: datetime | None = None  # when that rate limit next lets a job start, if known
     flow_id: str | None = None  # the flow of which the job is a member or callback

@@ -23,7 +23,7 @@ static inline int try_limit(jobq_queue *queue, const char *name, const char *gro
          options += used)
         rc = jobq_conf_set(conf, option, value, strlen(value));
     if (rc == 0)
-        rc = jobq_queue_limit(queue, name, strlen(name), group, group ? strlen(group) : 0, conf);
+        rc = jobq_queue_limit(queue, name, strlen(name), (jobq_selector){.group = group}, conf);
     jobq_conf_free(conf);
     return rc;
 }

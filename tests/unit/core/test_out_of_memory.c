@@ -206,8 +206,8 @@ static int64_t change_and_list_limits(fixture *f)
     jobq_limits *limits = NULL;
     int rc = conf ? jobq_conf_set_int(conf, "rate", ++rate) : JOBQ_ENOMEM;
 
-    rc = rc ? rc : jobq_queue_limit(f->queue, "limited", 7, "a*", 2, conf);
-    rc = rc ? rc : jobq_queue_limit(f->queue, "limited", 7, "a", 1, conf);
+    rc = rc ? rc : jobq_queue_limit(f->queue, "limited", 7, (jobq_selector){.group = "a*"}, conf);
+    rc = rc ? rc : jobq_queue_limit(f->queue, "limited", 7, (jobq_selector){.group = "a"}, conf);
     rc = rc ? rc : jobq_queue_limits(f->queue, NULL, 0, &limits);
     jobq_limits_free(limits);
     jobq_conf_free(conf);

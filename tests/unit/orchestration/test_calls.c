@@ -682,7 +682,8 @@ static void test_limits_neither_drop_a_child_nor_block_it_behind_its_parent(void
 
     (void)state;
     assert_ok(jobq_conf_set(limit, "concurrency", "1", 1));
-    assert_ok(jobq_queue_limit(queue, "default", strlen("default"), NULL, 0, limit));
+    assert_ok(jobq_queue_limit(queue, "default", strlen("default"), (jobq_selector){.group = NULL},
+                               limit));
     jobq_conf_free(limit);
     add("x", 2);
     assert_ok(jobq_queue_set_capacity(queue, "default", strlen("default"), 2));

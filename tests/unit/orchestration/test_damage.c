@@ -173,7 +173,7 @@ static void damaged_group_returns_the_slots_of_its_queue(void **state)
     flip_bit("ga");
     finish(running);
     assert_string_equal(run_jobs(), "b b b");
-    assert_int_equal(jobq_queue_remove_limit(queue, "q", 1, "a", 1), 1);
+    assert_int_equal(jobq_queue_remove_limit(queue, "q", 1, (jobq_selector){.group = "a"}), 1);
     push_jobs("c", 1);
     assert_int_equal(strlen(run_jobs()), strlen("a a c"));
 }
@@ -192,7 +192,8 @@ static void removing_a_limit_resets_an_unreadable_state(void **state)
         finish(a);
         finish(b);
         assert_string_equal(run_jobs(), i == 0 ? "b b" : "");
-        assert_ok(jobq_queue_remove_limit(queue, "q", 1, i == 0 ? "a" : NULL, 1));
+        assert_ok(
+            jobq_queue_remove_limit(queue, "q", 1, (jobq_selector){.group = i == 0 ? "a" : NULL}));
         assert_ok(try_limit(queue, "q", "a", "concurrency=1"));
         assert_string_equal(run_jobs(), i == 0 ? "a a" : "ab ab");
         assert_string_equal(findings(), "");
@@ -206,7 +207,7 @@ static void unreadable_limit_is_replaced_only_explicitly(void **state)
     flip_bit("L");
     assert_code(try_limit(queue, "q", "c*", "concurrency=1"), JOBQ_EPROTO);
     assert_string_equal(run_jobs(), "");
-    assert_int_equal(jobq_queue_remove_limit(queue, "q", 1, NULL, 0), 1);
+    assert_int_equal(jobq_queue_remove_limit(queue, "q", 1, (jobq_selector){.group = NULL}), 1);
     assert_string_equal(run_jobs(), "bbb");
     assert_ok(try_limit(queue, "q", "a", "concurrency=2"));
     assert_string_equal(run_jobs(), "aa a");

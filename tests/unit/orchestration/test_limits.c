@@ -17,7 +17,7 @@ static void limit(jobq_queue *queue, const char *group, const char *options)
 
 static int remove_limit(jobq_queue *queue, const char *group)
 {
-    return (int)assert_ok(jobq_queue_remove_limit(queue, "q", 1, group, group ? strlen(group) : 0));
+    return (int)assert_ok(jobq_queue_remove_limit(queue, "q", 1, (jobq_selector){.group = group}));
 }
 
 /* Returns the id of the last job, which is valid until the next call. */

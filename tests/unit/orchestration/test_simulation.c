@@ -478,13 +478,14 @@ static void fetch_jobs(worker *w)
 /* Returns false if the lease was lost. */
 static bool send_settlement(const worker *w, const held_job *held, uint8_t op)
 {
-    jobq_settlement settlement = {.token = held->token,
-                                  .id = jobq__slice_text(held->job->id),
-                                  .queue = queue_of(held->job->group),
-                                  .op = op,
-                                  .reason = op == JOBQ_OP_DEAD,
-                                  .delay_ms = op == JOBQ_OP_RETRY ? 150 * random_below(3) : 0,
-                                  .group = jobq__slice_text(JOBQ__DEFAULT_GROUP)};
+    jobq_settlement settlement = {
+        .token = held->token,
+        .id = jobq__slice_text(held->job->id),
+        .queue = queue_of(held->job->group),
+        .op = op,
+        .reason = op == JOBQ_OP_DEAD,
+        .delay_ms = op == JOBQ_OP_RETRY ? 150 * random_below(3) : 0,
+        .group = jobq__slice_text(held->admission ? NULL : JOBQ__DEFAULT_GROUP)};
     jobq_exchange exchange = {.worker = jobq__slice_text(w->id),
                               .lease_ms = LEASE_MS,
                               .settle = &settlement,
@@ -681,7 +682,7 @@ static void set_rule(int rule, limit_values values)
         jobq__buf_adds(&options, " ordered=true");
     assert_ok(options.n
                   ? try_limit(sim.queue, "q", group, jobq__buf_text(&options))
-                  : jobq_queue_remove_limit(sim.queue, "q", 1, group, group ? strlen(group) : 0));
+                  : jobq_queue_remove_limit(sim.queue, "q", 1, (jobq_selector){.group = group}));
     jobq__buf_free(&options);
     sim.rules[rule] = values;
     for (int scope = 0; scope <= NO_GROUP; scope++)

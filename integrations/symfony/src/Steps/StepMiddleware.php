@@ -8,6 +8,7 @@ namespace JobQueue\Symfony\Steps;
 use JobQueue\Job;
 use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\JobStamp;
+use JobQueue\Symfony\Throttled;
 use JobQueue\Symfony\Transports;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\Envelope;
@@ -22,7 +23,7 @@ use Symfony\Component\Messenger\Stamp\FlushBatchHandlersStamp;
 use Symfony\Component\Messenger\Stamp\NoAutoAckStamp;
 
 /**
- * Makes the received message available to Steps, and suspends its job when a step asks for that.
+ * Makes the received message available to Steps, and suspends its job when a step or Throttled asks for that.
  *
  * Messenger's worker reports every message as handled or failed, unless a batch handler has taken it. This class
  * therefore presents itself as the batch handler of a suspended message. It has nothing to flush.
@@ -82,24 +83,28 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         $levels = $this->connections->nestingLevels();
         // The job owns the callback. A reference back to it would delay the end of the lease of an abandoned envelope.
         $job->guardSteps(fn(string $step) => $this->guard($step, $levels));
+        $throttled = null;
         try {
             $result = $stack->next()->handle($envelope, $stack);
         } catch (\Throwable $e) {
             $result = $e instanceof HandlerFailedException ? $e->getEnvelope() : $envelope;
-            if (!$job->isSuspended()) {
+            $errors = $e instanceof HandlerFailedException ? $e->getWrappedExceptions(recursive: true) : [$e];
+            $throttled = current(array_filter($errors, static fn($error) => $error instanceof Throttled)) ?: null;
+            if (!$throttled && !$job->isSuspended()) {
                 throw $e;
             }
             $context = ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e];
-            $this->logger->error(
+            $this->logger->log(
+                [$throttled] === array_values($errors) ? 'debug' : 'error',
                 'A handler of the suspended message {id} failed, ' .
                     'and will run again when the message continues: {error}',
                 $context,
             );
         }
-        if (!$job->isSuspended()) {
+        if (!$throttled && !$job->isSuspended()) {
             return $result;
         }
-        $stamp->transport->suspend($stamp, $result);
+        $stamp->transport->suspend($stamp, $result, $throttled);
         $this->connections->resetManagers(clear: true); // Symfony does this only after a handled or failed message.
         $this->logger->info('Message {id} is suspended.', ['id' => $job->id]);
 

@@ -315,11 +315,12 @@ local function retry(settlement, meta, delay_ms)
 end
 
 local function block(settlement, meta, group)
-    local cancel = current_cancel_request(settlement)
-    if group ~= '' and not group_of(settlement.job) then
-        settlement.job = with_group(settlement.job, settlement.id, group)
+    local cancel, admission = current_cancel_request(settlement), current_admission(settlement)
+    if group ~= '' then
+        journal_change(queue, settlement.job, admission, 0)
+        settlement.job, admission = with_group(settlement.job, settlement.id, group), 0
     end
-    unreserve(settlement, encode_meta(meta, cancel), current_admission(settlement))
+    unreserve(settlement, encode_meta(meta, cancel), admission)
 end
 
 local function mark_dead(settlement, meta, reason, retention_ms)

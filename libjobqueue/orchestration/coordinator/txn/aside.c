@@ -108,7 +108,7 @@ void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SI
         of = entry->id.p ? "job" : "group";
         name = entry->id.p ? entry->id : entry->group;
     }
-    if (name.n == 0 || jobq__slice_equal(name, jobq__slice_text(JOBQ__DEFAULT_GROUP))) {
+    if (!jobq__group_is_visible(name)) {
         jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s", what);
         return;
     }

@@ -12,7 +12,7 @@
 
 #include "orchestration/coordinator/txn/txn.h"
 
-/* In these functions, `kind` is JOBQ__KEY_SCHEDULE or JOBQ__KEY_FLOW. */
+/* `kind` is JOBQ__KEY_SCHEDULE, JOBQ__KEY_FLOW, or JOBQ__KEY_SHARED_RULES for pauses of jobs. */
 
 /* Records that `queue` may have keys of this kind. This takes one read, and a write the first time.
  * Returns 0 or an error code. */

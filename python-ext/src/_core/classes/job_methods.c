@@ -169,6 +169,17 @@ static PyObject *job_execute_fenced(core_job *self, PyObject *value)
     return core_check(self->state, rc) ? core_param_make(&result) : NULL;
 }
 
+static PyObject *job_throttle(core_job *self, PyObject *delay)
+{
+    int64_t ms;
+    int rc = 0;
+    if (core_read_duration(delay, "delay", &ms) && require_active(self, "throttle")) {
+        self->used_store = true;
+        JOB_CALL(self, /* always_lock */ true, rc, jobq_job_throttle(self->job, ms));
+    }
+    return core_check(self->state, rc) ? Py_NewRef(Py_None) : NULL;
+}
+
 /* _done_statement(JOBQ_PLACEHOLDER_*, result) */
 static PyObject *job_done_statement(core_job *self, PyObject *args)
 {
@@ -396,6 +407,7 @@ PyMethodDef core_job_methods[] = {
     {"_resolve_outcome", METHOD(job_resolve_outcome), METH_O, NULL},
     {"_set_cooperative", METHOD(job_set_cooperative), METH_NOARGS, NULL},
     {"_set_outcome", METHOD(job_set_outcome), METH_VARARGS, NULL},
+    {"_throttle", METHOD(job_throttle), METH_O, NULL},
     {"_progress", METHOD(job_progress), METH_VARARGS, NULL},
     {"_done_statement", METHOD(job_done_statement), METH_VARARGS, NULL},
     {"_result_of", METHOD(job_result_of), METH_O, NULL},

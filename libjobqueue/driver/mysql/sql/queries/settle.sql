@@ -78,8 +78,8 @@ SET admission = IF(admission, admission | {ADMISSION_STARTED}, 0) WHERE seq IN (
 -- name: jobs_block
 -- params: seqs, group
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET group_name = IFNULL(group_name, :group), rescued = 0, nonce = 0,
-    state_or_worker = {ready_or_blocked}, {match_new_state}
+SET group_name = IFNULL(:group, group_name), admission = IF(:group IS NULL, admission, 0),
+    rescued = 0, nonce = 0, state_or_worker = {ready_or_blocked}, {match_new_state}
 WHERE seq IN (:seqs);
 
 -- name: job_release_key

@@ -210,9 +210,11 @@ BEGIN
             job_count => CASE WHEN NOT changed.any_rescued THEN cardinality(seqs) END);
 
     WHEN {OP_BLOCK} THEN
+        PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE}) WHERE new_group IS NOT NULL;
         WITH updated AS (
             UPDATE @.job j SET
-                group_name = coalesce(j.group_name, new_group), rescued = false, rank = j.rank | 1,
+                admission = CASE WHEN new_group IS NULL THEN j.admission ELSE 0 END,
+                group_name = coalesce(new_group, j.group_name), rescued = false, rank = j.rank | 1,
                 fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
             WHERE j.seq = ANY (seqs) RETURNING j.seq)

@@ -51,7 +51,7 @@ UPDATE jobqueue_job SET {end_delivery} WHERE seq = :seq RETURNING rescued;
 -- name: return_to_group
 -- params: seq, adds_detail, group_name
 UPDATE jobqueue_job
-SET group_name = ifnull(group_name, :group_name), rescued = 0, rank = rank | 1, {end_delivery}
+SET group_name = ifnull(:group_name, group_name), rescued = 0, rank = rank | 1, {end_delivery}
 WHERE seq = :seq
 RETURNING group_name IS NOT NULL;
 

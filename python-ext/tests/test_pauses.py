@@ -1,0 +1,159 @@
+# SPDX-License-Identifier: MIT
+"""Tests pauses and limits of job names, tags and groups, and Job.throttle() (rules U8, U9)."""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from conftest import wait_for
+from stores import STORES, fresh_store
+
+from jobqueue import Job, NotFound, Queue, Worker
+
+Drain = Callable[[], list[Any]]
+
+
+@pytest.fixture(params=STORES)
+def dsn(request: pytest.FixtureRequest, directory: Path) -> Iterator[str]:
+    yield from fresh_store(request.param, directory)
+
+
+def reserve_all(queue: Queue) -> list[Job]:
+    return list(iter(queue.reserve, None))
+
+
+@pytest.fixture(params=["worker", "reserve"])
+def drain(request: pytest.FixtureRequest, queue: Queue) -> Drain:
+    """Provides a function that runs jobs until none can start, and returns their payloads."""
+
+    def run() -> list[Any]:
+        payloads = []
+        if request.param == "reserve":
+            for job in iter(queue.reserve, None):
+                payloads.append(job.payload)
+                job.done()
+            return payloads
+        worker = Worker(queue, processes=0)
+        for name in ("mail", "laravel:mail", "other"):
+            worker.handle(name, lambda job, payload: payloads.append(payload))
+        assert worker.run(stop_when_empty=True) == 0
+        return payloads
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("selector", "options"),
+    [
+        ({"name": "mail"}, {}),
+        ({"tag": "shop:1"}, {"tags": ["a", "shop:1"]}),
+        ({"group": "shop:1"}, {"group": "shop:1"}),
+        ({"group": "shop:*"}, {"group": "shop:1"}),
+    ],
+)
+def test_pause_holds_waiting_jobs(queue: Queue, drain: Drain, selector: Any, options: Any) -> None:
+    ids = [queue.push("laravel:mail", i, tries=1, **options) for i in range(3)]
+    queue.push("other", "other", tags=["shop:10"])
+    queue.pause("default", **selector)
+    assert drain() == ["other"]
+    info = queue.find(ids[0])
+    assert info and (info.blocked_by, info.group) == ("paused", options.get("group"))
+    queue.resume("default", **selector)
+    assert drain() == [0, 1, 2]
+
+
+def test_pause_expires(queue: Queue, drain: Drain) -> None:
+    queue.push("mail", 1)
+    queue.pause("default", name="mail")
+    assert drain() == []
+    queue.pause("default", 0.2, name="mail")
+    assert wait_for(drain, "the end of the pause") == [1]
+    assert queue.pauses() == []
+
+
+def test_job_waits_for_each_of_its_pauses(queue: Queue, drain: Drain) -> None:
+    queue.push("mail", 1, tags=["a"])
+    queue.push("mail", 2, tags=["b"])
+    queue.push("mail", 3)
+    queue.pause("default", name="mail")
+    queue.pause("default", tag="a")
+    queue.pause("default", tag="b")
+    assert drain() == []
+    queue.resume("default", name="mail")
+    assert drain() == [3]
+    queue.resume("default", tag="b")
+    assert drain() == [2]
+
+
+def test_pause_covers_jobs_that_wait_for_a_limit(queue: Queue, drain: Drain) -> None:
+    queue.limit("default", concurrency=1)
+    for i in range(25):
+        queue.push("mail", i)
+    queue.push("other", "other")
+    (running,) = reserve_all(queue)
+    queue.pause("default", name="mail")
+    running.done()
+    assert drain() == ["other"]
+    queue.resume("default", name="mail")
+    assert drain() == list(range(1, 25))
+
+
+def test_paused_name_postpones_a_job_with_a_group(queue: Queue, drain: Drain) -> None:
+    id = queue.push("mail", 1, group="shop")
+    queue.push("other", 2, group="shop")
+    queue.pause("default", name="mail")
+    assert drain() == [2]
+    info = queue.find(id)
+    assert info and (info.group, info.failures, info.releases) == ("shop", 0, 0)
+
+
+def test_limit_lets_other_jobs_pass_a_backlog(queue: Queue, drain: Drain) -> None:
+    queue.push_many([("mail", "flood", {"tags": ["shop"]})] * 1200 + [("other", "other")])
+    queue.limit("default", tag="shop", rate=2, per=3600)
+    assert sorted(drain()) == ["flood", "flood", "other"]
+
+
+def test_limits_the_concurrency_of_a_name(queue: Queue) -> None:
+    for name in ("mail", "mail", "mail", "other"):
+        queue.push(name, None)
+    queue.limit("default", name="mail", concurrency=2)
+    assert sorted(job.name for job in reserve_all(queue)) == ["mail", "mail", "other"]
+    assert [(row["job"], row["concurrency_used"]) for row in queue.limits()] == [("mail", 2)]
+
+
+def test_changing_a_limit_keeps_the_pause(queue: Queue) -> None:
+    queue.pause("default", name="mail")
+    queue.limit("default", name="mail", concurrency=2)
+    assert queue.remove_limit("default", name="mail")
+    assert queue.pauses() == [dict(queue="default", group=None, job="mail", tag=None, until=None)]
+
+
+@pytest.mark.parametrize(("group", "name"), [(None, "mail"), ("shop", None)])
+def test_throttle_pauses_the_group_or_else_the_name(queue: Queue, group: Any, name: Any) -> None:
+    ids = [queue.push("mail", None, group=group, tries=1) for _ in range(2)]
+    worker = Worker(queue, processes=0)
+    worker.handle("mail", lambda job, payload: job.throttle(3600))
+    assert [worker.run_next() for _ in ids] == [True, False]
+    assert [(row["group"], row["job"]) for row in queue.pauses()] == [(group, name)]
+    info = queue.find(ids[0])
+    assert info and (info.state, info.failures, info.releases) == ("delayed", 0, 0)
+
+
+def test_throttle_does_not_shorten_a_pause(queue: Queue) -> None:
+    queue.push("mail", None)
+    (job,) = reserve_all(queue)
+    queue.pause("default", name="mail")
+    job.throttle(1)
+    assert queue.pauses()[0]["until"] is None
+
+
+def test_rejects_invalid_selections() -> None:
+    queue = Queue("memory:")
+    with pytest.raises(ValueError, match="requires a queue"):
+        queue.pause(name="mail")
+    with pytest.raises(ValueError, match="either"):
+        queue.pause("default", name="mail", tag="a")
+    with pytest.raises(NotFound, match="no such pause"):
+        queue.resume("default", name="mail")
