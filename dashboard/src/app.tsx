@@ -14,7 +14,6 @@ import { application, token } from "./lib/session";
 import type { Info } from "./lib/types";
 import { BatchesScreen, BatchScreen } from "./screens/batches";
 import { DeadScreen } from "./screens/dead";
-import { DeadGroupScreen } from "./screens/dead-group";
 import { DoctorScreen } from "./screens/doctor";
 import { FlowScreen } from "./screens/flow";
 import { FlowsScreen } from "./screens/flows";
@@ -39,7 +38,7 @@ function screenFor({ section, item }: Route) {
         case "metrics":
             return <MetricsScreen />;
         case "dead":
-            return item ? <DeadGroupScreen groupKey={item} /> : <DeadScreen />;
+            return <DeadScreen />;
         case "workers":
             return <WorkersScreen />;
         case "schedules":

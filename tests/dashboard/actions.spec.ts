@@ -18,7 +18,7 @@ test("the overview updates while a worker runs jobs", async ({ ui, site, page })
     await expect(ui.main.locator("canvas")).toHaveCount(5);
 });
 
-test("three clicks lead from the overview to the trace and a bulk retry", async ({ ui, site }) => {
+test("a group of dead jobs shows its trace and can be retried", async ({ ui, site }) => {
     const payload = { fail: "mail server is down", unless: site.repairFile };
     site.push(...copies(3, { name: "send", payload }), { name: "pay", payload: { fail: "no" } });
     site.startWorker("default");
@@ -31,7 +31,7 @@ test("three clicks lead from the overview to the trace and a bulk retry", async 
     await expect(ui.main.getByRole("group", { name: "Stack trace" })).toContainText("call_service");
     await ui.button("Retry all").click();
     await ui.confirm("Retry 3 jobs");
-    await ui.expectLoaded("No dead jobs in this group");
+    await ui.expectLoaded("No jobs match");
     await site.expectQueue("default", { dead: 1, backlog: 0 });
 });
 
@@ -45,7 +45,7 @@ test("a bulk deletion spares jobs that its confirmation did not count", async ({
     await ui.button("Delete", ui.row("declined")).click();
     await ui.confirm("Cancel");
     await ui.button("Delete", ui.row("refused")).click();
-    await expect(ui.dialog).toContainText("Delete 2 dead jobs?");
+    await expect(ui.dialog).toContainText("Delete 2 jobs?");
     const [late] = site.push(job);
     await site.expectState(late, "dead");
     await ui.confirm("Delete 2 jobs");
@@ -56,6 +56,48 @@ test("a bulk deletion spares jobs that its confirmation did not count", async ({
     await ui.button("Delete all").click();
     await ui.confirm("Delete 2 jobs");
     await ui.expectLoaded("No dead jobs");
+});
+
+test("a bulk action shows its progress and can be stopped", async ({ ui, site, page }) => {
+    site.push(...copies(4, { name: "send" }));
+    await ui.open("jobs?state=ready");
+    await ui.button("Cancel all").click();
+    await expect(ui.dialog).toContainText("Cancel 4 jobs?");
+    // The action cancels one job, and then never reaches the end.
+    await page.route("**/api/bulk/cancel?*", (route) => {
+        const affected = route.request().url().includes("after=") ? 0 : 1;
+        return route.fulfill({ json: { affected, skipped: 0, complete: false, next: "more" } });
+    });
+    await ui.button("Cancel 4 jobs", ui.dialog).click();
+    await expect(ui.dialog.getByRole("progressbar")).toHaveAttribute("aria-valuenow", "25");
+    await ui.confirm("Stop");
+    await expect(page.getByRole("status")).toHaveText("Cancelled 1 job. Stopped before the end.");
+});
+
+test("delayed jobs can be run now or deleted", async ({ ui, site }) => {
+    const [run, deleted] = site.push(...copies(4, { name: "remind", delay: 3600 }));
+    await ui.open(`jobs/${run}`);
+    await ui.button("Run now").click();
+    await site.expectQueue("default", { delayed: 3 });
+    await ui.open(`jobs/${deleted}`);
+    await ui.expectLoaded(deleted);
+    await ui.button("Delete").click();
+    await ui.confirm("Delete job");
+    site.startWorker("default");
+    await site.expectQueue("default", { backlog: 2 });
+    await ui.button("Run all now").click();
+    await ui.confirm("Run 2 jobs");
+    await site.expectQueue("default", { backlog: 0 });
+});
+
+test("all running jobs can be stopped", async ({ ui, site }) => {
+    site.push(...copies(2, { name: "export", payload: { hang: true } }));
+    site.startWorker("default");
+    await site.expectQueue("default", { reserved: 2 });
+    await ui.open("jobs?state=reserved");
+    await ui.button("Stop all").click();
+    await ui.confirm("Stop 2 jobs");
+    await site.expectQueue("default", { cancelled: 2 });
 });
 
 test("a job shows its steps, takes a signal and can be retried fresh", async ({ ui, site }) => {

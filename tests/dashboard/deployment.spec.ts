@@ -44,6 +44,16 @@ test("hidden payloads are neither shown nor searched", async ({ ui, site }) => {
     await ui.expectLoaded("No jobs match");
 });
 
+test("hidden payloads include the log", async ({ ui, site }) => {
+    const [id] = site.push({ name: "send", payload: { log: "swordfish", fail: "refused" } });
+    site.startWorker("default");
+    await site.expectState(id, "dead");
+    await site.serve("--hide-payloads");
+    await ui.open(`jobs/${id}`);
+    await ui.expectLoaded("refused");
+    await expect(ui.main).not.toContainText("swordfish");
+});
+
 test("the properties of Laravel jobs and Messenger messages are decoded", async ({ ui, site }) => {
     const command =
         'O:3:"A\\B":4:{s:5:"\0*\0to";s:6:"😀";";s:1:"e";E:3:"S:X";' +
@@ -57,9 +67,12 @@ test("the properties of Laravel jobs and Messenger messages are decoded", async 
     for (const id of ids) {
         await ui.open(`jobs/${id}`);
         await ui.expectLoaded(id);
-        await expect(ui.card("Properties").getByRole("definition")).toContainText(
-            ["A\\B", '😀";', "S::X", '[ "9007199254740993", null ]'],
-        );
+        await expect(ui.card("Properties").getByRole("definition")).toContainText([
+            "A\\B",
+            '😀";',
+            "S::X",
+            '[ "9007199254740993", null ]',
+        ]);
         await expect(ui.main.getByLabel("Payload as JSON")).toBeHidden();
     }
     await ui.open(`jobs/${broken}`);

@@ -89,7 +89,10 @@ for (const [format, visible] of Object.entries({
     faulthandler: /1 library frame: django.*File "shop\/tasks.py", line 15 in report/s,
 })) {
     test(`a ${format} trace has short paths and folded libraries`, async ({ ui, site, page }) => {
-        const trace = readFileSync(new URL(`support/traces/${format}.txt`, import.meta.url), "utf8");
+        const trace = readFileSync(
+            new URL(`support/traces/${format}.txt`, import.meta.url),
+            "utf8",
+        );
         const [id] = site.push({ name: "order" });
         await page.route(`**/api/jobs/${id}`, async (route) => {
             const job = await (await route.fetch()).json();

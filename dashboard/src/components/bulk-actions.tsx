@@ -1,94 +1,96 @@
-// Retries or deletes a group of dead jobs, after a confirmation that shows their exact number.
-import { RotateCcw, Trash2 } from "lucide-preact";
+// Acts on all jobs that match a filter, after a confirmation that shows the count of a dry run.
 import { useEffect, useState } from "preact/hooks";
-import { ALL_GROUPS, applyToGroup, countJobs, finishScan, jobNoun } from "../lib/dead";
-import type { BulkAction, DeadFilter } from "../lib/dead";
-import { number, plural } from "../lib/format";
-import type { DeadGroup, DeadGroups } from "../lib/types";
+import { post } from "../lib/api";
+import { criteria, number, plural } from "../lib/format";
+import type { BulkResult } from "../lib/types";
+import type { Params } from "../lib/url";
 import { DialogButton } from "./action";
 import { Dialog } from "./dialog";
-import { JobError } from "./job-error";
 import { Progress } from "./progress";
 import { Notice } from "./states";
 
-const WORDS = {
-    retry: { verb: "Retry", past: "Retried", effect: "The jobs will be enqueued again." },
-    delete: { verb: "Delete", past: "Deleted", effect: "The jobs will be deleted permanently." },
-};
+/** Maps each verb to its route, its past tense and its effect. */
+const ACTIONS = {
+    Retry: ["retry", "Retried", "The jobs will be enqueued again."],
+    Run: ["retry", "Enqueued", "The jobs become due now. Limits and pauses still apply."],
+    Cancel: ["cancel", "Cancelled", "Their failure hooks will run. You can retry them later."],
+    Stop: ["cancel", "Stopping", "The jobs will be killed, and their failure hooks will run."],
+    Delete: ["delete", "Deleted", "This is permanent. Running jobs must be stopped first."],
+} as const;
 
-interface Selection {
-    scan: DeadGroups;
-    filter: DeadFilter;
-    /** All dead jobs are selected if this is missing. */
-    group?: DeadGroup;
+interface BulkProps {
+    verb: keyof typeof ACTIONS;
+    filter: Params;
+    /** Runs after the confirmation and before the action, even if no job matches. */
+    before?: () => Promise<unknown>;
 }
 
-/** Completes a partial scan, because the action also affects the jobs that it did not reach. */
-function useCompleteScan({ scan: first, filter }: Selection) {
-    const [scan, setScan] = useState(first);
+function BulkDialog({ verb, filter, before }: BulkProps) {
+    const [action, past, effect] = ACTIONS[verb];
+    const [counted, setCounted] = useState<BulkResult>();
+    const [applied, setApplied] = useState<BulkResult>();
     const [error, setError] = useState<Error>();
-    useEffect(() => {
-        const stopped = new AbortController();
-        finishScan(first, filter, stopped.signal, setScan).catch(setError);
-        return () => stopped.abort();
-    }, []);
-    return { scan, error };
-}
 
-function BulkDialog({ action, ...selection }: Selection & { action: BulkAction }) {
-    const { group, filter } = selection;
-    const { queue, reason } = filter;
-    const { verb, past, effect } = WORDS[action];
-    const { scan, error } = useCompleteScan(selection);
-    const [affected, setAffected] = useState<number>();
-    const key = group?.key ?? ALL_GROUPS;
-    const count = countJobs(scan, key);
-
-    async function submit(_values: unknown, closed: AbortSignal) {
-        setAffected(0);
-        const result = await applyToGroup(
-            action,
-            { key, queue, reason, until: scan.until },
-            closed,
-            setAffected,
-        );
-        const sentences = [`${past} ${plural(result.affected, "job")}.`];
-        if (result.skipped > 0) {
-            sentences.push(
-                `Skipped ${number(result.skipped)}. Retry one on its own page to see why.`,
-            );
-        }
-        if (!result.complete) sentences.push("Stopped before the end.");
-        return sentences.join(" ");
+    /** Repeats the request, which does a bounded amount of work, and reports the totals. */
+    async function repeat(params: Params, stopped: AbortSignal, report: typeof setCounted) {
+        let total: BulkResult | undefined;
+        params = { ...filter, ...params, all: true, hard: verb === "Stop" || null };
+        do {
+            const page = await post<BulkResult>(`bulk/${action}`, params);
+            page.affected += total?.affected ?? 0;
+            page.skipped += total?.skipped ?? 0;
+            params = { ...params, after: page.next, until: page.until };
+            report((total = page));
+        } while (!total.complete && !stopped.aborted);
+        return total;
     }
 
+    useEffect(() => {
+        const stopped = new AbortController();
+        repeat({ dry_run: true }, stopped.signal, setCounted).catch(setError);
+        return () => stopped.abort();
+    }, []);
+
+    async function submit(_values: unknown, closed: AbortSignal) {
+        await before?.();
+        const total = await repeat({ until: counted?.until }, closed, setApplied);
+        return [
+            `${past} ${plural(total.affected, "job")}.`,
+            total.skipped > 0 &&
+                ` Skipped ${number(total.skipped)}. Try one on its page to see why.`,
+            !total.complete && " Stopped before the end.",
+        ];
+    }
+
+    const count = counted?.affected ?? 0;
+    const summary = `${verb} ${plural(count, "job")}`;
     return (
         <Dialog
-            title={
-                scan.complete
-                    ? `${verb} ${plural(count, jobNoun(filter))}?`
-                    : `Counting ${jobNoun(filter)}s: ${number(count)} so far…`
-            }
-            submitLabel={scan.complete ? `${verb} ${plural(count, "job")}` : verb}
-            destructive={action === "delete"}
-            disabled={!scan.complete}
+            title={counted?.complete ? `${summary}?` : `Counting jobs: ${number(count)} so far…`}
+            submitLabel={counted?.complete ? summary : verb}
+            dismissLabel={action === "cancel" ? "Keep jobs" : undefined}
+            destructive={action !== "retry"}
+            disabled={!counted?.complete || (count === 0 && !before)}
+            stoppable
             onSubmit={submit}
         >
-            {group && (
-                <div>
-                    <strong>{group.display_name}</strong>
-                    <JobError class={group.error_class} message={group.error_message} />
-                </div>
-            )}
-            <p class="muted">
-                This applies to {queue ? `the queue ${queue}` : "all queues"}. {effect} Jobs that
-                died after this count are not affected.
+            <p>
+                This applies to all jobs with <strong>{criteria(filter)}</strong>.
             </p>
-            {affected !== undefined && (
+            <p class="muted">{effect} Jobs that arrive after this count are not affected.</p>
+            {!!counted?.skipped && (
+                <p>{plural(counted.skipped, "matching job")} will be skipped.</p>
+            )}
+            {filter.search && (
+                <Notice tone="warning">
+                    A search also matches longer text: user:4 finds user:42. A tag matches exactly.
+                </Notice>
+            )}
+            {applied && (
                 <Progress
                     label={`${past} jobs`}
                     total={count}
-                    parts={[{ value: affected, tone: "accent" }]}
+                    parts={[{ value: applied.affected, tone: "accent" }]}
                 />
             )}
             {error && <Notice tone="danger">{error.message}</Notice>}
@@ -96,23 +98,12 @@ function BulkDialog({ action, ...selection }: Selection & { action: BulkAction }
     );
 }
 
-/** `prominent` is for the buttons in a page's header, as opposed to those in a table row. */
-export function BulkActions({ prominent, ...selection }: Selection & { prominent?: boolean }) {
-    const suffix = prominent ? " all" : "";
+export function BulkButton({ label, ...props }: BulkProps & { label?: string }) {
     return (
-        <>
-            <DialogButton
-                label={`Retry${suffix}`}
-                icon={RotateCcw}
-                variant={prominent ? "primary" : undefined}
-                dialog={<BulkDialog action="retry" {...selection} />}
-            />
-            <DialogButton
-                label={`Delete${suffix}`}
-                icon={Trash2}
-                variant="caution"
-                dialog={<BulkDialog action="delete" {...selection} />}
-            />
-        </>
+        <DialogButton
+            label={label ?? `${props.verb} all`}
+            variant={ACTIONS[props.verb][0] === "retry" ? undefined : "caution"}
+            dialog={<BulkDialog {...props} />}
+        />
     );
 }

@@ -27,6 +27,8 @@ interface DialogProps {
     dismissLabel?: string;
     destructive?: boolean;
     disabled?: boolean;
+    /** Whether closing the dialog stops the action. */
+    stoppable?: boolean;
     /**
      * Performs the action with the values of the dialog's fields, and returns a success message.
      * `closed` is aborted when the user closes the dialog, which should stop a long action.
@@ -72,7 +74,7 @@ export function Dialog(props: DialogProps) {
                 {error && <Notice tone="danger">{error}</Notice>}
                 <div class="row dialog-buttons">
                     <button type="button" class="button" onClick={() => element.current?.close()}>
-                        {busy ? "Close" : (dismissLabel ?? "Cancel")}
+                        {busy ? (props.stoppable ? "Stop" : "Close") : (dismissLabel ?? "Cancel")}
                     </button>
                     <button
                         class={`button ${destructive ? "destructive" : "primary"}`}

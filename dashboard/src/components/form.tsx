@@ -3,7 +3,7 @@ import { Search } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { ONCE, refreshAll, usePoll } from "../lib/poll";
-import { linkWith, navigate, route } from "../lib/router";
+import { link, linkWith, navigate, route } from "../lib/router";
 import type { QueueList } from "../lib/types";
 
 /** Prevents the browser from submitting the form, and returns the values of its fields. */
@@ -33,7 +33,7 @@ export function Field({ label, hint, children }: FieldProps) {
 
 interface NumberFieldProps extends Omit<FieldProps, "children"> {
     name: string;
-    value: number | null | undefined;
+    value?: number | null;
     min?: number;
     step?: "any";
 }
@@ -60,9 +60,10 @@ interface Filter {
     label: string;
     placeholder: string;
     suggestions?: string[];
+    pattern?: string;
 }
 
-function FilterInput({ name, label, placeholder, suggestions }: Filter) {
+function FilterInput({ name, label, placeholder, suggestions, pattern }: Filter) {
     const input = useRef<HTMLInputElement>(null);
     const listId = useId();
     const value = route.value.query[name] ?? "";
@@ -80,6 +81,7 @@ function FilterInput({ name, label, placeholder, suggestions }: Filter) {
                 name={name}
                 aria-label={label}
                 placeholder={placeholder}
+                pattern={pattern}
                 autocomplete="off"
                 list={suggestions && listId}
             />
@@ -101,9 +103,10 @@ export function useQueueFilter(): Filter {
     return { name: "queue", label: "Queue", placeholder: "All queues", suggestions };
 }
 
-export function Filters({ filters }: { filters: Filter[] }) {
+/** `section` is the screen that shows the results, if that is not the current one. */
+export function Filters({ filters, section }: { filters: Filter[]; section?: string }) {
     function submit(event: SubmitEvent) {
-        const href = linkWith(readForm(event));
+        const href = section ? link(section, readForm(event)) : linkWith(readForm(event));
         if (href === location.hash) refreshAll();
         else navigate(href);
     }
@@ -125,17 +128,19 @@ interface TabsProps {
     label: string;
     /** The URL parameter that the tabs set. */
     param: string;
+    /** Other parameters that change with the tab. */
+    reset?: Record<string, null>;
     current: string;
     tabs: { value: string; label: string }[];
 }
 
-export function Tabs({ label, param, current, tabs }: TabsProps) {
+export function Tabs({ label, param, current, tabs, reset }: TabsProps) {
     return (
         <nav class="segmented" aria-label={label}>
             {tabs.map(({ value, label }) => (
                 <a
                     key={value}
-                    href={linkWith({ [param]: value })}
+                    href={linkWith({ ...reset, [param]: value })}
                     aria-current={value === current || undefined}
                 >
                     {label}

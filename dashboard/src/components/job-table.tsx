@@ -1,8 +1,9 @@
 // The table of jobs, and the descriptions of a job's state that other screens also use.
+import { Funnel } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { serverNow } from "../lib/api";
 import { duration, label, number } from "../lib/format";
-import { jobLink, queueLink } from "../lib/router";
+import { jobLink, link, queueLink } from "../lib/router";
 import type { JobSummary } from "../lib/types";
 import { StateBadge } from "./badge";
 import { Progress } from "./progress";
@@ -16,6 +17,7 @@ const BLOCKED_BY = {
     queue_concurrency: "the queue's concurrency limit",
     queue_rate: "the queue's rate limit",
     ordered_retry: "the retry of an earlier job in its group",
+    paused: "a pause to end",
     turn: "its turn",
 };
 
@@ -95,7 +97,10 @@ const COLUMNS: Column<JobSummary>[] = [
         kind: "text",
         cell: (job) => (
             <>
-                <a href={jobLink(job.id)}>{job.display_name || "(no name)"}</a>
+                <a href={jobLink(job.id)}>{job.display_name || "(no name)"}</a>{" "}
+                <a href={link("jobs", { name: job.display_name })} title="All jobs with this name">
+                    <Funnel />
+                </a>
                 <code class="id">{job.id}</code>
                 <Tags tags={job.tags} />
             </>
@@ -109,7 +114,11 @@ const COLUMNS: Column<JobSummary>[] = [
                 <div>
                     <a href={queueLink(job.queue)}>{job.queue}</a>
                 </div>
-                {job.group && <div class="detail">{job.group}</div>}
+                {job.group && (
+                    <a class="detail" href={link("jobs", { group: job.group })}>
+                        {job.group}
+                    </a>
+                )}
             </div>
         ),
     },

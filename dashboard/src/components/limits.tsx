@@ -1,9 +1,9 @@
-// The concurrency and rate limits of a queue and its groups, with the dialogs that change them.
+// The limits of a queue, and the dialogs that limit or pause a job name, a group or a tag.
 import { Plus, SlidersHorizontal } from "lucide-preact";
 import { post } from "../lib/api";
-import { duration, NONE, number } from "../lib/format";
+import { criteria, duration, NONE, number } from "../lib/format";
 import type { Limit, Queue } from "../lib/types";
-import { path } from "../lib/url";
+import { path, type Params } from "../lib/url";
 import { DialogButton } from "./action";
 import { StateBadge } from "./badge";
 import { Dialog } from "./dialog";
@@ -12,27 +12,53 @@ import { Card } from "./page";
 import { Empty } from "./states";
 import { Pager, Table, type Column } from "./table";
 
-function LimitDialog({ queue, limit }: { queue: string; limit?: Limit }) {
+interface TargetProps {
+    queues: string[];
+    /** Has one job name, group or tag. Without any, it is the whole queue. */
+    target: Partial<Pick<Limit, "job" | "group" | "tag">>;
+}
+
+export const targetOf = ({ job, group, tag }: TargetProps["target"]) => ({ job, group, tag });
+const describe = (target: TargetProps["target"]) => criteria(targetOf(target)) || "the whole queue";
+
+const postToQueues = (queues: string[], action: string, params: Params) =>
+    Promise.all(queues.map((queue) => post(path`queues/${queue}/${action}`, params)));
+
+export function PauseButton({ queues, target, label = "Pause" }: TargetProps & { label?: string }) {
+    async function pause({ minutes }: Record<string, string>) {
+        await postToQueues(queues, "pause", { ...target, ttl: minutes && Number(minutes) * 60 });
+        return `Paused ${describe(target)}.`;
+    }
+    const dialog = (
+        <Dialog title={`Pause ${describe(target)}?`} submitLabel="Pause" onSubmit={pause}>
+            <p>
+                These jobs will wait in <strong>{queues.join(", ")}</strong>. Running jobs continue.
+            </p>
+            <NumberField name="minutes" label="Minutes" hint="Leave it empty to resume by hand." />
+        </Dialog>
+    );
+    return criteria(target) ? <DialogButton label={label} dialog={dialog} /> : null;
+}
+
+/** Without `limit`, the dialog asks for a group. */
+export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Partial<Limit> }) {
     async function save(values: Record<string, string>) {
-        await post(path`queues/${queue}/limit`, values);
+        await postToQueues(queues, "limit", { ...targetOf(limit ?? {}), ...values });
         return "Saved the limit.";
     }
 
+    const title = limit ? `Limit ${describe(limit)}` : "Add limit";
     return (
-        <Dialog title={limit ? "Edit limit" : "Add limit"} submitLabel="Save limit" onSubmit={save}>
-            <Field
-                label="Group"
-                hint="A group, or a prefix such as shop:*. Leave it empty for the whole queue. An existing limit for it is replaced."
-            >
-                {(field) => (
-                    <input
-                        {...field}
-                        name="group"
-                        defaultValue={limit?.group ?? ""}
-                        readOnly={!!limit}
-                    />
-                )}
-            </Field>
+        <Dialog title={title} submitLabel="Save limit" onSubmit={save}>
+            <p>This replaces any limit for the same jobs in {queues.join(", ")}.</p>
+            {!limit && (
+                <Field
+                    label="Group"
+                    hint="A group, or a prefix such as shop:*. Leave it empty for the whole queue."
+                >
+                    {(field) => <input {...field} name="group" />}
+                </Field>
+            )}
             <NumberField
                 name="concurrency"
                 label="Concurrency"
@@ -78,17 +104,17 @@ function LimitDialog({ queue, limit }: { queue: string; limit?: Limit }) {
     );
 }
 
-function RemoveDialog({ limit: { queue, group } }: { limit: Limit }) {
+function RemoveDialog({ limit }: { limit: Limit }) {
     async function remove() {
-        await post(path`queues/${queue}/remove-limit`, { group });
+        await post(path`queues/${limit.queue}/remove-limit`, targetOf(limit));
         return "Removed the limit.";
     }
 
     return (
         <Dialog title="Remove this limit?" submitLabel="Remove limit" destructive onSubmit={remove}>
             <p>
-                Jobs that wait for the limit of <strong>{group ?? "the whole queue"}</strong> may
-                start immediately.
+                Jobs that wait for the limit of <strong>{describe(limit)}</strong> may start
+                immediately.
             </p>
         </Dialog>
     );
@@ -107,10 +133,10 @@ const COLUMNS: Column<Limit>[] = [
     {
         title: "Applies to",
         kind: "text",
-        cell: ({ group, unreadable }) => (
+        cell: (limit) => (
             <>
-                <strong>{group ?? "Whole queue"}</strong>{" "}
-                {unreadable && <StateBadge state="unreadable" />}
+                <strong>{describe(limit)}</strong>{" "}
+                {limit.unreadable && <StateBadge state="unreadable" />}
             </>
         ),
     },
@@ -133,7 +159,7 @@ const COLUMNS: Column<Limit>[] = [
             <>
                 <DialogButton
                     label="Edit"
-                    dialog={<LimitDialog queue={limit.queue} limit={limit} />}
+                    dialog={<LimitDialog queues={[limit.queue]} limit={limit} />}
                 />
                 <DialogButton
                     label="Remove"
@@ -153,7 +179,7 @@ export function LimitsCard({ queue: { queue, limits, limits_complete } }: { queu
                 <DialogButton
                     label="Add limit"
                     icon={Plus}
-                    dialog={<LimitDialog queue={queue} />}
+                    dialog={<LimitDialog queues={[queue]} />}
                 />
             }
         >
@@ -161,7 +187,7 @@ export function LimitsCard({ queue: { queue, limits, limits_complete } }: { queu
                 label="Limits"
                 columns={COLUMNS}
                 rows={limits}
-                rowKey={(limit) => limit.group ?? ""}
+                rowKey={describe}
                 empty={
                     <Empty icon={SlidersHorizontal} title="No limits">
                         Jobs start as soon as a worker is free.

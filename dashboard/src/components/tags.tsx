@@ -1,4 +1,4 @@
-// A job's tags. Each links to a search for it.
+// A job's tags. Each links to the jobs that have it.
 import { link } from "../lib/router";
 
 export function Tags({ tags }: { tags: string[] }) {
@@ -6,7 +6,7 @@ export function Tags({ tags }: { tags: string[] }) {
     return (
         <div class="row tags">
             {tags.map((tag) => (
-                <a class="badge tone-neutral" href={link("jobs", { search: tag })}>
+                <a class="badge tone-neutral" href={link("jobs", { tag })}>
                     {tag}
                 </a>
             ))}

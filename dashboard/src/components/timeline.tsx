@@ -1,8 +1,9 @@
 // The history of a job, newest first: its current state, its attempts, and when it was enqueued.
 import type { ComponentChildren } from "preact";
-import { duration, label, secondsBetween } from "../lib/format";
+import { bytes, duration, label, plural, secondsBetween } from "../lib/format";
 import type { Attempt, Job } from "../lib/types";
 import { StateBadge, toneOf } from "./badge";
+import { Code } from "./code";
 import { JobError } from "./job-error";
 import { explainState } from "./job-table";
 import { Time } from "./time";
@@ -29,16 +30,15 @@ function Entry({ state, title, at, children }: EntryProps) {
     );
 }
 
-function AttemptEntry({
-    attempt,
-    title,
-    error,
-}: {
-    attempt: Attempt;
-    title: string;
-    error: Job["last_error"];
-}) {
-    const { started, ended, worker, shared } = attempt;
+function Log({ log, log_dropped }: { log: string | null; log_dropped?: number }) {
+    const note = log_dropped ? `[${plural(log_dropped, "earlier line")} not kept]\n` : "";
+    return log ? <Code label="Log">{note + log}</Code> : null;
+}
+
+type AttemptProps = { attempt: Attempt; title: string; error: Job["last_error"] };
+
+function AttemptEntry({ attempt, title, error }: AttemptProps) {
+    const { started, ended, worker, shared, cpu_time, peak_memory } = attempt;
     const outcome = attempt.outcome ?? "unknown";
     return (
         <Entry
@@ -53,14 +53,12 @@ function AttemptEntry({
         >
             <p class="muted">
                 Ran{started && ended && ` for ${duration(secondsBetween(started, ended))}`}
-                {worker && (
-                    <>
-                        {" "}
-                        on <code>{worker}</code>
-                    </>
-                )}
+                {worker && [" on ", <code>{worker}</code>]}
+                {cpu_time !== null && ` · CPU ${duration(cpu_time)}`}
+                {peak_memory !== null && ` · peak memory ${bytes(peak_memory)}`}
             </p>
             <JobError {...(error ?? attempt)} />
+            <Log {...attempt} />
             {shared && (
                 <p class="muted">Another job in the same process may have caused the crash.</p>
             )}
@@ -95,6 +93,7 @@ export function Timeline({ job }: { job: Job }) {
                     </p>
                 )}
                 {error && errorIndex < 0 && <JobError {...error} />}
+                <Log log={job.log} />
             </Entry>
             {history
                 .map((attempt, index) => (

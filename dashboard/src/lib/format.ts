@@ -75,3 +75,14 @@ export function truncate(text: string, length: number): string {
     const characters = [...text];
     return characters.length > length ? `${characters.slice(0, length - 1).join("")}…` : text;
 }
+
+/** Describes a filter: "queue mail, tag user:7". */
+export function criteria(filter: object): string {
+    return Object.entries(filter)
+        .flatMap(([name, value]) => {
+            if (!value) return [];
+            if (name === "key") return "the same error";
+            return `${name.replace("_", " ")} ${name.endsWith("_than") ? duration(Number(value)) : value}`;
+        })
+        .join(", ");
+}

@@ -25,6 +25,7 @@ export type NameList = Schemas["NameList"];
 export type NameMetrics = Schemas["NameMetrics"];
 export type NewestJobs = Schemas["NewestJobs"];
 export type Overview = Schemas["Overview"];
+export type Pause = Schemas["Pause"];
 export type Queue = Schemas["Queue"];
 export type QueueList = Schemas["QueueList"];
 export type QueueSummary = Schemas["QueueSummary"];

@@ -1,9 +1,10 @@
 // Laravel's Bus::batch() batches. DashboardBatches.php in the Laravel package provides their API.
 import { Boxes, CircleCheck } from "lucide-preact";
 import { StateBadge } from "../components/badge";
+import { BulkButton } from "../components/bulk-actions";
 import { Card, PageHeader } from "../components/page";
 import { FlowProgress } from "../components/progress";
-import { Empty, Loaded } from "../components/states";
+import { Empty, Loaded, Notice } from "../components/states";
 import { Pager, Table, type Column } from "../components/table";
 import { Time } from "../components/time";
 import { usePoll } from "../lib/poll";
@@ -65,6 +66,7 @@ export function BatchesScreen() {
 }
 
 export function BatchScreen({ id }: { id: string }) {
+    const tag = `batch:${id}`;
     const resource = usePoll<BatchDetails>(path`batches/${id}`, { after: route.value.query.after });
     return (
         <>
@@ -73,10 +75,25 @@ export function BatchScreen({ id }: { id: string }) {
                 subtitle={<code>{id}</code>}
                 back={{ label: "Batches", href: link("batches") }}
                 badge={resource.data && <StateBadge state={resource.data.state} />}
-            />
+            >
+                <a class="button" href={link("jobs", { tag })}>
+                    View jobs
+                </a>
+                <BulkButton
+                    label="Retry failed jobs"
+                    verb="Retry"
+                    filter={{ state: "dead", tag }}
+                />
+            </PageHeader>
             <Loaded resource={resource}>
                 {(batch) => (
                     <>
+                        {batch.failed_jobs.some((job) => job.error && !job.is_dead) && (
+                            <Notice tone="info">
+                                To retry the jobs in Laravel's failed_jobs table, run
+                                queue:retry-batch.
+                            </Notice>
+                        )}
                         <Card title="Progress">
                             <div class="card-body">
                                 <FlowProgress flow={batch} of="Batch" />

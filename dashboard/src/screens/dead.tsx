@@ -1,58 +1,87 @@
 // Dead jobs, grouped by name and error.
 import { CircleCheck } from "lucide-preact";
-import { BulkActions } from "../components/bulk-actions";
+import { BulkButton } from "../components/bulk-actions";
 import { Filters, Tabs, useQueueFilter } from "../components/form";
+import { PauseButton } from "../components/limits";
 import { Card, PageHeader } from "../components/page";
 import { Empty, Loaded, Notice } from "../components/states";
 import { Count, Pager, Table, type Column } from "../components/table";
 import { Time } from "../components/time";
-import { jobNoun, useDeadGroups } from "../lib/dead";
+import { get } from "../lib/api";
 import { label, plural } from "../lib/format";
+import { ONCE, useResource } from "../lib/poll";
 import { link, linkWith, route } from "../lib/router";
 import type { DeadGroup, DeadGroups } from "../lib/types";
-import { path } from "../lib/url";
 
+const INTERVAL_MS = 10_000;
 const MAX_GROUPS_SHOWN = 200;
 const TABS = [
     { value: "", label: "Failed" },
     { value: "cancelled", label: "Cancelled" },
 ];
 
-function columns(scan: DeadGroups): Column<DeadGroup>[] {
-    const { query } = route.value;
-    return [
-        {
-            title: "Job",
-            kind: "text",
-            cell: (group) => (
-                <a href={link(path`dead/${group.key}`, query)}>
-                    {group.display_name || "(no name)"}
-                </a>
-            ),
-        },
-        {
-            title: "Error",
-            kind: "text",
-            cell: (group) => (
-                <>
-                    {group.error_class || label(group.reason ?? "unknown")}
-                    <div class="detail">{group.error_message}</div>
-                </>
-            ),
-        },
-        {
-            title: "Jobs",
-            kind: "number",
-            cell: (group) => <Count value={group.count} danger={group.reason !== "cancelled"} />,
-        },
-        { title: "Latest", cell: (group) => <Time at={group.latest_at} /> },
-        {
-            title: "Actions",
-            kind: "actions",
-            cell: (group) => <BulkActions scan={scan} filter={query} group={group} />,
-        },
-    ];
+const jobNoun = () => (route.value.query.reason === "cancelled" ? "cancelled job" : "dead job");
+
+/** Selects the jobs of one group, or of all groups on the screen. */
+function filterOf(group?: DeadGroup) {
+    const { queue, reason } = route.value.query;
+    return { state: "dead", queue, reason, name: group?.display_name, key: group?.key };
 }
+
+/** Groups the newest dead jobs or, with scan=all, adds up the groups of all of them. */
+async function loadGroups(stopped: AbortSignal): Promise<DeadGroups> {
+    const { queue, reason, scan } = route.value.query;
+    const groups = new Map<string, DeadGroup>();
+    let page: DeadGroups | undefined;
+    let scanned = 0;
+    do {
+        page = await get<DeadGroups>("dead/groups", { queue, reason, after: page?.next });
+        scanned += page.scanned;
+        for (const group of page.groups) {
+            const earlier = groups.get(group.key);
+            if (earlier) earlier.count += group.count;
+            else groups.set(group.key, group);
+        }
+    } while (scan && page.next && !stopped.aborted);
+    return { ...page, scanned, groups: [...groups.values()].sort((a, b) => b.count - a.count) };
+}
+
+const COLUMNS: Column<DeadGroup>[] = [
+    {
+        title: "Job",
+        kind: "text",
+        cell: (group) => (
+            <a href={link("jobs", filterOf(group))}>{group.display_name || "(no name)"}</a>
+        ),
+    },
+    {
+        title: "Error",
+        kind: "text",
+        cell: (group) => (
+            <>
+                {group.error_class || label(group.reason ?? "unknown")}
+                <div class="detail">{group.error_message}</div>
+            </>
+        ),
+    },
+    {
+        title: "Jobs",
+        kind: "number",
+        cell: (group) => <Count value={group.count} danger={group.reason !== "cancelled"} />,
+    },
+    { title: "Latest", cell: (group) => <Time at={group.latest_at} /> },
+    {
+        title: "Actions",
+        kind: "actions",
+        cell: (group) => (
+            <>
+                <PauseButton queues={[group.queue]} target={{ job: group.display_name }} />
+                <BulkButton label="Retry" verb="Retry" filter={filterOf(group)} />
+                <BulkButton label="Delete" verb="Delete" filter={filterOf(group)} />
+            </>
+        ),
+    },
+];
 
 function Groups({ scan }: { scan: DeadGroups }) {
     const { groups } = scan;
@@ -61,11 +90,11 @@ function Groups({ scan }: { scan: DeadGroups }) {
         <>
             <Table
                 label="Dead job groups"
-                columns={columns(scan)}
+                columns={COLUMNS}
                 rows={groups.slice(0, MAX_GROUPS_SHOWN)}
                 rowKey={(group) => group.key}
                 empty={
-                    <Empty icon={CircleCheck} title={`No ${jobNoun(query)}s`}>
+                    <Empty icon={CircleCheck} title={`No ${jobNoun()}s`}>
                         {!query.reason &&
                             "A job appears here when it has failed and will not be retried."}
                     </Empty>
@@ -73,7 +102,7 @@ function Groups({ scan }: { scan: DeadGroups }) {
             />
             {groups.length > 0 && (
                 <Pager next={null}>
-                    {plural(scan.scanned, jobNoun(query))} in {plural(groups.length, "group")}
+                    {plural(scan.scanned, jobNoun())} in {plural(groups.length, "group")}
                     {groups.length > MAX_GROUPS_SHOWN &&
                         `; the largest ${MAX_GROUPS_SHOWN} are shown`}
                 </Pager>
@@ -84,7 +113,7 @@ function Groups({ scan }: { scan: DeadGroups }) {
 
 export function DeadScreen() {
     const { query } = route.value;
-    const resource = useDeadGroups(query, query.scan === "all");
+    const resource = useResource(linkWith({}), loadGroups, query.scan ? ONCE : INTERVAL_MS);
     const scan = resource.data;
     return (
         <>
@@ -95,12 +124,15 @@ export function DeadScreen() {
                 <Tabs label="Reason" param="reason" current={query.reason ?? ""} tabs={TABS} />
                 <Filters filters={[useQueueFilter()]} />
                 {scan && scan.groups.length > 0 && (
-                    <BulkActions scan={scan} filter={query} prominent />
+                    <>
+                        <BulkButton verb="Retry" filter={filterOf()} />
+                        <BulkButton verb="Delete" filter={filterOf()} />
+                    </>
                 )}
             </PageHeader>
             {scan && !scan.complete && (
                 <Notice tone="info" title="Partial counts.">
-                    Only the newest {plural(scan.scanned, jobNoun(query))} were grouped.{" "}
+                    Only the newest {plural(scan.scanned, jobNoun())} were grouped.{" "}
                     <a href={linkWith({ scan: "all" })}>Count all</a>
                 </Notice>
             )}

@@ -1,5 +1,5 @@
 // One job: its steps, attempts, payload, result and properties.
-import { Ban, EyeOff, OctagonX, RefreshCcw, RotateCcw, Send, Trash2 } from "lucide-preact";
+import { Ban, EyeOff, OctagonX, Play, RefreshCcw, RotateCcw, Send, Trash2 } from "lucide-preact";
 import { useMemo } from "preact/hooks";
 import { ActionButton, DialogButton } from "../components/action";
 import { StateBadge } from "../components/badge";
@@ -7,6 +7,7 @@ import { Json, Value } from "../components/code";
 import { Dialog } from "../components/dialog";
 import { JobError } from "../components/job-error";
 import { JobProgress, shownState } from "../components/job-table";
+import { PauseButton } from "../components/limits";
 import { Card, PageHeader, Properties } from "../components/page";
 import { FlowProgress } from "../components/progress";
 import { Empty, Loaded, Notice } from "../components/states";
@@ -25,7 +26,7 @@ import { path } from "../lib/url";
 function DeleteDialog({ job }: { job: Job }) {
     async function remove() {
         await post(path`jobs/${job.id}/delete`);
-        navigate(link("dead"));
+        navigate(link("jobs", { state: shownState(job) }));
         return "Deleted the job.";
     }
     return (
@@ -99,13 +100,16 @@ type JobProps = { job: Job; steps?: StepList };
 function Actions({ job, steps }: JobProps) {
     async function retry() {
         await post(path`jobs/${job.id}/retry`);
-        return "Retried the job.";
+        return job.state === "dead" ? "Retried the job." : "The job is due now.";
     }
 
     if (job.state === "done") return null;
     if (job.state !== "dead") {
         return (
             <>
+                {job.state === "delayed" && !steps?.waiting_for && (
+                    <ActionButton label="Run now" icon={Play} run={retry} />
+                )}
                 <DialogButton
                     label="Send signal"
                     icon={Send}
@@ -138,12 +142,6 @@ function Actions({ job, steps }: JobProps) {
                     dialog={<FreshRetryDialog job={job} />}
                 />
             )}
-            <DialogButton
-                label="Delete"
-                icon={Trash2}
-                variant="caution"
-                dialog={<DeleteDialog job={job} />}
-            />
         </>
     );
 }
@@ -205,10 +203,13 @@ function UserData({ job }: { job: Job }) {
 }
 
 function Details({ job }: { job: Job }) {
-    const { queue, group } = job;
+    const { queue, group, display_name: name } = job;
     const batch = serverInfo.value?.batches && /^batch:([\w-]{36})$/.exec(job.tags[0] ?? "")?.[1];
     return (
-        <Card title="Details">
+        <Card
+            title="Details"
+            aside={<PauseButton label="Pause job type" queues={[queue]} target={{ job: name }} />}
+        >
             <Properties
                 entries={[
                     ["Queue", <a href={queueLink(queue)}>{queue}</a>],
@@ -217,7 +218,7 @@ function Details({ job }: { job: Job }) {
                         job.parent_id && <a href={jobLink(job.parent_id)}>View parent job</a>,
                     ],
                     ["Batch", batch && <a href={link(path`batches/${batch}`)}>View batch</a>],
-                    ["Handler", `${job.name}@${job.version}`],
+                    ["Handler", <a href={link("jobs", { name })}>{`${name}@${job.version}`}</a>],
                     ["Group", group && <a href={link("jobs", { queue, group })}>{group}</a>],
                     ["Tags", job.tags.length > 0 && <Tags tags={job.tags} />],
                     ["Unique key", job.unique],
@@ -318,6 +319,14 @@ export function JobScreen({ id }: { id: string }) {
                 badge={job && <StateBadge state={shownState(job)} />}
             >
                 {job && <Actions job={job} steps={steps} />}
+                {job && job.state !== "reserved" && (
+                    <DialogButton
+                        label="Delete"
+                        icon={Trash2}
+                        variant="caution"
+                        dialog={<DeleteDialog job={job} />}
+                    />
+                )}
             </PageHeader>
             <Loaded
                 resource={resource}

@@ -1,19 +1,27 @@
-// Lists and searches jobs. A request examines a bounded number of jobs, so a search may be partial.
+// Lists the jobs that match a filter, and acts on all of them.
 import { Inbox, SearchX } from "lucide-preact";
+import { DialogButton } from "../components/action";
+import { BulkButton } from "../components/bulk-actions";
 import { Filters, Tabs, useQueueFilter } from "../components/form";
+import { JobError } from "../components/job-error";
 import { JobTable } from "../components/job-table";
+import { LimitDialog, PauseButton } from "../components/limits";
 import { Card, PageHeader } from "../components/page";
 import { Empty, Loaded, Notice } from "../components/states";
 import { Pager } from "../components/table";
 import { Time } from "../components/time";
-import { serverInfo } from "../lib/api";
-import { label, plural } from "../lib/format";
-import { ONCE, usePoll } from "../lib/poll";
-import { route } from "../lib/router";
-import type { JobList, NewestJobs } from "../lib/types";
+import { get, serverInfo } from "../lib/api";
+import { criteria, label, plural } from "../lib/format";
+import { ONCE, usePoll, useResource } from "../lib/poll";
+import { linkWith, route } from "../lib/router";
+import type { Job, JobList, JobSummary, NewestJobs } from "../lib/types";
+import { path, type Params } from "../lib/url";
 
 const INTERVAL_MS = 5000;
-const STATES = ["ready", "delayed", "blocked", "reserved", "done", "dead", "cancelled"];
+const PAGE_SIZE = 50;
+const SEARCH_MS = 3000;
+const WAITING = ["waiting", "ready", "delayed", "blocked"];
+const STATES = [...WAITING, "reserved", "done", "dead", "cancelled"];
 const TABS = [
     { value: "", label: "All" },
     ...STATES.map((value) => ({ value, label: label(value) })),
@@ -56,25 +64,103 @@ function Newest() {
     );
 }
 
-function Listing() {
-    const { state = "", queue, search, group, signal, after } = route.value.query;
-    const searching = Boolean(search || group || signal);
+/** Returns the API's filter for the URL, which has ages in minutes. */
+function readFilter() {
+    const { state, queue, name, tag, group, key, reason, search, signal, newer, older } =
+        route.value.query;
+    const ages = {
+        newer_than: newer && Number(newer) * 60,
+        older_than: older && Number(older) * 60,
+    };
+    const states = state === "cancelled" ? { state: "dead", reason: state } : { state, reason };
+    return { ...states, queue, name, tag, group, key, search, signal, ...ages };
+}
+
+type Filter = ReturnType<typeof readFilter>;
+
+const isSearch = ({ state, reason, queue, ...rest }: Filter) => criteria(rest) !== "";
+
+/** A request examines a bounded number of jobs, so it may take several to fill a page. */
+async function loadPage(params: Params, stopped: AbortSignal) {
+    const deadline = performance.now() + SEARCH_MS;
+    let list = await get<JobList>("jobs", { ...params, limit: PAGE_SIZE });
+    while (
+        list.next &&
+        list.jobs.length < PAGE_SIZE &&
+        performance.now() < deadline &&
+        !stopped.aborted
+    ) {
+        const limit = PAGE_SIZE - list.jobs.length;
+        const part = await get<JobList>("jobs", { ...params, limit, after: list.next });
+        list = {
+            ...part,
+            jobs: [...list.jobs, ...part.jobs],
+            scanned: list.scanned + part.scanned,
+        };
+    }
+    return list;
+}
+
+function Actions({ filter, jobs }: { filter: Filter; jobs: JobSummary[] }) {
+    const { state, name, group, tag } = filter;
+    const queues = [...new Set(jobs.map((job) => job.queue))];
+    const targets = Object.entries({ job: name, group, tag }).filter(
+        ([, value]) => value && jobs[0],
+    );
+    const orState = (fallback: string) => ({ ...filter, state: state || fallback });
+    return (
+        <div class="row">
+            {targets.map(([kind, value]) => {
+                const [noun, target] = [kind === "job" ? "job type" : kind, { [kind]: value }];
+                return (
+                    <>
+                        <PauseButton label={`Pause ${noun}`} queues={queues} target={target} />
+                        <DialogButton
+                            label={`Limit ${noun}`}
+                            dialog={<LimitDialog queues={queues} limit={target} />}
+                        />
+                    </>
+                );
+            })}
+            {(!state || state === "dead") && <BulkButton verb="Retry" filter={orState("dead")} />}
+            {state === "delayed" && <BulkButton label="Run all now" verb="Run" filter={filter} />}
+            {(!state || WAITING.includes(state)) && (
+                <BulkButton verb="Cancel" filter={orState("waiting")} />
+            )}
+            <BulkButton verb={state === "reserved" ? "Stop" : "Delete"} filter={orState("any")} />
+        </div>
+    );
+}
+
+function SharedError({ id }: { id: string }) {
+    const job = usePoll<Job>(path`jobs/${id}`, {}, ONCE).data;
+    return (
+        <Card title="Error" aside={<a href={linkWith({ key: null })}>Include other errors</a>}>
+            <div class="card-body">
+                <JobError {...job?.last_error} />
+            </div>
+        </Card>
+    );
+}
+
+function Listing({ filter }: { filter: Filter }) {
+    const { after } = route.value.query;
+    const searching = isSearch(filter);
     // A search is not repeated automatically, because it reads many jobs.
-    const list = usePoll<JobList>(
-        "jobs",
-        {
-            [state === "cancelled" ? "reason" : "state"]: state,
-            queue,
-            search,
-            group,
-            signal,
-            after,
-        },
+    const list = useResource(
+        linkWith({ after }),
+        (stopped) => loadPage({ ...filter, after }, stopped),
         searching ? ONCE : INTERVAL_MS,
     );
+    const jobs = list.data?.jobs ?? [];
 
     return (
         <>
+            {/* Only the list can select by signal. */}
+            {(jobs[0] || list.data?.next) && !filter.signal && (
+                <Actions filter={filter} jobs={jobs} />
+            )}
+            {jobs[0] && filter.key && <SharedError id={jobs[0].id} />}
             {searching && list.data?.complete === false && (
                 <Notice tone="info" title="Partial results.">
                     This page covers {plural(list.data.scanned, "job")}. More jobs may match;
@@ -110,23 +196,55 @@ function Listing() {
     );
 }
 
-export function JobsScreen() {
-    const { state = "", search, group, signal } = route.value.query;
+/** The fields that the overview also has. */
+export function searchFilters() {
     const fields = serverInfo.value?.hide_payloads ? "group or error" : "group, error or payload";
+    return [
+        {
+            name: "search",
+            label: "Search jobs",
+            placeholder: `Text in a job's id, name, tag, ${fields}`,
+        },
+        { name: "tag", label: "Tag", placeholder: "Exact tag" },
+        { name: "group", label: "Group", placeholder: "Exact group" },
+    ];
+}
+
+export function JobsScreen() {
+    const filter = readFilter();
+    const state = filter.reason === "cancelled" ? filter.reason : (filter.state ?? "");
     const filters = [
-        { name: "search", label: "Search jobs", placeholder: `Id, name, tag, ${fields}` },
+        ...searchFilters(),
+        { name: "name", label: "Job name", placeholder: "Exact name" },
         useQueueFilter(),
-        { name: "group", label: "Group", placeholder: "All groups" },
+        {
+            name: "newer",
+            label: "Newer than",
+            placeholder: "Newer than (minutes)",
+            pattern: "[0-9]+",
+        },
+        {
+            name: "older",
+            label: "Older than",
+            placeholder: "Older than (minutes)",
+            pattern: "[0-9]+",
+        },
         { name: "signal", label: "Waiting for signal", placeholder: "Awaited signal, or *" },
     ];
 
     return (
         <>
-            <PageHeader title="Jobs">
-                <Tabs label="Job state" param="state" current={state} tabs={TABS} />
+            <PageHeader title="Jobs" subtitle={criteria(filter)}>
+                <Tabs
+                    label="Job state"
+                    param="state"
+                    current={state}
+                    tabs={TABS}
+                    reset={{ key: null, reason: null }}
+                />
             </PageHeader>
             <Filters filters={filters} />
-            {state || search || group || signal ? <Listing /> : <Newest />}
+            {state || isSearch(filter) ? <Listing filter={filter} /> : <Newest />}
         </>
     );
 }

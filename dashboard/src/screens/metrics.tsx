@@ -1,11 +1,12 @@
 // Throughput, failures and run times for each job name.
 import { Timer } from "lucide-preact";
 import { Filters, Tabs, useQueueFilter } from "../components/form";
+import { PauseButton } from "../components/limits";
 import { currentPeriod, failureRate, PeriodTabs } from "../components/metrics";
 import { Card, PageHeader } from "../components/page";
 import { Empty, Loaded } from "../components/states";
 import { Count, Pager, Table, type Column } from "../components/table";
-import { duration, NONE, number, percent, plural } from "../lib/format";
+import { bytes, duration, NONE, number, percent, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link, queueLink, route } from "../lib/router";
 import type { NameList, NameMetrics } from "../lib/types";
@@ -16,6 +17,8 @@ const ORDERS = [
     { value: "run_total", label: "Most time" },
     { value: "done", label: "Most done" },
     { value: "failed", label: "Most failed" },
+    { value: "cpu_time", label: "Most CPU" },
+    { value: "peak_memory", label: "Most memory" },
 ];
 
 function columns(span: number): Column<NameMetrics>[] {
@@ -23,17 +26,20 @@ function columns(span: number): Column<NameMetrics>[] {
         {
             title: "Job",
             kind: "text",
-            cell: ({ display_name: search, queue }) =>
-                search === null ? (
+            cell: ({ display_name: name, queue }) =>
+                name === null ? (
                     "(other names)"
                 ) : (
-                    <a href={link("jobs", { queue, search })}>{search}</a>
+                    <a href={link("jobs", { queue, name })}>{name}</a>
                 ),
         },
         {
             title: "Queue",
-            kind: "text",
-            cell: ({ queue }) => <a href={queueLink(queue)}>{queue}</a>,
+            cell: ({ queue }) => (
+                <div class="name">
+                    <a href={queueLink(queue)}>{queue}</a>
+                </div>
+            ),
         },
         { title: "Done", kind: "number", cell: (row) => <Count value={row.done} /> },
         { title: "Per hour", kind: "number", cell: (row) => number((3600 * row.done) / span) },
@@ -49,6 +55,13 @@ function columns(span: number): Column<NameMetrics>[] {
         { title: "Average", kind: "number", cell: (row) => duration(row.run_mean) },
         { title: "Longest", kind: "number", cell: (row) => duration(row.run_max) },
         { title: "Total time", kind: "number", cell: (row) => duration(row.run_total) },
+        { title: "CPU", kind: "number", cell: (row) => duration(row.cpu_time) },
+        { title: "Peak memory", kind: "number", cell: (row) => bytes(row.peak_memory) },
+        {
+            title: "Actions",
+            kind: "actions",
+            cell: (row) => <PauseButton queues={[row.queue]} target={{ job: row.display_name }} />,
+        },
     ];
 }
 

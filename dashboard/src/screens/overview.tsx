@@ -1,4 +1,6 @@
 // The first screen: totals and charts for all queues.
+import { BacklogCard, dueJobs } from "../components/backlog";
+import { Filters } from "../components/form";
 import { MetricsCharts, periodStats, PeriodTabs, useOverview } from "../components/metrics";
 import { Card, PageHeader, Stats, type Stat } from "../components/page";
 import { QueueTable } from "../components/queue-table";
@@ -8,6 +10,7 @@ import { compact, duration } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link } from "../lib/router";
 import type { Overview, QueueList, WorkerList } from "../lib/types";
+import { searchFilters } from "./jobs";
 import { RunningJobs } from "./workers";
 
 const JOBS_SHOWN = 5;
@@ -51,15 +54,23 @@ function LongestRunning() {
 
 export function OverviewScreen() {
     const overview = useOverview();
-    const queues = usePoll<QueueList>("queues", { limit: QUEUES_SHOWN });
+    const queues = usePoll<QueueList>("queues", { limit: 200 });
+    const fullest = queues.data?.queues.toSorted((a, b) => dueJobs(b) - dueJobs(a))[0];
     return (
         <>
             <PageHeader
                 title="Overview"
                 badge={<SampleStatus sampledAt={overview.data?.sampled_at} />}
             >
+                <a class="button" href={link("metrics", { sort: "failed" })}>
+                    Most failed
+                </a>
+                <a class="button" href={link("metrics", { sort: "peak_memory" })}>
+                    Most memory
+                </a>
                 <PeriodTabs />
             </PageHeader>
+            <Filters filters={searchFilters()} section="jobs" />
             <Loaded resource={overview}>
                 {(data) =>
                     data.sampled_at === null ? (
@@ -68,6 +79,7 @@ export function OverviewScreen() {
                         <>
                             <Stats stats={[...periodStats(data), ...currentStats(data)]} />
                             {data.totals.reserved > 0 && <LongestRunning />}
+                            <BacklogCard queue={fullest} />
                             <MetricsCharts overview={data} />
                         </>
                     )
@@ -77,7 +89,13 @@ export function OverviewScreen() {
                 title="Queues"
                 aside={<a href={link("queues")}>View all {queues.data?.total || ""}</a>}
             >
-                <Loaded resource={queues}>{(data) => <QueueTable list={data} />}</Loaded>
+                <Loaded resource={queues}>
+                    {(data) => (
+                        <QueueTable
+                            list={{ ...data, queues: data.queues.slice(0, QUEUES_SHOWN) }}
+                        />
+                    )}
+                </Loaded>
             </Card>
         </>
     );

@@ -1,6 +1,7 @@
 // One queue: its counts, limits and charts, and the actions that change it.
 import { Gauge, Trash2 } from "lucide-preact";
 import { DialogButton } from "../components/action";
+import { BacklogCard } from "../components/backlog";
 import { Dialog } from "../components/dialog";
 import { NumberField } from "../components/form";
 import { LimitsCard } from "../components/limits";
@@ -36,6 +37,7 @@ function ClearDialog({ queue }: { queue: Queue }) {
             title={`Clear the queue ${queue.queue}?`}
             submitLabel={`Delete ${jobs}`}
             destructive
+            stoppable
             onSubmit={clear}
         >
             <p>
@@ -87,7 +89,7 @@ function queueStats(queue: Queue): Stat[] {
         },
         stateStat("ready", oldest === null ? "waiting for a worker" : `oldest ${duration(oldest)}`),
         stateStat("delayed", "due later"),
-        stateStat("blocked", "waiting for a limit"),
+        stateStat("blocked", "waiting for a limit or pause"),
         stateStat("reserved", "held by workers"),
         {
             label: "Dead",
@@ -148,6 +150,7 @@ export function QueueScreen({ name }: { name: string }) {
                 {(data) => (
                     <>
                         <Stats stats={queueStats(data)} />
+                        <BacklogCard queue={data} />
                         <LimitsCard queue={data} />
                         <History name={name} />
                     </>

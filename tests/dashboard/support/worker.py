@@ -4,6 +4,8 @@
     fail       raise an error with this message, unless the file named by `unless` exists
     hold       report progress with this note, and run until the job is cancelled
     hang       never return, and never ask whether the job is cancelled
+    log        log this line first
+    allocate   use this many MiB for a second
     crash      kill the process
     steps      run a step and a child job, and return the value of the signal "approved"
     result     return this value
@@ -23,6 +25,12 @@ def call_service(message):
 
 def handle(job: Job, payload):
     payload = payload or {}
+    if "log" in payload:
+        logging.getLogger("shop").warning(payload["log"])
+    if "allocate" in payload:
+        memory = b"x" * (payload["allocate"] << 20)
+        time.sleep(1)
+        return len(memory)
     if "steps" in payload:
         job.step("charge", lambda: {"charge": 2**63 - 1})
         job.call("label", "print", {"result": "label.pdf"})
