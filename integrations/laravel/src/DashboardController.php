@@ -66,7 +66,11 @@ final class DashboardController
             $body = json_encode(['batches' => true] + json_decode($body, true));
         }
         // 409 means that only the global pause remains.
-        if (in_array($status, [200, 409], true) && preg_match('~^/api/queues/([^/?]+)/resume~', $target, $match)) {
+        if (
+            in_array($status, [200, 409], true) &&
+            !$request->hasAny('job', 'group', 'tag') &&
+            preg_match('~^/api/queues/([^/?]+)/resume~', $target, $match)
+        ) {
             $this->resumeInLaravel(rawurldecode($match[1]), $request->boolean('all'));
         }
         if ($isChange) {
