@@ -46,6 +46,12 @@ static void push_frame(json_printer *j, const jobq_token *t)
     }
 }
 
+/* Returns the number of keys and values directly inside a container, or 0 for a scalar. */
+static size_t count_children(const jobq_token *t)
+{
+    return t->kind == JOBQ_LIST ? t->as.count : t->kind == JOBQ_MAP ? 2 * t->as.count : 0;
+}
+
 /* ---- first pass: find the maps that need "$map" ---------------------------------------------- */
 
 static bool needs_pairs(const json_frame *f, const jobq_token *key)
@@ -243,6 +249,17 @@ static int write_token(jobq_writer *w, const jobq_token *t)
     }
 }
 
+int jobq__reader_copy(jobq_reader *r, const jobq_token *first, jobq_writer *w)
+{
+    jobq_token t;
+    int rc = w ? write_token(w, first) : 0;
+
+    for (size_t left = count_children(first); left > 0 && rc == 0; left--)
+        if ((rc = jobq__reader_step(r, &t)) > 0)
+            rc = jobq__reader_copy(r, &t, w);
+    return rc;
+}
+
 int jobq_payload_from_json(jobq_writer *w, const char *text, size_t n)
 {
     jobq_reader r;
@@ -254,11 +271,8 @@ int jobq_payload_from_json(jobq_writer *w, const char *text, size_t n)
         return rc;
     jobq__reader_init(&r);
     jobq_reader_open(&r, JOBQ_FORMAT_JSON, text, n);
-    while ((rc = jobq__reader_step(&r, &t)) > 0) {
-        rc = write_token(w, &t);
-        if (rc < 0)
-            break;
-    }
+    if ((rc = jobq__reader_step(&r, &t)) > 0)
+        rc = jobq__reader_copy(&r, &t, w);
     jobq__reader_fini(&r);
     return rc;
 }

@@ -137,7 +137,7 @@ int jobq__reader_enter(jobq_reader *r, int kind, uint64_t count, size_t at)
     uint64_t values = kind == JOBQ__FRAME_LIST ? count : 2 * count;
     jobq__frame *f;
 
-    if (r->depth == JOBQ_MAX_DEPTH)
+    if (r->depth == JOBQ_MAX_DEPTH + r->outer_levels)
         return jobq__reader_fail(r, JOBQ_PROBLEM_TOO_DEEP, at,
                                  "more than 64 levels of nested lists and maps");
     if (r->format == JOBQ_FORMAT_MSGPACK && r->pending + values > r->n - r->at)

@@ -26,8 +26,9 @@ struct jobq_reader {
     const char *p;
     size_t n, at; /* the input's length, and the offset of the next byte */
     int format, depth;
-    bool begun; /* the root value has been started */
-    int code;   /* first error, returned by all later calls */
+    int outer_levels; /* 1 if the root is an envelope that does not count towards the depth */
+    bool begun;       /* the root value has been started */
+    int code;         /* first error, returned by all later calls */
     jobq_problem problem;
     const char *message;
     size_t error_offset;
@@ -37,7 +38,7 @@ struct jobq_reader {
     jobq__buf counts;       /* JSON: uint32_t length of each container, in input order */
     size_t bracket;         /* JSON: the next entry of counts */
     jobq__keys keys;
-    jobq__frame frames[JOBQ_MAX_DEPTH];
+    jobq__frame frames[JOBQ_MAX_DEPTH + 1];
 };
 
 void jobq__reader_init(jobq_reader *r);
@@ -45,6 +46,9 @@ void jobq__reader_fini(jobq_reader *r);
 /* jobq_reader_next without clearing the thread's error record. */
 int jobq__reader_step(jobq_reader *r, jobq_token *token);
 
+/* Reads the rest of the value that begins with `first`, and writes the whole value to `w` unless
+ * that is NULL. Returns 0 or an error code. */
+int jobq__reader_copy(jobq_reader *r, const jobq_token *first, jobq_writer *w);
 /* Puts the reader into the error state and returns JOBQ_EPAYLOAD. */
 int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *message);
 int jobq__reader_nomem(jobq_reader *r);

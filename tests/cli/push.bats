@@ -76,6 +76,14 @@ load helpers
     [ -e stored ]
 }
 
+@test "push - does not count the line's own object as a level of the payload (rule A4)" {
+    local deepest
+    deepest=$(printf '[%.0s' {1..64})$(printf ']%.0s' {1..64})
+    printf '{"name":"a","payload":%s}\n' "$deepest" "[$deepest]" >input
+    run_jobqueue 1 push - <input
+    assert_stderr_contains 'line 2: payload is too deep' '1 pushed, 1 rejected'
+}
+
 @test "push - rejects only the line that exceeds max_payload (rule A4)" {
     printf '{"name":"big","payload":"%03000000d"}\n{"name":"small"}\n' 0 >input
     run_jobqueue 1 push - <input
