@@ -11,40 +11,16 @@
 #include "util/alloc.h"
 #include "util/error.h"
 
-enum { PLAIN = 0, AS_PAIRS = 1 };
+enum { PLAIN, AS_PAIRS, LIST };
 
+/* Both passes recurse, which the reader limits to JOBQ_MAX_DEPTH levels. It also keeps its first
+ * error, so that is checked once after each pass. */
 typedef struct {
-    uint64_t left; /* remaining values, including map keys */
-    size_t map;    /* index into `map_styles` */
-    bool list, pairs, begun;
-} json_frame;
-
-typedef struct {
+    jobq_reader reader;
     jobq__buf out;
     jobq__buf map_styles; /* one byte per map in order of opening: PLAIN or AS_PAIRS */
     size_t next_map;
-    int depth;
-    json_frame frames[JOBQ_MAX_DEPTH];
 } json_printer;
-
-static json_frame *top_frame(json_printer *j)
-{
-    while (j->depth && j->frames[j->depth - 1].left == 0)
-        j->depth--;
-    return j->depth ? &j->frames[j->depth - 1] : NULL;
-}
-
-static void push_frame(json_printer *j, const jobq_token *t)
-{
-    json_frame *f = &j->frames[j->depth++];
-
-    *f = (json_frame){.list = t->kind == JOBQ_LIST,
-                      .left = t->kind == JOBQ_LIST ? t->as.count : (uint64_t)t->as.count * 2};
-    if (!f->list) {
-        f->map = j->next_map++;
-        f->pairs = f->map < j->map_styles.n && j->map_styles.p[f->map] == AS_PAIRS;
-    }
-}
 
 /* Returns the number of keys and values directly inside a container, or 0 for a scalar. */
 static size_t count_children(const jobq_token *t)
@@ -54,28 +30,25 @@ static size_t count_children(const jobq_token *t)
 
 /* ---- first pass: find the maps that need "$map" ---------------------------------------------- */
 
-static bool needs_pairs(const json_frame *f, const jobq_token *key)
+static bool needs_pairs(const jobq_token *map, const jobq_token *key)
 {
-    bool only_key = f->left == 2 && !f->begun;
-
     return key->kind != JOBQ_STR ||
-           (only_key && jobq__json_tag(key->as.text.p, key->as.text.n) != JOBQ__JSON_TAG_NONE);
+           (map->as.count == 1 &&
+            jobq__json_tag(key->as.text.p, key->as.text.n) != JOBQ__JSON_TAG_NONE);
 }
 
-static void classify_token(json_printer *j, const jobq_token *t)
+static void classify_value(json_printer *j, const jobq_token *t)
 {
-    json_frame *f = top_frame(j);
+    const size_t map = j->map_styles.n;
+    jobq_token child;
 
-    if (f) {
-        if (t->key && f->map < j->map_styles.n && needs_pairs(f, t))
-            j->map_styles.p[f->map] = AS_PAIRS;
-        f->left--;
-        f->begun = true;
-    }
     if (t->kind == JOBQ_MAP)
         jobq__buf_addc(&j->map_styles, PLAIN);
-    if (t->kind == JOBQ_MAP || t->kind == JOBQ_LIST)
-        push_frame(j, t);
+    for (size_t i = 0; i < count_children(t) && jobq__reader_step(&j->reader, &child) > 0; i++) {
+        if (child.key && !j->map_styles.failed && needs_pairs(t, &child))
+            j->map_styles.p[map] = AS_PAIRS;
+        classify_value(j, &child);
+    }
 }
 
 /* ---- second pass: print ---------------------------------------------------------------------- */
@@ -103,6 +76,28 @@ static void add_number(jobq__buf *out, double value)
                        value < 0 ? "{\"$double\":\"-Infinity\"}" : "{\"$double\":\"Infinity\"}");
     else
         jobq__json_add_double(out, value);
+}
+
+static void add_value(json_printer *j, const jobq_token *t);
+
+static void add_container(json_printer *j, const jobq_token *t)
+{
+    static const struct {
+        const char *open, *before_key, *before_value, *close;
+    } styles[] = {[PLAIN] = {"{", ",", ":", "}"},
+                  [AS_PAIRS] = {"{\"$map\":[[", "],[", ",", "]]}"},
+                  [LIST] = {"[", "", ",", "]"}};
+    const int style = t->kind == JOBQ_LIST ? LIST : (unsigned char)j->map_styles.p[j->next_map++];
+    jobq_token child;
+
+    jobq__buf_adds(&j->out, styles[style].open);
+    for (size_t i = 0; i < count_children(t) && jobq__reader_step(&j->reader, &child) > 0; i++) {
+        if (i > 0)
+            jobq__buf_adds(&j->out,
+                           child.key ? styles[style].before_key : styles[style].before_value);
+        add_value(j, &child);
+    }
+    jobq__buf_adds(&j->out, styles[style].close);
 }
 
 static void add_value(json_printer *j, const jobq_token *t)
@@ -136,76 +131,34 @@ static void add_value(json_printer *j, const jobq_token *t)
         break;
     case JOBQ_LIST:
     case JOBQ_MAP:
-        push_frame(j, t);
-        jobq__buf_adds(out, t->kind == JOBQ_LIST            ? "["
-                            : j->frames[j->depth - 1].pairs ? "{\"$map\":["
-                                                            : "{");
+        add_container(j, t);
         break;
     }
 }
 
-static void add_separator(json_printer *j, json_frame *f, bool key)
-{
-    if (f->pairs)
-        jobq__buf_adds(&j->out, !key ? "," : f->begun ? "],[" : "[");
-    else if (!f->list && !key)
-        jobq__buf_addc(&j->out, ':');
-    else if (f->begun)
-        jobq__buf_addc(&j->out, ',');
-    f->begun = true;
-    f->left--;
-}
-
-static void close_completed(json_printer *j)
-{
-    for (json_frame *f; j->depth && (f = &j->frames[j->depth - 1])->left == 0; j->depth--) {
-        if (f->pairs)
-            jobq__buf_adds(&j->out, f->begun ? "]]}" : "]}");
-        else
-            jobq__buf_addc(&j->out, f->list ? ']' : '}');
-    }
-}
-
-static void print_token(json_printer *j, const jobq_token *t)
-{
-    close_completed(j);
-    if (j->depth)
-        add_separator(j, &j->frames[j->depth - 1], t->key);
-    add_value(j, t);
-}
-
-static int each_token(jobq_reader *r, int format, const void *p, size_t n, json_printer *j,
-                      void (*visit)(json_printer *j, const jobq_token *t))
+static int run_pass(json_printer *j, int format, const void *p, size_t n,
+                    void (*visit)(json_printer *j, const jobq_token *t))
 {
     jobq_token t;
     int rc;
 
-    jobq_reader_open(r, format, p, n);
-    j->depth = 0;
-    j->next_map = 0;
-    while ((rc = jobq__reader_step(r, &t)) > 0)
+    jobq_reader_open(&j->reader, format, p, n);
+    while ((rc = jobq__reader_step(&j->reader, &t)) > 0)
         visit(j, &t);
-    return rc;
+    jobq__buf_text(&j->out);
+    return rc == 0 && (j->out.failed || j->map_styles.failed) ? jobq__error_nomem() : rc;
 }
 
 int jobq_payload_to_json(int format, const void *p, size_t n, char **text_out, size_t *n_out)
 {
-    jobq_reader r;
-    json_printer j = {.depth = 0};
+    json_printer j = {.next_map = 0};
     int rc;
 
     jobq__error_clear();
-    jobq__reader_init(&r);
-    rc = each_token(&r, format, p, n, &j, classify_token);
-    if (rc == 0 && j.map_styles.failed)
-        rc = jobq__error_nomem();
-    if (rc == 0)
-        rc = each_token(&r, format, p, n, &j, print_token);
-    close_completed(&j);
-    jobq__buf_text(&j.out);
-    if (rc == 0 && j.out.failed)
-        rc = jobq__error_nomem();
-    jobq__reader_fini(&r);
+    jobq__reader_init(&j.reader);
+    rc = run_pass(&j, format, p, n, classify_value);
+    rc = rc < 0 ? rc : run_pass(&j, format, p, n, add_value);
+    jobq__reader_fini(&j.reader);
     jobq__buf_free(&j.map_styles);
     if (rc < 0) {
         jobq__buf_free(&j.out);
