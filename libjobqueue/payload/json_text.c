@@ -91,57 +91,19 @@ bool jobq__json_integer(const char *p, size_t n, jobq_token *out)
     return true;
 }
 
-/* Stores the fewest significant digits that round-trip in `text`, without trailing zeros. Returns
- * the decimal exponent of the first digit. */
-static int shortest_digits(double value, char text[32], size_t *n_out)
-{
-    char printed[40], plain[48];
-    int precision = value < DBL_MIN ? 0 : 14; /* start with 15 digits, except for subnormals */
-    int exponent;
-    size_t n;
-
-    for (;; precision++) {
-        n = 0;
-        snprintf(printed, sizeof(printed), "%.*e", precision, value);
-        for (const char *c = printed; *c != 'e'; c++)
-            if (*c >= '0' && *c <= '9')
-                text[n++] = *c;
-        exponent = (int)strtol(strchr(printed, 'e') + 1, NULL, 10);
-        snprintf(plain, sizeof(plain), "%.*se%d", (int)n, text, exponent - precision);
-        if (precision == 16 || strtod(plain, NULL) == value)
-            break;
-    }
-    while (n > 1 && text[n - 1] == '0')
-        n--;
-    *n_out = n;
-    return exponent;
-}
-
 void jobq__json_add_double(jobq__buf *out, double value)
 {
-    char text[32];
+    int digits = fabs(value) < DBL_MIN ? 1 : DBL_DIG; /* subnormals have fewer significant digits */
+    char text[40];
     size_t n;
-    int exponent;
 
-    if (signbit(value))
-        jobq__buf_addc(out, '-');
-    if (value == 0) {
-        jobq__buf_adds(out, "0.0");
-        return;
-    }
-    exponent = shortest_digits(fabs(value), text, &n);
-    if (exponent < -5 || exponent > 16) {
-        jobq__buf_addc(out, text[0]);
-        jobq__buf_addf(out, ".%.*se%d", n > 1 ? (int)n - 1 : 1, n > 1 ? text + 1 : "0", exponent);
-    } else if (exponent < 0) {
-        jobq__buf_addf(out, "0.%.*s%.*s", -exponent - 1, "00000", (int)n, text);
-    } else {
-        for (int i = 0; i <= exponent || (size_t)i < n || i == exponent + 1; i++) {
-            if (i == exponent + 1)
-                jobq__buf_addc(out, '.');
-            jobq__buf_addc(out, (size_t)i < n ? text[i] : '0');
-        }
-    }
+    do
+        jobq__str_put_double(text, digits, value);
+    while (digits++ < DBL_DECIMAL_DIG && jobq__str_to_double(text) != value);
+    n = strcspn(text, "e");
+    jobq__buf_addf(out, "%.*s%s", (int)n, text, strchr(text, '.') ? "" : ".0");
+    if (text[n])
+        jobq__buf_addf(out, "e%ld", strtol(text + n + 1, NULL, 10));
 }
 
 /* ---- strings --------------------------------------------------------------------------------- */

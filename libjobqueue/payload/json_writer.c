@@ -99,24 +99,13 @@ void jobq__json_int(jobq__json *j, const char *key, int64_t value)
     fprintf(j->out, "%lld", (long long)value);
 }
 
-/* Prints a number in any locale. Prints 0 if it is not finite. */
-static void print_real(FILE *out, double value)
-{
-    static const char number[] = "0123456789+-e";
-    char string[48];
-    const char *point;
-
-    snprintf(string, sizeof(string), "%.15g", isfinite(value) ? value : 0.0);
-    /* The host program's locale may have another decimal point, even one of several bytes. */
-    point = string + strspn(string, number);
-    fprintf(out, "%.*s%s%s", (int)(point - string), string, *point ? "." : "",
-            point + strcspn(point, number));
-}
-
+/* Writes 0 if the value is not finite. */
 void jobq__json_real(jobq__json *j, const char *key, double value)
 {
-    begin_value(j, key);
-    print_real(j->out, value);
+    char text[40];
+
+    jobq__str_put_double(text, /* digits */ 15, isfinite(value) ? value : 0.0);
+    jobq__json_raw(j, key, text, strlen(text));
 }
 
 void jobq__json_bool(jobq__json *j, const char *key, bool value)

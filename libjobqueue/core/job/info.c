@@ -18,6 +18,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/str.h"
 
 #define INDEX(key, option, member) INDEX_OF_##option,
 #define STRING_INDEX(key, option) INDEX_OF_##option,
@@ -226,13 +227,7 @@ int jobq_info_check(const jobq_info *info)
 /* Formats milliseconds as seconds without trailing zeros: 1500 becomes "1.5". */
 static size_t format_seconds(char *out, size_t size, int64_t ms)
 {
-    int n = snprintf(out, size, "%lld.%03d", (long long)(ms / 1000), (int)(ms % 1000));
-
-    while (n > 1 && out[n - 1] == '0')
-        out[--n] = '\0';
-    if (n > 1 && out[n - 1] == '.')
-        out[--n] = '\0';
-    return (size_t)n;
+    return (size_t)jobq__format(out, size, "%.15g", (double)ms / 1000);
 }
 
 static char *add_option(jobq_info *info, const char *name)
