@@ -121,7 +121,7 @@ static void add_value(json_printer *j, const jobq_token *t)
         add_number(out, t->as.number);
         break;
     case JOBQ_STR:
-        jobq__json_add_string(out, t->as.text.p, t->as.text.n);
+        jobq__json_add_string(out, t->as.text.p, t->as.text.n, SIZE_MAX);
         break;
     case JOBQ_BYTES:
         add_bytes(out, t);

@@ -108,58 +108,37 @@ void jobq__json_add_double(jobq__buf *out, double value)
 
 /* ---- strings --------------------------------------------------------------------------------- */
 
-/* If the character at p needs escaping, returns its length and sets *code. Otherwise returns 0. */
-static size_t must_escape(const char *p, size_t n, unsigned *code)
-{
-    unsigned char c = (unsigned char)p[0], d = n > 1 ? (unsigned char)p[1] : 0,
-                  e = n > 2 ? (unsigned char)p[2] : 0;
-
-    *code = c;
-    if (c < 0x20 || c == 0x7f || c == '"' || c == '\\')
-        return 1;
-    if (c == 0xc2 && d >= 0x80 && d < 0xa0) { /* C1 control characters */
-        *code = d;
-        return 2;
-    }
-    if (c == 0xe2 && d == 0x80 && (e == 0xa8 || e == 0xa9)) { /* JavaScript line breaks */
-        *code = 0x2000u + (e & 0x3f);
-        return 3;
-    }
-    return 0;
-}
-
-static void add_escape(jobq__buf *out, unsigned code)
+size_t jobq__json_escape(const char *p, size_t n, char out[JOBQ__JSON_ESCAPE_SIZE])
 {
     static const char named[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
-    const char *found = code && code < 0x80 ? strchr(named, (int)code) : NULL;
+    const unsigned char *s = (const unsigned char *)p;
+    const size_t length = jobq__utf8_step(p, n);
+    const char *name = memchr(named, *p, sizeof(named) - 1);
 
-    if (found) {
-        jobq__buf_addc(out, '\\');
-        jobq__buf_addc(out, letters[found - named]);
-    } else {
-        jobq__buf_addf(out, "\\u%04x", code);
-    }
+    memset(out, 0, JOBQ__JSON_ESCAPE_SIZE);
+    if (length == 0)
+        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\ufffd");
+    else if (name)
+        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\%c", letters[name - named]);
+    else if (s[0] < 0x20 || s[0] == 0x7f || (s[0] == 0xc2 && s[1] < 0xa0)) /* C0, DEL and C1 */
+        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\u%04x", s[length - 1]);
+    else if (s[0] == 0xe2 && s[1] == 0x80 && (s[2] | 1) == 0xa9) /* JavaScript line breaks */
+        snprintf(out, JOBQ__JSON_ESCAPE_SIZE, "\\u20%02x", s[2] & 0x3fu);
+    else
+        memcpy(out, p, length);
+    return length ? length : 1;
 }
 
-void jobq__json_add_string(jobq__buf *out, const char *p, size_t n)
+void jobq__json_add_string(jobq__buf *out, const char *p, size_t n, size_t limit)
 {
-    size_t from = 0, i = 0;
-    unsigned code;
+    const size_t start = out->n;
+    char text[JOBQ__JSON_ESCAPE_SIZE];
 
     jobq__buf_addc(out, '"');
-    while (i < n) {
-        size_t len = must_escape(p + i, n - i, &code);
-
-        if (len == 0) {
-            i++;
-            continue;
-        }
-        jobq__buf_add(out, p + from, i - from);
-        add_escape(out, code);
-        i += len;
-        from = i;
+    for (size_t i = 0; i < n && out->n - start < limit;) {
+        i += jobq__json_escape(p + i, n - i, text);
+        jobq__buf_adds(out, text);
     }
-    jobq__buf_add(out, p + from, n - from);
     jobq__buf_addc(out, '"');
 }
 

@@ -29,9 +29,13 @@ bool jobq__json_integer(const char *p, size_t n, jobq_token *out);
  * value must be finite. */
 void jobq__json_add_double(jobq__buf *out, double value);
 
-/* Appends a string literal. Control characters, also those above 0x7e, and line separators are
- * escaped. */
-void jobq__json_add_string(jobq__buf *out, const char *p, size_t n);
+/* Converts the first character at p for a string literal, and returns the bytes consumed. Control
+ * characters, also those above 0x7e, and line separators are escaped, so that the text is safe on a
+ * terminal. An invalid byte becomes U+FFFD. */
+enum { JOBQ__JSON_ESCAPE_SIZE = 8 };
+size_t jobq__json_escape(const char *p, size_t n, char out[JOBQ__JSON_ESCAPE_SIZE]);
+/* Appends a string literal, truncated once it is `limit` bytes long. */
+void jobq__json_add_string(jobq__buf *out, const char *p, size_t n, size_t limit);
 /* Decodes and appends the escape sequence at p, which points to the backslash. Returns the bytes
  * consumed, or 0 for an invalid escape or a lone surrogate. */
 size_t jobq__json_unescape(jobq__buf *out, const char *p, size_t n);

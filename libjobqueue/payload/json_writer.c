@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "payload/json_text.h"
 #include "util/str.h"
 
 jobq__json jobq__json_begin(FILE *out)
@@ -17,38 +18,14 @@ jobq__json jobq__json_begin(FILE *out)
     return (jobq__json){.out = out, .depth = 1};
 }
 
-static bool is_c1_control(const char *p, size_t length)
-{
-    return length == 2 && (unsigned char)p[0] == 0xc2 && (unsigned char)p[1] < 0xa0;
-}
-
-/* `length` is the length of the UTF-8 sequence, or 0 for an invalid byte. */
-static void put_character(FILE *out, const char *p, size_t length)
-{
-    unsigned char c = (unsigned char)*p;
-
-    if (length == 0)
-        fputs("\\ufffd", out);
-    else if (c == '"' || c == '\\')
-        fprintf(out, "\\%c", c);
-    else if (c == '\n')
-        fputs("\\n", out);
-    else if (c < 0x20 || c == 0x7f)
-        fprintf(out, "\\u%04x", c);
-    else if (is_c1_control(p, length))
-        fprintf(out, "\\u%04x", (unsigned char)p[1]);
-    else
-        fwrite(p, 1, length, out);
-}
-
 static void put_string(FILE *out, const char *p, size_t n)
 {
     fputc('"', out);
     for (size_t i = 0; i < n;) {
-        size_t length = jobq__utf8_step(p + i, n - i);
+        char text[JOBQ__JSON_ESCAPE_SIZE];
 
-        put_character(out, p + i, length);
-        i += length ? length : 1;
+        i += jobq__json_escape(p + i, n - i, text);
+        fputs(text, out);
     }
     fputc('"', out);
 }
@@ -148,30 +125,10 @@ void jobq__json_time(jobq__json *j, const char *key, int64_t at_ms)
     jobq__json_string_n(j, key, n ? string : NULL, n);
 }
 
-void jobq__json_print_safe(FILE *out, const char *p, size_t n)
-{
-    size_t from = 0;
-
-    for (size_t i = 0; i < n; i++) {
-        bool c1 = i + 1 < n && is_c1_control(p + i, 2);
-
-        if (!c1 && (unsigned char)p[i] >= 0x20 && p[i] != 0x7f)
-            continue;
-        fwrite(p + from, 1, i - from, out);
-        if (c1 || p[i] == 0x7f)
-            fprintf(out, "\\u%04x", (unsigned char)p[i + c1]);
-        else
-            fputc(' ', out); /* valid JSON only has these between tokens */
-        i += c1;
-        from = i + 1;
-    }
-    fwrite(p + from, 1, n - from, out);
-}
-
 void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n)
 {
     begin_value(j, key);
-    jobq__json_print_safe(j->out, p, n);
+    fwrite(p, 1, n, j->out);
 }
 
 static void put_value(jobq__json *j, const jobq_field *field)

@@ -33,9 +33,7 @@ void jobq__json_field(void *j, const jobq_field *field);
 void jobq__json_limit(jobq__json *j, const char *key, int64_t value); /* null for 0 */
 /* Writes an RFC 3339 timestamp in UTC, or null for 0. */
 void jobq__json_time(jobq__json *j, const char *key, int64_t at_ms);
-/* Writes a value that is already encoded as JSON, escaping control characters. */
+/* Writes a value that this library has already encoded as JSON. Never pass stored text. */
 void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n);
-/* Prints JSON with control characters replaced, so that it is safe on a terminal. */
-void jobq__json_print_safe(FILE *out, const char *p, size_t n);
 
 #endif

@@ -24,7 +24,7 @@ static const escape_case strings[] = {
     CASE("plain", "\"plain\""),
     CASE("a\"b\\c", "\"a\\\"b\\\\c\""),
     CASE("a\0b", "\"a\\u0000b\""),
-    CASE("\033[31m\n\t\x7f", "\"\\u001b[31m\\n\\u0009\\u007f\""),
+    CASE("\033[31m\n\t\x7f", "\"\\u001b[31m\\n\\t\\u007f\""),
     CASE("\xc2\x9b"
          "31m",
          "\"\\u009b31m\""),
@@ -34,7 +34,7 @@ static const escape_case strings[] = {
 
 static const escape_case encoded_values[] = {
     CASE("{\"a\":[1,\"x\"]}", "{\"a\":[1,\"x\"]}"),
-    CASE("[1,\n2]", "[1, 2]"),
+    CASE("[1,\n2]", "[1,2]"),
     CASE("\"\x7f\xc2\x9b\xc3\xa9\"", "\"\\u007f\\u009b\xc3\xa9\""),
 };
 
@@ -47,7 +47,10 @@ static void assert_written_as_expected(const escape_case *c, bool is_encoded)
 
     assert_non_null(f);
     if (is_encoded)
-        jobq__json_raw(&j, NULL, c->input, c->n);
+        jobq__json_field(&j, &(jobq_field){.type = JOBQ_FIELD_VALUE,
+                                           .integer = JOBQ_FORMAT_JSON,
+                                           .string = c->input,
+                                           .length = c->n});
     else
         jobq__json_string_n(&j, NULL, c->input, c->n);
     fclose(f);

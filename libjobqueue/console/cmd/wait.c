@@ -19,11 +19,8 @@ static int print_result(jobq__cli *cli, const jobq_info *info)
         jobq__cli_error(cli, "the job is done, but its result is unavailable: %s", result.error);
         return JOBQ__EXIT_FAILED;
     }
-    if (!cli->parsed.quiet) {
-        jobq__json_print_safe(stdout, result.json ? result.json : "null",
-                              result.json ? result.length : strlen("null"));
-        putchar('\n');
-    }
+    if (!cli->parsed.quiet)
+        puts(result.json ? result.json : "null");
     jobq_text_free(result.json);
     return JOBQ__EXIT_OK;
 }

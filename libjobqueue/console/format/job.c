@@ -262,9 +262,7 @@ static void print_options_and_context(jobq__cli *cli, const jobq_info *info)
 static void print_decoded(jobq__cli *cli, const char *label, jobq__decoded value)
 {
     if (value.json) {
-        printf("%-10s ", label);
-        jobq__json_print_safe(stdout, value.json, value.length);
-        putchar('\n');
+        printf("%-10s %s\n", label, value.json);
     } else if (value.error) {
         printf("%-10s unavailable: %s\n", label, jobq__cli_sanitize(cli, value.error));
     }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "payload/json_text.h"
 #include "util/clock.h"
 #include "util/str.h"
 #include "worker/log/formatter.h"
@@ -17,37 +18,12 @@ enum { ERROR_TEXT_MAX = 24 * 1024 };
 
 /* ---- helpers --------------------------------------------------------------------------------- */
 
-/* Appends a JSON string, truncated once it is `limit` bytes long. */
-static void add_string(jobq__buf *buf, const char *p, size_t n, size_t limit)
-{
-    const size_t start = buf->n;
-
-    jobq__buf_addc(buf, '"');
-    for (const char *end = p + n; p < end && buf->n - start < limit;) {
-        size_t step = jobq__utf8_step(p, (size_t)(end - p));
-        unsigned c = (unsigned char)*p;
-
-        if (step == 0)
-            jobq__buf_adds(buf, "\xef\xbf\xbd"); /* U+FFFD replaces invalid UTF-8 */
-        else if (c == '"' || c == '\\')
-            jobq__buf_addf(buf, "\\%c", (int)c);
-        else if (c < 0x20 || c == 0x7f)
-            jobq__buf_addf(buf, "\\u%04x", c);
-        else if (c == 0xc2 && (unsigned char)p[1] < 0xa0) /* terminals interpret C1 controls */
-            jobq__buf_addf(buf, "\\u%04x", (unsigned)(unsigned char)p[1]);
-        else
-            jobq__buf_add(buf, p, step);
-        p += step ? step : 1;
-    }
-    jobq__buf_addc(buf, '"');
-}
-
 static void add_field(jobq__buf *buf, const char *key, const char *p, size_t n)
 {
     if (!p)
         return;
     jobq__buf_addf(buf, ",\"%s\":", key);
-    add_string(buf, p, n, SIZE_MAX);
+    jobq__json_add_string(buf, p, n, SIZE_MAX);
 }
 
 static void add_error_field(jobq__buf *buf, const char *key, jobq_slice text)
@@ -55,7 +31,7 @@ static void add_error_field(jobq__buf *buf, const char *key, jobq_slice text)
     if (!text.p)
         return;
     jobq__buf_addf(buf, ",\"%s\":", key);
-    add_string(buf, text.p, text.n, ERROR_TEXT_MAX);
+    jobq__json_add_string(buf, text.p, text.n, ERROR_TEXT_MAX);
 }
 
 static void add_field_text(jobq__buf *buf, const char *key, const char *text)
@@ -104,7 +80,8 @@ static void format_start(jobq__logger *logger)
     jobq__buf_adds(&logger->line, ",\"queues\":[");
     for (size_t i = 0; i < worker->queue_count; i++) {
         jobq__buf_adds(&logger->line, i ? "," : "");
-        add_string(&logger->line, worker->queues[i], strlen(worker->queues[i]), SIZE_MAX);
+        jobq__json_add_string(&logger->line, worker->queues[i], strlen(worker->queues[i]),
+                              SIZE_MAX);
     }
     jobq__buf_addf(&logger->line, "],\"processes\":%lld", (long long)worker->run_conf->s.processes);
     if (worker->run_conf->s.max_processes > 0)

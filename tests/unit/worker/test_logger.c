@@ -232,8 +232,7 @@ static void json_output_is_escaped(void **state)
     f.delivery.name_n = sizeof(name) - 1;
     jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_FAILED, &retry, /* duration_ms */ 7,
                        &job_error, /* status */ 0);
-    assert_non_null(
-        strstr(read_all(&f), "\"name\":\"a\\\"\\\\\\u001b\\u000a\\u009b\xef\xbf\xbd\xc3\xa9\""));
+    assert_non_null(strstr(read_all(&f), "\"name\":\"a\\\"\\\\\\u001b\\n\\u009b\\ufffd\xc3\xa9\""));
     assert_non_null(strstr(
         f.text,
         "\"attempt\":1,\"tries\":3,\"outcome\":\"failed\",\"duration\":0.007,\"delay\":1.500,"
