@@ -185,6 +185,7 @@ typedef struct {
     jobq__arena *arena;
     jobq__header h;
     char *unknown; /* the memory of h.unknown */
+    int code;      /* the first error, after which the functions below do nothing */
 } header_reader;
 
 static int malformed(const char *message)
@@ -192,267 +193,202 @@ static int malformed(const char *message)
     return jobq__error_set(JOBQ_EPAYLOAD, "job header is malformed: %s", message);
 }
 
-/* Reads a token. Returns 0 only after the complete map, because truncation is an error. */
-static int next_token(header_reader *in, jobq_token *t)
+/* Records an error unless `condition` holds. Returns whether reading can continue. */
+static bool require(header_reader *in, bool condition, const char *message)
 {
-    int rc = jobq__reader_step(&in->reader, t);
-    struct jobq_error cause;
-
-    if (rc >= 0)
-        return rc;
-    jobq__error_save(&cause);
-    return rc == JOBQ_EPAYLOAD ? malformed(cause.message) : rc;
+    if (!condition && in->code == 0)
+        in->code = malformed(message);
+    return in->code == 0;
 }
 
-static int read_number(const jobq_token *t, int64_t *out, const char *message)
+/* Returns nil after an error, and after the complete map. */
+static jobq_token next_token(header_reader *in)
 {
-    if (t->kind != JOBQ_INT || t->as.integer < 0)
-        return malformed(message);
-    *out = t->as.integer;
-    return 0;
+    jobq_token t = {.kind = JOBQ_NIL};
+    const int rc = in->code ? 0 : jobq__reader_step(&in->reader, &t);
+
+    if (rc < 0)
+        in->code = rc == JOBQ_EPAYLOAD ? malformed(jobq_error_message(jobq_error_last())) : rc;
+    return t;
 }
 
-/* Fills backoff_ms and returns the number of entries. */
-static int read_numbers(header_reader *in, const jobq_token *list, size_t max, const char *message)
+static void *allocate(header_reader *in, size_t n)
 {
-    jobq_token t;
-    int rc = 0;
+    void *p = in->code ? NULL : jobq__arena_alloc(in->arena, n);
 
-    if (list->kind != JOBQ_LIST || list->as.count < 1 || list->as.count > max)
-        return malformed(message);
-    for (size_t i = 0; i < list->as.count; i++) {
-        rc = next_token(in, &t);
-        if (rc > 0)
-            rc = read_number(&t, &in->h.backoff_ms[i], message);
-        if (rc < 0)
-            return rc;
-    }
-    return (int)list->as.count;
+    if (!p && in->code == 0)
+        in->code = jobq__error_nomem();
+    return p;
 }
 
-static int read_backoff(header_reader *in, const jobq_token *t)
+static int64_t read_number(header_reader *in, const char *message)
 {
-    int n = read_numbers(in, t, JOBQ__HEADER_BACKOFF_MAX,
-                         "\"b\" (backoff) must be a list of 1 to 16 numbers of ms >= 0");
+    const jobq_token t = next_token(in);
 
-    if (n < 0)
-        return n;
-    in->h.has_backoff = true;
-    in->h.backoff_exponential = false;
-    in->h.backoff_count = (uint8_t)n;
-    return 0;
+    return require(in, t.kind == JOBQ_INT && t.as.integer >= 0, message) ? t.as.integer : 0;
 }
 
-static int read_exponential(header_reader *in, const jobq_token *t)
+static bool read_flag(header_reader *in, const char *message)
 {
-    static const char message[] =
-        "\"e\" (exponential backoff) must be a list of two numbers of ms >= 0";
-    int n = read_numbers(in, t, 2, message);
+    const jobq_token t = next_token(in);
 
-    if (n < 0)
-        return n;
-    if (n != 2)
-        return malformed(message);
-    in->h.has_backoff = in->h.backoff_exponential = true;
-    in->h.backoff_count = 0;
-    return 0;
+    return require(in, t.kind == JOBQ_BOOL, message) && t.as.boolean;
 }
 
 /* The result points into the header, as all MessagePack strings do. */
-static int read_context_string(const jobq_token *t, jobq_slice *out)
+static jobq_slice read_string(header_reader *in, const char *message)
 {
-    if (t->kind != JOBQ_STR)
-        return malformed("\"c\" (context) must be a map of strings to strings");
-    *out = (jobq_slice){t->as.text.p, t->as.text.n};
-    return 0;
+    const jobq_token t = next_token(in);
+
+    return require(in, t.kind == JOBQ_STR, message) ? (jobq_slice){t.as.text.p, t.as.text.n}
+                                                    : (jobq_slice){"", 0};
 }
 
-static int read_context(header_reader *in, const jobq_token *map)
+/* The copy is terminated. */
+static jobq_slice copy_string(header_reader *in, const char *message)
 {
-    jobq__pair *pairs;
-    jobq_token t;
-    size_t n = map->as.count;
-    int rc = 1;
+    const jobq_slice text = read_string(in, message);
+    char *copy = allocate(in, text.n + 1);
 
-    if (map->kind != JOBQ_MAP)
-        return malformed("\"c\" (context) must be a map of strings to strings");
-    pairs = jobq__arena_alloc(in->arena, (n ? n : 1) * sizeof(*pairs));
-    if (!pairs)
-        return jobq__error_nomem();
-    for (size_t i = 0; i < 2 * n && rc >= 0; i++) {
-        rc = next_token(in, &t);
-        if (rc > 0)
-            rc = read_context_string(&t, t.key ? &pairs[i / 2].key : &pairs[i / 2].value);
+    return (jobq_slice){copy ? memcpy(copy, text.p, text.n) : NULL, text.n};
+}
+
+/* Begins a list or map and returns its length, or 0 after an error. */
+static size_t read_count(header_reader *in, jobq_kind kind, size_t min, size_t max,
+                         const char *message)
+{
+    const jobq_token t = next_token(in);
+    const bool is_valid = t.kind == kind && t.as.count >= min && t.as.count <= max;
+
+    return require(in, is_valid, message) ? t.as.count : 0;
+}
+
+static void read_backoff(header_reader *in, bool exponential)
+{
+    const char *message =
+        exponential ? "\"e\" (exponential backoff) must be a list of two numbers of ms >= 0"
+                    : "\"b\" (backoff) must be a list of 1 to 16 numbers of ms >= 0";
+    const size_t n = read_count(in, JOBQ_LIST, exponential ? 2 : 1,
+                                exponential ? 2 : JOBQ__HEADER_BACKOFF_MAX, message);
+
+    for (size_t i = 0; i < n; i++)
+        in->h.backoff_ms[i] = read_number(in, message);
+    in->h.has_backoff = true;
+    in->h.backoff_exponential = exponential;
+    in->h.backoff_count = (uint8_t)(exponential ? 0 : n);
+}
+
+static void read_context(header_reader *in)
+{
+    static const char message[] = "\"c\" (context) must be a map of strings to strings";
+    const size_t n = read_count(in, JOBQ_MAP, 0, SIZE_MAX, message);
+    jobq__pair *pairs = allocate(in, (n ? n : 1) * sizeof(*pairs));
+
+    for (size_t i = 0; pairs && i < n; i++) {
+        pairs[i].key = read_string(in, message);
+        pairs[i].value = read_string(in, message);
     }
-    if (rc < 0)
-        return rc;
     in->h.context = pairs;
     in->h.context_count = n;
-    return 0;
 }
 
-static int read_flow(header_reader *in, const jobq_token *list)
+static void read_flow(header_reader *in)
 {
     static const char message[] = "\"f\" (flow) must be a list of two or three short strings";
     jobq_slice *const fields[] = {&in->h.flow.id, &in->h.flow.home, &in->h.flow.key};
-    jobq_token t;
+    const size_t n = read_count(in, JOBQ_LIST, 2, 3, message);
 
-    if (list->kind != JOBQ_LIST || list->as.count < 2 || list->as.count > 3)
-        return malformed(message);
-    for (size_t i = 0; i < list->as.count; i++) {
-        const int rc = next_token(in, &t);
-
-        if (rc < 0)
-            return rc;
-        if (t.kind != JOBQ_STR || t.as.text.n == 0 || t.as.text.n > UINT8_MAX)
-            return malformed(message);
-        *fields[i] = jobq__arena_slice(in->arena, t.as.text.p, t.as.text.n);
-        if (!fields[i]->p)
-            return jobq__error_nomem();
-    }
-    return 0;
-}
-
-static int read_string(header_reader *in, const jobq_token *t, jobq_slice *out, const char *message)
-{
-    if (t->kind != JOBQ_STR)
-        return malformed(message);
-    *out = jobq__arena_slice(in->arena, t->as.text.p, t->as.text.n);
-    return out->p ? 0 : jobq__error_nomem();
-}
-
-static int read_flag(const jobq_token *t, bool *out, const char *message)
-{
-    if (t->kind != JOBQ_BOOL)
-        return malformed(message);
-    *out = t->as.boolean;
-    return 0;
-}
-
-static int read_deadline(header_reader *in, const jobq_token *t, field f)
-{
-    bool retry = f == F_RETRY_AT || f == F_RETRY_IN,
-         relative = f == F_RETRY_IN || f == F_EXPIRES_IN;
-    int rc = retry ? read_number(t, &in->h.retry_until_ms,
-                                 "\"r\", \"R\" (retry until) must be a number of ms >= 0")
-                   : read_number(t, &in->h.expires_ms,
-                                 "\"x\", \"X\" (expires) must be a number of ms >= 0");
-
-    if (rc < 0)
-        return rc;
-    *(retry ? &in->h.has_retry_until : &in->h.has_expires) = true;
-    *(retry ? &in->h.retry_until_relative : &in->h.expires_relative) = relative;
-    return 0;
-}
-
-/* Skips the value of an unknown key, for forward compatibility. */
-static int skip_value(header_reader *in, const jobq_token *first)
-{
-    int outer = in->reader.depth - (first->kind == JOBQ_LIST || first->kind == JOBQ_MAP);
-    uint64_t left;
-    jobq_token t;
-    int rc = 1;
-
-    /* The value ends when no nested container has elements left. */
-    for (;;) {
-        left = 0;
-        for (int i = outer; i < in->reader.depth; i++)
-            left += in->reader.frames[i].left;
-        if (left == 0 || rc < 0)
-            return rc < 0 ? rc : 0;
-        rc = next_token(in, &t);
+    for (size_t i = 0; i < n; i++) {
+        *fields[i] = copy_string(in, message);
+        require(in, fields[i]->n > 0 && fields[i]->n <= UINT8_MAX, message);
     }
 }
 
-static field find_field(const jobq_token *key)
+/* Keeps the entry that begins at offset `start` of the map, for forward compatibility. */
+static void read_unknown(header_reader *in, size_t start)
 {
-    const char *letter = key->kind == JOBQ_STR && key->as.text.n == 1
-                             ? memchr(letters, *key->as.text.p, F_COUNT)
-                             : NULL;
+    const jobq_token first = next_token(in);
+
+    if (!in->unknown)
+        in->unknown = allocate(in, in->map.n - start);
+    if (!in->unknown || jobq__reader_copy(&in->reader, &first, NULL) < 0)
+        return; /* the reader repeats its error for the next token */
+    memcpy(in->unknown + in->h.unknown.n, (const char *)in->map.p + start, in->reader.at - start);
+    in->h.unknown = (jobq_slice){in->unknown, in->h.unknown.n + in->reader.at - start};
+    in->h.unknown_count++;
+}
+
+static field read_key(header_reader *in)
+{
+    const jobq_token t = next_token(in);
+    const char *letter =
+        t.kind == JOBQ_STR && t.as.text.n == 1 ? memchr(letters, *t.as.text.p, F_COUNT) : NULL;
 
     return letter ? (field)(letter - letters) : F_COUNT;
 }
 
-static int read_field(header_reader *in, field f, const jobq_token *t)
-{
-    switch (f) {
-#define READ(key, option, member)  \
-    case F_##option:               \
-        in->h.has_##option = true; \
-        return read_number(t, &in->h.member, "\"" key "\" (" #option ") must be an integer >= 0");
-        JOBQ__HEADER_INTEGERS(READ)
-    case F_BACKOFF:
-        return read_backoff(in, t);
-    case F_EXPONENTIAL:
-        return read_exponential(in, t);
-    case F_RETRY_AT:
-    case F_RETRY_IN:
-    case F_EXPIRES_AT:
-    case F_EXPIRES_IN:
-        return read_deadline(in, t, f);
-    case F_DROP:
-        return read_flag(t, &in->h.drop_expired, "\"d\" (drop when expired) must be true or false");
-    case F_UNTIL_STARTED:
-        return read_flag(t, &in->h.until_started,
-                         "\"s\" (key until started) must be true or false");
-    case F_CONTEXT:
-        return read_context(in, t);
-    case F_FLOW:
-        return read_flow(in, t);
-#define READ_STRING(key, option) \
-    case F_##option:             \
-        return read_string(in, t, &in->h.option, "\"" key "\" (" #option ") must be a string");
-        JOBQ__HEADER_STRINGS(READ_STRING)
-    default:
-        return skip_value(in, t);
-    }
-}
-
-/* Keeps the entry that begins at offset `start` of the map and has just been read. */
-static int keep_unknown(header_reader *in, size_t start)
-{
-    const size_t n = in->reader.at - start;
-
-    if (!in->unknown && (in->unknown = jobq__arena_alloc(in->arena, in->map.n - start)) == NULL)
-        return jobq__error_nomem();
-    memcpy(in->unknown + in->h.unknown.n, (const char *)in->map.p + start, n);
-    in->h.unknown = (jobq_slice){in->unknown, in->h.unknown.n + n};
-    in->h.unknown_count++;
-    return 0;
-}
-
-static int read_entry(header_reader *in)
+static void read_entry(header_reader *in)
 {
     const size_t start = in->reader.at;
-    jobq_token t;
-    field f;
-    int rc = next_token(in, &t);
+    const field f = read_key(in);
+    jobq__header *h = &in->h;
 
-    if (rc < 0)
-        return rc;
-    f = find_field(&t);
-    rc = next_token(in, &t);
-    rc = rc < 0 ? rc : read_field(in, f, &t);
-    return rc < 0 || f != F_COUNT ? rc : keep_unknown(in, start);
+    switch (f) {
+#define READ(key, option, member)                                                         \
+    case F_##option:                                                                      \
+        h->has_##option = true;                                                           \
+        h->member = read_number(in, "\"" key "\" (" #option ") must be an integer >= 0"); \
+        break;
+        JOBQ__HEADER_INTEGERS(READ)
+    case F_BACKOFF:
+    case F_EXPONENTIAL:
+        read_backoff(in, f == F_EXPONENTIAL);
+        break;
+    case F_RETRY_AT:
+    case F_RETRY_IN:
+        h->has_retry_until = true;
+        h->retry_until_relative = f == F_RETRY_IN;
+        h->retry_until_ms =
+            read_number(in, "\"r\", \"R\" (retry until) must be a number of ms >= 0");
+        break;
+    case F_EXPIRES_AT:
+    case F_EXPIRES_IN:
+        h->has_expires = true;
+        h->expires_relative = f == F_EXPIRES_IN;
+        h->expires_ms = read_number(in, "\"x\", \"X\" (expires) must be a number of ms >= 0");
+        break;
+    case F_DROP:
+        h->drop_expired = read_flag(in, "\"d\" (drop when expired) must be true or false");
+        break;
+    case F_UNTIL_STARTED:
+        h->until_started = read_flag(in, "\"s\" (key until started) must be true or false");
+        break;
+    case F_CONTEXT:
+        read_context(in);
+        break;
+    case F_FLOW:
+        read_flow(in);
+        break;
+#define READ_STRING(key, option)                                                   \
+    case F_##option:                                                               \
+        h->option = copy_string(in, "\"" key "\" (" #option ") must be a string"); \
+        break;
+        JOBQ__HEADER_STRINGS(READ_STRING)
+    default:
+        read_unknown(in, start);
+    }
 }
 
 static int read_map(header_reader *in)
 {
-    jobq_token t;
-    int rc;
+    size_t left;
 
     jobq_reader_open(&in->reader, JOBQ_FORMAT_MSGPACK, in->map.p, in->map.n);
-    rc = next_token(in, &t);
-    if (rc < 0)
-        return rc;
-    if (t.kind != JOBQ_MAP)
-        return malformed("its options are not a map");
-    for (size_t left = t.as.count; left > 0; left--) {
-        rc = read_entry(in);
-        if (rc < 0)
-            return rc;
-    }
-    return next_token(in, &t); /* rejects trailing bytes */
+    left = read_count(in, JOBQ_MAP, 0, SIZE_MAX, "its options are not a map");
+    for (; left > 0 && in->code == 0; left--)
+        read_entry(in);
+    next_token(in); /* rejects trailing bytes */
+    return in->code;
 }
 
 /* Reads the version and format. Returns 1 if a map follows, 0 if not, or an error code. */
@@ -493,6 +429,7 @@ int jobq__header_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out)
         in.map = (jobq_slice){p + PREFIX_SIZE, bytes.n - PREFIX_SIZE};
         in.arena = arena;
         in.unknown = NULL;
+        in.code = 0;
         jobq__reader_init(&in.reader);
         rc = read_map(&in);
         jobq__reader_fini(&in.reader);
