@@ -2,7 +2,7 @@
  *
  * The first pass over JSON. It counts the elements of each container, because list and map tokens
  * include their length. It also checks that brackets match and strings are terminated.
- * json_reader.c validates the values.
+ * json_reader.c validates the values and separators.
  */
 #include <string.h>
 
@@ -16,7 +16,7 @@ enum { BRACKETS_MAX = 3 * JOBQ_MAX_DEPTH + 2 };
 typedef struct {
     uint32_t bracket; /* index into the reader's counts */
     uint32_t commas;
-    bool has_value; /* a value was seen since the last comma */
+    bool has_value; /* the container is not empty */
     char closer;
 } bracket_frame;
 
@@ -53,20 +53,9 @@ static int close_bracket(jobq_reader *r, const bracket_frame *stack, int *depth,
 
     if (!top || top->closer != r->p[at])
         return jobq__json_malformed(r, at, "unmatched closing bracket");
-    if (top->commas > 0 && !top->has_value)
-        return jobq__json_malformed(r, at, "a value is missing after a ','");
     count = top->commas + top->has_value;
     memcpy(r->counts.p + top->bracket * sizeof(count), &count, sizeof(count));
     --*depth;
-    return 0;
-}
-
-static int count_comma(jobq_reader *r, bracket_frame *top, size_t at)
-{
-    if (!top->has_value)
-        return jobq__json_malformed(r, at, "a value is missing before a ','");
-    top->commas++;
-    top->has_value = false;
     return 0;
 }
 
@@ -79,7 +68,7 @@ static int count_one(jobq_reader *r, bracket_frame *stack, int *depth, size_t *a
     if (c == '}' || c == ']')
         return close_bracket(r, stack, depth, (*at)++);
     if (*depth > 0 && c == ',')
-        return count_comma(r, &stack[*depth - 1], (*at)++);
+        stack[*depth - 1].commas++;
     if (*depth > 0 && !jobq__json_is_space(c))
         stack[*depth - 1].has_value = true;
     if (c != '"') {
