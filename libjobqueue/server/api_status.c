@@ -21,15 +21,13 @@ static int get_info(jobq__request *request)
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-static void write_worker(jobq__json *json, const jobq_workers *workers, size_t i)
+static void write_worker(jobq__json *json, const jobq_worker_info *w)
 {
-    const jobq_running_job *job;
-
     jobq__json_open(json, NULL, '{');
-    jobq_workers_fields(workers, i, JOBQ__JSON_FIELDS(json));
-    jobq__json_limit(json, "memory", jobq_workers_number(workers, i, JOBQ_WORKERS_MEMORY_BYTES));
+    jobq_worker_fields(w, JOBQ__JSON_FIELDS(json));
+    jobq__json_limit(json, "memory", w->memory_bytes);
     jobq__json_open(json, "jobs", '[');
-    for (size_t k = 0; (job = jobq_workers_job(workers, i, k)) != NULL; k++) {
+    for (const jobq_running_job *job = w->jobs; job < w->jobs + w->job_count; job++) {
         jobq__json_open(json, NULL, '{');
         jobq__json_string(json, "id", job->id);
         jobq__json_string(json, "name", jobq_display_name(job->name));
@@ -60,7 +58,7 @@ static int list_workers(jobq__request *request)
     end = (size_t)listed + (size_t)limit;
     jobq__json_open(json, "workers", '[');
     for (size_t i = (size_t)listed; i < end && i < total; i++)
-        write_worker(json, workers, i);
+        write_worker(json, jobq_workers_get(workers, i));
     jobq__json_close(json, ']');
     jobq__json_int(json, "total", (int64_t)total);
     snprintf(next, sizeof(next), "%zu", end);

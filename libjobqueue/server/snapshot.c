@@ -76,9 +76,9 @@ void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *wo
     for (size_t i = 0; i < snapshot->count; i++)
         snapshot->queues[i]->workers = 0;
     for (size_t i = 0; i < jobq_workers_count(workers); i++)
-        for (size_t k = 0; jobq_workers_queue(workers, i, k); k++) {
+        for (size_t k = 0; jobq_workers_get(workers, i)->queues[k]; k++) {
             jobq__queue_sample *queue =
-                jobq__snapshot_find(snapshot, jobq_workers_queue(workers, i, k));
+                jobq__snapshot_find(snapshot, jobq_workers_get(workers, i)->queues[k]);
 
             if (queue)
                 queue->workers++;

@@ -43,13 +43,12 @@ static void test_manual_reservation_listed_as_worker(void **state)
     (void)state;
     assert_ok(jobq_queue_workers(queue, &w));
     assert_int_equal(jobq_workers_count(w), 1);
-    assert_non_null(jobq_workers_text(w, 0, JOBQ_WORKERS_ID));
-    assert_int_equal(jobq_workers_number(w, 0, JOBQ_WORKERS_RESERVED), 1);
-    assert_int_equal(jobq_workers_number(w, 0, JOBQ_WORKERS_LEASE_MS), 30000);
-    assert_null(jobq_workers_queue(w, 0, 0));
-    assert_null(jobq_workers_handler(w, 0, 0));
-    assert_null(jobq_workers_text(w, 1, JOBQ_WORKERS_ID)); /* past the end */
-    assert_int_equal(jobq_workers_number(w, 1, JOBQ_WORKERS_PID), 0);
+    assert_non_null(jobq_workers_get(w, 0)->id);
+    assert_int_equal(jobq_workers_get(w, 0)->reserved, 1);
+    assert_int_equal(jobq_workers_get(w, 0)->lease_ms, 30000);
+    assert_null(jobq_workers_get(w, 0)->queues[0]);
+    assert_null(jobq_workers_get(w, 0)->handlers[0]);
+    assert_null(jobq_workers_get(w, 1)); /* past the end */
     jobq_workers_free(w);
     jobq_job_free(job);
     jobq_queue_free(queue);

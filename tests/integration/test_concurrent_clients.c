@@ -553,7 +553,9 @@ static bool read_running_job(pool *p, char id[JOBQ_ID_SIZE])
     jobq_workers *workers;
 
     assert_ok(jobq_queue_workers(p->queue, &workers));
-    job = jobq_workers_job(workers, 0, 0);
+    job = jobq_workers_count(workers) && jobq_workers_get(workers, 0)->job_count
+              ? jobq_workers_get(workers, 0)->jobs
+              : NULL;
     snprintf(id, JOBQ_ID_SIZE, "%s", job ? job->id : "");
     if (job) {
         const int64_t age_ms = (int64_t)time(NULL) * 1000 - job->started_at_ms;
@@ -561,10 +563,10 @@ static bool read_running_job(pool *p, char id[JOBQ_ID_SIZE])
         assert_string_equal(job->name, "wait_for_gate");
         assert_string_equal(job->queue, "default");
         assert_true(age_ms > -5000 && age_ms < 120000);
-        assert_null(jobq_workers_job(workers, 0, 1));
-        assert_true(jobq_workers_number(workers, 0, JOBQ_WORKERS_MEMORY_BYTES) > 100000);
-        for (size_t k = 0; jobq_workers_handler(workers, 0, k); k++)
-            assert_null(strchr(jobq_workers_handler(workers, 0, k), '\t'));
+        assert_int_equal(jobq_workers_get(workers, 0)->job_count, 1);
+        assert_true(jobq_workers_get(workers, 0)->memory_bytes > 100000);
+        for (size_t k = 0; jobq_workers_get(workers, 0)->handlers[k]; k++)
+            assert_null(strchr(jobq_workers_get(workers, 0)->handlers[k], '\t'));
     }
     jobq_workers_free(workers);
     return id[0] != '\0';

@@ -55,7 +55,7 @@ static int64_t count_running_in_heartbeat(pool *p)
 
     assert_ok(jobq_queue_workers(p->queue, &list));
     if (jobq_workers_count(list) == 1)
-        n = jobq_workers_number(list, 0, JOBQ_WORKERS_RUNNING);
+        n = jobq_workers_get(list, 0)->running;
     jobq_workers_free(list);
     return n;
 }

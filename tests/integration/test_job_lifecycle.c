@@ -397,9 +397,9 @@ static void test_worker_name_is_logged_and_stored(void **state)
     wait_until(pool_output_contains(p, " (nightly\xc3\xa4) watching default (1 process)"));
     assert_ok(jobq_queue_workers(p->queue, &w));
     assert_int_equal(jobq_workers_count(w), 1);
-    assert_string_equal(jobq_workers_text(w, 0, JOBQ_WORKERS_LABEL), "nightly\xc3\xa4");
-    assert_null(strchr(jobq_workers_text(w, 0, JOBQ_WORKERS_HOST), ' '));
-    assert_int_equal(jobq_workers_number(w, 0, JOBQ_WORKERS_PID), p->pid);
+    assert_string_equal(jobq_workers_get(w, 0)->name, "nightly\xc3\xa4");
+    assert_null(strchr(jobq_workers_get(w, 0)->host, ' '));
+    assert_int_equal(jobq_workers_get(w, 0)->pid, p->pid);
     jobq_workers_free(w);
     pool_stop(p);
 }

@@ -18,8 +18,7 @@ static int64_t listed_size(pool *p)
     int64_t size;
 
     assert_ok(jobq_queue_workers(p->queue, &workers));
-    size =
-        jobq_workers_count(workers) ? jobq_workers_number(workers, 0, JOBQ_WORKERS_PROCESSES) : 0;
+    size = jobq_workers_count(workers) ? jobq_workers_get(workers, 0)->processes : 0;
     jobq_workers_free(workers);
     return size;
 }

@@ -187,7 +187,7 @@ static void check_lease(doctor *d)
     int64_t lease = n ? INT64_MAX : DEFAULT_LEASE_MS, worker_lease;
 
     for (size_t i = 0; i < n; i++) {
-        worker_lease = jobq_workers_number(d->workers, i, JOBQ_WORKERS_LEASE_MS);
+        worker_lease = jobq_workers_get(d->workers, i)->lease_ms;
         lease = worker_lease < lease ? worker_lease : lease;
     }
     if (d->slowest_us * MIN_ROUND_TRIPS / 1000 > lease)
@@ -211,15 +211,11 @@ static void check_lease(doctor *d)
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-static bool worker_has(const jobq_workers *workers, size_t i,
-                       const char *(*get)(const jobq_workers *, size_t, size_t), const char *wanted)
+static bool contains(const char *const *list, const char *wanted)
 {
-    const char *name;
-
-    for (size_t k = 0; (name = get(workers, i, k)) != NULL; k++)
-        if (strcmp(name, wanted) == 0)
-            return true;
-    return false;
+    while (*list && strcmp(*list, wanted) != 0)
+        list++;
+    return *list != NULL;
 }
 
 static bool has_handler(const jobq_workers *workers, const char *queue, const jobq_info *info)
@@ -229,8 +225,8 @@ static bool has_handler(const jobq_workers *workers, const char *queue, const jo
     snprintf(handler, sizeof(handler), "%s@%" PRId64, jobq_info_text(info, JOBQ_INFO_NAME, NULL),
              jobq_info_number(info, JOBQ_INFO_VERSION));
     for (size_t i = 0; i < jobq_workers_count(workers); i++)
-        if (worker_has(workers, i, jobq_workers_queue, queue) &&
-            worker_has(workers, i, jobq_workers_handler, handler))
+        if (contains(jobq_workers_get(workers, i)->queues, queue) &&
+            contains(jobq_workers_get(workers, i)->handlers, handler))
             return true;
     return false;
 }

@@ -430,33 +430,28 @@ void jobq_flow_member_fields(const jobq_flow_member *member, const jobq_field_vi
 
 /* ---- workers and findings -------------------------------------------------------------------- */
 
-static void emit_worker_list(const jobq_field_visitor *v, const char *name,
-                             const jobq_workers *workers, size_t i,
-                             const char *(*get)(const jobq_workers *, size_t, size_t))
+static void emit_worker_list(const jobq_field_visitor *v, const char *name, const char *const *list)
 {
-    const char *item;
-
     jobq__emit_marker(v, name, JOBQ_FIELD_LIST);
-    for (size_t k = 0; (item = get(workers, i, k)) != NULL; k++)
-        jobq__emit_string(v, NULL, item);
+    for (; *list; list++)
+        jobq__emit_string(v, NULL, *list);
     jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
 }
 
-void jobq_workers_fields(const jobq_workers *w, size_t i, const jobq_field_visitor *v)
+void jobq_worker_fields(const jobq_worker_info *w, const jobq_field_visitor *v)
 {
-    jobq__emit_string(v, "id", jobq_workers_text(w, i, JOBQ_WORKERS_ID));
-    jobq__emit_string(v, "host", jobq_workers_text(w, i, JOBQ_WORKERS_HOST));
-    jobq__emit_string(v, "name", jobq_workers_text(w, i, JOBQ_WORKERS_LABEL));
-    emit_worker_list(v, "queues", w, i, jobq_workers_queue);
-    emit_worker_list(v, "handlers", w, i, jobq_workers_handler);
-    jobq__emit_int(v, "pid", jobq_workers_number(w, i, JOBQ_WORKERS_PID));
-    jobq__emit_int(v, "processes", jobq_workers_number(w, i, JOBQ_WORKERS_PROCESSES));
-    jobq__emit_int(v, "running", jobq_workers_number(w, i, JOBQ_WORKERS_RUNNING));
-    jobq__emit_int(v, "reserved", jobq_workers_number(w, i, JOBQ_WORKERS_RESERVED));
-    jobq__emit_time(v, "started_at", jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS));
-    jobq__emit_time(v, "lease_expires_at",
-                    jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_EXPIRES_AT_MS));
-    emit_seconds(v, "lease", jobq_workers_number(w, i, JOBQ_WORKERS_LEASE_MS));
+    jobq__emit_string(v, "id", w->id);
+    jobq__emit_string(v, "host", w->host);
+    jobq__emit_string(v, "name", w->name);
+    emit_worker_list(v, "queues", w->queues);
+    emit_worker_list(v, "handlers", w->handlers);
+    jobq__emit_int(v, "pid", w->pid);
+    jobq__emit_int(v, "processes", w->processes);
+    jobq__emit_int(v, "running", w->running);
+    jobq__emit_int(v, "reserved", w->reserved);
+    jobq__emit_time(v, "started_at", w->started_at_ms);
+    jobq__emit_time(v, "lease_expires_at", w->lease_expires_at_ms);
+    emit_seconds(v, "lease", w->lease_ms);
 }
 
 const char *jobq_finding_severity_name(jobq_finding_severity severity)

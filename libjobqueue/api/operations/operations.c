@@ -150,7 +150,7 @@ static int list_workers(call *c)
 
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
         begin_map(c);
-        jobq_workers_fields(workers, i, c->out);
+        jobq_worker_fields(jobq_workers_get(workers, i), c->out);
         end_map(c);
     }
     jobq_workers_free(workers);

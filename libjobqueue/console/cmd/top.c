@@ -142,8 +142,6 @@ static bool draw_queues(top_view *t, const jobq__pauses *pauses, size_t rows)
 
 static bool draw_workers(top_view *t, size_t rows)
 {
-    static const jobq_workers_number_field numbers[] = {
-        JOBQ_WORKERS_PROCESSES, JOBQ_WORKERS_RUNNING, JOBQ_WORKERS_RESERVED};
     jobq_workers *w;
     jobq__table table;
 
@@ -154,13 +152,13 @@ static bool draw_workers(top_view *t, size_t rows)
     jobq__table_begin(&table, t->cli, ">PROCESSES", ">RUNNING", ">RESERVED", "STARTED", "WORKER",
                       (char *)NULL);
     for (size_t i = 0; i < jobq_workers_count(w) && i < rows; i++) {
-        const char *id = jobq_workers_text(w, i, JOBQ_WORKERS_ID);
-        const int64_t started_ms = jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS);
+        const jobq_worker_info *worker = jobq_workers_get(w, i);
 
-        for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(numbers); k++)
-            jobq__table_add_int(&table, jobq_workers_number(w, i, numbers[k]));
-        jobq__table_add(&table, jobq__cli_time(t->cli, started_ms));
-        jobq__table_add(&table, jobq__cli_sanitize(t->cli, id ? id : "-"));
+        jobq__table_add_int(&table, worker->processes);
+        jobq__table_add_int(&table, worker->running);
+        jobq__table_add_int(&table, worker->reserved);
+        jobq__table_add(&table, jobq__cli_time(t->cli, worker->started_at_ms));
+        jobq__table_add(&table, jobq__cli_sanitize(t->cli, worker->id));
     }
     putchar('\n');
     jobq__table_end(&table);

@@ -4,7 +4,6 @@
  * title that starts with '>' is aligned to the right.
  */
 
-#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "console/cmd/pauses.h"
@@ -14,26 +13,15 @@
 #include "core/workers.h"
 #include "payload/json_writer.h"
 
-typedef const char *(*item_getter)(const jobq_workers *workers, size_t i, size_t k);
-
-static void put_paused(jobq__json *j, const jobq_workers *workers, size_t i,
-                       const jobq__pauses *pauses)
-{
-    const char *queue;
-
-    jobq__json_open(j, "paused", '[');
-    for (size_t k = 0; (queue = jobq_workers_queue(workers, i, k)) != NULL; k++)
-        if (jobq__pauses_is_paused(pauses, queue))
-            jobq__json_string(j, NULL, queue);
-    jobq__json_close(j, ']');
-}
-
-static void put_worker(jobq__json *j, const jobq_workers *workers, size_t i,
-                       const jobq__pauses *pauses)
+static void put_worker(jobq__json *j, const jobq_worker_info *worker, const jobq__pauses *pauses)
 {
     jobq__json_open(j, NULL, '{');
-    jobq_workers_fields(workers, i, JOBQ__JSON_FIELDS(j));
-    put_paused(j, workers, i, pauses);
+    jobq_worker_fields(worker, JOBQ__JSON_FIELDS(j));
+    jobq__json_open(j, "paused", '[');
+    for (const char *const *queue = worker->queues; *queue; queue++)
+        if (jobq__pauses_is_paused(pauses, *queue))
+            jobq__json_string(j, NULL, *queue);
+    jobq__json_close(j, ']');
     jobq__json_close(j, '}');
 }
 
@@ -43,20 +31,19 @@ static void print_workers_json(const jobq_workers *workers, const jobq__pauses *
 
     jobq__json_open(&j, "workers", '[');
     for (size_t i = 0; i < jobq_workers_count(workers); i++)
-        put_worker(&j, workers, i, pauses);
+        put_worker(&j, jobq_workers_get(workers, i), pauses);
     jobq__json_close(&j, ']');
     jobq__json_close(&j, '}');
 }
 
 /* Formats a list such as "high, default (paused)", or "-" if it is empty. `pauses` is NULL if the
  * items are not queues. */
-static const char *format_list(jobq__cli *cli, const jobq_workers *workers, size_t i,
-                               item_getter get_item, const jobq__pauses *pauses)
+static const char *format_list(jobq__cli *cli, const char *const *items, const jobq__pauses *pauses)
 {
     jobq__buf list = {0};
     const char *item, *joined;
 
-    for (size_t k = 0; (item = get_item(workers, i, k)) != NULL; k++)
+    for (size_t k = 0; (item = items[k]) != NULL; k++)
         jobq__buf_addf(&list, "%s%s%s", k ? ", " : "", jobq__cli_sanitize(cli, item),
                        pauses && jobq__pauses_is_paused(pauses, item) ? " (paused)" : "");
     joined = jobq__cli_format(cli, "%s", list.n ? jobq__buf_text(&list) : "-");
@@ -64,43 +51,27 @@ static const char *format_list(jobq__cli *cli, const jobq_workers *workers, size
     return joined;
 }
 
-static const char *format_field(jobq__cli *cli, const jobq_workers *workers, size_t i,
-                                jobq_workers_text_field field)
-{
-    const char *value = jobq_workers_text(workers, i, field);
-
-    return value && *value ? jobq__cli_sanitize(cli, value) : "-";
-}
-
-/* "host", or "host (name)" */
-static const char *format_host(jobq__cli *cli, const jobq_workers *workers, size_t i)
-{
-    const char *host = format_field(cli, workers, i, JOBQ_WORKERS_HOST);
-
-    return jobq_workers_text(workers, i, JOBQ_WORKERS_LABEL)
-               ? jobq__cli_format(cli, "%s (%s)", host,
-                                  format_field(cli, workers, i, JOBQ_WORKERS_LABEL))
-               : host;
-}
-
 static void print_workers(jobq__cli *cli, const jobq_workers *workers, const jobq__pauses *pauses)
 {
-    static const jobq_workers_number_field numbers[] = {
-        JOBQ_WORKERS_PROCESSES, JOBQ_WORKERS_RUNNING, JOBQ_WORKERS_RESERVED};
     jobq__table t;
 
     jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", ">RESERVED",
                       "STARTED", "QUEUES", "HANDLERS", (char *)NULL);
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
-        jobq__table_add(&t, format_field(cli, workers, i, JOBQ_WORKERS_ID));
-        jobq__table_add(&t, format_host(cli, workers, i));
-        jobq__table_add_int(&t, jobq_workers_number(workers, i, JOBQ_WORKERS_PID));
-        for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(numbers); k++)
-            jobq__table_add_int(&t, jobq_workers_number(workers, i, numbers[k]));
-        jobq__table_add(
-            &t, jobq__cli_time(cli, jobq_workers_number(workers, i, JOBQ_WORKERS_STARTED_AT_MS)));
-        jobq__table_add(&t, format_list(cli, workers, i, jobq_workers_queue, pauses));
-        jobq__table_add(&t, format_list(cli, workers, i, jobq_workers_handler, NULL));
+        const jobq_worker_info *w = jobq_workers_get(workers, i);
+        const char *host = w->host && *w->host ? w->host : "-";
+
+        if (w->name)
+            host = jobq__cli_format(cli, "%s (%s)", host, w->name);
+        jobq__table_add(&t, jobq__cli_sanitize(cli, w->id));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, host));
+        jobq__table_add_int(&t, w->pid);
+        jobq__table_add_int(&t, w->processes);
+        jobq__table_add_int(&t, w->running);
+        jobq__table_add_int(&t, w->reserved);
+        jobq__table_add(&t, jobq__cli_time(cli, w->started_at_ms));
+        jobq__table_add(&t, format_list(cli, w->queues, pauses));
+        jobq__table_add(&t, format_list(cli, w->handlers, NULL));
     }
     jobq__table_end(&t);
 }

@@ -325,24 +325,6 @@ JOBQ_API int jobq_queue_backlogs(jobq_queue *queue, const char *name, int64_t fi
 /* A snapshot of the store's live workers. It owns the strings that its accessors return. */
 typedef struct jobq_workers jobq_workers;
 
-typedef enum {
-    JOBQ_WORKERS_ID,
-    JOBQ_WORKERS_HOST,
-    JOBQ_WORKERS_LABEL /* the worker option `name`, or NULL */
-} jobq_workers_text_field;
-typedef enum {
-    JOBQ_WORKERS_PID,
-    JOBQ_WORKERS_PROCESSES, /* children that run handlers, 0 = inline */
-    JOBQ_WORKERS_STARTED_AT_MS,
-    JOBQ_WORKERS_LEASE_EXPIRES_AT_MS, /* when the lease expires unless it is renewed */
-    JOBQ_WORKERS_LEASE_MS,
-    JOBQ_WORKERS_RUNNING,  /* jobs recorded as running, which count as crashed if the worker dies */
-    JOBQ_WORKERS_RESERVED, /* reserved jobs, including running ones */
-    /* Resident memory of the worker and its children at the last heartbeat; 0 = unknown. Memory
-     * that they share is counted once for each process. */
-    JOBQ_WORKERS_MEMORY_BYTES
-} jobq_workers_number_field;
-
 /* A job that a worker was running at its last heartbeat. */
 typedef struct {
     const char *id, *name, *queue;
@@ -351,24 +333,33 @@ typedef struct {
 /* A worker reports at most this many running jobs. */
 #define JOBQ_MAX_RUNNING_JOBS 32
 
+/* A live worker. Callers of jobq_queue_reserve are listed with an id but no other description. */
+typedef struct {
+    const char *id, *host;
+    const char *name;            /* the worker option `name`, or NULL */
+    const char *const *queues;   /* ends with NULL */
+    const char *const *handlers; /* such as "mail.send@1"; ends with NULL */
+    int64_t pid;
+    int64_t processes; /* children that run handlers, 0 = inline */
+    int64_t started_at_ms, lease_ms;
+    int64_t lease_expires_at_ms; /* when the lease expires unless it is renewed */
+    int64_t running;  /* jobs recorded as running, which count as crashed if the worker dies */
+    int64_t reserved; /* reserved jobs, including running ones */
+    /* Resident memory of the worker and its children at the last heartbeat; 0 = unknown. Memory
+     * that they share is counted once for each process. */
+    int64_t memory_bytes;
+    /* A worker sends three heartbeats per lease period, so these may have ended since. */
+    const jobq_running_job *jobs;
+    size_t job_count;
+} jobq_worker_info;
+
 /* Lists the live workers. Free *workers_out with jobq_workers_free. Returns 0 or an error code.
  * @since 0.1 */
 JOBQ_API int jobq_queue_workers(jobq_queue *queue, jobq_workers **workers_out);
 /* Returns the number of workers in the snapshot, or 0 if `workers` is NULL. */
 JOBQ_API size_t jobq_workers_count(const jobq_workers *workers);
-/* These accessors return a field of the i-th worker, or NULL or 0 if `i` is out of range. Callers
- * of jobq_queue_reserve are listed with an id but no other description. */
-JOBQ_API const char *jobq_workers_text(const jobq_workers *workers, size_t i,
-                                       jobq_workers_text_field which);
-JOBQ_API int64_t jobq_workers_number(const jobq_workers *workers, size_t i,
-                                     jobq_workers_number_field which);
-/* These accessors return the i-th worker's k-th queue and k-th handler ("mail.send@1"), or NULL if
- * an index is out of range. */
-JOBQ_API const char *jobq_workers_queue(const jobq_workers *workers, size_t i, size_t k);
-JOBQ_API const char *jobq_workers_handler(const jobq_workers *workers, size_t i, size_t k);
-/* Returns the i-th worker's k-th running job (borrowed), or NULL if an index is out of range. A
- * worker sends three heartbeats per lease period, so the job may have ended since. @since 0.1 */
-JOBQ_API const jobq_running_job *jobq_workers_job(const jobq_workers *workers, size_t i, size_t k);
+/* Returns the i-th worker (borrowed), or NULL if `i` is out of range. @since 0.1 */
+JOBQ_API const jobq_worker_info *jobq_workers_get(const jobq_workers *workers, size_t i);
 JOBQ_API void jobq_workers_free(jobq_workers *workers);
 
 /* ---- doctor ---------------------------------------------------------------------------------- */

@@ -85,9 +85,8 @@ JOBQ_API void jobq_stats_fields(const char *name, size_t n, const int64_t *value
 JOBQ_API void jobq_metrics_fields(const jobq_metrics *list, size_t count,
                                   const jobq_field_visitor *visitor);
 
-/* Visits the fields of the i-th worker. @since 0.1 */
-JOBQ_API void jobq_workers_fields(const jobq_workers *workers, size_t i,
-                                  const jobq_field_visitor *visitor);
+/* Visits the fields of a worker. @since 0.1 */
+JOBQ_API void jobq_worker_fields(const jobq_worker_info *worker, const jobq_field_visitor *visitor);
 
 /* Visits the fields of a finding. `severity` is the severity's name. @since 0.1 */
 JOBQ_API void jobq_finding_fields(const jobq_finding *finding, const jobq_field_visitor *visitor);
