@@ -88,8 +88,7 @@ static zend_result set_guard(jobq_message *m, zval *value)
     if (!guard) {
         return FAILURE;
     }
-    int rc =
-        jobq_message_set_encoded_guard(m, JOBQ_FORMAT_MSGPACK, ZSTR_VAL(guard), ZSTR_LEN(guard));
+    int rc = jobq_message_set_guard(m, JOBQ_FORMAT_MSGPACK, ZSTR_VAL(guard), ZSTR_LEN(guard));
     zend_string_release(guard);
     return php_jobq_check(rc);
 }

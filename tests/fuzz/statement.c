@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Fuzzes statement validation, copying and placeholder rewriting. The first byte selects the number
+ * Fuzzes statement validation and placeholder rewriting. The first byte selects the number
  * of parameters.
  *
  * A statement is a Lua script with parameters, which the application gives the store to execute.
@@ -46,7 +46,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     jobq_param params[MAX_PARAMS];
     jobq__arena arena = {0};
-    jobq_statement s = {.params = params}, copy;
+    jobq_statement s = {.params = params};
     int rc;
 
     if (size < 1)
@@ -56,12 +56,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     make_params(params, s.param_count, data + 1, size - 1);
     rc = jobq__statement_check("guard", &s);
     require(rc == 0 || jobq_error_code(jobq_error_last()) == rc);
-    if (rc == 0) {
-        require(jobq__statement_copy(&arena, &s, &copy) == 0);
-        require(copy.text.n == s.text.n && !memcmp(copy.text.p, s.text.p, s.text.n));
-        require(copy.param_count == s.param_count && copy.params != s.params);
-        check_adapt(&arena, &copy);
-    }
+    if (rc == 0)
+        check_adapt(&arena, &s);
     jobq__arena_free(&arena);
     return 0;
 }

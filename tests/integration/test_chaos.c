@@ -201,9 +201,9 @@ static void push_plain_jobs(fixture *f, int n)
 
 static void set_guard(fixture *f, jobq_message *m)
 {
-    const jobq_statement guard = {{random_below(f, 2) ? "return 1" : "return 0", 8}, NULL, 0};
+    const char *guard = random_below(f, 2) ? "\"return 1\"" : "\"return 0\"";
 
-    assert_ok(jobq_message_set_guard(m, &guard));
+    assert_ok(jobq_message_set_guard(m, JOBQ_FORMAT_JSON, guard, strlen(guard)));
 }
 
 /* Builds a job that has a unique key or is tracked, and writes its id to `id`. The test chooses the

@@ -36,11 +36,10 @@ static void wait_for_more(const pool *p, const char *prefix, int n)
 
 static void push_guarded(pool *p, int client_index)
 {
-    const jobq_statement guard =
-        make_statement("return redis.call('GET', KEYS[1] .. ':gate') == '1'");
+    const char *guard = "\"return redis.call('GET', KEYS[1] .. ':gate') == '1'\"";
     jobq_message *m = pool_message("noop", client_index, NULL);
 
-    abort_on_error(jobq_message_set_guard(m, &guard));
+    abort_on_error(jobq_message_set_guard(m, JOBQ_FORMAT_JSON, guard, strlen(guard)));
     while (!clients_should_stop(p)) {
         const int rc = jobq_queue_push(p->queue, m);
 

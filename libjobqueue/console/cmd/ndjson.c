@@ -103,7 +103,7 @@ static int read_guard(line_parser *parser, const jobq_token *value)
     int rc = writer ? jobq__reader_copy(&parser->reader, value, writer) : JOBQ_ENOMEM;
 
     if (rc == 0 && value->kind != JOBQ_NIL && (rc = jobq_writer_finish(writer, &encoded, &n)) == 0)
-        rc = jobq_message_set_encoded_guard(parser->m, JOBQ_FORMAT_MSGPACK, encoded, n);
+        rc = jobq_message_set_guard(parser->m, JOBQ_FORMAT_MSGPACK, encoded, n);
     jobq_writer_free(writer);
     return rc;
 }

@@ -180,22 +180,7 @@ jobq_conf *jobq_message_options(jobq_message *m)
     return m->options;
 }
 
-int jobq_message_set_guard(jobq_message *m, const jobq_statement *guard)
-{
-    int rc;
-
-    jobq__error_clear();
-    m->has_guard = false;
-    jobq__arena_reset(&m->guard_arena);
-    if (!guard)
-        return 0;
-    rc = jobq__statement_check("guard", guard);
-    rc = rc < 0 ? rc : jobq__statement_copy(&m->guard_arena, guard, &m->guard);
-    m->has_guard = rc == 0;
-    return rc;
-}
-
-int jobq_message_set_encoded_guard(jobq_message *m, int format, const void *p, size_t n)
+int jobq_message_set_guard(jobq_message *m, int format, const void *p, size_t n)
 {
     int rc;
 

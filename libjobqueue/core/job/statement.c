@@ -37,26 +37,6 @@ int jobq__statement_check(const char *subject, const jobq_statement *statement)
     return 0;
 }
 
-int jobq__statement_copy(jobq__arena *arena, const jobq_statement *from, jobq_statement *to)
-{
-    jobq_param *params = jobq__arena_alloc(arena, (from->param_count + 1) * sizeof(*params));
-
-    *to = *from;
-    to->params = params;
-    to->text = jobq__arena_slice(arena, from->text.p, from->text.n);
-    if (!params || !to->text.p)
-        return jobq__error_nomem();
-    for (size_t i = 0; i < from->param_count; i++) {
-        params[i] = from->params[i];
-        if (params[i].type < JOBQ_PARAM_TEXT)
-            continue;
-        params[i].bytes = jobq__arena_slice(arena, params[i].bytes.p, params[i].bytes.n);
-        if (!params[i].bytes.p)
-            return jobq__error_nomem();
-    }
-    return 0;
-}
-
 /* Returns JOBQ_EINVAL without a message for a container, a timestamp or an integer above
  * INT64_MAX. */
 static int read_param(jobq__arena *arena, const jobq_token *token, jobq_param *out)

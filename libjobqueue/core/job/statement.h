@@ -12,9 +12,7 @@
 
 /* Returns 0 or JOBQ_EINVAL. `subject` names the option or function in the error message. */
 int jobq__statement_check(const char *subject, const jobq_statement *statement);
-/* Makes a deep copy in the arena. Returns 0 or JOBQ_ENOMEM. */
-int jobq__statement_copy(jobq__arena *arena, const jobq_statement *from, jobq_statement *to);
-/* Decodes the form that jobq_message_set_encoded_guard describes into the arena. */
+/* Decodes the form that jobq_message_set_guard describes into the arena. */
 int jobq__statement_decode(jobq__arena *arena, const char *subject, int format, jobq_slice encoded,
                            jobq_statement *out);
 /* Returns 0 for a JOBQ_PLACEHOLDER_* value, or JOBQ_EINVAL. */

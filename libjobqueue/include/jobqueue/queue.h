@@ -70,13 +70,14 @@ JOBQ_API int jobq_message_add_context(jobq_message *m, const char *key, size_t k
 /* Returns the message's push options (borrowed). Change them with jobq_conf_set. */
 JOBQ_API jobq_conf *jobq_message_options(jobq_message *m);
 
-/* Sets a Lua script that Redis evaluates atomically with the push. `guard` is copied; NULL removes
- * it. The guard passes unless it returns nil, false or 0.
+/* Sets a Lua script that Redis evaluates atomically with the push. It is encoded like a payload in
+ * `format` (JOBQ_FORMAT_*), as a script, [script] or [script, [parameter, ...]], and is copied.
+ * The guard passes unless it returns nil, false or 0.
  *
  * If the guard does not pass, the push stores nothing and fails with JOBQ_EGUARD. On other stores,
- * the push fails with JOBQ_EUNSUPPORTED. Returns 0, JOBQ_EINVAL or JOBQ_ENOMEM.
+ * the push fails with JOBQ_EUNSUPPORTED. Returns 0, JOBQ_EINVAL, JOBQ_EPAYLOAD or JOBQ_ENOMEM.
  * @since 0.1 */
-JOBQ_API int jobq_message_set_guard(jobq_message *m, const jobq_statement *guard);
+JOBQ_API int jobq_message_set_guard(jobq_message *m, int format, const void *p, size_t n);
 
 /* These accessors describe the last push. The id is NULL before a push. If the push found an
  * existing job instead of storing a new one, it is that job's id. The result is a return value of

@@ -322,17 +322,16 @@ static void deduplicates_idempotent_push(void **state)
 static void guard_needs_redis(void **state)
 {
     jobq_queue *queue = *state;
-    jobq_statement guard = {{"return 1", 8}, NULL, 0};
+    const char *guard = "\"return 1\"";
     jobq_message *m = make_message(1, NULL);
 
-    assert_ok(jobq_message_set_guard(m, &guard));
+    assert_ok(jobq_message_set_guard(m, JOBQ_FORMAT_JSON, guard, strlen(guard)));
     assert_code(jobq_queue_push(queue, m), JOBQ_EUNSUPPORTED);
     assert_error_contains("does not support guards, which are Redis scripts; check the condition");
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
-    guard.text.n = 0;
-    assert_code(jobq_message_set_guard(m, &guard), JOBQ_EINVAL);
+    guard = "\"\"";
+    assert_code(jobq_message_set_guard(m, JOBQ_FORMAT_JSON, guard, strlen(guard)), JOBQ_EINVAL);
     assert_error_contains("guard: a statement must have 1 to 65536 bytes");
-    assert_ok(jobq_message_set_guard(m, NULL));
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0);
     jobq_message_free(m);
 }

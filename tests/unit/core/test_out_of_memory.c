@@ -99,10 +99,10 @@ static int64_t reserve_and_fail(fixture *f)
 /* A guard is a condition that the store checks atomically with a push. */
 static int64_t set_guard(fixture *f)
 {
-    const jobq_param params[] = {{.type = JOBQ_PARAM_TEXT, .bytes = {"x", 1}}};
-    const jobq_statement guard = {{"return 1", 8}, params, 1};
+    const char *guard = "[\"return 1\", [\"x\"]]";
     jobq_message *m = jobq_message_new();
-    const int rc = m ? jobq_message_set_guard(m, &guard) : JOBQ_ENOMEM;
+    const int rc =
+        m ? jobq_message_set_guard(m, JOBQ_FORMAT_JSON, guard, strlen(guard)) : JOBQ_ENOMEM;
 
     (void)f;
     jobq_message_free(m);

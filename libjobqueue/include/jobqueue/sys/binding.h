@@ -99,10 +99,8 @@ JOBQ_API jobq_info *jobq_flow_next_stored(jobq_flow *flow);
 
 /* ---- Redis scripts --------------------------------------------------------------------------- */
 
-/* Like jobq_message_set_guard and jobq_job_execute_fenced, for a statement that is encoded like a
- * payload in `format` (JOBQ_FORMAT_*): a script, [script] or [script, [parameter, ...]]. They fail
- * with JOBQ_EINVAL if it has another shape. @since 0.1 */
-JOBQ_API int jobq_message_set_encoded_guard(jobq_message *m, int format, const void *p, size_t n);
+/* Like jobq_job_execute_fenced, for a statement that is encoded as for jobq_message_set_guard.
+ * @since 0.1 */
 JOBQ_API int jobq_job_execute_encoded(jobq_job *job, int format, const void *p, size_t n,
                                       jobq_param *value_out);
 

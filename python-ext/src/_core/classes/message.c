@@ -68,8 +68,8 @@ static bool set_guard(core_state *state, jobq_message *message, PyObject *value)
     }
     PyObject *guard = core_encode_bytes(state, value, "guard");
     const int rc =
-        guard ? jobq_message_set_encoded_guard(message, JOBQ_FORMAT_MSGPACK,
-                                               PyBytes_AsString(guard), (size_t)PyBytes_Size(guard))
+        guard ? jobq_message_set_guard(message, JOBQ_FORMAT_MSGPACK, PyBytes_AsString(guard),
+                                       (size_t)PyBytes_Size(guard))
               : 0;
     Py_XDECREF(guard);
     return core_check(state, rc);
