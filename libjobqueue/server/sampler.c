@@ -16,6 +16,7 @@
 #include <jobqueue/error.h>
 #include <jobqueue/flow.h>
 #include <jobqueue/schedule.h>
+#include <jobqueue/sys/binding.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,7 +93,7 @@ static bool check_store(jobq__sampler *sampler)
 {
     jobq__snapshot *snapshot = &sampler->snapshot;
     const int64_t start_ms = read_clock_ms(CLOCK_MONOTONIC);
-    const bool is_up = jobq_queue_generation(sampler->queue) >= 0;
+    const bool is_up = jobq_queue_restart_mark(sampler->queue).generation >= 0;
     const int64_t elapsed_ms = read_clock_ms(CLOCK_MONOTONIC) - start_ms;
 
     pthread_mutex_lock(&sampler->lock);

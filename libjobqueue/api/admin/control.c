@@ -104,15 +104,6 @@ jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue)
     return (jobq_restart_mark){c.generation, c.control_version};
 }
 
-int64_t jobq_queue_generation(jobq_queue *queue)
-{
-    jobq_control c = {.action = JOBQ_CONTROL_READ};
-    int rc;
-
-    rc = send_control(queue, &c);
-    return rc < 0 ? rc : c.generation;
-}
-
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
 static int fail_not_found(const char *id, size_t n)

@@ -5,6 +5,7 @@
  */
 #include <jobqueue/control.h>
 #include <jobqueue/steps.h>
+#include <jobqueue/sys/binding.h>
 #include <string.h>
 
 #include "api/admin/unknown_queues.h"
@@ -166,7 +167,7 @@ int jobq__cmd_restart(jobq__cli *cli)
     rc = cli->parsed.queues.count ? 0 : restart_selected(cli, NULL);
     for (size_t i = 0; i < cli->parsed.queues.count && rc >= 0; i++)
         rc = restart_selected(cli, cli->parsed.queues.items[i]);
-    if (rc < 0 || (generation = jobq_queue_generation(cli->queue)) < 0)
+    if (rc < 0 || (generation = jobq_queue_restart_mark(cli->queue).generation) < 0)
         return jobq__cli_fail(cli);
     if (jobq__cli_prints_json(cli)) {
         jobq__json j = jobq__json_begin(stdout);

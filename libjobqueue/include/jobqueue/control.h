@@ -36,9 +36,6 @@ JOBQ_API int jobq_queue_restart_workers(jobq_queue *queue);
  * whose option `name` is `worker_name`. NULL matches any queue or name. @since 0.1 */
 JOBQ_API int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_t queue_n,
                                          const char *worker_name, size_t worker_n);
-/* Returns the generation: how often all workers were asked to restart, or an error code.
- * @since 0.1 */
-JOBQ_API int64_t jobq_queue_generation(jobq_queue *queue);
 
 enum { JOBQ_CANCELLED = 0, JOBQ_CANCEL_PENDING = 1 };
 /* Cancels the job `id`. With `hard`, a running handler is interrupted and then killed, as after a
