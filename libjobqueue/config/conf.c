@@ -8,6 +8,7 @@
  */
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
+#include <math.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -289,32 +290,26 @@ int jobq_conf_set(jobq_conf *conf, const char *name, const char *value, size_t n
     return finish_set(conf, o, jobq__option_parse(o, &conf->s, &conf->strings, value, n), value, n);
 }
 
-static int set_number(jobq_conf *conf, const char *name, double value, const char *printable)
+/* Numbers are parsed as text, in which a Unix time starts with "@". */
+int jobq_conf_set_double(jobq_conf *conf, const char *name, double value)
 {
     const jobq__option *o = find_option(conf, name);
+    char text[40];
 
     if (!o)
         return jobq__error_code();
-    if (o->type == JOBQ__TYPE_BOOL)
-        return jobq_conf_set(conf, name, printable, strlen(printable));
-    return finish_set(conf, o, jobq__option_set_number(o, &conf->s, value), printable,
-                      strlen(printable));
+    if (fabs(value) < 1e15 && value == floor(value) && o->type != JOBQ__TYPE_TIME) /* faster */
+        snprintf(text, sizeof(text), "%lld", (long long)value);
+    else
+        jobq__format(text, sizeof(text), "%s%.15g", o->type == JOBQ__TYPE_TIME ? "@" : "", value);
+    if (o->type != JOBQ__TYPE_BOOL && !(jobq__type_info[o->type].kinds & 1 << JOBQ_INT))
+        return fail_invalid_value(conf, o, text, strlen(text));
+    return jobq_conf_set(conf, name, text, strlen(text));
 }
 
 int jobq_conf_set_int(jobq_conf *conf, const char *name, int64_t value)
 {
-    char printable[32];
-
-    snprintf(printable, sizeof(printable), "%lld", (long long)value);
-    return set_number(conf, name, (double)value, printable);
-}
-
-int jobq_conf_set_double(jobq_conf *conf, const char *name, double value)
-{
-    char printable[40];
-
-    jobq__str_put_double(printable, /* digits */ 15, value);
-    return set_number(conf, name, value, printable);
+    return jobq_conf_set_double(conf, name, (double)value);
 }
 
 int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value)

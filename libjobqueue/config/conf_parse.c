@@ -41,56 +41,6 @@ static int64_t to_ms(double seconds)
     return ms == 0 && seconds > 0 ? 1 : ms;
 }
 
-static int set_integer(const target *t, double value)
-{
-    if (!in_range(t->o, value) || value != floor(value))
-        return JOBQ_EINVAL;
-    *(int64_t *)t->field = (int64_t)value;
-    return 0;
-}
-
-static int set_seconds(const target *t, double value)
-{
-    if (!in_range(t->o, value))
-        return JOBQ_EINVAL;
-    *(int64_t *)t->field = to_ms(value);
-    return 0;
-}
-
-static int set_double(const target *t, double value)
-{
-    if (!in_range(t->o, value))
-        return JOBQ_EINVAL;
-    *(double *)t->field = value;
-    return 0;
-}
-
-static int set_relative_deadline(const target *t, double value)
-{
-    if (!(value > 0 && value <= JOBQ__TEN_YEARS_S))
-        return JOBQ_EINVAL;
-    *(jobq__deadline_option *)t->field =
-        (jobq__deadline_option){.set = true, .relative = true, .ms = to_ms(value)};
-    return 0;
-}
-
-/* 0 means "not set", so times up to the epoch are stored as 1 ms, which is also in the past. */
-static int set_unix_time(const target *t, double value)
-{
-    if (!(fabs(value) <= (double)max_timestamp))
-        return JOBQ_EINVAL;
-    *(int64_t *)t->field = value <= 0 ? 1 : to_ms(value);
-    return 0;
-}
-
-static int set_fixed_backoff(const target *t, double value)
-{
-    if (!(value >= 0 && value <= JOBQ__TEN_YEARS_S))
-        return JOBQ_EINVAL;
-    *(jobq__backoff *)t->field = (jobq__backoff){.count = 1, .list_ms = {to_ms(value)}};
-    return 0;
-}
-
 /* ---- strings --------------------------------------------------------------------------------- */
 
 static int find_keyword(const char *const *keywords, const char *p, size_t n)
@@ -125,16 +75,23 @@ static int read_int(const target *t, const char *p, size_t n)
         *(int64_t *)t->field = -1; /* the keyword, such as "auto" */
         return 0;
     }
-    return jobq__str_int(p, n, &value) ? set_integer(t, (double)value) : JOBQ_EINVAL;
+    if (!jobq__str_int(p, n, &value) || !in_range(t->o, (double)value))
+        return JOBQ_EINVAL;
+    *(int64_t *)t->field = value;
+    return 0;
 }
 
 static int read_number(const target *t, const char *p, size_t n)
 {
     double value;
 
-    if (!jobq__str_double(p, n, &value))
+    if (!jobq__str_double(p, n, &value) || !in_range(t->o, value))
         return JOBQ_EINVAL;
-    return t->o->type == JOBQ__TYPE_SECONDS ? set_seconds(t, value) : set_double(t, value);
+    if (t->o->type == JOBQ__TYPE_SECONDS)
+        *(int64_t *)t->field = to_ms(value);
+    else
+        *(double *)t->field = value;
+    return 0;
 }
 
 /* Each string is prefixed with its capacity, so that setting an option again can reuse the arena's
@@ -327,6 +284,7 @@ static bool parse_time(const char *p, size_t n, int64_t *ms_out)
     return true;
 }
 
+/* 0 means "not set", so times up to the epoch are stored as 1 ms, which is also in the past. */
 static int read_time(const target *t, const char *p, size_t n)
 {
     int64_t ms;
@@ -339,15 +297,15 @@ static int read_time(const target *t, const char *p, size_t n)
 
 static int read_deadline(const target *t, const char *p, size_t n)
 {
-    int64_t ms;
+    int64_t ms = 0;
     double seconds;
+    const bool relative = jobq__str_double(p, n, &seconds);
 
-    if (jobq__str_double(p, n, &seconds))
-        return set_relative_deadline(t, seconds);
-    if (!parse_time(p, n, &ms))
+    if (relative ? seconds <= 0 || seconds > JOBQ__TEN_YEARS_S : !parse_time(p, n, &ms))
         return JOBQ_EINVAL;
+    ms = relative ? to_ms(seconds) : ms;
     *(jobq__deadline_option *)t->field =
-        (jobq__deadline_option){.set = true, .ms = ms <= 0 ? 1 : ms};
+        (jobq__deadline_option){.set = true, .relative = relative, .ms = ms <= 0 ? 1 : ms};
     return 0;
 }
 
@@ -355,23 +313,22 @@ static int read_deadline(const target *t, const char *p, size_t n)
 
 static const struct {
     int (*read)(const target *t, const char *p, size_t n);
-    int (*set_number)(const target *t, double value); /* NULL if numbers are not accepted */
     size_t size;
 } types[JOBQ__TYPES] = {
-    [JOBQ__TYPE_BOOL] = {read_bool, NULL, sizeof(bool)},
-    [JOBQ__TYPE_INT] = {read_int, set_integer, sizeof(int64_t)},
-    [JOBQ__TYPE_BYTES] = {read_int, set_integer, sizeof(int64_t)},
-    [JOBQ__TYPE_MEGABYTES] = {read_int, set_integer, sizeof(int64_t)},
-    [JOBQ__TYPE_SECONDS] = {read_number, set_seconds, sizeof(int64_t)},
-    [JOBQ__TYPE_NUMBER] = {read_number, set_double, sizeof(double)},
-    [JOBQ__TYPE_TEXT] = {read_string, NULL, sizeof(char *)},
-    [JOBQ__TYPE_KEYWORD] = {read_keyword, NULL, sizeof(char *)},
-    [JOBQ__TYPE_ENUM] = {read_enum, NULL, sizeof(int)},
-    [JOBQ__TYPE_BACKOFF] = {read_backoff, set_fixed_backoff, sizeof(jobq__backoff)},
-    [JOBQ__TYPE_NAMES] = {read_names, NULL, sizeof(jobq__names)},
-    [JOBQ__TYPE_WEIGHTS] = {read_weights, NULL, sizeof(jobq__weight_list)},
-    [JOBQ__TYPE_DEADLINE] = {read_deadline, set_relative_deadline, sizeof(jobq__deadline_option)},
-    [JOBQ__TYPE_TIME] = {read_time, set_unix_time, sizeof(int64_t)},
+    [JOBQ__TYPE_BOOL] = {read_bool, sizeof(bool)},
+    [JOBQ__TYPE_INT] = {read_int, sizeof(int64_t)},
+    [JOBQ__TYPE_BYTES] = {read_int, sizeof(int64_t)},
+    [JOBQ__TYPE_MEGABYTES] = {read_int, sizeof(int64_t)},
+    [JOBQ__TYPE_SECONDS] = {read_number, sizeof(int64_t)},
+    [JOBQ__TYPE_NUMBER] = {read_number, sizeof(double)},
+    [JOBQ__TYPE_TEXT] = {read_string, sizeof(char *)},
+    [JOBQ__TYPE_KEYWORD] = {read_keyword, sizeof(char *)},
+    [JOBQ__TYPE_ENUM] = {read_enum, sizeof(int)},
+    [JOBQ__TYPE_BACKOFF] = {read_backoff, sizeof(jobq__backoff)},
+    [JOBQ__TYPE_NAMES] = {read_names, sizeof(jobq__names)},
+    [JOBQ__TYPE_WEIGHTS] = {read_weights, sizeof(jobq__weight_list)},
+    [JOBQ__TYPE_DEADLINE] = {read_deadline, sizeof(jobq__deadline_option)},
+    [JOBQ__TYPE_TIME] = {read_time, sizeof(int64_t)},
 };
 
 int jobq__option_parse(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
@@ -380,13 +337,6 @@ int jobq__option_parse(const jobq__option *o, jobq__settings *s, jobq__arena *st
     target t = {o, field_of(o, s), strings};
 
     return types[o->type].read(&t, p, n);
-}
-
-int jobq__option_set_number(const jobq__option *o, jobq__settings *s, double value)
-{
-    target t = {o, field_of(o, s), NULL};
-
-    return types[o->type].set_number ? types[o->type].set_number(&t, value) : JOBQ_EINVAL;
 }
 
 int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *strings,

@@ -59,7 +59,6 @@ const char *jobq__option_expects(const jobq__option *o, const jobq_token *value)
  * JOBQ_ENOMEM or JOBQ_EINVAL. The caller must set the error message for JOBQ_EINVAL. */
 int jobq__option_parse(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
                        const char *p, size_t n);
-int jobq__option_set_number(const jobq__option *o, jobq__settings *s, double value);
 int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
                         const char *p, size_t n);
 /* Copies the option's value. Strings are duplicated in the arena. */
