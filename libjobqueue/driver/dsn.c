@@ -35,28 +35,10 @@ size_t jobq__dsn_scheme_length(const char *dsn)
 /* Percent-decodes into the arena and appends a NUL. Returns false if malformed or out of memory. */
 static bool decode(jobq__arena *arena, const char *p, size_t n, jobq_slice *out)
 {
-    char *text = jobq__arena_alloc(arena, n + 1);
-    size_t used = 0;
+    char *text = jobq__arena_copy(arena, p, n);
 
-    out->p = NULL;
-    if (!text)
-        return false;
-    for (size_t i = 0; i < n; i++) {
-        int high, low;
-
-        if (p[i] != '%') {
-            text[used++] = p[i];
-            continue;
-        }
-        high = n - i > 2 ? jobq__hex_digit(p[i + 1]) : -1;
-        low = high >= 0 ? jobq__hex_digit(p[i + 2]) : -1;
-        if (low < 0 || (high == 0 && low == 0)) /* invalid, or %00 */
-            return false;
-        text[used++] = (char)(high * 16 + low);
-        i += 2;
-    }
-    *out = jobq__slice(text, used);
-    return true;
+    *out = jobq__slice_text(text && jobq__percent_decode(text) ? text : NULL);
+    return out->p != NULL;
 }
 
 /* The parts of a DSN before decoding. */

@@ -3,30 +3,22 @@
  * Deadlines, parameters and replies that several handlers use.
  */
 #include "server/api.h"
+#include "util/clock.h"
 
 #include <jobqueue/control.h>
 
 #include <string.h>
-#include <time.h>
 
 enum { DEFAULT_LIMIT = 50 };
 
-static int64_t read_clock_ms(void)
-{
-    struct timespec now = {0};
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 int64_t jobq__api_deadline(void)
 {
-    return read_clock_ms() + JOBQ__API_BUDGET_MS;
+    return jobq__clock_mono_ms() + JOBQ__API_BUDGET_MS;
 }
 
 bool jobq__api_is_past(int64_t deadline_ms)
 {
-    return read_clock_ms() >= deadline_ms;
+    return jobq__clock_mono_ms() >= deadline_ms;
 }
 
 int jobq__api_limit(jobq__request *request)

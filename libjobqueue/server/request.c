@@ -6,10 +6,7 @@
 
 #include <jobqueue/sys/array.h>
 
-#include <ctype.h>
-#include <errno.h>
 #include <stdarg.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "util/str.h"
@@ -57,26 +54,6 @@ int jobq__request_fail_library(jobq__request *request, int rc)
     jobq__request_fail(request, status, status == 503 ? "store_unavailable" : jobq_error_name(rc),
                        "%s", described ? jobq_error_message(error) : jobq_error_name(rc));
     return rc;
-}
-
-bool jobq__percent_decode(char *text)
-{
-    char *out = text;
-
-    for (const char *p = text; *p; out++) {
-        if (*p != '%') {
-            *out = *p++;
-            continue;
-        }
-        if (!isxdigit((unsigned char)p[1]) || !isxdigit((unsigned char)p[2]))
-            return false;
-        *out = (char)strtol((const char[]){p[1], p[2], '\0'}, NULL, 16);
-        if (*out == '\0')
-            return false;
-        p += 3;
-    }
-    *out = '\0';
-    return true;
 }
 
 static const char *find_param(const jobq__request *request, const char *name)
@@ -156,14 +133,11 @@ int jobq__request_int(jobq__request *request, const char *name, int64_t min, int
                       int64_t *value)
 {
     const char *text = jobq__request_string(request, name);
-    char *end;
-    long long n;
+    int64_t n;
 
     if (!text)
         return 0;
-    errno = 0;
-    n = strtoll(text, &end, 10);
-    if (!strchr("-0123456789", *text) || *end || errno || n < min || n > max)
+    if (!jobq__str_int(text, strlen(text), &n) || n < min || n > max)
         return jobq__request_fail(
             request, 400, "invalid_argument",
             "parameter \"%s\" must be an integer from %lld to %lld, got \"%.100s\"", name,

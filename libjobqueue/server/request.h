@@ -76,8 +76,6 @@ int jobq__request_int(jobq__request *request, const char *name, int64_t min, int
 int jobq__request_bool(jobq__request *request, const char *name,
                        bool *value); /* true, false, 1, 0 */
 
-/* For the router: decodes %XX in place. Returns false for an invalid escape or a NUL byte. */
-bool jobq__percent_decode(char *text);
 /* For the router: splits and decodes a query string in place. Fails like the functions above. */
 int jobq__request_parse_query(jobq__request *request, char *query);
 /* For the router: fails if a change has a parameter that `route` does not list, or an empty

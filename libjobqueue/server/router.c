@@ -11,6 +11,7 @@
 #include "server/assets.h"
 #include "server/request.h"
 #include "server/sampler.h"
+#include "util/str.h"
 
 enum { MAX_TARGET_BYTES = 8192, MAX_LOGGED_BYTES = 4096 };
 

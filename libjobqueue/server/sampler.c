@@ -22,6 +22,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "util/clock.h"
 #include "util/process.h"
 
 enum {
@@ -63,24 +64,16 @@ struct jobq__sampler {
     int64_t pass_forced_ms;  /* when the next pass is due even if idle or over budget */
 };
 
-static int64_t read_clock_ms(clockid_t clock)
-{
-    struct timespec now;
-
-    clock_gettime(clock, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 int64_t jobq__sampler_now_ms(void)
 {
-    return read_clock_ms(CLOCK_REALTIME);
+    return jobq__clock_wall_ms();
 }
 
 /* Waits for the condition or a time on the monotonic clock. Not every system lets a condition
  * variable use that clock, so the time is converted. */
 static void wait_until(jobq__sampler *sampler, int64_t mono_ms)
 {
-    const int64_t at_ms = jobq__sampler_now_ms() + mono_ms - read_clock_ms(CLOCK_MONOTONIC) + 1;
+    const int64_t at_ms = jobq__sampler_now_ms() + mono_ms - jobq__clock_mono_ms() + 1;
     const struct timespec until = {(time_t)(at_ms / 1000), (long)(at_ms % 1000) * 1000000};
 
     pthread_cond_timedwait(&sampler->condition, &sampler->lock, &until);
@@ -92,9 +85,9 @@ static void wait_until(jobq__sampler *sampler, int64_t mono_ms)
 static bool check_store(jobq__sampler *sampler)
 {
     jobq__snapshot *snapshot = &sampler->snapshot;
-    const int64_t start_ms = read_clock_ms(CLOCK_MONOTONIC);
+    const int64_t start_ms = jobq__clock_mono_ms();
     const bool is_up = jobq_queue_restart_mark(sampler->queue).generation >= 0;
-    const int64_t elapsed_ms = read_clock_ms(CLOCK_MONOTONIC) - start_ms;
+    const int64_t elapsed_ms = jobq__clock_mono_ms() - start_ms;
 
     pthread_mutex_lock(&sampler->lock);
     sampler->has_timed_out = !is_up && elapsed_ms >= SLOW_FAILURE_MS;
@@ -282,7 +275,7 @@ static bool read_all_queues(jobq__sampler *sampler, int64_t deadline_ms)
     for (size_t i = first; i < sampler->snapshot.count; i++) {
         jobq__queue_sample *queue = sampler->snapshot.queues[i];
 
-        if (i > first && read_clock_ms(CLOCK_MONOTONIC) >= deadline_ms) {
+        if (i > first && jobq__clock_mono_ms() >= deadline_ms) {
             sampler->next_queue = i;
             return false;
         }
@@ -303,10 +296,10 @@ static void run_pass(jobq__sampler *sampler)
     jobq__snapshot *snapshot = &sampler->snapshot;
     const bool is_resumed = sampler->next_queue > 0;
     const int64_t started_at_ms = is_resumed ? sampler->pass_started_at_ms : jobq__sampler_now_ms();
-    const int64_t start_ms = read_clock_ms(CLOCK_MONOTONIC);
+    const int64_t start_ms = jobq__clock_mono_ms();
     const bool is_complete =
         read_all_queues(sampler, sampler->is_inline ? start_ms + REQUEST_WAIT_MS : INT64_MAX);
-    const int64_t end_ms = read_clock_ms(CLOCK_MONOTONIC);
+    const int64_t end_ms = jobq__clock_mono_ms();
     const int64_t saved_since_ms = start_ms - (int64_t)SAVED_BUDGET_MS * BUDGET_DIVISOR;
 
     sampler->pass_started_at_ms = started_at_ms;
@@ -361,7 +354,7 @@ static void *run_sampler(void *argument)
 
     pthread_mutex_lock(&sampler->lock);
     while (!sampler->is_stopping) {
-        const int64_t now_ms = read_clock_ms(CLOCK_MONOTONIC);
+        const int64_t now_ms = jobq__clock_mono_ms();
         const int64_t due_ms = next_round_ms(sampler, now_ms);
         const uint64_t requested = sampler->rounds_requested;
         const bool is_pass_due = now_ms >= sampler->pass_forced_ms ||
@@ -375,7 +368,7 @@ static void *run_sampler(void *argument)
         pthread_mutex_unlock(&sampler->lock);
         run_round(sampler, is_pass_due);
         pthread_mutex_lock(&sampler->lock);
-        sampler->round_ended_ms = read_clock_ms(CLOCK_MONOTONIC);
+        sampler->round_ended_ms = jobq__clock_mono_ms();
         sampler->rounds_served = requested;
         pthread_cond_broadcast(&sampler->condition);
     }
@@ -388,7 +381,7 @@ static void *run_sampler(void *argument)
 static void request_round(jobq__sampler *sampler)
 {
     sampler->rounds_requested++;
-    sampler->wait_until_ms = read_clock_ms(CLOCK_MONOTONIC) + REQUEST_WAIT_MS;
+    sampler->wait_until_ms = jobq__clock_mono_ms() + REQUEST_WAIT_MS;
     pthread_cond_broadcast(&sampler->condition);
 }
 
@@ -412,7 +405,7 @@ int jobq__sampler_check_timeout(jobq__sampler *sampler, jobq__request *request)
 
     pthread_mutex_lock(&sampler->lock);
     /* The last check of an idle sampler can be minutes old. */
-    if (sampler->has_timed_out && is_active(sampler, read_clock_ms(CLOCK_MONOTONIC)))
+    if (sampler->has_timed_out && is_active(sampler, jobq__clock_mono_ms()))
         rc = jobq__request_fail(request, 503, "store_unavailable",
                                 "the store is not responding: %s", sampler->snapshot.store_error);
     pthread_mutex_unlock(&sampler->lock);
@@ -421,7 +414,7 @@ int jobq__sampler_check_timeout(jobq__sampler *sampler, jobq__request *request)
 
 const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_kind kind)
 {
-    const int64_t now_ms = read_clock_ms(CLOCK_MONOTONIC);
+    const int64_t now_ms = jobq__clock_mono_ms();
 
     if (sampler->is_inline) {
         run_round(sampler, now_ms >= sampler->pass_forced_ms || now_ms >= sampler->pass_allowed_ms);
@@ -433,14 +426,14 @@ const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_ki
         request_round(sampler);
     sampler->active_until_ms[kind] = now_ms + IDLE_AFTER_MS;
     while (sampler->rounds_served != sampler->rounds_requested &&
-           read_clock_ms(CLOCK_MONOTONIC) < sampler->wait_until_ms)
+           jobq__clock_mono_ms() < sampler->wait_until_ms)
         wait_until(sampler, sampler->wait_until_ms);
     return &sampler->snapshot;
 }
 
 const jobq__snapshot *jobq__sampler_peek(jobq__sampler *sampler)
 {
-    const int64_t now_ms = read_clock_ms(CLOCK_MONOTONIC);
+    const int64_t now_ms = jobq__clock_mono_ms();
 
     pthread_mutex_lock(&sampler->lock);
     if (sampler->snapshot.count > JOBQ__MANY_QUEUES) {

@@ -149,6 +149,20 @@ int jobq__hex_digit(char c)
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
+bool jobq__percent_decode(char *text)
+{
+    for (const char *p = text; (*text = *p) != '\0'; p++, text++)
+        if (*p == '%') {
+            const int high = jobq__hex_digit(p[1]), low = high < 0 ? -1 : jobq__hex_digit(p[2]);
+
+            if (low < 0 || high + low == 0)
+                return false;
+            *text = (char)(high * 16 + low);
+            p += 2;
+        }
+    return true;
+}
+
 bool jobq__str_int(const char *p, size_t n, int64_t *out)
 {
     char text[24];

@@ -26,6 +26,8 @@ size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n, size_t 
 /* Whether a list, separated by spaces or commas, contains the n-byte name. */
 bool jobq__str_list_contains(const char *list, const char *name, size_t n);
 int jobq__hex_digit(char c); /* 0 to 15, or -1 if `c` is not a hexadecimal digit */
+/* Decodes %XX in place. Returns false for an invalid escape or %00. */
+bool jobq__percent_decode(char *text);
 /* Parse the entire string as a number. Return false for whitespace, a leading '+', hexadecimal,
  * overflow or NaN. */
 bool jobq__str_int(const char *p, size_t n, int64_t *out);
