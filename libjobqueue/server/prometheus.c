@@ -34,19 +34,12 @@ static void begin_sample(FILE *out, const char *metric, const char *suffix,
     fputc('"', out);
 }
 
-static void print_sample(FILE *out, const char *metric, const jobq__queue_sample *queue,
-                         int64_t value)
-{
-    begin_sample(out, metric, "", queue);
-    fprintf(out, "} %" PRId64 "\n", value);
-}
-
 /* ---- the samples of one queue ---------------------------------------------------------------- */
 
 typedef struct queue_metric {
     const char *name, *type;
     void (*print)(FILE *out, const struct queue_metric *metric, const jobq__queue_sample *queue);
-    int field; /* a jobq_stat or jobq_metric, if `print` needs one */
+    size_t offset; /* for print_field: of an int64_t in the sample */
     const char *help;
 } queue_metric;
 
@@ -73,29 +66,12 @@ static void print_age(FILE *out, const queue_metric *metric, const jobq__queue_s
     fputc('\n', out);
 }
 
-static void print_stat(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
+static void print_field(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
 {
-    print_sample(out, metric->name, queue, queue->stats[metric->field]);
-}
+    const void *value = (const char *)queue + metric->offset;
 
-static void print_workers(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
-{
-    print_sample(out, metric->name, queue, queue->workers);
-}
-
-static void print_overdue(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
-{
-    print_sample(out, metric->name, queue, queue->overdue_schedules);
-}
-
-static void print_skipped(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
-{
-    print_sample(out, metric->name, queue, queue->skipped_runs);
-}
-
-static void print_counter(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
-{
-    print_sample(out, metric->name, queue, queue->counters.counts[metric->field]);
+    begin_sample(out, metric->name, "", queue);
+    fprintf(out, "} %" PRId64 "\n", *(const int64_t *)value);
 }
 
 /* An empty histogram is omitted, so that idle queues do not add 50 time series each. */
@@ -134,29 +110,33 @@ static void print_waits(FILE *out, const queue_metric *metric, const jobq__queue
     print_histogram(out, metric->name, queue, queue->counters.waits, queue->counters.wait_sum_us);
 }
 
+#define FIELD(member) offsetof(jobq__queue_sample, member)
+
 /* JOBQ_METRIC_PUSHED is missing because it is added to past minutes, which are not read again. */
 static const queue_metric queue_metrics[] = {
     {"jobs", "gauge", print_states, 0, "Jobs in the queue, by state."},
     {"oldest_ready_age_seconds", "gauge", print_age, 0,
      "How long the oldest ready job has waited; 0 if no job is ready."},
-    {"queue_paused", "gauge", print_stat, JOBQ_STAT_PAUSED, "1 if the queue is paused."},
-    {"queue_capacity", "gauge", print_stat, JOBQ_STAT_CAPACITY,
+    {"queue_paused", "gauge", print_field, FIELD(stats[JOBQ_STAT_PAUSED]),
+     "1 if the queue is paused."},
+    {"queue_capacity", "gauge", print_field, FIELD(stats[JOBQ_STAT_CAPACITY]),
      "The capacity of the queue in jobs; 0 if unlimited."},
-    {"queue_workers", "gauge", print_workers, 0, "Live workers that serve the queue."},
-    {"schedules_overdue", "gauge", print_overdue, 0,
+    {"queue_workers", "gauge", print_field, FIELD(workers), "Live workers that serve the queue."},
+    {"schedules_overdue", "gauge", print_field, FIELD(overdue_schedules),
      "Schedules that are unreadable, or whose next run is more than a minute late."},
-    {"schedule_skipped_runs", "gauge", print_skipped, 0,
+    {"schedule_skipped_runs", "gauge", print_field, FIELD(skipped_runs),
      "Runs that the queue's current schedules have skipped since they were created."},
-    {"jobs_done_total", "counter", print_counter, JOBQ_METRIC_DONE, "Jobs that completed."},
-    {"attempts_failed_total", "counter", print_counter, JOBQ_METRIC_FAILED,
+    {"jobs_done_total", "counter", print_field, FIELD(counters.counts[JOBQ_METRIC_DONE]),
+     "Jobs that completed."},
+    {"attempts_failed_total", "counter", print_field, FIELD(counters.counts[JOBQ_METRIC_FAILED]),
      "Attempts that failed or timed out, whether or not they were retried."},
-    {"attempts_timed_out_total", "counter", print_counter, JOBQ_METRIC_TIMED_OUT,
-     "Attempts that exceeded their timeout."},
-    {"attempts_crashed_total", "counter", print_counter, JOBQ_METRIC_CRASHED,
+    {"attempts_timed_out_total", "counter", print_field,
+     FIELD(counters.counts[JOBQ_METRIC_TIMED_OUT]), "Attempts that exceeded their timeout."},
+    {"attempts_crashed_total", "counter", print_field, FIELD(counters.counts[JOBQ_METRIC_CRASHED]),
      "Attempts whose process died."},
-    {"attempts_released_total", "counter", print_counter, JOBQ_METRIC_RELEASED,
-     "Attempts whose handler released the job."},
-    {"retries_total", "counter", print_counter, JOBQ_METRIC_RETRIED,
+    {"attempts_released_total", "counter", print_field,
+     FIELD(counters.counts[JOBQ_METRIC_RELEASED]), "Attempts whose handler released the job."},
+    {"retries_total", "counter", print_field, FIELD(counters.counts[JOBQ_METRIC_RETRIED]),
      "Retries scheduled after a failure or crash."},
     {"run_duration_seconds", "histogram", print_runs, 0, "Run time of attempts."},
     {"wait_duration_seconds", "histogram", print_waits, 0,
