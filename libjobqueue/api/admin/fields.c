@@ -80,13 +80,12 @@ static void emit_tags(const jobq_field_visitor *v, const jobq_info *info)
 }
 
 /* Options are stored as strings, so numbers and booleans are converted back to their types. */
-static void emit_options(const jobq_field_visitor *v, const jobq_info *info)
+void jobq__emit_options(const jobq_field_visitor *v, const jobq_info *info)
 {
     const char *name, *value;
     int64_t integer;
     double real;
 
-    jobq__emit_marker(v, "options", JOBQ_FIELD_MAP);
     for (size_t i = 0; jobq_info_option(info, i, &name, &value); i++) {
         const bool converts = jobq__conf_find_option(name)->type != JOBQ__TYPE_TEXT;
 
@@ -100,7 +99,6 @@ static void emit_options(const jobq_field_visitor *v, const jobq_info *info)
             jobq__emit_string(v, name, value);
     }
     emit_tags(v, info);
-    jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
 }
 
 static void emit_progress(const jobq_field_visitor *v, const jobq_info *info)
@@ -199,7 +197,9 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     emit_info_string(v, "blocked_by", info, JOBQ_INFO_BLOCKED_BY, NULL);
     jobq__emit_time(v, "blocked_until", jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));
     emit_info_string(v, "flow_id", info, JOBQ_INFO_FLOW_ID, NULL);
-    emit_options(v, info);
+    jobq__emit_marker(v, "options", JOBQ_FIELD_MAP);
+    jobq__emit_options(v, info);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
     /* Never null, because the bindings declare it as required. */
     JOBQ__EMIT(v, .name = "enqueued_at", .type = JOBQ_FIELD_TIME,
                .integer = jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS));
@@ -216,7 +216,7 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     emit_info_string(v, "cursor", info, JOBQ_INFO_CURSOR, NULL);
 }
 
-static void emit_context(const jobq_field_visitor *v, const jobq_info *info)
+void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info)
 {
     const char *key, *value;
     size_t key_n, value_n;
@@ -246,7 +246,7 @@ void jobq_info_data_fields(const jobq_info *info, const char *payload_error,
     body = jobq_info_result(info, &n, &format, &result_error);
     JOBQ__EMIT(v, .name = "result", .type = JOBQ_FIELD_VALUE, .string = body, .length = n,
                .integer = format, .error_name = "result_error", .error = result_error);
-    emit_context(v, info);
+    jobq__emit_context(v, info);
 }
 
 void jobq_step_fields(const jobq_step_info *info, const char *value_error_name,

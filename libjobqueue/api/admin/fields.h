@@ -19,6 +19,9 @@ void jobq__emit_bool(const jobq_field_visitor *v, const char *name, bool value);
 /* These emit null for 0 and for NULL. */
 void jobq__emit_time(const jobq_field_visitor *v, const char *name, int64_t at_ms);
 void jobq__emit_string(const jobq_field_visitor *v, const char *name, const char *string);
+/* Emit a field for each push option of a job, and its context as the map "context". */
+void jobq__emit_options(const jobq_field_visitor *v, const jobq_info *info);
+void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info);
 /* Returns "soft" (the handler is asked to stop), "hard" (it is interrupted), or NULL. */
 const char *jobq__info_cancel_name(const jobq_info *info);
 

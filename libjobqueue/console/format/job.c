@@ -73,49 +73,6 @@ jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info)
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
-static void put_context(jobq__json *j, const jobq_info *info)
-{
-    const char *key, *value;
-    char name[8200];
-    size_t key_n, value_n;
-
-    jobq__json_open(j, "context", '{');
-    for (size_t i = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++) {
-        snprintf(name, sizeof(name), "%.*s", (int)key_n, key);
-        jobq__json_string_n(j, name, value, value_n);
-    }
-    jobq__json_close(j, '}');
-}
-
-/* Writes the push options for an export. The `idempotent` options are left out: they detect a
- * repeated push of the same id, and the export does not include the id. Option values are strings;
- * numbers and booleans are converted to their JSON types. */
-static void put_options(jobq__json *j, const jobq_info *info)
-{
-    const char *name, *value;
-    double number;
-    size_t n;
-
-    if (jobq_info_tag(info, 0, &n)) {
-        jobq__json_open(j, "tags", '[');
-        for (size_t i = 0; (value = jobq_info_tag(info, i, &n)) != NULL; i++)
-            jobq__json_string_n(j, NULL, value, n);
-        jobq__json_close(j, ']');
-    }
-    for (size_t i = 0; jobq_info_option(info, i, &name, &value); i++) {
-        const bool converts = jobq__conf_find_option(name)->type != JOBQ__TYPE_TEXT;
-
-        if (strncmp(name, "idempotent", strlen("idempotent")) == 0)
-            continue;
-        if (converts && jobq__str_double(value, strlen(value), &number))
-            jobq__json_real(j, name, number);
-        else if (converts && (strcmp(value, "true") == 0 || strcmp(value, "false") == 0))
-            jobq__json_bool(j, name, strcmp(value, "true") == 0);
-        else
-            jobq__json_string(j, name, value);
-    }
-}
-
 void jobq__job_json(jobq__json *j, const jobq_info *info)
 {
     jobq_info_fields(info, JOBQ__JSON_FIELDS(j));
@@ -143,6 +100,14 @@ static void put_raw_body(jobq__cli *cli, jobq__json *j, const jobq_info *info)
     jobq__buf_free(&encoded);
 }
 
+/* Writes a push option. The `idempotent`
+ * options are left out: they detect a repeated push of the same id, and the export has no id. */
+static void put_option(void *j, const jobq_field *field)
+{
+    if (!field->name || strncmp(field->name, "idempotent", strlen("idempotent")) != 0)
+        jobq__json_field(j, field);
+}
+
 static void put_if_set(jobq__json *j, const char *key, const jobq_info *info,
                        jobq_info_text_field field)
 {
@@ -163,8 +128,8 @@ void jobq__job_export(jobq__cli *cli, const jobq_info *info)
     jobq__json_int(&j, "priority", jobq_info_number(info, JOBQ_INFO_PRIORITY));
     put_if_set(&j, "unique", info, JOBQ_INFO_UNIQUE);
     put_if_set(&j, "group", info, JOBQ_INFO_GROUP);
-    put_options(&j, info);
-    put_context(&j, info);
+    jobq__emit_options(&(const jobq_field_visitor){put_option, &j}, info);
+    jobq__emit_context(JOBQ__JSON_FIELDS(&j), info);
     put_raw_body(cli, &j, info);
     jobq__json_close(&j, '}');
 }
