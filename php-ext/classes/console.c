@@ -13,11 +13,6 @@
 
 #include "arginfo/console_arginfo.h"
 
-ZEND_METHOD(JobQueue_Console, __construct)
-{
-    ZEND_PARSE_PARAMETERS_NONE();
-}
-
 /* Prints a usage error to stderr and returns its exit code. */
 static int usage_error(const char *fmt, const char *argument)
 {

@@ -11,11 +11,6 @@ static zend_class_entry *event_ce;
 /* Property indexes, in the order of the stub. */
 enum { P_NAME, P_JOB, P_QUEUE, P_CONNECTION, P_DATA };
 
-ZEND_METHOD(JobQueue_Event, __construct)
-{
-    ZEND_PARSE_PARAMETERS_NONE();
-}
-
 void php_jobq_event_make(zval *out, const char *name, zval *job, const char *queue, size_t queue_n,
                          const php_jobq_queue *connection, zval *data)
 {

@@ -9,11 +9,6 @@
 
 zend_class_entry *php_jobq_ce_flow_info;
 
-ZEND_METHOD(JobQueue_FlowInfo, __construct)
-{
-    ZEND_PARSE_PARAMETERS_NONE();
-}
-
 void php_jobq_register_flow_info(void)
 {
     php_jobq_ce_flow_info = register_class_JobQueue_FlowInfo();

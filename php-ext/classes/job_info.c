@@ -8,11 +8,6 @@
 
 zend_class_entry *php_jobq_ce_job_info;
 
-ZEND_METHOD(JobQueue_JobInfo, __construct)
-{
-    ZEND_PARSE_PARAMETERS_NONE();
-}
-
 void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload)
 {
     const char *omitted = "the payload is omitted because it may have crashed an earlier attempt";

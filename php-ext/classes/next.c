@@ -64,11 +64,6 @@ zval *php_jobq_next_result(zval *closure)
     return &PHP_JOBQ_FROM(next_object, Z_OBJ_P(zend_get_closure_this_ptr(closure)))->result;
 }
 
-ZEND_METHOD(JobQueue_Next, __construct)
-{
-    ZEND_PARSE_PARAMETERS_NONE();
-}
-
 ZEND_METHOD(JobQueue_Next, __invoke)
 {
     zval *job = NULL, *payload = NULL;

@@ -162,11 +162,6 @@ static void call_run(zval *run, zval *pool, zval *result)
     }
 }
 
-ZEND_METHOD(JobQueue_Pools, __construct)
-{
-    ZEND_PARSE_PARAMETERS_NONE();
-}
-
 ZEND_METHOD(JobQueue_Pools, run)
 {
     HashTable *pools;

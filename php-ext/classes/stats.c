@@ -11,11 +11,6 @@
 
 zend_class_entry *php_jobq_ce_stats;
 
-ZEND_METHOD(JobQueue_Stats, __construct)
-{
-    ZEND_PARSE_PARAMETERS_NONE();
-}
-
 /* Converts keys to snake_case and times to RFC 3339. */
 static void value_to_json(zval *out, zval *value);
 

@@ -7,6 +7,7 @@ namespace JobQueue;
 /** The command line: `exit(JobQueue\Console::run($argv, $worker));` */
 final class Console
 {
+    /** @implementation-alias JobQueue\Job::__construct */
     private function __construct() {}
 
     /**

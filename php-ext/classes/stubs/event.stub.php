@@ -23,5 +23,6 @@ final class Event
     /** @var array<string, mixed> */
     public readonly array $data;
 
+    /** @implementation-alias JobQueue\Job::__construct */
     private function __construct() {}
 }

@@ -45,5 +45,6 @@ final class FlowInfo
     /** The first kilobyte of its error, as "Class: message". */
     public readonly ?string $failedError;
 
+    /** @implementation-alias JobQueue\Job::__construct */
     private function __construct() {}
 }

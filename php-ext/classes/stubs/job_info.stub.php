@@ -104,5 +104,6 @@ final class JobInfo
     /** Set by Queue::jobs() and dead(). Pass it as $after to get the following jobs, also in a later request. */
     public readonly ?string $cursor;
 
+    /** @implementation-alias JobQueue\Job::__construct */
     private function __construct() {}
 }

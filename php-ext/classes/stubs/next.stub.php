@@ -13,6 +13,7 @@ namespace JobQueue;
  */
 final class Next
 {
+    /** @implementation-alias JobQueue\Job::__construct */
     private function __construct() {}
 
     /** Calls the remaining middleware and the handler, and returns their result. $payload replaces the payload if given. */

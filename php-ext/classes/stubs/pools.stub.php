@@ -15,6 +15,7 @@ namespace JobQueue;
  */
 final class Pools
 {
+    /** @implementation-alias JobQueue\Job::__construct */
     private function __construct() {}
 
     /**

@@ -40,6 +40,7 @@ final class Stats implements \JsonSerializable
     /** @var list<array{at: \DateTimeImmutable, pushed: int, done: int, failed: int, retried: int, crashed: int, released: int, timedOut: int, runs: list<array{upTo: ?float, count: int}>}> */
     public readonly array $perMinute;
 
+    /** @implementation-alias JobQueue\Job::__construct */
     private function __construct() {}
 
     /**
