@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The streaming JSON reader. It produces the same tokens as the MessagePack reader, using the
- * container lengths computed by json_count.c.
+ * container lengths computed by json_count.c. The reader keeps its first error, and peek() then
+ * finds no more input, so a sequence of steps needs only one check at its end.
  */
 #include <jobqueue/sys/array.h>
 #include <math.h>
@@ -11,10 +12,12 @@
 #include "payload/json_text.h"
 #include "util/str.h"
 
-static void skip_whitespace(jobq_reader *r)
+/* Skips whitespace and returns the next character, or NUL at the end and after an error. */
+static char peek(jobq_reader *r)
 {
     while (r->at < r->n && jobq__json_is_space(r->p[r->at]))
         r->at++;
+    return (char)(r->at < r->n && !r->code ? r->p[r->at] : '\0');
 }
 
 static uint32_t next_count(jobq_reader *r)
@@ -27,22 +30,17 @@ static uint32_t next_count(jobq_reader *r)
 
 /* ---- scalars --------------------------------------------------------------------------------- */
 
-static int expect(jobq_reader *r, char c, const char *message)
+/* Consumes the character `c`. Returns false after an error. */
+static bool expect(jobq_reader *r, char c, const char *message)
 {
-    skip_whitespace(r);
-    if (r->at == r->n)
-        return jobq__json_truncated(r, message);
-    if (r->p[r->at] != c)
-        return jobq__json_malformed(r, r->at, message);
-    r->at++;
-    return 0;
+    if (peek(r) == c)
+        r->at++;
+    else if (r->at == r->n)
+        jobq__json_truncated(r, message);
+    else
+        jobq__json_malformed(r, r->at, message);
+    return !r->code;
 }
-
-typedef struct {
-    const char *p;
-    size_t n, offset;
-    int base; /* JOBQ__KEY_INPUT, or JOBQ__KEY_DECODED if the string had escapes */
-} json_string;
 
 /* Unescapes r->p[from .. to) and appends it to `buf`. */
 static int decode_string(jobq_reader *r, jobq__buf *buf, size_t from, size_t to)
@@ -63,13 +61,19 @@ static int decode_string(jobq_reader *r, jobq__buf *buf, size_t from, size_t to)
     return buf->failed ? jobq__reader_nomem(r) : 0;
 }
 
-/* The string literal at r->at, decoded into buf if it has escapes. */
-static int read_string(jobq_reader *r, jobq__buf *buf, json_string *out)
+/* Reads a string literal into `t`, decoded into `buf` if it has escapes. Returns where its text is:
+ * JOBQ__KEY_INPUT or JOBQ__KEY_DECODED, or an error code. */
+static int read_string(jobq_reader *r, jobq__buf *buf, jobq_token *t, const char *message)
 {
-    size_t from = r->at + 1, end = jobq__json_skip_string(r, r->at), to = end - 1, start = buf->n;
+    const size_t start = buf->n;
+    size_t from, to;
     bool escapes = false;
-    int rc;
 
+    if (!expect(r, '"', message))
+        return r->code;
+    from = r->at;
+    r->at = jobq__json_skip_string(r, from - 1);
+    to = r->at - 1;
     for (size_t i = from; i < to; i++) {
         if ((unsigned char)r->p[i] < 0x20)
             return jobq__json_malformed(r, i, "unescaped control character in a string");
@@ -77,26 +81,12 @@ static int read_string(jobq_reader *r, jobq__buf *buf, json_string *out)
     }
     if (!jobq__utf8_valid(r->p + from, to - from))
         return jobq__json_malformed(r, from, "a string is not valid UTF-8");
-    if (escapes) {
-        rc = decode_string(r, buf, from, to);
-        if (rc < 0)
-            return rc;
-        *out = (json_string){buf->p + start, buf->n - start, start, JOBQ__KEY_DECODED};
-    } else {
-        *out = (json_string){r->p + from, to - from, from, JOBQ__KEY_INPUT};
-    }
-    r->at = end;
-    return 0;
-}
-
-static int expect_string(jobq_reader *r, jobq__buf *buf, json_string *out, const char *message)
-{
-    skip_whitespace(r);
-    if (r->at == r->n)
-        return jobq__json_truncated(r, message);
-    if (r->p[r->at] != '"')
-        return jobq__json_malformed(r, r->at, message);
-    return read_string(r, buf, out);
+    if (escapes && decode_string(r, buf, from, to) < 0)
+        return r->code;
+    t->kind = JOBQ_STR;
+    t->as.text.p = escapes ? buf->p + start : r->p + from;
+    t->as.text.n = escapes ? buf->n - start : to - from;
+    return escapes ? JOBQ__KEY_DECODED : JOBQ__KEY_INPUT;
 }
 
 static int parse_literal(jobq_reader *r, jobq_token *t)
@@ -151,246 +141,168 @@ static int parse_number(jobq_reader *r, jobq_token *t)
 
 /* ---- tagged values: objects with one special key --------------------------------------------- */
 
-static int decode_bytes(jobq_reader *r, const json_string *text, jobq_token *t, size_t at)
+static bool decode_double(const char *p, size_t n, double *out)
 {
-    size_t start = r->scratch.n;
+    *out = n == strlen("NaN") ? (double)NAN : n == strlen("Infinity") ? HUGE_VAL : -HUGE_VAL;
+    return jobq__str_list_contains("NaN Infinity -Infinity", p, n);
+}
 
-    if (text->base == JOBQ__KEY_INPUT) {
-        jobq__buf_reserve(&r->scratch, text->n + 1);
-        if (r->scratch.failed)
-            return jobq__reader_nomem(r);
-    } else {
-        start = text->offset;
+static void parse_tagged_string(jobq_reader *r, jobq_token *t, int tag)
+{
+    const size_t at = r->at;
+    const char *text;
+    size_t n;
+
+    jobq__buf_reset(&r->scratch);
+    if (read_string(r, &r->scratch, t, "\"$bytes\", \"$time\" and \"$double\" need a string") < 0)
+        return;
+    text = t->as.text.p;
+    n = t->as.text.n;
+    if (tag == JOBQ__JSON_TAG_TIME) {
+        t->kind = JOBQ_TIME;
+        if (!jobq__rfc3339_parse(text, n, &t->as.time))
+            jobq__json_malformed(
+                r, at, "\"$time\" needs an RFC 3339 time such as \"2026-11-30T10:00:00.123456Z\"");
+    } else if (tag == JOBQ__JSON_TAG_DOUBLE) {
+        t->kind = JOBQ_DOUBLE;
+        if (!decode_double(text, n, &t->as.number))
+            jobq__json_malformed(r, at, "\"$double\" needs \"NaN\", \"Infinity\" or \"-Infinity\"");
+    } else if (text != r->scratch.p && !jobq__buf_reserve(&r->scratch, n + 1)) {
+        jobq__reader_nomem(r);
+    } else { /* a text that had escapes is decoded in place */
+        t->kind = JOBQ_BYTES;
+        t->as.text.p = r->scratch.p;
+        if (!jobq__base64_decode(r->scratch.p, text, n, &t->as.text.n))
+            jobq__json_malformed(r, at, "\"$bytes\" needs padded base64");
     }
-    t->kind = JOBQ_BYTES;
-    t->as.text.p = r->scratch.p + start;
-    if (!jobq__base64_decode(r->scratch.p + start, text->p, text->n, &t->as.text.n))
-        return jobq__json_malformed(r, at, "\"$bytes\" needs padded base64");
-    return 0;
+    expect(r, '}', "a '}' is missing");
 }
 
-static int decode_time(jobq_reader *r, const json_string *text, jobq_token *t, size_t at)
+static void enter_container(jobq_reader *r, jobq_token *t, int frame, uint32_t count, size_t at)
 {
-    t->kind = JOBQ_TIME;
-    if (!jobq__rfc3339_parse(text->p, text->n, &t->as.time))
-        return jobq__json_malformed(
-            r, at, "\"$time\" needs an RFC 3339 time such as \"2026-11-30T10:00:00.123456Z\"");
-    return 0;
-}
-
-static int decode_double(jobq_reader *r, const json_string *text, jobq_token *t, size_t at)
-{
-    static const struct {
-        const char *literal;
-        double value;
-    } literals[] = {
-        {"NaN", __builtin_nan("")}, {"Infinity", __builtin_inf()}, {"-Infinity", -__builtin_inf()}};
-
-    t->kind = JOBQ_DOUBLE;
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(literals); i++) {
-        if (strlen(literals[i].literal) == text->n &&
-            !memcmp(literals[i].literal, text->p, text->n)) {
-            t->as.number = literals[i].value;
-            return 0;
-        }
-    }
-    return jobq__json_malformed(r, at, "\"$double\" needs \"NaN\", \"Infinity\" or \"-Infinity\"");
-}
-
-static int parse_tagged_string(jobq_reader *r, jobq_token *t, int tag)
-{
-    json_string text = {0};
-    size_t at;
-    int rc = expect(r, ':', "a ':' is missing after an object's key");
-
-    if (rc < 0)
-        return rc;
-    skip_whitespace(r);
-    at = r->at;
-    rc =
-        expect_string(r, &r->scratch, &text, "\"$bytes\", \"$time\" and \"$double\" need a string");
-    if (rc < 0)
-        return rc;
-    rc = tag == JOBQ__JSON_TAG_BYTES  ? decode_bytes(r, &text, t, at)
-         : tag == JOBQ__JSON_TAG_TIME ? decode_time(r, &text, t, at)
-                                      : decode_double(r, &text, t, at);
-    return rc < 0 ? rc : expect(r, '}', "a '}' is missing");
-}
-
-/* Opens {"$map": [[k, v], ...]} after its key has been read. */
-static int parse_pairs(jobq_reader *r, jobq_token *t, size_t at)
-{
-    int rc = expect(r, ':', "a ':' is missing after an object's key");
-
-    if (rc == 0)
-        rc = expect(r, '[', "\"$map\" needs a list of [key, value] pairs");
-    if (rc < 0)
-        return rc;
-    t->kind = JOBQ_MAP;
-    t->as.count = next_count(r);
-    return jobq__reader_enter(r, JOBQ__FRAME_PAIRS, t->as.count, at);
-}
-
-static int parse_object(jobq_reader *r, jobq_token *t, size_t at)
-{
-    uint32_t count = next_count(r);
-    size_t inside = ++r->at;
-    json_string key = {0};
-    int tag = JOBQ__JSON_TAG_NONE, rc;
-
-    if (count == 1) {
-        rc = expect_string(r, &r->scratch, &key, "an object's key must be a string");
-        if (rc < 0)
-            return rc;
-        tag = jobq__json_tag(key.p, key.n);
-    }
-    if (tag == JOBQ__JSON_TAG_MAP)
-        return parse_pairs(r, t, at);
-    if (tag != JOBQ__JSON_TAG_NONE)
-        return parse_tagged_string(r, t, tag);
-    r->at = inside;
-    t->kind = JOBQ_MAP;
+    t->kind = frame == JOBQ__FRAME_LIST ? JOBQ_LIST : JOBQ_MAP;
     t->as.count = count;
-    return jobq__reader_enter(r, JOBQ__FRAME_MAP, count, at);
+    jobq__reader_enter(r, frame, count, at);
 }
 
-static int parse_value(jobq_reader *r, jobq_token *t)
+static void parse_object(jobq_reader *r, jobq_token *t, size_t at)
 {
-    json_string text = {0};
-    size_t at;
-    int rc;
+    const uint32_t count = next_count(r);
+    int tag = JOBQ__JSON_TAG_NONE;
 
-    skip_whitespace(r);
-    at = r->at;
-    if (at == r->n)
-        return jobq__json_truncated(r, "a value is missing");
-    switch (r->p[at]) {
-    case '{':
-        return parse_object(r, t, at);
-    case '[':
-        r->at++;
-        t->kind = JOBQ_LIST;
-        t->as.count = next_count(r);
-        return jobq__reader_enter(r, JOBQ__FRAME_LIST, t->as.count, at);
-    case '"':
-        rc = read_string(r, &r->scratch, &text);
-        t->kind = JOBQ_STR;
-        t->as.text.p = text.p;
-        t->as.text.n = text.n;
-        return rc;
-    default:
-        return r->p[at] == '-' || (r->p[at] >= '0' && r->p[at] <= '9') ? parse_number(r, t)
-                                                                       : parse_literal(r, t);
+    if (count == 1 && read_string(r, &r->scratch, t, "an object's key must be a string") >= 0)
+        tag = jobq__json_tag(t->as.text.p, t->as.text.n);
+    if (tag == JOBQ__JSON_TAG_NONE) {
+        r->at = at + 1;
+        enter_container(r, t, JOBQ__FRAME_MAP, count, at);
+        return;
     }
+    expect(r, ':', "a ':' is missing after an object's key");
+    if (tag != JOBQ__JSON_TAG_MAP)
+        parse_tagged_string(r, t, tag);
+    else if (expect(r, '[', "\"$map\" needs a list of [key, value] pairs"))
+        enter_container(r, t, JOBQ__FRAME_PAIRS, next_count(r), at);
+}
+
+static void parse_value(jobq_reader *r, jobq_token *t)
+{
+    const char c = peek(r);
+
+    if (r->code || r->at == r->n)
+        jobq__json_truncated(r, "a value is missing");
+    else if (c == '{')
+        parse_object(r, t, r->at++);
+    else if (c == '[')
+        enter_container(r, t, JOBQ__FRAME_LIST, next_count(r), r->at++);
+    else if (c == '"')
+        read_string(r, &r->scratch, t, "");
+    else if (c == '-' || jobq__is_digit(c))
+        parse_number(r, t);
+    else
+        parse_literal(r, t);
 }
 
 /* ---- keys and separators --------------------------------------------------------------------- */
 
-/* Closes the previous pair, if any, and opens the next, which must have two elements. */
-static int begin_pair(jobq_reader *r, bool first)
-{
-    int rc = first ? 0 : expect(r, ']', "a \"$map\" pair must have exactly a key and a value");
-    size_t at;
+static const char wrong_pair[] = "a \"$map\" pair must have exactly a key and a value";
 
-    if (rc == 0 && !first)
-        rc = expect(r, ',', "a ',' is missing between two pairs");
-    skip_whitespace(r);
+static void parse_key(jobq_reader *r, const jobq__frame *f, jobq_token *t)
+{
+    const bool is_pair = f->kind == JOBQ__FRAME_PAIRS;
+    const size_t decoded_at = r->decoded_keys.n;
+    int base = JOBQ__KEY_INPUT;
+    size_t at;
+    char first;
+
+    if (is_pair && f->begun)
+        expect(r, ']', wrong_pair);
+    if (f->begun)
+        expect(r, ',', "a ',' is missing between two values");
+    if (is_pair && expect(r, '[', "\"$map\" needs a list of [key, value] pairs") &&
+        next_count(r) != 2)
+        jobq__json_malformed(r, r->at - 1, wrong_pair);
+    first = peek(r);
     at = r->at;
-    if (rc == 0)
-        rc = expect(r, '[', "\"$map\" needs a list of [key, value] pairs");
-    if (rc == 0 && next_count(r) != 2)
-        return jobq__json_malformed(r, at, "a \"$map\" pair must have exactly a key and a value");
-    return rc;
+    if (is_pair && first != '"')
+        parse_value(r, t); /* jobq__reader_key accepts only an integer */
+    else
+        base = read_string(r, &r->decoded_keys, t, "an object's key must be a string");
+    if (!r->code)
+        jobq__reader_key(r, t, base, base == JOBQ__KEY_DECODED ? decoded_at : at + 1, at);
 }
 
-static int parse_key(jobq_reader *r, jobq__frame *f, jobq_token *t)
+static void parse_item(jobq_reader *r, const jobq__frame *f, jobq_token *t)
 {
-    json_string text = {0};
-    size_t at;
-    int rc = 0;
-
-    if (f->kind == JOBQ__FRAME_PAIRS)
-        rc = begin_pair(r, !f->begun);
-    else if (f->begun)
-        rc = expect(r, ',', "a ',' is missing between two values");
-    if (rc < 0)
-        return rc;
-    skip_whitespace(r);
-    at = r->at;
-    if (f->kind == JOBQ__FRAME_PAIRS && at < r->n && r->p[at] != '"') {
-        rc = r->p[at] == '[' || r->p[at] == '{'
-                 ? jobq__json_malformed(r, at, "a map's key is neither a string nor an integer")
-                 : parse_value(r, t);
-    } else {
-        rc = expect_string(r, &r->decoded_keys, &text, "an object's key must be a string");
-        t->kind = JOBQ_STR;
-        t->as.text.p = text.p;
-        t->as.text.n = text.n;
-    }
-    return rc < 0 ? rc : jobq__reader_key(r, t, text.base, text.offset, at);
-}
-
-static int parse_item(jobq_reader *r, jobq__frame *f, jobq_token *t)
-{
-    int rc = 0;
-
     if (f->kind == JOBQ__FRAME_MAP)
-        rc = expect(r, ':', "a ':' is missing after an object's key");
-    else if (f->kind == JOBQ__FRAME_PAIRS || f->begun)
-        rc = expect(r, ',', "a ',' is missing between two values");
-    return rc < 0 ? rc : parse_value(r, t);
+        expect(r, ':', "a ':' is missing after an object's key");
+    else if (f->begun)
+        expect(r, ',', "a ',' is missing between two values");
+    parse_value(r, t);
 }
 
-static int leave_container(jobq_reader *r, const jobq__frame *f)
+static void leave_container(jobq_reader *r, const jobq__frame *f)
 {
-    int rc = 0;
-
     if (f->kind == JOBQ__FRAME_PAIRS && f->begun)
-        rc = expect(r, ']', "a \"$map\" pair must have exactly a key and a value");
-    if (rc == 0)
-        rc = expect(r, f->kind == JOBQ__FRAME_MAP ? '}' : ']',
-                    "a ',' or closing bracket is missing");
-    if (rc == 0 && f->kind == JOBQ__FRAME_PAIRS)
-        rc = expect(r, '}', "a '}' is missing");
-    if (rc == 0)
-        jobq__reader_leave(r);
-    return rc;
+        expect(r, ']', wrong_pair);
+    expect(r, f->kind == JOBQ__FRAME_MAP ? '}' : ']', "a ',' or closing bracket is missing");
+    if (f->kind == JOBQ__FRAME_PAIRS)
+        expect(r, '}', "a '}' is missing");
+    jobq__reader_leave(r);
 }
 
 static int finish(jobq_reader *r)
 {
-    skip_whitespace(r);
+    peek(r);
     if (r->at < r->n)
-        return jobq__reader_fail(r, JOBQ_PROBLEM_TRAILING, r->at,
-                                 "unexpected characters after the value");
-    return 0;
+        jobq__reader_fail(r, JOBQ_PROBLEM_TRAILING, r->at, "unexpected characters after the value");
+    return r->code;
 }
 
-static int next_inside(jobq_reader *r, jobq__frame *f, jobq_token *t)
+static void next_inside(jobq_reader *r, jobq__frame *f, jobq_token *t)
 {
-    bool key = jobq__frame_wants_key(f);
-    int rc;
-
-    rc = key ? parse_key(r, f, t) : parse_item(r, f, t);
+    if (jobq__frame_wants_key(f))
+        parse_key(r, f, t);
+    else
+        parse_item(r, f, t);
     f->left--;
     f->begun = true;
-    return rc;
 }
 
 int jobq__json_next(jobq_reader *r, jobq_token *token)
 {
     jobq_token t = {0};
-    int rc = r->begun ? 0 : jobq__json_count(r);
 
     jobq__buf_reset(&r->scratch);
-    while (rc == 0 && r->depth && r->frames[r->depth - 1].left == 0)
-        rc = leave_container(r, &r->frames[r->depth - 1]);
-    if (rc == 0 && r->depth == 0 && r->begun)
+    while (r->depth && r->frames[r->depth - 1].left == 0)
+        leave_container(r, &r->frames[r->depth - 1]);
+    if (r->depth)
+        next_inside(r, &r->frames[r->depth - 1], &t);
+    else if (r->begun)
         return finish(r);
-    if (rc == 0)
-        rc = r->depth ? next_inside(r, &r->frames[r->depth - 1], &t) : parse_value(r, &t);
-    if (rc < 0)
-        return rc;
+    else if (jobq__json_count(r) == 0)
+        parse_value(r, &t);
+    if (r->code)
+        return r->code;
     r->begun = true;
     *token = t;
     return 1;

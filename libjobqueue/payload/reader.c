@@ -107,6 +107,8 @@ static int report_error(const jobq_reader *r)
 
 int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *message)
 {
+    if (r->code)
+        return r->code;
     r->code = JOBQ_EPAYLOAD;
     r->problem = problem;
     r->message = message;

@@ -49,7 +49,7 @@ int jobq__reader_step(jobq_reader *r, jobq_token *token);
 /* Reads the rest of the value that begins with `first`, and writes the whole value to `w` unless
  * that is NULL. Returns 0 or an error code. */
 int jobq__reader_copy(jobq_reader *r, const jobq_token *first, jobq_writer *w);
-/* Puts the reader into the error state and returns JOBQ_EPAYLOAD. */
+/* Puts the reader into the error state and returns the code. An earlier error is kept. */
 int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *message);
 int jobq__reader_nomem(jobq_reader *r);
 /* Opens a container of `count` values or pairs. */
