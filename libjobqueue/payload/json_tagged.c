@@ -8,94 +8,55 @@
 
 #include "payload/json_text.h"
 #include "util/calendar.h"
+#include "util/scanner.h"
 
 /* ---- RFC 3339 (proleptic Gregorian calendar) ------------------------------------------------- */
 
 enum { YEAR_DIGITS = 12, MAX_ZONE_BYTES = 64 };
 
-typedef struct {
-    const char *p, *end;
-    bool bad;
-} scanner;
-
-static int64_t scan_number(scanner *s, int min_digits, int max_digits)
+static int64_t scan_year(jobq__scanner *s)
 {
-    int64_t value = 0;
-    int n = 0;
+    const char sign = jobq__scan_accept(s, "+-");
 
-    while (n < max_digits && s->p < s->end && *s->p >= '0' && *s->p <= '9') {
-        value = value * 10 + (*s->p++ - '0');
-        n++;
-    }
-    s->bad |= n < min_digits;
-    return value;
+    return jobq__scan_number(s, 4, sign ? YEAR_DIGITS : 4) * (sign == '-' ? -1 : 1);
 }
 
-/* Consumes and returns the next character, which must be in `set`. */
-static char scan_char(scanner *s, const char *set)
-{
-    if (s->p < s->end && *s->p && strchr(set, *s->p))
-        return *s->p++;
-    s->bad = true;
-    return 0;
-}
-
-/* Consumes the next character if it is `c`. */
-static bool skip_char(scanner *s, char c)
-{
-    const bool found = s->p < s->end && *s->p == c;
-
-    s->p += found;
-    return found;
-}
-
-static int64_t scan_year(scanner *s)
-{
-    bool sign = s->p < s->end && (*s->p == '+' || *s->p == '-');
-    bool negative = sign && *s->p == '-';
-    int64_t year;
-
-    s->p += sign;
-    year = scan_number(s, 4, sign ? YEAR_DIGITS : 4);
-    return negative ? -year : year;
-}
-
-static uint32_t scan_fraction(scanner *s)
+static uint32_t scan_fraction(jobq__scanner *s)
 {
     const char *from;
     int64_t value;
 
-    if (!skip_char(s, '.'))
+    if (!jobq__scan_accept(s, "."))
         return 0;
     from = s->p;
-    value = scan_number(s, 1, 9);
+    value = jobq__scan_number(s, 1, 9);
     for (int64_t i = s->p - from; i < 9; i++)
         value *= 10;
-    return s->bad ? 0 : (uint32_t)value;
+    return s->failed ? 0 : (uint32_t)value;
 }
 
-static int32_t scan_offset(scanner *s)
+static int32_t scan_offset(jobq__scanner *s)
 {
-    char sign = scan_char(s, "Zz+-");
+    char sign = jobq__scan_expect(s, "Zz+-");
     int64_t hours, minutes, seconds;
 
-    if (s->bad || sign == 'Z' || sign == 'z')
+    if (s->failed || sign == 'Z' || sign == 'z')
         return 0;
-    hours = scan_number(s, 2, 2);
-    scan_char(s, ":");
-    minutes = scan_number(s, 2, 2);
-    seconds = skip_char(s, ':') ? scan_number(s, 2, 2) : 0;
-    s->bad |= hours > 23 || minutes > 59 || seconds > 59;
+    hours = jobq__scan_number(s, 2, 2);
+    jobq__scan_expect(s, ":");
+    minutes = jobq__scan_number(s, 2, 2);
+    seconds = jobq__scan_accept(s, ":") ? jobq__scan_number(s, 2, 2) : 0;
+    s->failed |= hours > 23 || minutes > 59 || seconds > 59;
     return (int32_t)(hours * 3600 + minutes * 60 + seconds) * (sign == '-' ? -1 : 1);
 }
 
-static void scan_zone(scanner *s, jobq_timestamp *time)
+static void scan_zone(jobq__scanner *s, jobq_timestamp *time)
 {
-    if (!skip_char(s, '['))
+    if (!jobq__scan_accept(s, "["))
         return;
-    for (time->zone = s->p; !s->bad && !skip_char(s, ']'); time->zone_n++)
-        scan_char(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_+-=");
-    s->bad |= time->zone_n == 0 || time->zone_n > MAX_ZONE_BYTES;
+    for (time->zone = s->p; !s->failed && !jobq__scan_accept(s, "]"); time->zone_n++)
+        jobq__scan_expect(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_+-=");
+    s->failed |= time->zone_n == 0 || time->zone_n > MAX_ZONE_BYTES;
 }
 
 /* Computes days * JOBQ__DAY_SECONDS + rest without intermediate overflow. False if out of range. */
@@ -111,24 +72,24 @@ static bool join_seconds(int64_t days, int64_t rest, int64_t *out)
 
 bool jobq__rfc3339_parse(const char *p, size_t n, jobq_timestamp *out)
 {
-    scanner s = {p, p + n, false};
+    jobq__scanner s = {p, p + n, false};
     int64_t year = scan_year(&s), month, day, clock[3];
     jobq_timestamp time = {0};
 
-    scan_char(&s, "-");
-    month = scan_number(&s, 2, 2);
-    scan_char(&s, "-");
-    day = scan_number(&s, 2, 2);
-    scan_char(&s, "Tt ");
+    jobq__scan_expect(&s, "-");
+    month = jobq__scan_number(&s, 2, 2);
+    jobq__scan_expect(&s, "-");
+    day = jobq__scan_number(&s, 2, 2);
+    jobq__scan_expect(&s, "Tt ");
     for (int i = 0; i < 3; i++) {
         if (i)
-            scan_char(&s, ":");
-        clock[i] = scan_number(&s, 2, 2);
+            jobq__scan_expect(&s, ":");
+        clock[i] = jobq__scan_number(&s, 2, 2);
     }
     time.nanoseconds = scan_fraction(&s);
     time.offset = scan_offset(&s);
     scan_zone(&s, &time);
-    if (s.bad || s.p != s.end || month < 1 || month > 12 || day < 1 ||
+    if (s.failed || s.p != s.end || month < 1 || month > 12 || day < 1 ||
         day > jobq__month_length(year, (int)month) || clock[0] > 23 || clock[1] > 59 ||
         clock[2] > 59)
         return false;

@@ -10,6 +10,7 @@
 #include "driver/driver.h"
 #include "util/calendar.h"
 #include "util/error.h"
+#include "util/scanner.h"
 #include "util/str.h"
 
 enum { MINUTE, HOUR, DAY, MONTH, WEEKDAY, FIELD_COUNT };
@@ -52,30 +53,8 @@ static uint64_t range_set(int from, int to, int step)
 
 /* ---- parsing --------------------------------------------------------------------------------- */
 
-typedef struct {
-    const char *p, *end;
-} scanner;
-
-static bool accept_char(scanner *in, char c)
-{
-    const bool found = in->p < in->end && *in->p == c;
-
-    in->p += found;
-    return found;
-}
-
-/* Reads one or two digits. Returns -1 if there is none. */
-static int read_number(scanner *in)
-{
-    int value = 0, digits = 0;
-
-    for (; digits < 2 && in->p < in->end && *in->p >= '0' && *in->p <= '9'; digits++)
-        value = value * 10 + (*in->p++ - '0');
-    return digits ? value : -1;
-}
-
 /* Reads a number or a name. Returns -1 if there is neither. */
-static int read_value(scanner *in, int field)
+static int read_value(jobq__scanner *in, int field)
 {
     const char *names = fields[field].names;
     char word[NAME_LENGTH] = {0};
@@ -88,24 +67,24 @@ static int read_value(scanner *in, int field)
             return value;
         }
     }
-    return read_number(in);
+    return (int)jobq__scan_number(in, 1, 2);
 }
 
 /* Reads "*", "A" or "A-B", with an optional "/STEP". Returns the empty set if it is invalid. */
-static uint64_t read_range(scanner *in, int field)
+static uint64_t read_range(jobq__scanner *in, int field)
 {
     const int min = fields[field].min, max = fields[field].max;
     int from = min, to = max, step = 1;
 
-    if (!accept_char(in, '*')) {
+    if (!jobq__scan_accept(in, "*")) {
         from = read_value(in, field);
-        if (accept_char(in, '-'))
+        if (jobq__scan_accept(in, "-"))
             to = read_value(in, field);
         else if (in->p == in->end || *in->p != '/') /* "A/STEP" continues to the maximum */
             to = from;
     }
-    if (accept_char(in, '/'))
-        step = read_number(in);
+    if (jobq__scan_accept(in, "/"))
+        step = (int)jobq__scan_number(in, 1, 2);
     if (field == WEEKDAY && to == SUNDAY && from > to) /* as in "fri-sun" */
         to = SUNDAY_TOO;
     if (from < min || to > (field == WEEKDAY ? SUNDAY_TOO : max) || step < 1 ||
@@ -114,22 +93,17 @@ static uint64_t read_range(scanner *in, int field)
     return range_set(from, to, step);
 }
 
-static bool accept_last(scanner *in)
-{
-    return accept_char(in, 'L') || accept_char(in, 'l');
-}
-
 /* Reads "WL" or "W#N". If there is neither, it reads nothing and returns the empty set. */
-static uint64_t read_nth_weekday(scanner *in)
+static uint64_t read_nth_weekday(jobq__scanner *in)
 {
-    scanner rest = *in;
+    jobq__scanner rest = *in;
     const int weekday = read_value(&rest, WEEKDAY);
     int week = LAST_WEEK;
 
     if (weekday < 0 || weekday > SUNDAY_TOO)
         return 0;
-    if (!accept_last(&rest)) {
-        week = accept_char(&rest, '#') ? read_number(&rest) : -1;
+    if (!jobq__scan_accept(&rest, "Ll")) {
+        week = jobq__scan_accept(&rest, "#") ? (int)jobq__scan_number(&rest, 1, 2) : -1;
         if (week < 1 || week > MAX_WEEK)
             return 0;
     }
@@ -137,17 +111,17 @@ static uint64_t read_nth_weekday(scanner *in)
     return UINT64_C(1) << (FIRST_NTH_BIT + WEEK_DAYS * week + weekday % WEEK_DAYS);
 }
 
-static uint64_t read_item(scanner *in, int field)
+static uint64_t read_item(jobq__scanner *in, int field)
 {
     const uint64_t nth_weekday = field == WEEKDAY ? read_nth_weekday(in) : 0;
 
-    if (field == DAY && accept_last(in))
+    if (field == DAY && jobq__scan_accept(in, "Ll"))
         return 1u << LAST_DAY;
     return nth_weekday ? nth_weekday : read_range(in, field);
 }
 
 /* Reads a comma-separated list. Returns the empty set if it is invalid. */
-static uint64_t read_field(scanner in, int field)
+static uint64_t read_field(jobq__scanner in, int field)
 {
     uint64_t set = 0;
 
@@ -159,27 +133,27 @@ static uint64_t read_field(scanner in, int field)
         if (item == 0)
             return 0;
         set |= item;
-    } while (accept_char(&in, ','));
+    } while (jobq__scan_accept(&in, ","));
     if (field == WEEKDAY && contains(set, SUNDAY_TOO))
         set |= 1u << SUNDAY;
     return in.p == in.end ? set : 0;
 }
 
 /* Splits at spaces and tabs. Returns the number of words, and stores the first FIELD_COUNT. */
-static size_t split_words(jobq_slice expression, scanner words[FIELD_COUNT])
+static size_t split_words(jobq_slice expression, jobq__scanner words[FIELD_COUNT])
 {
-    scanner in = {expression.p, (const char *)expression.p + expression.n};
+    jobq__scanner in = {expression.p, (const char *)expression.p + expression.n, false};
     size_t count = 0;
 
     while (in.p < in.end) {
         const char *start = in.p;
 
-        if (accept_char(&in, ' ') || accept_char(&in, '\t'))
+        if (jobq__scan_accept(&in, " \t"))
             continue;
         while (in.p < in.end && *in.p != ' ' && *in.p != '\t')
             in.p++;
         if (count < FIELD_COUNT)
-            words[count] = (scanner){start, in.p};
+            words[count] = (jobq__scanner){start, in.p, false};
         count++;
     }
     return count;
@@ -193,7 +167,7 @@ static jobq_slice expand_alias(jobq_slice expression)
     return expression;
 }
 
-static bool is_restricted(scanner word, int field, uint64_t set)
+static bool is_restricted(jobq__scanner word, int field, uint64_t set)
 {
     return (*word.p != '*' && *word.p != '?') ||
            set != range_set(fields[field].min, fields[field].max, 1);
@@ -214,7 +188,7 @@ int jobq__cron_parse(jobq_slice expression, jobq__cron *cron_out)
 {
     const char *text = expression.p;
     const int length = (int)expression.n;
-    scanner words[FIELD_COUNT];
+    jobq__scanner words[FIELD_COUNT];
     const size_t count = split_words(expand_alias(expression), words);
     uint64_t sets[FIELD_COUNT];
     jobq__cron cron;

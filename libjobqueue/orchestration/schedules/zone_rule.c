@@ -6,63 +6,43 @@
 #include "orchestration/schedules/zone_rule.h"
 
 #include "util/calendar.h"
+#include "util/scanner.h"
 
 enum { HOUR_SECONDS = 3600, MAX_OFFSET_HOURS = 24, MAX_TIME_HOURS = 167 };
 
-typedef struct {
-    const char *p, *end;
-    bool failed;
-} scanner;
-
-static char peek(const scanner *in)
+static char peek(const jobq__scanner *in)
 {
     return (char)(in->p < in->end ? *in->p : '\0');
 }
 
-static bool accept_char(scanner *in, char c)
+static int read_number(jobq__scanner *in, int min, int max)
 {
-    const bool found = peek(in) == c;
+    const int value = (int)jobq__scan_number(in, 1, 3);
 
-    in->p += found;
-    return found;
-}
-
-static void expect_char(scanner *in, char c)
-{
-    if (!accept_char(in, c))
-        in->failed = true;
-}
-
-static int read_number(scanner *in, int min, int max)
-{
-    int value = 0, digits = 0;
-
-    for (; digits < 3 && peek(in) >= '0' && peek(in) <= '9'; digits++)
-        value = value * 10 + (*in->p++ - '0');
-    in->failed |= digits == 0 || value < min || value > max;
+    in->failed |= value < min || value > max;
     return value;
 }
 
 /* Reads [+-]HOURS[:MINUTES[:SECONDS]] as seconds. */
-static int64_t read_time(scanner *in, int max_hours)
+static int64_t read_time(jobq__scanner *in, int max_hours)
 {
-    const bool is_negative = !accept_char(in, '+') && accept_char(in, '-');
+    const bool is_negative = !jobq__scan_accept(in, "+") && jobq__scan_accept(in, "-");
     int64_t seconds = (int64_t)read_number(in, 0, max_hours) * HOUR_SECONDS;
 
-    for (int64_t unit = 60; unit > 0 && accept_char(in, ':'); unit /= 60)
+    for (int64_t unit = 60; unit > 0 && jobq__scan_accept(in, ":"); unit /= 60)
         seconds += read_number(in, 0, 59) * unit;
     return is_negative ? -seconds : seconds;
 }
 
 /* Skips an abbreviation such as "CET" or "<+03>". */
-static void skip_name(scanner *in)
+static void skip_name(jobq__scanner *in)
 {
     const char *start = in->p;
 
-    if (accept_char(in, '<')) {
+    if (jobq__scan_accept(in, "<")) {
         while (in->p < in->end && *in->p != '>')
             in->p++;
-        expect_char(in, '>');
+        jobq__scan_expect(in, ">");
         return;
     }
     while ((peek(in) >= 'A' && peek(in) <= 'Z') || (peek(in) >= 'a' && peek(in) <= 'z'))
@@ -70,32 +50,32 @@ static void skip_name(scanner *in)
     in->failed |= in->p == start;
 }
 
-static jobq__zone_change read_change(scanner *in)
+static jobq__zone_change read_change(jobq__scanner *in)
 {
     jobq__zone_change change = {.kind = 'n'};
 
-    expect_char(in, ',');
-    if (accept_char(in, 'M')) {
+    jobq__scan_expect(in, ",");
+    if (jobq__scan_accept(in, "M")) {
         change.kind = 'M';
         change.month = read_number(in, 1, 12);
-        expect_char(in, '.');
+        jobq__scan_expect(in, ".");
         change.week = read_number(in, 1, 5);
-        expect_char(in, '.');
+        jobq__scan_expect(in, ".");
         change.day = read_number(in, 0, 6);
-    } else if (accept_char(in, 'J')) {
+    } else if (jobq__scan_accept(in, "J")) {
         change.kind = 'J';
         change.day = read_number(in, 1, 365);
     } else {
         change.day = read_number(in, 0, 365);
     }
     change.seconds =
-        accept_char(in, '/') ? read_time(in, MAX_TIME_HOURS) : (int64_t)2 * HOUR_SECONDS;
+        jobq__scan_accept(in, "/") ? read_time(in, MAX_TIME_HOURS) : (int64_t)2 * HOUR_SECONDS;
     return change;
 }
 
 bool jobq__zone_rule_parse(jobq_slice text, jobq__zone_rule *rule_out)
 {
-    scanner in = {text.p, (const char *)text.p + text.n, false};
+    jobq__scanner in = {text.p, (const char *)text.p + text.n, false};
     jobq__zone_rule rule = {0};
 
     skip_name(&in);
