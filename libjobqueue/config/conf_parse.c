@@ -204,12 +204,10 @@ static int add_name(jobq__names *list, jobq__arena *strings, const char *p, size
 
     if (n == 0 || n > 1024 || !jobq__utf8_valid(p, n) || memchr(p, '\0', n))
         return JOBQ_EINVAL;
-    names = jobq__arena_alloc(strings, (list->count + 1) * sizeof(*names));
+    names = jobq__arena_grow(strings, list->names, list->count, sizeof(*names));
     name = names ? jobq__arena_copy(strings, p, n) : NULL;
     if (!name)
         return jobq__error_nomem();
-    if (list->count)
-        memcpy(names, list->names, list->count * sizeof(*names));
     names[list->count] = name;
     list->names = names;
     list->count++;

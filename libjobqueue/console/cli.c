@@ -80,17 +80,11 @@ int jobq__cli_open(jobq__cli *cli)
 
 int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item)
 {
-    const size_t n = list->count;
-    const char **grown;
+    const char **items = jobq__arena_grow(&cli->arena, list->items, list->count, sizeof(*items));
 
-    if ((n & (n - 1)) == 0) { /* the array is full at each power of two */
-        grown = jobq__arena_alloc(&cli->arena, (n ? 2 * n : 1) * sizeof(*grown));
-        if (!grown)
-            return jobq__cli_out_of_memory(cli);
-        if (n)
-            memcpy(grown, list->items, n * sizeof(*grown));
-        list->items = grown;
-    }
+    if (!items)
+        return jobq__cli_out_of_memory(cli);
+    list->items = items;
     list->items[list->count++] = item;
     return 0;
 }

@@ -56,12 +56,6 @@ typedef struct {
     int64_t read_mono_ms, store_ms; /* time of the read on the monotonic and store clocks */
 } jobq__pause_cache;
 
-/* The queues to which the connection option `capacity` has already been applied. */
-typedef struct {
-    char (*names)[JOBQ__QUEUE_SIZE];
-    size_t count;
-} jobq__capacity_cache;
-
 struct jobq_queue {
     jobq__store *store;
     jobq_queue *parent;  /* NULL unless this is a view (client/view.c) */
@@ -78,7 +72,8 @@ struct jobq_queue {
     jobq__heartbeat_list *heartbeats; /* created on first use */
     jobq__pause_cache pauses;
     jobq__metrics_buffer metrics; /* metrics that have not been written yet */
-    jobq__capacity_cache capacity_applied;
+    /* The queues to which the connection option `capacity` has been applied, one per line. */
+    jobq__buf capacity_applied;
     /* The application's connections that views have found to be to the store's database. */
     uint64_t checked_connections[JOBQ__CHECKED_CONNECTIONS];
     /* The worker record that may have reserved a job in a call whose reply was lost, or "". */

@@ -28,8 +28,7 @@ void jobq__keys_init(jobq__keys *keys)
     keys->keys = keys->inline_keys;
     keys->cap = JOBQ__KEYS_INLINE;
     keys->count = 0;
-    keys->slots = NULL;
-    keys->slot_count = keys->slot_cap = 0;
+    keys->slots = (jobq__buf){0};
     keys->seeded = false;
 }
 
@@ -37,16 +36,16 @@ void jobq__keys_free(jobq__keys *keys)
 {
     if (keys->keys != keys->inline_keys)
         jobq__free(keys->keys);
-    jobq__free(keys->slots);
+    jobq__buf_free(&keys->slots);
     jobq__keys_init(keys);
 }
 
 void jobq__keys_reset(jobq__keys *keys)
 {
-    if (keys->cap * sizeof(jobq__key) > KEEP_BYTES ||
-        keys->slot_cap * sizeof(uint32_t) > KEEP_BYTES)
+    if (keys->cap * sizeof(jobq__key) > KEEP_BYTES || keys->slots.cap > KEEP_BYTES ||
+        keys->slots.failed)
         jobq__keys_free(keys);
-    keys->count = keys->slot_count = 0;
+    keys->count = keys->slots.n = 0;
 }
 
 /* ---- key normalization ----------------------------------------------------------------------- */
@@ -154,7 +153,7 @@ static uint64_t hash_key(const jobq__keys *keys, jobq__key key)
 static uint32_t *find_slot(jobq__keys *keys, const jobq__map_keys *map, jobq__key key)
 {
     size_t mask = map->index_size - 1;
-    uint32_t *slots = keys->slots + map->index_at;
+    uint32_t *slots = (void *)(keys->slots.p + map->index_at);
     size_t i = hash_key(keys, key) & mask;
 
     while (slots[i] && !same_key(keys, keys->keys[map->first + slots[i] - 1], key))
@@ -162,35 +161,19 @@ static uint32_t *find_slot(jobq__keys *keys, const jobq__map_keys *map, jobq__ke
     return &slots[i];
 }
 
-static bool reserve_slots(jobq__keys *keys, size_t wanted)
-{
-    size_t cap = keys->slot_cap ? keys->slot_cap : 64;
-    uint32_t *slots;
-
-    if (wanted <= keys->slot_cap)
-        return true;
-    while (cap < wanted)
-        cap *= 2;
-    slots = jobq__realloc(keys->slots, cap * sizeof(*slots));
-    if (!slots)
-        return false;
-    keys->slots = slots;
-    keys->slot_cap = cap;
-    return true;
-}
-
 static bool build_index(jobq__keys *keys, jobq__map_keys *map)
 {
     size_t size = map->index_size ? map->index_size * 2 : (size_t)4 * JOBQ__KEYS_LINEAR;
 
-    if (!reserve_slots(keys, map->index_at + size))
+    keys->slots.n = map->index_at;
+    if (!jobq__buf_reserve(&keys->slots, size * sizeof(uint32_t)))
         return false;
     if (!keys->seeded)
         jobq__rng_bytes(keys->seed, sizeof(keys->seed));
     keys->seeded = true;
     map->index_size = size;
-    keys->slot_count = map->index_at + size;
-    memset(keys->slots + map->index_at, 0, size * sizeof(uint32_t));
+    keys->slots.n += size * sizeof(uint32_t);
+    memset(keys->slots.p + map->index_at, 0, size * sizeof(uint32_t));
     for (size_t i = map->first; i < keys->count; i++)
         *find_slot(keys, map, keys->keys[i]) = (uint32_t)(i - map->first + 1);
     return true;
@@ -224,7 +207,7 @@ static bool find_linear(const jobq__keys *keys, const jobq__map_keys *map, jobq_
 void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map)
 {
     map->first = keys->count;
-    map->index_at = keys->slot_count;
+    map->index_at = keys->slots.n;
     map->index_size = 0;
 }
 
@@ -252,5 +235,5 @@ int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *toke
 void jobq__keys_end(jobq__keys *keys, const jobq__map_keys *map)
 {
     keys->count = map->first;
-    keys->slot_count = map->index_at;
+    keys->slots.n = map->index_at;
 }

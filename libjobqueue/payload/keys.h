@@ -10,6 +10,8 @@
 
 #include <jobqueue/payload.h>
 
+#include "util/buf.h"
+
 /* The number of keys that fit without an allocation, and the largest map that is searched
  * linearly. */
 enum { JOBQ__KEYS_INLINE = 32, JOBQ__KEYS_LINEAR = 16 };
@@ -27,15 +29,14 @@ typedef struct {
 /* One open map's part of the stacks. */
 typedef struct {
     size_t first;      /* its keys: keys[first] .. keys[count - 1] */
-    size_t index_at;   /* its index: slots[index_at] .. + index_size */
+    size_t index_at;   /* its index: index_size slots from this byte offset */
     size_t index_size; /* 0 while linear search is used */
 } jobq__map_keys;
 
 typedef struct {
     jobq__key *keys; /* inline_keys or a heap array */
     size_t count, cap;
-    uint32_t *slots; /* position in the map's keys + 1, 0 = free */
-    size_t slot_count, slot_cap;
+    jobq__buf slots; /* of uint32_t: position in the map's keys + 1, 0 = free */
     const char *bases[2];
     uint64_t seed[2];
     bool seeded;

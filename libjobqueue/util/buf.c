@@ -129,6 +129,16 @@ void *jobq__arena_alloc(jobq__arena *a, size_t n)
     return p;
 }
 
+void *jobq__arena_grow(jobq__arena *a, void *array, size_t count, size_t size)
+{
+    void *grown;
+
+    if (count & (count - 1)) /* the array is full at each power of two */
+        return array;
+    grown = jobq__arena_alloc(a, (count ? 2 * count : 1) * size);
+    return grown && count ? memcpy(grown, array, count * size) : grown;
+}
+
 void *jobq__arena_copy(jobq__arena *a, const void *p, size_t n)
 {
     char *copy = jobq__arena_alloc(a, n + 1);

@@ -29,6 +29,9 @@ typedef struct {
 } jobq__arena; /* zero-initialise */
 
 void *jobq__arena_alloc(jobq__arena *a, size_t n); /* 16-byte aligned, zeroed; NULL: no memory */
+/* Makes room for one more element in an array of `count` elements that this function has built.
+ * Returns the array, which may have moved, or NULL if out of memory. */
+void *jobq__arena_grow(jobq__arena *a, void *array, size_t count, size_t size);
 void *jobq__arena_copy(jobq__arena *a, const void *p, size_t n); /* appends a NUL */
 /* Like jobq__arena_copy. The slice's pointer is NULL if out of memory. */
 jobq_slice jobq__arena_slice(jobq__arena *a, const void *p, size_t n);

@@ -27,32 +27,15 @@ int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64
 
 /* ---- the connection option ------------------------------------------------------------------- */
 
-static bool is_applied(const jobq__capacity_cache *cache, jobq_slice name)
-{
-    for (size_t i = cache->count; i > 0; i--)
-        if (jobq__slice_equal(jobq__slice_text(cache->names[i - 1]), name))
-            return true;
-    return false;
-}
-
 /* The cache is cleared when it reaches its limit. Applying the option again is harmless. */
-static int mark_applied(jobq__capacity_cache *cache, jobq_slice name)
+static int mark_applied(jobq__buf *names, jobq_slice name)
 {
-    enum { MAX_NAMES = 1024 };
-    void *names;
+    enum { MAX_BYTES = 32 * 1024 };
 
-    if (cache->count == MAX_NAMES)
-        cache->count = 0;
-    if ((cache->count & (cache->count - 1)) == 0) { /* grow at each power of two */
-        names = jobq__realloc(cache->names,
-                              (cache->count ? cache->count * 2 : 1) * sizeof(*cache->names));
-        if (!names)
-            return jobq__error_nomem();
-        cache->names = names;
-    }
-    memcpy(cache->names[cache->count], name.p, name.n);
-    cache->names[cache->count++][name.n] = '\0';
-    return 0;
+    if (names->n > MAX_BYTES || names->failed)
+        jobq__buf_reset(names);
+    jobq__buf_addf(names, "%.*s\n", (int)name.n, (const char *)name.p);
+    return names->failed ? jobq__error_nomem() : 0;
 }
 
 /* Converts JOBQ_EUNKNOWN to a retryable error, because the job has not been sent yet and applying
@@ -73,15 +56,17 @@ int jobq__capacity_apply(jobq_queue *queue, jobq_slice name)
     jobq_capacity_params params = {
         .queue = name, .value = queue->conf->s.capacity, .only_if_none = true};
     jobq_queue *writer = jobq__queue_for_shared_rows(queue);
+    jobq__buf *applied = &writer->capacity_applied;
     int rc;
 
-    if (is_applied(&writer->capacity_applied, name) || name.n >= JOBQ__QUEUE_SIZE)
+    if (jobq__lines_contain(jobq__slice(applied->p, applied->n), name.p, name.n) ||
+        name.n >= JOBQ__QUEUE_SIZE)
         return 0;
     rc = jobq__store_capacity(queue->store, &params);
     if (rc == JOBQ_EUNKNOWN)
         return fail_unconfirmed(name);
     /* A rollback would undo what a view has written. */
-    return rc < 0 || writer->parent ? rc : mark_applied(&writer->capacity_applied, name);
+    return rc < 0 || writer->parent ? rc : mark_applied(applied, name);
 }
 
 /* ---- full queues ----------------------------------------------------------------------------- */

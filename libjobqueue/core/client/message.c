@@ -61,7 +61,7 @@ void jobq_message_reset(jobq_message *m)
     jobq__arena_reset(&m->context_arena);
     m->has_body = m->has_guard = false;
     m->context = NULL;
-    m->context_count = m->context_capacity = m->context_bytes = 0;
+    m->context_count = m->context_bytes = 0;
     m->result = 0;
     m->id[0] = '\0';
     m->error.code = 0;
@@ -137,39 +137,22 @@ static int check_pair(const jobq_message *m, const char *key, size_t key_n, cons
     return 0;
 }
 
-static int grow_context(jobq_message *m)
-{
-    size_t capacity = m->context_capacity ? m->context_capacity * 2 : 8;
-    jobq__pair *pairs;
-
-    if (m->context_count < m->context_capacity)
-        return 0;
-    pairs = jobq__arena_alloc(&m->context_arena, capacity * sizeof(*pairs));
-    if (!pairs)
-        return jobq__error_nomem();
-    if (m->context_count)
-        memcpy(pairs, m->context, m->context_count * sizeof(*pairs));
-    m->context = pairs;
-    m->context_capacity = capacity;
-    return 0;
-}
-
 int jobq_message_add_context(jobq_message *m, const char *key, size_t key_n, const char *value,
                              size_t value_n)
 {
-    jobq__pair pair;
+    jobq__pair pair, *pairs;
     int rc;
 
     jobq__error_clear();
     rc = check_pair(m, key, key_n, value, value_n);
-    if (rc == 0)
-        rc = grow_context(m);
     if (rc < 0)
         return rc;
     pair.key = jobq__arena_slice(&m->context_arena, key, key_n);
     pair.value = jobq__arena_slice(&m->context_arena, value, value_n);
-    if (!pair.key.p || !pair.value.p)
+    pairs = jobq__arena_grow(&m->context_arena, m->context, m->context_count, sizeof(pair));
+    if (!pairs || !pair.key.p || !pair.value.p)
         return jobq__error_nomem();
+    m->context = pairs;
     m->context[m->context_count++] = pair;
     m->context_bytes += key_n + value_n;
     return 0;

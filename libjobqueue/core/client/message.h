@@ -18,7 +18,7 @@ struct jobq_message {
     jobq_conf *options;        /* scope push */
     jobq__arena context_arena; /* owns the context */
     jobq__pair *context;
-    size_t context_count, context_capacity, context_bytes;
+    size_t context_count, context_bytes;
     jobq__flow_link flow; /* set only while a flow encodes the message */
     bool has_guard;
     jobq_statement guard; /* the condition for the push; points into guard_arena */

@@ -23,7 +23,7 @@ enum {
 
 typedef struct {
     jobq__store *store;
-    jobq__capacity_cache capacity_applied; /* saves a round trip per queue */
+    jobq__buf capacity_applied; /* saves a round trip per queue */
 } cache_entry;
 
 struct jobq_connection_cache {
@@ -87,10 +87,10 @@ static cache_entry remove_entry(jobq_connection_cache *cache, size_t i)
 
 static void close_entry(jobq_connection_cache *cache, size_t i)
 {
-    const cache_entry entry = remove_entry(cache, i);
+    cache_entry entry = remove_entry(cache, i);
 
     jobq__store_free(entry.store);
-    jobq__free(entry.capacity_applied.names);
+    jobq__buf_free(&entry.capacity_applied);
 }
 
 static void close_expired(jobq_connection_cache *cache)
@@ -181,7 +181,7 @@ void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *que
             close_entry(cache, 0);
         cache->entries[cache->count++] = (cache_entry){store, queue->capacity_applied};
         queue->store = NULL;
-        queue->capacity_applied = (jobq__capacity_cache){0};
+        queue->capacity_applied = (jobq__buf){0};
     }
     jobq_queue_free(queue);
 }

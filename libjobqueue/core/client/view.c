@@ -211,7 +211,7 @@ static void identify_store(operation *op)
     jobq_queue *parent = op->view->queue.parent;
     const bool was_open = jobq__store_is_open(parent->store);
 
-    parent->capacity_applied.count = 0; /* the database may be a new one */
+    jobq__buf_reset(&parent->capacity_applied); /* the database may be a new one */
     fail(op, jobq__store_identify(parent->store, &parent->store->database));
     release_parent(parent->store, was_open);
 }
