@@ -116,22 +116,20 @@ static void fire_stopping(php_jobq_worker *worker, int code)
 
 static void event_data(const jobq_event *event, zval *out)
 {
-    const char *key, *string;
-    double number;
-    bool is_number;
+    const jobq_event_field *f;
     array_init(out);
-    for (size_t i = 0; jobq_event_data(event, i, &key, &string, &number, &is_number); i++) {
+    for (size_t i = 0; (f = jobq_event_data(event, i)); i++) {
         char camel_name[64];
         zval value;
-        if (is_number && number == (double)(zend_long)number) {
-            ZVAL_LONG(&value, (zend_long)number);
-        } else if (is_number) {
-            ZVAL_DOUBLE(&value, number);
+        if (!f->text && f->number == (double)(zend_long)f->number) {
+            ZVAL_LONG(&value, (zend_long)f->number);
+        } else if (!f->text) {
+            ZVAL_DOUBLE(&value, f->number);
         } else {
-            ZVAL_STRING(&value, string ? string : "");
+            ZVAL_STRING(&value, f->text);
         }
         zend_hash_str_update(Z_ARRVAL_P(out), camel_name,
-                             php_jobq_camel(key, camel_name, sizeof(camel_name)), &value);
+                             php_jobq_camel(f->key, camel_name, sizeof(camel_name)), &value);
     }
 }
 

@@ -69,11 +69,14 @@ static void push(fixture *f, const char *name)
 
 static const char *event_field(const jobq_event *event, const char *field)
 {
-    const char *key, *text;
+    static char numbers[8][32]; /* one for each field, because a caller prints several at once */
+    const jobq_event_field *f;
 
-    for (size_t i = 0; jobq_event_data(event, i, &key, &text, NULL, NULL); i++)
-        if (strcmp(key, field) == 0)
-            return text;
+    for (size_t i = 0; (f = jobq_event_data(event, i)) != NULL; i++)
+        if (strcmp(f->key, field) == 0) {
+            snprintf(numbers[i], sizeof(numbers[i]), "%.15g", f->number);
+            return f->text ? f->text : numbers[i];
+        }
     return "-";
 }
 

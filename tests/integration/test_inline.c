@@ -488,9 +488,7 @@ static void test_listener_receives_retrying_event(void **state)
     fixture *f = *state;
     jobq_job *job = NULL;
     jobq_event *event = NULL;
-    const char *key, *text;
-    double number;
-    bool is_number;
+    const jobq_event_field *field;
 
     push(f, "a", "tries=2 backoff=7");
     set_option(f, "jitter", "0");
@@ -503,12 +501,12 @@ static void test_listener_receives_retrying_event(void **state)
     assert_int_equal(assert_ok(jobq_worker_next(f->worker, &job, &event)), JOBQ_STEP_EVENT);
     assert_string_equal(jobq_event_name(event), "job.retrying");
     assert_string_equal(jobq_job_id(jobq_event_job(event)), f->id);
-    assert_true(jobq_event_data(event, 0, &key, &text, &number, &is_number));
-    assert_string_equal(key, "attempt");
-    assert_true(is_number && number == 1);
-    assert_true(jobq_event_data(event, 2, &key, &text, &number, &is_number));
-    assert_string_equal(key, "delay");
-    assert_true(is_number && number == 7);
+    field = jobq_event_data(event, 0);
+    assert_string_equal(field->key, "attempt");
+    assert_true(!field->text && field->number == 1);
+    field = jobq_event_data(event, 2);
+    assert_string_equal(field->key, "delay");
+    assert_true(!field->text && field->number == 7);
     jobq_worker_stop(f->worker);
     assert_worker_stops(f, 0);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Event accessors, and the encoding of event fields for their transfer to a child process. Each
- * field is a type byte, a NUL-terminated key, a NUL-terminated string and a native double.
+ * field is a NUL-terminated key, a NUL-terminated string (empty for a number) and a native double.
  */
 #include "worker/common/event.h"
 
@@ -11,7 +11,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { FIELD_TEXT = 't', FIELD_NUMBER = 'n', MESSAGE_MAX = 1024 };
+enum { MESSAGE_MAX = 1024 };
 
 #define ROW(name, where) name,
 static const char *const names[] = {JOBQ_EVENT_LIST(ROW)};
@@ -77,38 +77,18 @@ const char *jobq_event_queue(const jobq_event *event, size_t *n_out)
     return none ? NULL : event->queue.p;
 }
 
-bool jobq_event_data(const jobq_event *event, size_t i, const char **key, const char **text,
-                     double *number, bool *is_number)
+const jobq_event_field *jobq_event_data(const jobq_event *event, size_t i)
 {
-    if (!event || i >= event->data_count)
-        return false;
-    if (key)
-        *key = event->data[i].key;
-    if (text)
-        *text = event->data[i].text;
-    if (number)
-        *number = event->data[i].number;
-    if (is_number)
-        *is_number = event->data[i].is_number;
-    return true;
+    return event && i < event->data_count ? &event->data[i] : NULL;
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void add_field(jobq__buf *out, char kind, const char *key, const char *text, double number)
+static void add_field(jobq__buf *out, const char *key, const char *text, double number)
 {
-    jobq__buf_addc(out, kind);
     jobq__buf_add(out, key, strlen(key) + 1);
     jobq__buf_add(out, text, strlen(text) + 1);
     jobq__buf_add(out, &number, sizeof(number));
-}
-
-static void add_number(jobq__buf *out, const char *key, double number)
-{
-    char text[40];
-
-    jobq__str_put_double(text, /* digits */ 15, number);
-    add_field(out, FIELD_NUMBER, key, text, number);
 }
 
 static void add_text(jobq__buf *out, const char *key, jobq_slice value)
@@ -119,17 +99,17 @@ static void add_text(jobq__buf *out, const char *key, jobq_slice value)
     if (n == 0)
         return;
     jobq__str_one_line(text, sizeof(text), value.p, n);
-    add_field(out, FIELD_TEXT, key, text, 0);
+    add_field(out, key, text, 0);
 }
 
-void jobq__event_write_data(jobq__buf *out, const jobq__event_field *data, size_t n)
+void jobq__event_write_data(jobq__buf *out, const jobq_event_field *data, size_t n)
 {
     jobq__buf_reset(out);
     for (size_t i = 0; i < n; i++) {
         if (data[i].text)
             add_text(out, data[i].key, jobq__slice_text(data[i].text));
         else
-            add_number(out, data[i].key, data[i].number);
+            add_field(out, data[i].key, "", data[i].number);
     }
 }
 
@@ -138,15 +118,15 @@ void jobq__event_write(jobq__buf *out, const jobq__delivery *delivery, jobq_outc
                        const jobq__job_error *job_error)
 {
     jobq__buf_reset(out);
-    add_number(out, "attempt",
-               (double)(delivery->counters.failures + delivery->counters.crashes + 1));
+    add_field(out, "attempt", "",
+              (double)(delivery->counters.failures + delivery->counters.crashes + 1));
     add_text(out, "outcome", jobq__slice_text(jobq_outcome_display_name(outcome)));
     if (disposition && disposition->op == JOBQ_OP_RETRY)
-        add_number(out, "delay", (double)disposition->delay_ms / 1000);
+        add_field(out, "delay", "", (double)disposition->delay_ms / 1000);
     if (disposition && disposition->op == JOBQ_OP_DEAD)
         add_text(out, "reason", jobq__slice_text(jobq__reason_name(disposition->reason)));
     if (duration_ms >= 0)
-        add_number(out, "duration", (double)duration_ms / 1000);
+        add_field(out, "duration", "", (double)duration_ms / 1000);
     if (job_error) {
         add_text(out, "class", job_error->class_name);
         add_text(out, "message", job_error->message);
@@ -167,15 +147,13 @@ static const char *next_text(const char **p, const char *end)
 
 static bool read_field(jobq_event *event, const char **p, const char *end)
 {
-    char kind = *(*p)++;
     const char *key = next_text(p, end), *text = key ? next_text(p, end) : NULL;
     size_t i = event->data_count;
 
     if (!text || (size_t)(end - *p) < sizeof(double) || i >= JOBQ_ARRAY_LENGTH(event->data))
         return false;
     event->data[i].key = key;
-    event->data[i].text = text;
-    event->data[i].is_number = kind == FIELD_NUMBER;
+    event->data[i].text = *text ? text : NULL;
     memcpy(&event->data[i].number, *p, sizeof(double));
     *p += sizeof(double);
     event->data_count++;

@@ -12,23 +12,14 @@ struct jobq_event {
     jobq_job *job;
     jobq_slice queue; /* NUL-terminated; absent: none */
     jobq__arena arena;
-    struct {
-        const char *key, *text;
-        double number;
-        bool is_number;
-    } data[8];
+    jobq_event_field data[8];
     size_t data_count;
 };
 /* Encodes the fields of a job's event. `disposition` is what the retry policy decided. */
 void jobq__event_write(jobq__buf *out, const jobq__delivery *delivery, jobq_outcome outcome,
                        const jobq__disposition *disposition, int64_t duration_ms,
                        const jobq__job_error *job_error);
-/* An event field. Its value is `number` if `text` is NULL. */
-typedef struct {
-    const char *key, *text;
-    double number;
-} jobq__event_field;
-void jobq__event_write_data(jobq__buf *out, const jobq__event_field *data, size_t n);
+void jobq__event_write_data(jobq__buf *out, const jobq_event_field *data, size_t n);
 bool jobq__event_read(jobq_event *event, const char *name, size_t name_n, const void *data,
                       size_t data_n);
 

@@ -55,7 +55,6 @@ static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
     if (block && atomic_load(&block->app_outage.since_ms)) {
         event->data[0].key = "outage";
         event->data[0].text = block->app_outage.cause;
-        event->data[0].is_number = false;
         event->data_count = 1;
     }
     return JOBQ_STEP_EVENT;

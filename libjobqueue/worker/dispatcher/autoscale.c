@@ -25,8 +25,8 @@ static int64_t pool_size(const jobq__scheduler *scheduler)
 static void resize(jobq__scheduler *scheduler, int64_t size, const char *reason)
 {
     char message[160];
-    const jobq__event_field data[] = {{.key = "processes", .number = (double)size},
-                                      {.key = "message", .text = message}};
+    const jobq_event_field data[] = {{.key = "processes", .number = (double)size},
+                                     {.key = "message", .text = message}};
 
     jobq__format(message, sizeof(message), "Scaling %s to %lld %s: %s",
                  size > pool_size(scheduler) ? "up" : "down", (long long)size,

@@ -71,7 +71,7 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
 }
 
 void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_slice queue,
-                           const jobq__event_field *data, size_t n)
+                           const jobq_event_field *data, size_t n)
 {
     jobq__job_message message = {.kind = JOBQ__MSG_EVENT};
     jobq__buf *bytes = append_event(scheduler, event), fields = {0};

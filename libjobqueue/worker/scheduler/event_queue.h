@@ -34,6 +34,6 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
 
 /* Queues an event that has no job. `queue` may be empty. */
 void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_slice queue,
-                           const jobq__event_field *data, size_t n);
+                           const jobq_event_field *data, size_t n);
 
 #endif

@@ -136,7 +136,7 @@ static int claim_report(jobq__scheduler *scheduler, jobq_slice queue)
 
 static void report(jobq__scheduler *scheduler, jobq_slice queue, int64_t wait_ms)
 {
-    const jobq__event_field data = {.key = "wait", .number = (double)wait_ms / 1000};
+    const jobq_event_field data = {.key = "wait", .number = (double)wait_ms / 1000};
 
     jobq__logger_warning(scheduler->logger,
                          "long wait on queue \"%.*s\": its next job has been waiting for %lld s",

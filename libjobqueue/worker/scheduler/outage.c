@@ -30,7 +30,7 @@ static void detect_configuration_error(jobq__scheduler *scheduler)
 static void emit_store_error(jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
-    const jobq__event_field data[] = {
+    const jobq_event_field data[] = {
         {.key = "message", .text = jobq_error_message(jobq_error_last())},
         {.key = "failures", .number = (double)input->outage.failures},
         {.key = "retry", .number = (double)(input->outage.retry_at_ms - scheduler->now_ms) / 1000}};
@@ -55,7 +55,7 @@ static void log_failure(jobq__scheduler *scheduler)
 
 static void report_recovery(jobq__scheduler *scheduler)
 {
-    const jobq__event_field data[] = {
+    const jobq_event_field data[] = {
         {.key = "failures", .number = (double)scheduler->input.outage.failures},
         {.key = "downtime",
          .number = (double)(scheduler->now_ms - scheduler->outage->since_ms) / 1000}};

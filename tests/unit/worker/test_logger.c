@@ -438,21 +438,19 @@ static void events_round_trip(void **state)
                                  .message = jobq__slice_text("two\nlines")};
     jobq_event event = {0};
     jobq__buf data = {0};
-    const char *key, *text;
-    double number;
-    bool is_number;
+    const jobq_event_field *field;
 
     (void)state;
     jobq__event_write(&data, &delivery, JOBQ_OUTCOME_FAILED, &disposition, 1500, &job_error);
     assert_true(jobq__event_read(&event, "job.retrying", 12, data.p, data.n));
     assert_string_equal(jobq_event_name(&event), "job.retrying");
     assert_int_equal(event.data_count, 6);
-    assert_true(jobq_event_data(&event, 0, &key, &text, &number, &is_number));
-    assert_true(strcmp(key, "attempt") == 0 && is_number && number == 2);
-    assert_true(jobq_event_data(&event, 5, &key, &text, &number, &is_number));
-    assert_true(strcmp(key, "message") == 0 && !is_number);
-    assert_string_equal(text, "two lines");
-    assert_false(jobq_event_data(&event, 6, &key, &text, &number, &is_number));
+    field = jobq_event_data(&event, 0);
+    assert_true(strcmp(field->key, "attempt") == 0 && !field->text && field->number == 2);
+    field = jobq_event_data(&event, 5);
+    assert_true(strcmp(field->key, "message") == 0 && field->text);
+    assert_string_equal(field->text, "two lines");
+    assert_null(jobq_event_data(&event, 6));
     for (size_t n = 0; n < data.n; n++) /* truncated input must not cause an overread */
         jobq__event_read(&event, "x", 1, data.p, n);
     jobq__buf_free(&data);

@@ -73,10 +73,14 @@ JOBQ_API jobq_job *jobq_event_job(const jobq_event *event);
 /* Returns the queue of a job.* or queue.* event (borrowed), or NULL for other events. `n_out` (may
  * be NULL) receives its length. @since 0.1 */
 JOBQ_API const char *jobq_event_queue(const jobq_event *event, size_t *n_out);
-/* Reads the i-th data field. *key and *text are always set and are borrowed; *number is valid if
- * *is_number is true. Returns false if `i` is out of range. */
-JOBQ_API bool jobq_event_data(const jobq_event *event, size_t i, const char **key,
-                              const char **text, double *number, bool *is_number);
+
+/* A data field of an event. Its value is `number` if `text` is NULL. */
+typedef struct {
+    const char *key, *text;
+    double number;
+} jobq_event_field;
+/* Returns the i-th data field (borrowed), or NULL if `i` is out of range. */
+JOBQ_API const jobq_event_field *jobq_event_data(const jobq_event *event, size_t i);
 
 JOBQ_END_DECLS
 #endif

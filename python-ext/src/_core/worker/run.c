@@ -211,15 +211,14 @@ PyObject *core_worker_start(core_worker *self, PyObject *args)
 
 static PyObject *event_data(const jobq_event *event)
 {
-    const char *key, *string;
-    double number;
-    bool is_number;
+    const jobq_event_field *f;
     PyObject *data = PyDict_New();
-    for (size_t i = 0; data && jobq_event_data(event, i, &key, &string, &number, &is_number); i++) {
-        PyObject *value = !is_number                            ? core_str_or_none(string)
-                          : number == (double)(long long)number ? PyLong_FromDouble(number)
-                                                                : PyFloat_FromDouble(number);
-        if (!core_dict_set(data, key, value)) {
+    for (size_t i = 0; data && (f = jobq_event_data(event, i)); i++) {
+        PyObject *value = f->text ? core_str_or_none(f->text)
+                          : f->number == (double)(long long)f->number
+                              ? PyLong_FromDouble(f->number)
+                              : PyFloat_FromDouble(f->number);
+        if (!core_dict_set(data, f->key, value)) {
             Py_CLEAR(data);
         }
     }
