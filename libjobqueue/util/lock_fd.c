@@ -28,7 +28,7 @@ int jobq__lock_fd_set(int fd, int type, off_t start, off_t length)
     struct flock lock = {
         .l_type = (short)type, .l_whence = SEEK_SET, .l_start = start, .l_len = length};
 
-    return jobq__os_lock_set(fd, &lock);
+    return fcntl(fd, F_OFD_SETLK, &lock);
 }
 
 int jobq__lock_fd_test(int fd, off_t start, off_t length)
@@ -36,7 +36,7 @@ int jobq__lock_fd_test(int fd, off_t start, off_t length)
     struct flock lock = {
         .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = start, .l_len = length};
 
-    return jobq__os_lock_test(fd, &lock) == 0 ? lock.l_type : -1;
+    return fcntl(fd, F_OFD_GETLK, &lock) == 0 ? lock.l_type : -1;
 }
 
 static void remove_entry(idle_fd **link)

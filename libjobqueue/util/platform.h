@@ -12,6 +12,7 @@
 #ifndef JOBQ_UTIL_PLATFORM_H
 #define JOBQ_UTIL_PLATFORM_H
 
+#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -148,11 +149,12 @@ enum { JOBQ__EXIT_STATUS_UNKNOWN = INT32_MIN };
 bool jobq__os_on_exit(void (*handler)(int status));
 bool jobq__os_stdout_is_unbuffered(void);
 /* Whether the system has open file description locks. Linux and macOS do, but FreeBSD does not. */
-bool jobq__os_has_fd_locks(void);
-/* Sets or tests such a lock, like fcntl(). Fails with ENOTSUP if the system has none. */
-struct flock;
-int jobq__os_lock_set(int fd, struct flock *lock);
-int jobq__os_lock_test(int fd, struct flock *lock);
+#ifndef F_OFD_SETLK
+#define F_OFD_SETLK (-1) /* fcntl() then fails with EINVAL */
+#define F_OFD_GETLK (-1)
+#endif
+#define JOBQ__HAS_FD_LOCKS (F_OFD_SETLK != -1)
+
 void *jobq__memrchr(const void *p, int byte, size_t n);
 /* A condition variable whose deadline is a time of CLOCK_MONOTONIC. The wait returns an errno. */
 void jobq__os_cond_init(pthread_cond_t *cond);

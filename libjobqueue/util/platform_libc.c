@@ -53,40 +53,6 @@ bool jobq__os_stdout_is_unbuffered(void)
 #endif
 }
 
-#ifdef F_OFD_SETLK
-bool jobq__os_has_fd_locks(void)
-{
-    return true;
-}
-
-int jobq__os_lock_set(int fd, struct flock *lock)
-{
-    return fcntl(fd, F_OFD_SETLK, lock);
-}
-
-int jobq__os_lock_test(int fd, struct flock *lock)
-{
-    return fcntl(fd, F_OFD_GETLK, lock);
-}
-#else
-bool jobq__os_has_fd_locks(void)
-{
-    return false;
-}
-
-int jobq__os_lock_set(int fd, struct flock *lock)
-{
-    (void)fd, (void)lock;
-    errno = ENOTSUP;
-    return -1;
-}
-
-int jobq__os_lock_test(int fd, struct flock *lock)
-{
-    return jobq__os_lock_set(fd, lock);
-}
-#endif
-
 void *jobq__memrchr(const void *p, int byte, size_t n)
 {
 #if JOBQ__LINUX

@@ -175,7 +175,7 @@ int jobq__sqlite_check_file(sqlite_store *store, bool create)
     struct stat st;
     int rc;
 
-    if (!jobq__os_has_fd_locks())
+    if (!JOBQ__HAS_FD_LOCKS)
         return jobq__sqlite_file_error(
             JOBQ_ECONF, JOBQ__FATAL, 0, store,
             "this system has no open file description locks, so another copy of SQLite in the "
