@@ -15,7 +15,8 @@ int main(int argc, char **argv)
         .size = sizeof(console),
         .program = "jobqueue",
         .source_option = "exec",
-        .source_help = "PROGRAM: program to run for each job, with optional arguments; it receives "
+        .source_placeholder = "PROGRAM",
+        .source_help = "program to run for each job, with optional arguments; it receives "
                        "the payload as JSON on standard input",
         .work = exec_work,
     };

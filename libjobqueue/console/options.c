@@ -282,23 +282,13 @@ static void view_option(const cli_option *option, jobq__option_view *out)
 }
 
 /* Describes the source option (--exec, --bootstrap or --app), with which the host program (the
- * binding) names the code that runs the jobs. Its description may start with a placeholder, as in
- * "PROGRAM: ...". */
+ * binding) names the code that runs the jobs. */
 static void view_source(const jobq_console *binding, jobq__option_view *out)
 {
-    const char *description = binding->source_help ? binding->source_help : "";
-    size_t n = strspn(description, "ABCDEFGHIJKLMNOPQRSTUVWXYZ:");
-
     view_option(&source_option, out);
     copy_dashed(out->name, sizeof(out->name), binding->source_option);
-    strcpy(out->placeholder, "VALUE");
-    if (n > 1 && n < sizeof(out->placeholder) && description[n - 1] == ':' &&
-        description[n] == ' ') {
-        memcpy(out->placeholder, description, n - 1);
-        out->placeholder[n - 1] = '\0';
-        description += n + 1;
-    }
-    out->description = description;
+    copy_dashed(out->placeholder, sizeof(out->placeholder), binding->source_placeholder);
+    out->description = binding->source_help;
 }
 
 static void type_placeholder(const char *type, char *out, size_t size)

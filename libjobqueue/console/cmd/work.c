@@ -78,22 +78,15 @@ static int select_output(jobq__cli *cli)
 }
 
 /* The source option (--exec, --bootstrap or --app) names the code that runs the jobs. It is
- * required, unless the application supplied a worker. In that case it is rejected. */
+ * required, unless the application supplied a worker. In that case it does not exist. */
 static int check_source(const jobq__cli *cli)
 {
-    const bool has_worker = cli->binding.ready_worker != NULL,
-               has_source = cli->parsed.source != NULL;
-    jobq__option_view source;
+    const char *option = cli->binding.source_option;
 
-    if (!cli->binding.source_option || has_worker != has_source)
+    if (!option || cli->parsed.source)
         return 0;
-    jobq__option_at(&cli->binding, cli->command, 0, &source); /* always listed first */
-    if (has_worker)
-        return jobq__cli_usage(
-            cli, "--%s cannot be used because the application has already created its worker",
-            source.name);
-    return jobq__cli_usage(cli, "work needs --%s=%s%s", source.name, source.placeholder,
-                           strcmp(source.name, "exec")
+    return jobq__cli_usage(cli, "work needs --%s=%s%s", option, cli->binding.source_placeholder,
+                           strcmp(option, "exec")
                                ? ""
                                : "; for PHP handlers use \"vendor/bin/jobqueue work\", "
                                  "for Python handlers \"python -m jobqueue work --app\"");

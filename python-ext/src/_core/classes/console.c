@@ -78,8 +78,9 @@ PyObject *core_console(PyObject *module, PyObject *args)
         call.queue = ((core_worker *)worker)->app_queue;
     } else {
         console.source_option = "app";
+        console.source_placeholder = "MODULE:ATTR";
         console.source_help =
-            "MODULE:ATTR: the Worker or Celery application to run, for example shop.jobs:worker";
+            "the Worker or Celery application to run, for example shop.jobs:worker";
     }
     console.limits_per_child = limits_per_child;
     console.program = argv.count > 0 && *argv.names[0] ? argv.names[0] : "jobqueue";
