@@ -173,14 +173,11 @@ static void print_zsh_option(jobq__cli *cli, const jobq__option_view *o)
 {
     const char *choices = find_choices(cli, o);
 
-    printf("'--%s%s[", o->name, jobq__option_needs_value(o) ? "=" : *o->placeholder ? "=-" : "");
+    printf("'--%s%s[", o->name, jobq__option_needs_value(o) ? "=" : "");
     print_zsh_escaped(o->description);
     putchar(']');
-    if (*o->placeholder)
-        printf("%s:%s:%s", jobq__option_needs_value(o) ? "" : ":", o->name,
-               choices ? "(" : "_files");
-    if (*o->placeholder && choices)
-        printf("%s)", choices);
+    if (jobq__option_needs_value(o))
+        printf(":%s:%s", o->name, choices ? jobq__cli_format(cli, "(%s)", choices) : "_files");
     putchar('\'');
 }
 
