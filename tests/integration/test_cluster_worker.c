@@ -120,7 +120,7 @@ static void test_control_reaches_workers(void **state)
     pool_open_gate(p);
     assert_ok(jobq_queue_pause(p->queue, "default", 7, /* ttl_ms */ 0));
     wait_until(pool_output_contains(p, "Paused"));
-    assert_ok(jobq_queue_restart_workers(p->queue));
+    assert_ok(jobq_queue_restart_selected(p->queue, NULL, 0, NULL, 0));
     assert_int_equal(pool_wait(p), 0);
     assert_true(pool_output_contains(p, "restart requested"));
 }

@@ -342,7 +342,7 @@ static void test_restart_stops_running_workers(void **state)
     pool_signal(idle, SIGCONT);
     wait_until(pool_output_contains(idle, "Resumed"));
     pool_signal(idle, SIGUSR2);
-    assert_ok(jobq_queue_restart_workers(p->queue));
+    assert_ok(jobq_queue_restart_selected(p->queue, NULL, 0, NULL, 0));
     assert_int_equal(pool_wait(p), 0);
     assert_int_equal(pool_wait(idle), 0);
     assert_true(pool_output_contains(p, "Stopping: restart requested"));
@@ -362,7 +362,7 @@ static void test_restart_idle_worker(void **state)
     pool *p = &((fixture *)*state)->pool;
 
     start_idle(p, "processes=2 lease=3600");
-    assert_ok(jobq_queue_restart_workers(p->queue));
+    assert_ok(jobq_queue_restart_selected(p->queue, NULL, 0, NULL, 0));
     assert_int_equal(pool_wait(p), 0);
     assert_true(pool_output_contains(p, "Stopping: restart requested"));
 }

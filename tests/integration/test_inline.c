@@ -561,7 +561,7 @@ static void test_restart_stops_worker(void **state)
     make_worker(f, "a");
     start(f);
     job = next_job(f);
-    assert_ok(jobq_queue_restart_workers(f->queue));
+    assert_ok(jobq_queue_restart_selected(f->queue, NULL, 0, NULL, 0));
     assert_ok(jobq_job_done(job));
     assert_worker_stops(f, 0);
     assert_string_equal(jobq_worker_stop_reason(f->worker), "restart requested");
@@ -598,7 +598,7 @@ static void test_restart_is_detected_after_store_wipe(void **state)
     jobq_worker_set_restart_mark(f->worker, (jobq_restart_mark){1000, 1000});
     start(f);
     assert_ok(jobq_job_done(next_job(f)));
-    assert_ok(jobq_queue_restart_workers(f->queue));
+    assert_ok(jobq_queue_restart_selected(f->queue, NULL, 0, NULL, 0));
     assert_worker_stops(f, 0);
     assert_string_equal(jobq_worker_stop_reason(f->worker), "restart requested");
 }

@@ -67,13 +67,6 @@ int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t 
     return until_ms >= 0;
 }
 
-int jobq_queue_restart_workers(jobq_queue *queue)
-{
-    jobq_control c = {.action = JOBQ_CONTROL_RESTART};
-
-    return send_control(queue, &c);
-}
-
 int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_t queue_n,
                                 const char *worker_name, size_t worker_n)
 {
@@ -82,7 +75,7 @@ int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_
 
     jobq__error_clear();
     if (!queue_name && !worker_name)
-        return jobq_queue_restart_workers(queue);
+        return send_control(queue, &(jobq_control){.action = JOBQ_CONTROL_RESTART});
     if (queue_name && (rc = jobq__check_queue(queue_name, queue_n)) < 0)
         return rc;
     if (worker_name && jobq__check_label(worker_name, worker_n) < 0)

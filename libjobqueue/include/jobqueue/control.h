@@ -28,12 +28,12 @@ JOBQ_API int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n);
 JOBQ_API int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n,
                                   int64_t *until_ms_out);
 
-/* Asks all existing workers to restart. They finish their running jobs and exit with code 0, so
+/* Asks existing workers to restart. They finish their running jobs and exit with code 0, so
  * that a process manager can start them again. A worker with the option `rolling_restart` starts
- * the new code itself. Returns 0 or an error code. @since 0.1 */
-JOBQ_API int jobq_queue_restart_workers(jobq_queue *queue);
-/* Like jobq_queue_restart_workers, but only for the workers that serve the queue `queue_name` and
- * whose option `name` is `worker_name`. NULL matches any queue or name. @since 0.1 */
+ * the new code itself.
+ *
+ * Only the workers that serve the queue `queue_name` and whose option `name` is `worker_name` are
+ * asked. NULL matches any queue or name. Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_t queue_n,
                                          const char *worker_name, size_t worker_n);
 
