@@ -124,16 +124,13 @@ static int read_string(const target *t, const char *p, size_t n)
 
     if (rc < 0)
         return rc;
+    if (t->o->type == JOBQ__TYPE_KEYWORD && find_keyword(t->o->keywords, p, n) < 0)
+        return JOBQ_EINVAL;
     text = copy_string(t->strings, *(char **)t->field, p, n);
     if (!text)
         return jobq__error_nomem();
     *(char **)t->field = text;
     return 0;
-}
-
-static int read_keyword(const target *t, const char *p, size_t n)
-{
-    return find_keyword(t->o->keywords, p, n) < 0 ? JOBQ_EINVAL : read_string(t, p, n);
 }
 
 static int read_enum(const target *t, const char *p, size_t n)
@@ -222,20 +219,6 @@ static int add_valid_name(const jobq__option *o, jobq__names *list, jobq__arena 
     return add_name(list, strings, p, n);
 }
 
-static int read_names(const target *t, const char *p, size_t n)
-{
-    jobq__names list = {0};
-    const char *element;
-    size_t element_n;
-    int rc;
-
-    while (next_element(&p, &n, &element, &element_n))
-        if ((rc = add_valid_name(t->o, &list, t->strings, element, element_n)) < 0)
-            return rc;
-    *(jobq__names *)t->field = list;
-    return 0;
-}
-
 static int add_weight(jobq__weight_list *list, const char *p, size_t n)
 {
     int64_t value;
@@ -247,16 +230,19 @@ static int add_weight(jobq__weight_list *list, const char *p, size_t n)
     return 0;
 }
 
-static int read_weights(const target *t, const char *p, size_t n)
+/* Builds the list in a copy, so that an invalid element changes nothing. */
+static int read_list(const target *t, const char *p, size_t n)
 {
-    jobq__weight_list list = {0};
+    jobq__settings copy = {0};
     const char *element;
     size_t element_n;
+    int rc;
 
     while (next_element(&p, &n, &element, &element_n))
-        if (add_weight(&list, element, element_n) < 0)
-            return JOBQ_EINVAL;
-    *(jobq__weight_list *)t->field = list;
+        if ((rc = jobq__option_append(t->o, &copy, t->strings, element, element_n)) < 0)
+            return rc;
+    memcpy(t->field, field_of(t->o, &copy),
+           t->o->type == JOBQ__TYPE_NAMES ? sizeof(jobq__names) : sizeof(jobq__weight_list));
     return 0;
 }
 
@@ -320,11 +306,11 @@ static const struct {
     [JOBQ__TYPE_SECONDS] = {read_number, sizeof(int64_t)},
     [JOBQ__TYPE_NUMBER] = {read_number, sizeof(double)},
     [JOBQ__TYPE_TEXT] = {read_string, sizeof(char *)},
-    [JOBQ__TYPE_KEYWORD] = {read_keyword, sizeof(char *)},
+    [JOBQ__TYPE_KEYWORD] = {read_string, sizeof(char *)},
     [JOBQ__TYPE_ENUM] = {read_enum, sizeof(int)},
     [JOBQ__TYPE_BACKOFF] = {read_backoff, sizeof(jobq__backoff)},
-    [JOBQ__TYPE_NAMES] = {read_names, sizeof(jobq__names)},
-    [JOBQ__TYPE_WEIGHTS] = {read_weights, sizeof(jobq__weight_list)},
+    [JOBQ__TYPE_NAMES] = {read_list, sizeof(jobq__names)},
+    [JOBQ__TYPE_WEIGHTS] = {read_list, sizeof(jobq__weight_list)},
     [JOBQ__TYPE_DEADLINE] = {read_deadline, sizeof(jobq__deadline_option)},
     [JOBQ__TYPE_TIME] = {read_time, sizeof(int64_t)},
 };
