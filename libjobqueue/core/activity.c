@@ -148,6 +148,33 @@ bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out)
     return out->id.n > 0;
 }
 
+int jobq__summaries_delete(jobq__store *store, bool (*selects)(void *context, jobq_slice id),
+                           void *context)
+{
+    jobq_batch batch = {0};
+    jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT, .weight = INT32_MAX, .out = &batch};
+    int rc = jobq__store_read_activity(store, &range);
+
+    for (jobq_activity *entry = range.entries; entry && rc == 0; entry = entry->next) {
+        jobq__ended_attempt job;
+        jobq__buf kept = {0};
+        bool is_changed = false;
+
+        for (jobq_slice data = entry->data; jobq__summary_read(&data, &job);)
+            if (selects(context, job.id))
+                is_changed = true;
+            else if (!write_summary(&kept, &job))
+                rc = jobq__error_nomem();
+        if (rc == 0 && is_changed) {
+            entry->data = jobq__slice(kept.p ? kept.p : "", kept.n);
+            rc = jobq__store_add_activity(store, entry, 1);
+        }
+        jobq__buf_free(&kept);
+    }
+    jobq__batch_free(&batch);
+    return rc;
+}
+
 /* The context is the application's data, and like the payload it must not outlive the job. */
 static jobq_slice strip_context(jobq__activity *activity, jobq_slice bytes)
 {

@@ -77,5 +77,8 @@ void jobq__activity_free(jobq__activity *activity); /* it can be reused */
 /* Decodes the first summary in `data`, without the queue, and advances `data`. The slices point
  * into it. Returns false at the end, or if the data is damaged. */
 bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out);
+/* Deletes the stored summaries for whose id `selects` returns true. Returns 0 or an error code. */
+int jobq__summaries_delete(jobq__store *store, bool (*selects)(void *context, jobq_slice id),
+                           void *context);
 
 #endif

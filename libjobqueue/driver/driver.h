@@ -68,7 +68,7 @@ int jobq__store_list(jobq__store *store, jobq_list_params *l);
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out);
 int jobq__store_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_all_queues(jobq__store *store, jobq_batch *out); /* including internal queues */
-int jobq__store_update_dead(jobq__store *store, jobq_update_dead_params *m); /* splits batches */
+int jobq__store_update_jobs(jobq__store *store, jobq_update_params *m); /* splits batches */
 int jobq__store_control(jobq__store *store, jobq_control *c);
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c);
 int jobq__store_clear(jobq__store *store, jobq_clear_params *c);

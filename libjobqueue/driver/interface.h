@@ -378,7 +378,7 @@ typedef struct {
 
 /* An entry of the activity log, in which workers record what they have done (core/activity.h). It
  * is identified by its kind, queue, time and label. Adding an entry that exists adds the sums,
- * keeps the greater peak and leaves the rest unchanged. No slice is absent. */
+ * keeps the greater peak and replaces the data. No slice is absent. */
 enum { JOBQ_ACTIVITY_SUMS = 4 };
 /* The only kind that a driver knows: `queues` lists a queue for as long as it has such entries. */
 enum { JOBQ_ACTIVITY_METRICS = 3 };
@@ -409,19 +409,31 @@ typedef struct {
     int64_t now_ms;
 } jobq_counts;
 
-enum { JOBQ_UPDATE_DEAD_RETRY = 0, JOBQ_UPDATE_DEAD_DELETE = 1 };
+enum {
+    JOBQ_UPDATE_RETRY,  /* dead jobs become ready or blocked, with reset counters */
+    JOBQ_UPDATE_DELETE, /* waiting jobs are deleted as by `clear` */
+    JOBQ_UPDATE_RUN_NOW /* delayed jobs become ready or blocked */
+};
 
-/* Retries or deletes dead jobs, in one transaction if the store supports it. */
+/* Applies an action to jobs that are not reserved, in one transaction if the store supports it. */
 typedef struct {
-    int action;   /* JOBQ_UPDATE_DEAD_* */
-    bool dry_run; /* compute the results without changing anything */
-    bool fresh;   /* a retry also deletes the job's attachments */
-    const jobq_slice *ids;
-    size_t count; /* at most max_batch */
-    /* Output, one per id: 0 or JOBQ_ENOTFOUND (no such dead job). A retry can also give
-     * JOBQ_EEXISTS (another job owns the unique key) or JOBQ_ELIMIT (the retention has expired). */
+    int action; /* JOBQ_UPDATE_* */
+    /* The JOBQ_STATE_BIT of each state to act on, as `find` reports it. Except for a deletion, the
+     * store layer sets this. */
+    unsigned states;
+    bool dry_run;          /* compute the results without changing anything */
+    bool fresh;            /* a retry also deletes the job's attachments */
+    bool only_plain;       /* leave out the jobs that are journaled or have attachments */
+    const jobq_slice *ids; /* distinct */
+    size_t count;          /* at most max_batch */
+    /* Output, one per id: 0, or the first of these that applies:
+     *   JOBQ_ENOTFOUND  there is no such job in `states`
+     *   JOBQ_EPENDING   see only_plain
+     *   JOBQ_ELIMIT     RETRY: the retention has expired
+     *   JOBQ_EEXISTS    RETRY, RUN_NOW: another job owns the unique key
+     *   JOBQ_EINVAL     RUN_NOW: the job awaits an attachment */
     int *results;
-} jobq_update_dead_params;
+} jobq_update_params;
 
 /* Deletes the ready, delayed and blocked jobs of a queue, oldest first. */
 typedef struct {
@@ -783,8 +795,8 @@ typedef struct jobq_driver {
     int (*find)(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
     int (*list)(void *store, jobq_list_params *l);
     int (*counts)(void *store, jobq_slice queue, jobq_counts *counts_out);
-    int (*queues)(void *store, jobq_batch *out); /* sets only `queue`; sorted by name */
-    int (*update_dead)(void *store, jobq_update_dead_params *m); /* changes nothing on error */
+    int (*queues)(void *store, jobq_batch *out);            /* sets only `queue`; sorted by name */
+    int (*update_jobs)(void *store, jobq_update_params *m); /* changes nothing on error */
     int (*control)(void *store, jobq_control *c);
     int (*cancel)(void *store, jobq_cancel_params *c);
     int (*clear)(void *store, jobq_clear_params *c);

@@ -617,18 +617,20 @@ int jobq__store_queues(jobq__store *store, jobq_batch *out)
     return 0;
 }
 
-int jobq__store_update_dead(jobq__store *store, jobq_update_dead_params *m)
+int jobq__store_update_jobs(jobq__store *store, jobq_update_params *m)
 {
     size_t max = store->driver->max_batch;
     int rc = ensure_ready(store);
 
     for (size_t done = 0; done < m->count && rc == 0; done += max) {
-        jobq_update_dead_params part = *m;
+        jobq_update_params part = *m;
 
+        if (m->action != JOBQ_UPDATE_DELETE)
+            part.states = JOBQ_STATE_BIT(m->action == JOBQ_UPDATE_RETRY ? JOBQ_DEAD : JOBQ_DELAYED);
         part.ids += done;
         part.results += done;
         part.count = m->count - done < max ? m->count - done : max;
-        rc = check_write(store, store->driver->update_dead(store->handle, &part));
+        rc = check_write(store, store->driver->update_jobs(store->handle, &part));
     }
     return rc;
 }

@@ -270,7 +270,8 @@ static int get_job(jobq__request *request)
 static int find_state(jobq__request *request)
 {
     jobq_info *job;
-    int rc = jobq_queue_find(request->queue, request->segment, strlen(request->segment), &job);
+    int rc =
+        jobq_queue_find_recent(request->queue, request->segment, strlen(request->segment), &job);
 
     if (rc < 0)
         return rc;
@@ -279,30 +280,31 @@ static int find_state(jobq__request *request)
     return rc;
 }
 
-static int update_dead_job(jobq__request *request, bool retries, unsigned retry_flags)
+static int update_job(jobq__request *request, bool retries, unsigned retry_flags)
 {
-    const char *id = request->segment, *verb = retries ? "retry" : "delete";
+    const char *id = request->segment, *step = jobq__request_string(request, "step");
     const int state = find_state(request);
     int result = 0;
     int64_t rc;
 
     if (state < 0)
         return state;
-    rc = retries ? jobq_queue_retry_from_step(request->queue, &id, 1,
-                                              jobq__request_string(request, "step"), retry_flags,
-                                              &result)
-                 : jobq_queue_delete_ids(request->queue, &id, 1, JOBQ_STATE_BIT(JOBQ_DEAD),
-                                         /* dry_run */ false, &result);
+    if (!retries)
+        rc = jobq_queue_delete_ids(request->queue, &id, 1, JOBQ_STATE_BIT(state),
+                                   /* dry_run */ false, &result);
+    else if (state == JOBQ_DELAYED && !step && !retry_flags)
+        rc = jobq_queue_run_now(request->queue, &id, 1, /* dry_run */ false, &result);
+    else
+        rc = jobq_queue_retry_from_step(request->queue, &id, 1, step, retry_flags, &result);
     if (rc < 0 || result == 0)
         return jobq__api_reply_ok(request, (int)rc);
-    if (result == JOBQ_EINVAL && jobq_queue_partial_error(request->queue, &id, 1, &result) < 0)
-        return jobq__request_fail(request, 409, "conflict", "%s",
-                                  jobq_error_message(jobq_error_last()));
-    /* jobq_queue_partial_error is not used here, because it scans the queue for the key's owner. */
-    return jobq__request_fail(request, 409, "conflict", "cannot %s job \"%s\": %s", verb, id,
-                              result == JOBQ_EEXISTS  ? "another job has its unique key"
-                              : result == JOBQ_ELIMIT ? "its keep_dead has expired"
-                                                      : "it is not dead");
+    /* For this result, jobq_queue_partial_error would scan the queue for the key's owner. */
+    if (result == JOBQ_EEXISTS)
+        return jobq__request_fail(request, 409, "conflict",
+                                  "cannot retry job \"%s\": another job has its unique key", id);
+    jobq_queue_partial_error(request->queue, &id, 1, &result);
+    return jobq__request_fail(request, 409, "conflict", "%s",
+                              jobq_error_message(jobq_error_last()));
 }
 
 static int retry_job(jobq__request *request)
@@ -311,12 +313,12 @@ static int retry_job(jobq__request *request)
 
     if (jobq__request_bool(request, "fresh", &fresh) < 0)
         return JOBQ_EINVAL;
-    return update_dead_job(request, /* retries */ true, fresh ? JOBQ_RETRY_FRESH : 0);
+    return update_job(request, /* retries */ true, fresh ? JOBQ_RETRY_FRESH : 0);
 }
 
 static int delete_job(jobq__request *request)
 {
-    return update_dead_job(request, /* retries */ false, /* retry_flags */ 0);
+    return update_job(request, /* retries */ false, /* retry_flags */ 0);
 }
 
 static int cancel_job(jobq__request *request)

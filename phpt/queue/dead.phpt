@@ -55,7 +55,7 @@ try {
 } catch (JobQueue\NotFound $e) {
     show('exception lists both ids', $e->ids === [$ids[4], 'unknown']);
     show('message gives both causes', $e->getMessage()
-        === "no dead job has the id \"unknown\"; job \"$ids[4]\" skipped: its unique key is in use by job \"$owner\"");
+        === "no job has the id \"unknown\"; job \"$ids[4]\" skipped: its unique key is in use by job \"$owner\"");
 }
 echo exception_class(fn () => $queue->retry(all: true)), "\n";
 show('forgotten', $queue->forget(all: true));
@@ -107,7 +107,7 @@ ready: 2
 state: \JobQueue\State::Ready
 failures: 0
 payload: {"i":0}
-no dead job has the id "unknown" (and 1 other) true
+no job has the id "unknown" (and 1 other) true
 forgotten job: null
 retried job: "ready"
 exception has the owner: true

@@ -437,7 +437,7 @@ def test_retry_of_a_job_whose_unique_key_is_in_use(queue: Queue) -> None:
         queue.retry(dead)
     assert caught.value.id == owner and caught.value.error_code == "duplicate"
     others = make_dead_jobs(queue, 2, "b", "other")
-    with pytest.raises(NotFound, match='no dead job has the id "x".*in use by job') as partial:
+    with pytest.raises(NotFound, match='no job has the id "x".*in use by job') as partial:
         queue.retry([dead, others[0], "x", others[1]])
     assert partial.value.ids == [dead, "x"] and queue.stats("other").ready == 2
 

@@ -119,14 +119,14 @@ static int retry_dead(const char *id, bool fresh, bool dry_run)
 {
     const jobq_slice ids[] = {TEXT(id)};
     int result = JOBQ_EBUG;
-    jobq_update_dead_params m = {.action = JOBQ_UPDATE_DEAD_RETRY,
-                                 .fresh = fresh,
-                                 .dry_run = dry_run,
-                                 .ids = ids,
-                                 .count = 1,
-                                 .results = &result};
+    jobq_update_params m = {.action = JOBQ_UPDATE_RETRY,
+                            .fresh = fresh,
+                            .dry_run = dry_run,
+                            .ids = ids,
+                            .count = 1,
+                            .results = &result};
 
-    assert_ok(jobq__store_update_dead(store, &m));
+    assert_ok(jobq__store_update_jobs(store, &m));
     return result;
 }
 
@@ -481,7 +481,7 @@ static void test_attachments_are_deleted_with_a_dead_job(void **state)
 {
     (void)state;
     finish(start_with_attachment(), JOBQ_OP_DEAD, 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "a", /* dry_run */ false), 0);
     expect_nothing_left();
 }
 

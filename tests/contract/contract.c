@@ -206,14 +206,14 @@ static void test_unique_key_and_death(void **state)
     push_item(&first);
     settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DEAD);
     assert_int_equal(push_item(&second), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", true), JOBQ_EEXISTS);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", false), JOBQ_EEXISTS);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "first", true), JOBQ_EEXISTS);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "first", false), JOBQ_EEXISTS);
     assert_int_equal(find_job("first")->state, JOB_DEAD);
     settle_op("w", reserve_one("w", "q", "second"), JOBQ_OP_DONE);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "first", false), 0);
     assert_int_equal(push_item(&third), ITEM_CONFLICT);
     settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DEAD);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "first", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "first", false), 0);
     assert_int_equal(push_item(&third), 0);
 }
 
@@ -326,7 +326,7 @@ static void test_large_and_binary_bodies(void **state)
         assert_true(jobq__slice_equal(r->body, item.body));
         assert_int_equal(settle_op("w", r, round == 1 ? JOBQ_OP_DEAD : JOBQ_OP_RETRY), 0);
         if (round == 1)
-            assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, item.id.p, false), 0);
+            assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, item.id.p, false), 0);
     }
     jobq__free(body);
 }
@@ -1289,15 +1289,12 @@ static void test_retry_and_delete_dead_job(void **state)
     settle_with("w", &s);
     enqueued = find_job("a")->enqueued_at_ms;
     pass_time(60000, 60000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "waiting", false),
-                     JOBQ_ENOTFOUND);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "waiting", false),
-                     JOBQ_ENOTFOUND);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "unknown", false),
-                     JOBQ_ENOTFOUND);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", true), 0); /* dry run */
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "waiting", false), JOBQ_ENOTFOUND);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "waiting", false), JOBQ_ENOTFOUND);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "unknown", false), JOBQ_ENOTFOUND);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "a", true), 0); /* dry run */
     assert_int_equal(find_job("a")->state, JOB_DEAD);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "a", false), 0);
     r = find_job("a");
     assert_int_equal(r->state, JOB_READY);
     assert_int_equal(r->counters.failures, 0);
@@ -1311,7 +1308,7 @@ static void test_retry_and_delete_dead_job(void **state)
     expect_ids("waiting a");
     assert_int_equal(got.last->fence, 2);
     settle_op("w", got.last, JOBQ_OP_DEAD);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "a", false), 0);
     assert_null(find_job("a"));
     push_job("a", "q"); /* the id is free again, without the old one's history */
     assert_int_equal(find_job("a")->history_count, 0);
@@ -1565,7 +1562,8 @@ int contract_main(const contract_driver *tested_driver, const struct CMUnitTest 
                                                      coordination_job_tests,
                                                      coordination_process_tests,
                                                      coordination_replay_tests,
-                                                     attachment_tests};
+                                                     attachment_tests,
+                                                     update_tests};
     static struct CMUnitTest all[MAX_TESTS];
     size_t count = 0;
 

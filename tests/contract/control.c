@@ -175,8 +175,7 @@ void test_cancel_waiting_job(void **state)
     assert_int_equal(count_jobs("q").delayed, 0);
     delayed.id = TEXT("again"); /* the key is free */
     assert_int_equal(push_item(&delayed), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "ready", /* dry_run */ false),
-                     0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "ready", /* dry_run */ false), 0);
     assert_int_equal(reserve_one("v", "q", "ready")->cancel, JOBQ_CANCEL_NONE);
 }
 
@@ -194,12 +193,11 @@ void test_retention_of_cancelled_job(void **state)
     assert_int_equal(cancel_job("other", /* hard */ false), 0);
     assert_int_equal(find_job("other")->keep_until_ms, 0);
     pass_time(6000, 6000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "waiting", /* dry_run */ false),
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "waiting", /* dry_run */ false),
                      JOBQ_ELIMIT);
     maintain_all();
     assert_int_equal(count_jobs("q").dead, 1);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "other", /* dry_run */ false),
-                     0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "other", /* dry_run */ false), 0);
 }
 
 /* L3: cancelling a running job records a request, which the worker sees in its list of reserved
@@ -248,7 +246,7 @@ void test_cancel_request_survives_redelivery(void **state)
     s = settlement(got.first, JOBQ_OP_DEAD);
     s.reason = REASON_CANCELLED;
     assert_int_equal(settle_with("v", &s), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "a", /* dry_run */ false), 0);
     assert_int_equal(reserve_one("v", "q", "a")->cancel, JOBQ_CANCEL_NONE);
 }
 

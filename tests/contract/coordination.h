@@ -9,10 +9,10 @@
 
 #include "contract/contract.h"
 
-/* The test cases of each coordination*.c file and of attachments.c. An element whose name is NULL
+/* The test cases of each coordination*.c file, attachments.c and updates.c. An element whose name is NULL
  * ends each array. */
 extern const struct CMUnitTest coordination_tests[], coordination_job_tests[],
-    coordination_process_tests[], coordination_replay_tests[], attachment_tests[];
+    coordination_process_tests[], coordination_replay_tests[], attachment_tests[], update_tests[];
 
 enum {
     ADMITTED = JOBQ_ADMISSION_ADMITTED,

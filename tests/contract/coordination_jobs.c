@@ -94,7 +94,7 @@ static void test_coordination_plain_jobs_write_nothing(void **state)
     expect_job("a", JOB_RESERVED, NULL, 0);
     retry_after(job, 0);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DEAD), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "a", /* dry_run */ false), 0);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     push_job("b", "q");
     push_job("c", "q");
@@ -523,14 +523,14 @@ static void test_coordination_dead_jobs(void **state)
     assert_int_equal(settle_with("w", &dead), 0);
     expect_job("a", JOB_DEAD, "g", 0);
     expect_journal("", "g:3>0", "a:dead=1");
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", /* dry_run */ true), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", /* dry_run */ true), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "a", /* dry_run */ true), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "a", /* dry_run */ true), 0);
     expect_journal("", "", "");
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "a", /* dry_run */ false), 0);
     expect_job("a", JOB_BLOCKED, "g", 0);
     assert_int_equal(cancel_job("a", 0), 0);
     assert_int_equal(count_jobs("q").blocked, 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "a", /* dry_run */ false), 0);
     expect_journal("g:1", "", "a:retried a:dead=11 a:deleted");
     contract_check();
 }
@@ -575,7 +575,7 @@ static void test_coordination_cancel_and_clear_free_slots(void **state)
             expect_journal("", changes[job_state], event);
             if (!use_clear) {
                 expect_job(id, JOB_DEAD, "g", 0);
-                update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, id, /* dry_run */ false);
+                update_dead_job(store, JOBQ_UPDATE_DELETE, id, /* dry_run */ false);
             }
             assert_int_equal(count_all_jobs("q"), 0);
             contract_check();

@@ -344,7 +344,7 @@ static int finish_jobs(const jobq_slice *blocked_id)
                        .out = &got};
     jobq_list_params list = {.queue = queue, .state = JOB_BLOCKED, .limit = 1, .out = &got};
     jobq_cancel_params cancel = {.id = *blocked_id, .reason = REASON_CANCELLED};
-    jobq_update_dead_params retry = {.ids = blocked_id, .count = 1, .results = &(int){0}};
+    jobq_update_params retry = {.ids = blocked_id, .count = 1, .results = &(int){0}};
     jobq_settlement done;
     jobq_kv_read read = journal_read();
     int rc = jobq__store_exchange(store, &x);
@@ -357,7 +357,7 @@ static int finish_jobs(const jobq_slice *blocked_id)
         .worker = x.worker, .lease_ms = LEASE_MS, .settle = &done, .settle_count = 1};
     rc = jobq__store_exchange(store, &x);
     rc = rc ? rc : jobq__store_cancel(store, &cancel);
-    rc = rc ? rc : jobq__store_update_dead(store, &retry);
+    rc = rc ? rc : jobq__store_update_jobs(store, &retry);
     rc = rc ? rc : jobq__store_list(store, &list);
     return rc ? rc : jobq__store_kv_read(store, &read);
 }

@@ -52,8 +52,7 @@ void test_full_queue_rejects_and_never_evicts(void **state)
     assert_int_equal(push_to("more", "q"), 0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
     /* A dead job can be retried in a full queue (rule F4). */
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead", /* dry_run */ false),
-                     0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "dead", /* dry_run */ false), 0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
     assert_int_equal(set_capacity("q", 0, /* only_if_none */ false), 0);
     assert_int_equal(push_to("even more", "q"), 0);
@@ -507,13 +506,12 @@ void test_finished_jobs_expire_after_retention(void **state)
     }
     assert_true(find_job("short")->keep_until_ms > store_now());
     pass_time(11000, 11000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "short", /* dry_run */ false),
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "short", /* dry_run */ false),
                      JOBQ_ELIMIT);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", /* dry_run */ true), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "long", /* dry_run */ true), 0);
     maintain_all();
     assert_null(find_job("short"));
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", /* dry_run */ false),
-                     0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "long", /* dry_run */ false), 0);
     pass_time(100000, 100000);
     maintain_all();
     assert_non_null(find_job("long")); /* retrying cleared its expiry */

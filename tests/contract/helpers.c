@@ -227,10 +227,14 @@ int update_dead_job(jobq__store *target, int action, const char *id, bool dry_ru
 {
     jobq_slice ids[] = {TEXT(id)};
     int result = JOBQ_EBUG;
-    jobq_update_dead_params m = {
-        .action = action, .dry_run = dry_run, .ids = ids, .count = 1, .results = &result};
+    jobq_update_params m = {.action = action,
+                            .states = 1u << JOB_DEAD,
+                            .dry_run = dry_run,
+                            .ids = ids,
+                            .count = 1,
+                            .results = &result};
 
-    assert_ok(jobq__store_update_dead(target, &m));
+    assert_ok(jobq__store_update_jobs(target, &m));
     return result;
 }
 

@@ -450,10 +450,10 @@ static void op_list_reserved(model *m)
     }
 }
 
-static void op_update_dead(model *m)
+static void op_update_jobs(model *m)
 {
     const unsigned i = random_below(m, JOBS);
-    const int action = random_below(m, 3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
+    const int action = random_below(m, 3) ? JOBQ_UPDATE_RETRY : JOBQ_UPDATE_DELETE;
     entry *e = &m->ledger[i];
     int rc[2];
 
@@ -464,7 +464,7 @@ static void op_update_dead(model *m)
     assert_int_equal(rc[0] == JOBQ_ENOTFOUND, e->expected_state != DEAD);
     m->dead_updated += rc[0] == 0;
     if (rc[0] == 0)
-        e->expected_state = action == JOBQ_UPDATE_DEAD_RETRY ? WAITING : ABSENT;
+        e->expected_state = action == JOBQ_UPDATE_RETRY ? WAITING : ABSENT;
 }
 
 static void op_list(model *m)
@@ -642,7 +642,7 @@ void test_model(void **state)
 {
     static void (*const operations[])(model *) = {
         op_push,          op_push,       op_push,         op_reserve, op_reserve,     op_settle,
-        op_settle,        op_finish,     op_finish,       op_renew,   op_update_dead, op_list,
+        op_settle,        op_finish,     op_finish,       op_renew,   op_update_jobs, op_list,
         op_list_reserved, op_deregister, op_advance_time, op_attach,  op_attach};
     const char *setting = getenv("JOBQUEUE_TEST_STEPS");
     const int steps = setting ? atoi(setting) : 3400;

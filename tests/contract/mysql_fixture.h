@@ -319,7 +319,7 @@ static inline void run_write_operations(void)
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DEAD);
     s.error = s.history = TEXT("text");
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "a", /* dry_run */ false), 0);
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     s.keep_ms = 1000;
     assert_int_equal(settle_with("w", &s), 0);

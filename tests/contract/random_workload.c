@@ -265,13 +265,13 @@ static void cancel_any(void)
 static void update_any_dead(void)
 {
     const known_job *job = pick_job(DEAD);
-    const int action = random_below(3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
+    const int action = random_below(3) ? JOBQ_UPDATE_RETRY : JOBQ_UPDATE_DELETE;
 
     if (!job || update_dead_job(store, action, job->id, /* dry_run */ false) != 0)
         return;
     assert_int_equal(job->expected_state, DEAD);
-    set_expected_state(job->id, action == JOBQ_UPDATE_DEAD_RETRY ? STORED : FINISHED);
-    workload.retried += action == JOBQ_UPDATE_DEAD_RETRY;
+    set_expected_state(job->id, action == JOBQ_UPDATE_RETRY ? STORED : FINISHED);
+    workload.retried += action == JOBQ_UPDATE_RETRY;
 }
 
 static void clear_some(void)
@@ -321,7 +321,7 @@ static int delete_dead(void)
 
     assert_ok(jobq__store_list(store, &l));
     for (const jobq_record *r = page.first; r; r = r->next)
-        n += update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, (const char *)r->id.p,
+        n += update_dead_job(store, JOBQ_UPDATE_DELETE, (const char *)r->id.p,
                              /* dry_run */ false) == 0;
     jobq__batch_free(&page);
     return n;

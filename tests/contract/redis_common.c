@@ -412,8 +412,7 @@ void test_any_outcome_wakes_the_waiter(void **state)
         assert_int_equal(result_of(other), 0);
         if (action == CANCEL)
             assert_int_equal(
-                update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, awaited_id, /* dry_run */ false),
-                0);
+                update_dead_job(store, JOBQ_UPDATE_DELETE, awaited_id, /* dry_run */ false), 0);
         assert_null(find_job(awaited_id));
     }
 }
@@ -655,13 +654,13 @@ void test_expired_jobs_deleted_in_batches(void **state)
     }
     set_capacity(JOBS);
     assert_int_equal(push_item(&item), JOBQ_EFULL);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "j1", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "j1", /* dry_run */ false), 0);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "j1"), JOBQ_OP_DEAD),
                      0); /* never expires */
     pass_time(11000, 11000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "j2", /* dry_run */ true),
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "j2", /* dry_run */ true),
                      JOBQ_ELIMIT);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "j2", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "j2", /* dry_run */ false), 0);
     set_capacity(JOBS - 1);
     assert_int_equal(push_item(&item), JOBQ_EFULL);
     do {

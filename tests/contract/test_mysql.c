@@ -99,7 +99,7 @@ static void test_unix_socket(void **state)
     snprintf(url, sizeof(url), "mariadb://jobqueue@/%s?socket=%s", database,
              server_socket(mariadb));
     other = contract_open(url);
-    assert_int_equal(update_dead_job(other, JOBQ_UPDATE_DEAD_DELETE, "a", /* dry_run */ true),
+    assert_int_equal(update_dead_job(other, JOBQ_UPDATE_DELETE, "a", /* dry_run */ true),
                      JOBQ_ENOTFOUND);
     jobq__store_free(other);
 }

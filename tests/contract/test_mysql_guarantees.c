@@ -467,10 +467,8 @@ static void test_expired_jobs_deleted_in_batches(void **state)
     push_job("waiting", "q");
     assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(find_job("waiting")->keep_until_ms, find_job("waiting")->died_at_ms + 20000);
-    assert_int_equal(
-        update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "dead-00", /* dry_run */ false), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead-01", /* dry_run */ false),
-                     0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "dead-00", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "dead-01", /* dry_run */ false), 0);
     {
         char sql[200];
 

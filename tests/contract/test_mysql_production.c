@@ -334,7 +334,7 @@ static void expect_cheap_admin_operations(void)
 
         assert_reads_few_rows(assert_ok(jobq__store_list(store, &l)));
     }
-    assert_reads_few_rows(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", /* dry_run */ false));
+    assert_reads_few_rows(update_dead_job(store, JOBQ_UPDATE_RETRY, "a", /* dry_run */ false));
     assert_reads_few_rows(assert_ok(jobq__store_clear(store, &clear)));
     jobq__batch_reset(&got);
     assert_reads_few_rows(assert_ok(jobq__store_queues(store, &got)));

@@ -42,7 +42,7 @@ static void push_in_a_transaction(const char *isolation)
     assert_null(find_job("c"));
     assert_int_equal(settle_op("w", reserve_one("w", "q", "d"), JOBQ_OP_DONE), 0);
     assert_int_equal(cancel_one("a"), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "a", /* dry_run */ false), 0);
 }
 
 /* Rule B8. */

@@ -381,7 +381,7 @@ static void test_required_privileges(void **state)
     jobq__store_free(store);
     store = other;
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DEAD), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "a", /* dry_run */ false), 0);
     maintain_all();
     execute("DROP OWNED BY worker");
 }

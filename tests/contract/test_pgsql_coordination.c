@@ -277,7 +277,7 @@ static const char *const operations[] = {
      "'{1}', '{0}', '{1}', "
      "0, '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, '{}', '{}', '{}')"),
     "jobqueue_push('q', 'n', '1', group_name => 'g')",
-    "jobqueue_job_info(jobqueue_find_seq('b', 'q'), false, 0)",
+    "jobqueue_job_info(ARRAY[jobqueue_find_seq('b', 'q')], NULL, NULL, false, 0)",
     "jobqueue_cancel('b', 1, 11, NULL, NULL, NULL, 0, 0, 0)",
 };
 enum { OPERATIONS = sizeof(operations) / sizeof(operations[0]) };

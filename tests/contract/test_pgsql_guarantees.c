@@ -173,7 +173,7 @@ static void finish_until(const char *worker, int64_t until_ms)
             s[x.settle_count++] = settlement(r, i % 7 == 0 ? JOBQ_OP_DEAD : JOBQ_OP_DONE);
         child_assert(jobq__store_exchange(store, &x) == 0);
         for (jobq_record *r = got.first; r && i % 7 == 0; r = r->next)
-            update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, to_string(r->id), /* dry_run */ false);
+            update_dead_job(store, JOBQ_UPDATE_DELETE, to_string(r->id), /* dry_run */ false);
     }
     _exit(0);
 }
@@ -296,7 +296,7 @@ static void test_removed_jobs_free_capacity(void **state)
     assert_int_equal(push_with_fresh_id("b", "q"), 0);
     assert_ok(jobq__store_cancel(store, &c)); /* dead jobs still count */
     assert_int_equal(push_with_fresh_id("c", "q"), JOBQ_EFULL);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "b", /* dry_run */ false), 0);
     assert_int_equal(push_with_fresh_id("c", "q"), 0);
     assert_int_equal(push_with_fresh_id("d", "q"), JOBQ_EFULL);
 }
@@ -322,7 +322,7 @@ static void test_cached_size_tracks_removals(void **state)
     assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
     settle_op("w", reserve_one("w", "q", "b"), JOBQ_OP_DEAD);
     assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "b", /* dry_run */ false), 0);
     assert_int_equal(push_with_fresh_id("d", "q"), 0);
     assert_ok(jobq__store_clear(store, &clearing));
     assert_int_equal(push_with_fresh_id("e", "q"), 0);
@@ -772,7 +772,7 @@ static void test_expired_jobs_deleted_in_batches(void **state)
     assert_int_equal(settle_op("w", reserve_one("w", "q", "forever"), JOBQ_OP_DEAD), 0);
     assert_true(maintain_all().next_due_ms > store_now());
     shift(11000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "d0", /* dry_run */ true),
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "d0", /* dry_run */ true),
                      JOBQ_ELIMIT);
     for (int i = 0; i < 3; i++) {
         assert_ok(jobq__store_maintain(store, &m));

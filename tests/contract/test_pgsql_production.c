@@ -311,10 +311,12 @@ static const char add_unrelated_jobs[] =
     ", 1, -1, -5000000000000, -1, NULL, 0, 0, jobqueue_now_ms())"
 /* Calls of the driver's stored functions (libjobqueue/driver/pgsql/sql/functions). */
 static const char *const operations[] = {
-    "jobqueue_job_info(jobqueue_find_seq('later', 'q'), false, 0)",
+    "jobqueue_job_info(ARRAY[jobqueue_find_seq('later', 'q')], NULL, NULL, false, 0)",
     "jobqueue_has_ended('later')",
     "jobqueue_cancel('later', 1, 11, NULL, NULL, NULL, 0, 0, 0)",
-    "jobqueue_retry_or_delete_dead('{dead}', false, false, true)",
+    "jobqueue_update_jobs('{dead}', 0, 16, false, false, true)",
+    "jobqueue_update_jobs('{dead,later,reserved}', 1, 63, false, false, false)",
+    "jobqueue_update_jobs('{later}', 2, 2, false, false, false)",
     "jobqueue_attachments('q', 'later', NULL, 0, 0, '{a,b}', '{x,NULL}', true, NULL, true)",
     "jobqueue_push_single('x', 'q', 'n', 1, 19, 0, 'k', NULL, '1', 0)",
     "jobqueue_clear('q', 100)",
@@ -330,6 +332,7 @@ static const char *const operations[] = {
      "'{q}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
     "jobqueue_done('reserved', 'w', 2, 1, 60000, 1, 'result', 'history')",
     LIST("0", "'q'"),
+    "jobqueue_list_jobs(0, 'q', 1, 19, 0, 0, NULL, 0, 0, jobqueue_now_ms())",
     LIST("1", "'q'"),
     LIST("2", "'q'"),
     LIST("3", "'q'"),

@@ -104,7 +104,7 @@ static void run_operations_at_maxmemory(void)
     reserve_one("w", "q", "f");
     pass_time(11000, 11000);
     assert_int_equal(maintain_all().handled, 2); /* 1 promoted, 1 rescued */
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "b", /* dry_run */ false), 0);
 }
 
 /* rule K3: at maxmemory, a flow still passes messages to other queues. */
@@ -869,7 +869,7 @@ static void test_keys_stay_within_the_prefix(void **state)
     assert_int_equal(reserve_jobs("w2", "q:}{", 9), 2);
     for (const jobq_record *r = got.first; r; r = r->next)
         assert_int_equal(settle_op("w2", r, JOBQ_OP_DONE), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "a", /* dry_run */ false), 0);
     for (int i = 0; i < 7; i++) {
         static const char *const suffixes[] = {"jobs",    "dead",   "delayed", "unique",
                                                "rescued", "detail", "ids"};
@@ -1545,7 +1545,7 @@ static long commands_for_every_operation(const char *name)
     assert_non_null(find_job(name));
     assert_null(find_job("missing"));
     assert_ok(jobq__store_cancel(store, &c));
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, name, /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, name, /* dry_run */ false), 0);
     begin_worker(name, 3600000);
     assert_int_equal(settle_op(name, reserve_one(name, name, name), JOBQ_OP_DONE), 0);
     assert_ok(jobq__store_list_reserved(store, TEXT(name), &got));

@@ -160,8 +160,7 @@ static void test_queue_keys_share_a_slot(void **state)
         assert_int_equal(count_jobs(names[i]).delayed, 1);
         assert_ok(jobq__store_clear(store, &c));
         assert_int_equal(c.cleared, 3);
-        assert_int_equal(
-            update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, ids[1], /* dry_run */ false), 0);
+        assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, ids[1], /* dry_run */ false), 0);
         reserve_one("w", names[i], ids[1]);
     }
     jobq__store_free(store);

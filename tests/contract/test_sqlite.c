@@ -1302,7 +1302,7 @@ static void run_every_operation(void)
         assert_ok(jobq__store_list(store, &page));
     }
     assert_ok(jobq__store_list(store, &dead));
-    assert_ok(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", /* dry_run */ false));
+    assert_ok(update_dead_job(store, JOBQ_UPDATE_RETRY, "b", /* dry_run */ false));
     assert_int_equal(count_jobs("q").reserved, 1);
     assert_ok(jobq__store_read_activity(store, &metrics));
     pass_time(120000, 120000);

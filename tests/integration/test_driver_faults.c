@@ -392,9 +392,9 @@ static int retry_dead(void)
 {
     const jobq_slice id = TEXT(fixture.ids[DEAD]);
     int result;
-    jobq_update_dead_params params = {.ids = &id, .count = 1, .results = &result};
+    jobq_update_params params = {.ids = &id, .count = 1, .results = &result};
 
-    return jobq__store_update_dead(store, &params);
+    return jobq__store_update_jobs(store, &params);
 }
 
 typedef struct {

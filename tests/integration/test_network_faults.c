@@ -422,14 +422,14 @@ static int op_deregister(jobq__store *s)
     return jobq__store_deregister(s, SLICE("no-such-worker"));
 }
 
-static int op_update_dead(jobq__store *s)
+static int op_update_jobs(jobq__store *s)
 {
     jobq_slice id = SLICE("waiting");
     int result = 0;
-    jobq_update_dead_params m = {
-        .action = JOBQ_UPDATE_DEAD_RETRY, .ids = &id, .count = 1, .results = &result};
+    jobq_update_params m = {
+        .action = JOBQ_UPDATE_RETRY, .ids = &id, .count = 1, .results = &result};
 
-    return jobq__store_update_dead(s, &m);
+    return jobq__store_update_jobs(s, &m);
 }
 
 static int op_reserve_from_empty_queue(jobq__store *s)
@@ -460,7 +460,7 @@ static const struct {
     {"list_reserved", op_list_reserved},
     {"workers", op_workers},
     {"deregister", op_deregister},
-    {"update_dead", op_update_dead},
+    {"update_jobs", op_update_jobs},
     {"reserve", op_reserve_from_empty_queue},
 };
 enum { OPERATIONS = sizeof(operations) / sizeof(operations[0]) };

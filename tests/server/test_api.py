@@ -180,11 +180,28 @@ def test_job_details_and_actions(api: Api, queue: Queue) -> None:
     assert api.request("POST", "jobs/{id}/cancel", dead).error == (409, "conflict")
     api.post("jobs/{id}/retry", dead)
     assert api.get("jobs/{id}", dead)["state"] == "ready"
-    assert api.request("POST", "jobs/{id}/delete", dead).error == (409, "conflict")
+    assert api.request("POST", "jobs/{id}/retry", dead).error == (409, "conflict")
     assert api.post("jobs/{id}/cancel", dead) == {"pending": False}
     assert api.get("jobs/{id}", dead)["reason"] == "cancelled"
     api.post("jobs/{id}/delete", dead)
     assert api.request("GET", "jobs/{id}", dead).error == (404, "not_found")
+
+
+def test_delayed_job_can_be_run_now(api: Api, queue: Queue) -> None:
+    """Checks rule F4."""
+    delayed = queue.push("mail", delay=3600)
+    api.post("jobs/{id}/retry", delayed)
+    assert api.get("jobs/{id}", delayed)["state"] == "ready"
+
+
+def test_job_can_be_deleted_unless_it_is_running(api: Api, queue: Queue) -> None:
+    """Checks rule F4."""
+    running, waiting = queue.push("mail"), queue.push("mail")
+    job = queue.reserve()
+    assert job and job.id == running
+    assert api.request("POST", "jobs/{id}/delete", running).error == (409, "conflict")
+    api.post("jobs/{id}/delete", waiting)
+    assert queue.find(waiting) is None
 
 
 @every_store

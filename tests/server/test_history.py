@@ -74,3 +74,14 @@ def test_backlog_history_comes_from_the_store(dsn, queue, serve):
     for name in (None, "a"):
         backlogs = [point["backlog"] for point in Api(server).get("overview", queue=name)["series"]]
         assert backlogs[0] is None and backlogs[:-1].count(1) == 6 and backlogs[-1] == 1
+
+
+@pytest.mark.parametrize("dsn", STORES, indirect=True)
+def test_completed_job_is_deleted_with_its_summary(dsn, queue, server):
+    """Checks rule F4."""
+    api = Api(server)
+    ids = [queue.push("mail", queue="a", track=track) for track in (False, True, False)]
+    work(dsn, "a", "true")
+    while ids:
+        api.post("jobs/{id}/delete", ids.pop())
+        assert sorted(api.job_ids(state="done")) == sorted(ids)

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "api/admin/list.h"
-#include "api/admin/retry_steps.h"
 #include "api/admin/scan.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "util/alloc.h"
@@ -139,8 +138,7 @@ static int flush(batch *b)
     by_id.id_count = b->count;
     by_id.results = results;
     b->count = 0;
-    /* add_job has checked the steps, without reading every job again. */
-    affected = apply_to_ids(b->queue, &by_id, b->states, retry_flags(action) | JOBQ_RETRY_FORCE);
+    affected = apply_to_ids(b->queue, &by_id, b->states, retry_flags(action));
     if (affected < 0)
         return (int)affected;
     action->affected += affected;
@@ -164,15 +162,12 @@ static int cancel_job(jobq_queue *queue, jobq_action *action, jobq_slice id)
 
 static int add_job(batch *b, const jobq_record *job)
 {
-    const bool checks_steps = b->action->kind == JOBQ_ACTION_RETRY && !b->action->fresh;
-    const int rc = checks_steps ? jobq__steps_check_retry(b->queue->store, job->id, job) : 0;
-
-    if (rc == JOBQ_EINVAL || job->state == JOBQ_RESERVED) {
+    if (job->state == JOBQ_RESERVED) {
         b->action->skipped++;
         return 0;
     }
     jobq__format(b->ids[b->count++], JOBQ_ID_SIZE, "%s", (const char *)job->id.p);
-    return rc == 0 && b->count == BATCH_SIZE ? flush(b) : jobq__count_if_failed(b->queue, rc);
+    return b->count == BATCH_SIZE ? flush(b) : 0;
 }
 
 static int apply_to_matches(batch *b, const jobq__selection *selection)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Explains why dead jobs could not be retried or deleted. Drivers cannot look up a job by its
+ * Explains why jobs could not be retried, run or deleted. Drivers cannot look up a job by its
  * unique key, so finding the key's owner (the job that holds it) takes a bounded scan of the queue.
  */
 #include <jobqueue/flow.h>
@@ -16,7 +16,7 @@
 enum { PAGE_LIMIT = 1000, MAX_PAGES = 100 };
 
 typedef struct {
-    jobq_slice unique;
+    const jobq_record *job;
     int pages_left;
     char *owner;
 } key_search;
@@ -27,7 +27,8 @@ static int search_page(void *context, const jobq_batch *page)
     key_search *search = context;
 
     for (const jobq_record *r = page->first; r; r = r->next)
-        if (r->unique.p && jobq__slice_equal(r->unique, search->unique) && r->id.n < JOBQ_ID_SIZE) {
+        if (r->unique.p && jobq__slice_equal(r->unique, search->job->unique) &&
+            !jobq__slice_equal(r->id, search->job->id) && r->id.n < JOBQ_ID_SIZE) {
             memcpy(search->owner, r->id.p, r->id.n);
             search->owner[r->id.n] = '\0';
             return 1;
@@ -45,8 +46,8 @@ int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owne
     *owner_out = '\0';
     if (rc < 0)
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
-    search.unique = info->record->unique;
-    for (size_t i = 0; rc == 0 && search.unique.p && i < sizeof(states); i++) {
+    search.job = info->record;
+    for (size_t i = 0; rc == 0 && search.job->unique.p && i < sizeof(states); i++) {
         const jobq_list_params listing = {.queue = info->record->queue,
                                           .state = states[i],
                                           .limit = PAGE_LIMIT,
@@ -98,6 +99,21 @@ static void append_clause(char *message, const failure_group *group, const char 
                  jobq__plural((int64_t)group->more));
 }
 
+static void explain_not_found(jobq_queue *queue, char *message, const failure_group *group)
+{
+    const char *id = group->first;
+    jobq_info *job = NULL;
+
+    if (jobq_id_is_flow(id, strlen(id)))
+        append_clause(message, group, "flow \"%s\" has no dead jobs", id);
+    else if (jobq_queue_find(queue, id, strlen(id), &job) < 0)
+        append_clause(message, group, "no job has the id \"%s\"", id);
+    else
+        append_clause(message, group, "job \"%s\" skipped: it is %s", id,
+                      jobq_state_name(job->record->state));
+    jobq_info_free(job);
+}
+
 int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
                              const int *results)
 {
@@ -107,18 +123,19 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
     const failure_group refused = group_by_code(ids, n, results, JOBQ_EINVAL);
     char message[MESSAGE_SIZE] = "", owner[JOBQ_ID_SIZE] = "";
 
-    if (refused.first &&
-        jobq__steps_check_retry(queue->store, jobq__slice_text(refused.first), NULL) < 0)
+    if (refused.first && jobq__steps_check_retry(queue->store, jobq__slice_text(refused.first)) < 0)
         append_clause(message, &refused, "%s", jobq_error_message(jobq_error_last()));
+    else
+        append_clause(message, &refused,
+                      "cannot run job \"%s\" now: a step has suspended it; "
+                      "`jobqueue show ID` tells what it waits for",
+                      refused.first);
     if (conflicts.first &&
         jobq_queue_key_owner(queue, conflicts.first, strlen(conflicts.first), owner) < 0)
         owner[0] = '\0';
+    if (unknown.first)
+        explain_not_found(queue, message, &unknown);
     jobq__error_clear();
-    append_clause(message, &unknown,
-                  unknown.first && jobq_id_is_flow(unknown.first, strlen(unknown.first))
-                      ? "flow \"%s\" has no dead jobs"
-                      : "no dead job has the id \"%s\"",
-                  unknown.first);
     append_clause(message, &expired, "job \"%s\" skipped: its retention (keep_dead) has expired",
                   expired.first);
     append_clause(message, &conflicts, "job \"%s\" skipped: its unique key is in use by %s%s%s",

@@ -10,23 +10,16 @@
 #include "api/admin/list.h"
 #include "api/flows/flows.h"
 #include "core/job/failure_hook.h"
-#include "core/job/retry.h"
 #include "util/error.h"
 
 enum { PAGE_LIMIT = 500, EXPIRED_HOOKS_PER_CALL = 10, HOOK_RETENTION_MS = 24 * 3600 * 1000 };
 
-/* Stores delete only dead jobs by id, so the failure-hook job is cancelled first, which makes it
- * dead. If the deletion then fails, maintenance purges the job once its retention has ended.
- * keep_ms = 1 is the shortest retention, because 0 means forever. */
 static int delete_hook_job(jobq__store *store, jobq_slice id)
 {
-    int result;
-    jobq_cancel_params cancel = {.id = id, .reason = JOBQ__REASON_CANCELLED, .keep_ms = 1};
-    jobq_update_dead_params deletion = {
-        .action = JOBQ_UPDATE_DEAD_DELETE, .ids = &id, .count = 1, .results = &result};
-    const int rc = jobq__store_cancel(store, &cancel);
+    jobq_update_params deletion = {JOBQ_UPDATE_DELETE, JOBQ_ANY_STATE, .ids = &id, .count = 1,
+                                   .results = &(int){0}};
 
-    return rc < 0 ? rc : jobq__store_update_dead(store, &deletion);
+    return jobq__store_update_jobs(store, &deletion);
 }
 
 /* Builds the parameters that list the pending failure-hook jobs of a queue. The result points into

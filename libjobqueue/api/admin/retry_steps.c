@@ -68,7 +68,7 @@ static const char *find_handled_failure(const jobq_attachments *stored,
     return name;
 }
 
-int jobq__steps_check_retry(jobq__store *store, jobq_slice id, const jobq_record *listed)
+int jobq__steps_check_retry(jobq__store *store, jobq_slice id)
 {
     jobq_batch batch = {0};
     jobq_attachments stored = {.id = id, .read = true, .out = &batch};
@@ -76,8 +76,6 @@ int jobq__steps_check_retry(jobq__store *store, jobq_slice id, const jobq_record
     const char *name;
     int rc;
 
-    if (listed && !may_have_failed_step(listed))
-        return 0;
     rc = jobq__store_find(store, jobq__slice(NULL, 0), id, &batch);
     if (rc == 0 && batch.first && may_have_failed_step(batch.first) &&
         jobq__job_error_read(batch.first->error, &batch.arena, &error)) {

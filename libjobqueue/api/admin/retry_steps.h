@@ -8,8 +8,7 @@
 #include "driver/store.h"
 
 /* Returns JOBQ_EINVAL, with an error that names the remedy, if a retry of the job would only replay
- * the failure that ended it. Otherwise returns 0, also for an unknown id, or a store error.
- * `listed` is the job from a listing, or NULL. With it, most jobs need no store call. */
-int jobq__steps_check_retry(jobq__store *store, jobq_slice id, const jobq_record *listed);
+ * the failure that ended it. Otherwise returns 0, also for an unknown id, or a store error. */
+int jobq__steps_check_retry(jobq__store *store, jobq_slice id);
 
 #endif

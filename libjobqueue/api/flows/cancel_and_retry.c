@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels flows, and retries or deletes their dead jobs. These calls also run the coordinator, so
+ * Cancels and deletes flows, and retries or deletes their dead jobs. These calls also run the coordinator, so
  * that their effect is visible when they return, even if no worker is running.
  */
 #include <jobqueue/control.h>
@@ -8,6 +8,7 @@
 #include "api/flows/flows.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/outbox.h"
+#include "orchestration/flows/pass.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -84,7 +85,7 @@ int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
 typedef struct {
     jobq__store *store;
     jobq_slice id, home;
-    jobq_update_dead_params update;
+    jobq_update_params update;
     char last_id[JOBQ__MEMBER_ID_SIZE]; /* the last job of the previous page, or "" */
     bool skips_members;                 /* only callbacks can be retried in a stopped flow */
     int64_t affected;
@@ -95,7 +96,7 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
 {
     const jobq_slice prefix = jobq__member_dead_key(txn, walk->id, jobq__slice(NULL, 0));
     jobq_kv_range range = jobq__txn_prefix_range(txn, prefix, DEAD_PAGE);
-    jobq_update_dead_params update = walk->update;
+    jobq_update_params update = walk->update;
     jobq_slice ids[DEAD_PAGE];
     int results[DEAD_PAGE] = {0};
     int rc;
@@ -111,7 +112,7 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
                                           range.items[i].key.n - prefix.n);
 
         jobq__format(walk->last_id, sizeof(walk->last_id), "%.*s", (int)id.n, (const char *)id.p);
-        if (update.action == JOBQ_UPDATE_DEAD_RETRY && range.items[i].value.n > 0)
+        if (update.action == JOBQ_UPDATE_RETRY && range.items[i].value.n > 0)
             continue; /* it was cancelled */
         if (jobq__member_index(walk->id, id) >=
             (walk->skips_members ? JOBQ__FIRST_CALLBACK_INDEX : 0))
@@ -119,7 +120,7 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
     }
     update.ids = ids;
     update.results = results;
-    if (update.count > 0 && (rc = jobq__store_update_dead(walk->store, &update)) < 0)
+    if (update.count > 0 && (rc = jobq__store_update_jobs(walk->store, &update)) < 0)
         return rc;
     for (size_t i = 0; i < update.count; i++)
         walk->affected += results[i] == 0;
@@ -144,7 +145,7 @@ int jobq__flow_retry_dead(jobq__store *store, jobq_slice home, jobq_slice id)
 {
     dead_walk walk = {.store = store, .id = id, .home = home};
 
-    walk.update.action = JOBQ_UPDATE_DEAD_RETRY;
+    walk.update.action = JOBQ_UPDATE_RETRY;
     return update_all_pages(&walk);
 }
 
@@ -163,7 +164,34 @@ static void catch_up_queues(const dead_walk *walk)
     jobq__error_clear();
 }
 
-int64_t jobq__flow_update_dead(jobq_queue *queue, jobq_slice id, jobq_update_dead_params update)
+/* Ends the retention of a finished flow. The coordinator deletes it once no job needs it. */
+static void expire_flow(jobq__txn *txn, void *user_data)
+{
+    jobq__live_flow flow = {.id = *(const jobq_slice *)user_data};
+
+    if (!jobq__flow_summary_get(txn, flow.id, &flow.summary) || flow.summary.finished_at_ms == 0)
+        return;
+    flow.summary.keep_for_ms = 0;
+    flow.summary.expires_at_ms = txn->now_ms;
+    jobq__flow_summary_put(txn, &flow.summary);
+    jobq__task_defer(&(jobq__flow_pass){.txn = txn},
+                     &(jobq__task){.type = JOBQ__TASK_EXPIRE, .flow = &flow}, txn->now_ms);
+}
+
+/* Returns 1, 0 if the flow cannot be deleted, or an error code. A discarded flow has to stay. */
+static int delete_flow(dead_walk *walk, const jobq_flow_status *status)
+{
+    int rc = 0;
+
+    if (status->finished_at_ms == 0 || status->kind == JOBQ_FLOW_UNKNOWN)
+        return 0;
+    if (!walk->update.dry_run &&
+        (rc = jobq__txn_run(walk->store, walk->home, expire_flow, &walk->id)) == 0)
+        jobq__coordinator_catch_up(walk->store, walk->home, JOBQ__CATCH_UP_MS);
+    return rc < 0 ? rc : 1;
+}
+
+int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params update)
 {
     jobq_flow_status status = {0};
     dead_walk walk = {.store = queue->store, .id = id, .update = update};
@@ -175,11 +203,14 @@ int64_t jobq__flow_update_dead(jobq_queue *queue, jobq_slice id, jobq_update_dea
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
     walk.home = jobq__slice_text(status.queue);
     walk.skips_members =
-        update.action == JOBQ_UPDATE_DEAD_RETRY &&
+        update.action == JOBQ_UPDATE_RETRY &&
         (status.state == JOBQ_FLOW_CANCELLED || status.state == JOBQ_FLOW_ABANDONED);
-    if ((rc = update_all_pages(&walk)) < 0)
+    walk.update.states &= JOBQ_STATE_BIT(JOBQ_DEAD);
+    if (walk.update.states && (rc = update_all_pages(&walk)) < 0)
         return jobq__count_if_failed(queue, rc);
     if (walk.affected > 0 && !update.dry_run)
         catch_up_queues(&walk);
-    return walk.affected;
+    if (update.states & JOBQ_STATE_BIT(JOBQ_DONE) && (rc = delete_flow(&walk, &status)) < 0)
+        return jobq__count_if_failed(queue, rc);
+    return walk.affected > 0 ? walk.affected : rc;
 }

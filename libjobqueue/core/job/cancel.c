@@ -57,6 +57,16 @@ static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t keep_dea
     return c->failure_hook ? 0 : jobq__error_nomem();
 }
 
+jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record)
+{
+    jobq__cancelled_job job = {.was_delivered = record->counters.deliveries > 0,
+                               .is_journaled = record->journaled};
+
+    jobq__format(job.queue, sizeof(job.queue), "%.*s", (int)record->queue.n,
+                 (const char *)record->queue.p);
+    return job;
+}
+
 static int cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params c, int64_t keep_dead_ms,
                   jobq__cancelled_job *job_out)
 {
@@ -65,12 +75,7 @@ static int cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params c, in
     int rc = prepare_cancel(store, queue, keep_dead_ms, &batch, &c);
 
     if (rc == 0) {
-        const jobq_record *job = batch.first;
-
-        *job_out = (jobq__cancelled_job){.was_delivered = job->counters.deliveries > 0,
-                                         .is_journaled = job->journaled};
-        jobq__format(job_out->queue, sizeof(job_out->queue), "%.*s", (int)job->queue.n,
-                     (const char *)job->queue.p);
+        *job_out = jobq__cancelled_job_of(batch.first);
         write_history_entry(&entry);
         if (!entry.failed)
             c.history = jobq__slice(entry.p, entry.n);

@@ -12,6 +12,7 @@ typedef struct {
     char queue[129];
     bool was_delivered, is_journaled;
 } jobq__cancelled_job;
+jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record);
 
 /* Returns what jobq_queue_cancel returns, but JOBQ_ENOTFOUND may leave the last error unset. If
  * `queue` is absent, all queues are searched. `keep_dead_ms` is the connection's option. */

@@ -223,7 +223,7 @@ static int end_delay(mysql_store *store, attached_job *job)
     if (job->state != SQL_STATE_DELAYED)
         return 0;
     jobq__mysql_journal_available(store, &job->journal);
-    return jobq__mysql_run(store, SQL_ATTACHED_JOB_WAKE, ARGS(int_arg(job->seq)));
+    return jobq__mysql_run(store, SQL_JOBS_WAKE, ARGS(int_arg(job->seq)));
 }
 
 /* Brings the job's own row up to date after the writes. */

@@ -37,7 +37,7 @@ static const char routines[] =
 #include "driver/pgsql/sql/functions/lease.sql.inc"
 #include "driver/pgsql/sql/functions/maintain.sql.inc"
 #include "driver/pgsql/sql/functions/control.sql.inc"
-#include "driver/pgsql/sql/functions/dead.sql.inc"
+#include "driver/pgsql/sql/functions/update.sql.inc"
 #include "driver/pgsql/sql/functions/list.sql.inc"
 #include "driver/pgsql/sql/functions/attachments.sql.inc"
 #include "driver/pgsql/sql/functions/stats.sql.inc"

@@ -91,7 +91,7 @@ enum {
     RDS_OP_RANGE
 };
 
-/* The results of attachments.lua, cancel.lua, kv_commit.lua and update_dead.lua. */
+/* The results of attachments.lua, cancel.lua, kv_commit.lua and update_jobs.lua. */
 enum {
     RDS_ATTACHMENTS_OK,
     RDS_ATTACHMENTS_LEASE_LOST,
@@ -100,6 +100,5 @@ enum {
 };
 enum { RDS_CANCEL_DONE, RDS_CANCEL_REQUESTED, RDS_CANCEL_NOT_FOUND };
 enum { RDS_COMMIT_OK, RDS_COMMIT_CLAIM_LOST, RDS_COMMIT_DOES_NOT_FIT };
-enum { RDS_UPDATE_OK, RDS_UPDATE_NOT_FOUND, RDS_UPDATE_KEY_IN_USE, RDS_UPDATE_EXPIRED };
 
 #endif

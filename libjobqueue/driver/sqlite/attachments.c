@@ -3,7 +3,6 @@
  * Changes and reads a job's attachments in one transaction. A call that only reads takes no lock.
  */
 #include "driver/sqlite/sql/queries/attachments.sql.inc"
-#include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
 typedef struct {
@@ -68,11 +67,7 @@ static int end_wait(sqlite_store *store, owner *job, jobq_slice key, int64_t now
 
     if (rc < 0 || sqlite3_changes(store->db) == 0)
         return rc;
-    rc = jobq__sqlite_execute(store, SQL_UNSCHEDULE_DELAYED, ARGS(INTEGER(job->seq)));
-    if (rc < 0 || sqlite3_changes(store->db) == 0)
-        return rc;
-    rc = jobq__sqlite_execute(store, SQL_MAKE_DUE, ARGS(INTEGER(job->seq), INTEGER(now_ms)));
-    return rc ? rc : jobq__sqlite_schedule(store, job->seq, ENTRY_READY);
+    return jobq__sqlite_end_delay(store, job->seq, now_ms);
 }
 
 static int write_all(sqlite_store *store, const jobq_attachments *a, owner *job)

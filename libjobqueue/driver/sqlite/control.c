@@ -102,8 +102,7 @@ static int clear(sqlite_store *store, jobq_clear_params *params)
         rc = jobq__sqlite_select(store, SQL_FIRST_WAITING_JOB, ARGS(INTEGER(queue)), &seq, 1);
         if (rc <= 0)
             return rc;
-        rc = jobq__sqlite_unschedule(store, seq);
-        rc = rc ? rc : jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_CLEARED, NO_DATA);
+        rc = jobq__sqlite_delete_waiting_job(store, seq);
     }
     params->more = rc == 0;
     return rc;

@@ -71,10 +71,26 @@ int jobq__sqlite_schedule(sqlite_store *store, int64_t seq, sqlite_entry entry)
 
 int jobq__sqlite_unschedule(sqlite_store *store, int64_t seq)
 {
-    static const char *const statements[] = {SQL_UNSCHEDULE_READY, SQL_UNSCHEDULE_RESCUED,
-                                             SQL_UNSCHEDULE_DELAYED, SQL_UNSCHEDULE_BLOCKED, NULL};
+    static const char *const statements[] = {SQL_UNSCHEDULE_READY, SQL_UNSCHEDULE_DELAYED,
+                                             SQL_UNSCHEDULE_BLOCKED, SQL_UNSCHEDULE_RESCUED, NULL};
 
-    return execute_all(store, statements, seq);
+    for (const char *const *sql = statements; *sql; sql++) {
+        const int rc = jobq__sqlite_execute(store, *sql, ARGS(INTEGER(seq)));
+
+        if (rc < 0 || sqlite3_changes(store->db) > 0)
+            return rc;
+    }
+    return 0;
+}
+
+int jobq__sqlite_end_delay(sqlite_store *store, int64_t seq, int64_t now_ms)
+{
+    int rc = jobq__sqlite_execute(store, SQL_UNSCHEDULE_DELAYED, ARGS(INTEGER(seq)));
+
+    if (rc < 0 || sqlite3_changes(store->db) == 0)
+        return rc;
+    rc = jobq__sqlite_execute(store, SQL_MAKE_DUE, ARGS(INTEGER(seq), INTEGER(now_ms)));
+    return rc ? rc : jobq__sqlite_schedule(store, seq, ENTRY_READY);
 }
 
 int jobq__sqlite_add_history(sqlite_store *store, int64_t seq, jobq_slice entry)
@@ -116,4 +132,11 @@ int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event eve
     rc = rc ? rc : execute_all(store, statements, seq);
     rc = rc ? rc : jobq__sqlite_execute_without_attachments(store, SQL_DELETE_JOB, seq);
     return rc < 0 ? rc : 0;
+}
+
+int jobq__sqlite_delete_waiting_job(sqlite_store *store, int64_t seq)
+{
+    const int rc = jobq__sqlite_unschedule(store, seq);
+
+    return rc ? rc : jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_CLEARED, NO_DATA);
 }

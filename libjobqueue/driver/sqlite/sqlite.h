@@ -231,6 +231,9 @@ int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int
 typedef enum { ENTRY_READY, ENTRY_RESCUED, ENTRY_DELAYED } sqlite_entry;
 int jobq__sqlite_schedule(sqlite_store *store, int64_t seq, sqlite_entry entry);
 int jobq__sqlite_unschedule(sqlite_store *store, int64_t seq);
+/* Makes a job ready or blocked if it is delayed. */
+int jobq__sqlite_end_delay(sqlite_store *store, int64_t seq, int64_t now_ms);
+int jobq__sqlite_delete_waiting_job(sqlite_store *store, int64_t seq); /* with its index entry */
 int jobq__sqlite_add_history(sqlite_store *store, int64_t seq,
                              jobq_slice entry); /* may be absent */
 int jobq__sqlite_release_key(sqlite_store *store, int64_t seq);

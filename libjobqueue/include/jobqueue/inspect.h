@@ -186,7 +186,11 @@ JOBQ_API int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const 
                                            unsigned flags, int *results);
 /* Deletes those of the jobs that are in one of the `states` (see JOBQ_STATE_BIT), and runs no
  * failure hooks. The result for any other job, and for a reserved one, is JOBQ_ENOTFOUND. The rest
- * is as in jobq_queue_retry_dead_ids. @since 0.1 */
+ * is as in jobq_queue_retry_dead_ids.
+ *
+ * JOBQ_DONE includes the summaries of jobq_queue_recent, and finished flows. Such a flow is deleted
+ * as soon as it has no dead jobs or pending callbacks, and counts as at least one job.
+ * @since 0.1 */
 JOBQ_API int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids, size_t n,
                                        unsigned states, bool dry_run, int *results);
 /* Makes delayed jobs due now. They keep their counters, and limits and pauses still apply. The

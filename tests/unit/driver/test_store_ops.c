@@ -134,7 +134,7 @@ FAKE(renew, jobq_renewal)
 FAKE(wait, const jobq_wait)
 FAKE(maintain, jobq_maintenance)
 FAKE(list, jobq_list_params)
-FAKE(update_dead, jobq_update_dead_params)
+FAKE(update_jobs, jobq_update_params)
 FAKE(control, jobq_control)
 FAKE(cancel, jobq_cancel_params)
 FAKE(clear, jobq_clear_params)
@@ -207,7 +207,7 @@ static const jobq_driver fake = {
     .list = fake_list,
     .counts = fake_counts,
     .queues = fake_list_nothing,
-    .update_dead = fake_update_dead,
+    .update_jobs = fake_update_jobs,
     .control = fake_control,
     .cancel = fake_cancel,
     .clear = fake_clear,

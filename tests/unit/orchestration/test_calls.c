@@ -873,6 +873,18 @@ static void test_flow_of_a_deleted_parent_goes_away_with_its_dead_children(void 
     assert_int_equal(count_flow_keys(), 0);
 }
 
+/* Rule S13. */
+static void test_deleting_the_parent_cancels_its_children(void **state)
+{
+    (void)state;
+    add("x@a", 2);
+    suspend(push_parent());
+    assert_int_equal(jobq_queue_delete_ids(queue, (const char *[]){"p"}, 1, JOBQ_ANY_STATE,
+                                           /* dry_run */ false, NULL),
+                     1);
+    assert_int_equal(backlog("a"), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -900,6 +912,7 @@ int main(void)
         TEST(test_child_can_call_children),
         TEST(test_cancelling_the_parent_cancels_its_descendants),
         TEST(test_children_do_not_start_without_their_parent),
+        TEST(test_deleting_the_parent_cancels_its_children),
         TEST(test_flow_of_a_deleted_parent_goes_away_with_its_dead_children),
     };
 

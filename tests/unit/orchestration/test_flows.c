@@ -1121,6 +1121,49 @@ static void test_members_of_a_batch_are_found_by_their_jobs(void **state)
     assert_members(0, 9, "0=good@?:done 1=bad@a:dead #0=?@?:done");
 }
 
+/* ---- deleting (rule F4) ---------------------------------------------------------------------- */
+
+static int64_t delete_any(const char *job_or_flow, bool dry_run)
+{
+    return jobq_queue_delete_ids(queue, &job_or_flow, 1, JOBQ_ANY_STATE, dry_run, NULL);
+}
+
+static void test_deleted_member_fails_its_flow_without_a_worker_for_its_queue(void **state)
+{
+    jobq_list *list;
+
+    (void)state;
+    begin(JOBQ_FLOW_CHAIN);
+    add("first", 1);
+    add("second@unserved", 1);
+    commit();
+    assert_runs("first");
+    assert_ok(jobq_queue_jobs(queue, "unserved", strlen("unserved"), JOBQ_READY, 1, NULL, &list));
+    assert_int_equal(
+        delete_any(jobq_info_text(jobq_list_get(list, 0), JOBQ_INFO_ID, NULL), /* dry_run */ false),
+        1);
+    jobq_list_free(list);
+    assert_runs("catch finally");
+    assert_status("failed 0 1 1 0");
+}
+
+static void test_flow_can_be_deleted_once_it_has_finished(void **state)
+{
+    (void)state;
+    for (int fails = 0; fails < 2; fails++) {
+        begin(JOBQ_FLOW_CHAIN);
+        add("first", 1);
+        add(fails ? "bad@a" : "good@a", 2);
+        commit();
+        assert_int_equal(delete_any(id, /* dry_run */ false), 0);
+        run();
+        assert_int_equal(delete_any(id, /* dry_run */ true), 1);
+        assert_int_equal(delete_any(id, /* dry_run */ false), 1);
+        assert_int_equal(
+            count_keys("default", JOBQ__KEY_FLOW) + count_keys("default", JOBQ__KEY_FLOW_DATA), 0);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -1160,6 +1203,8 @@ int main(void)
         TEST(test_members_of_a_graph_keep_their_dependencies),
         TEST(test_members_are_listed_in_pages),
         TEST(test_members_of_a_batch_are_found_by_their_jobs),
+        TEST(test_deleted_member_fails_its_flow_without_a_worker_for_its_queue),
+        TEST(test_flow_can_be_deleted_once_it_has_finished),
     };
 
     return cmocka_run_group_tests_name("orchestration/flows", tests, NULL, NULL);

@@ -626,6 +626,21 @@ static void test_late_reply_does_not_shorten_a_sleep(void **state)
     assert_true(due_at_ms >= now_ms + HOUR_MS - 3); /* each reading is rounded down */
 }
 
+/* Rule F4. */
+static void test_sleeping_job_cannot_be_run_now(void **state)
+{
+    int result;
+
+    (void)state;
+    start("tries", "1");
+    sleep_for(HOUR_MS);
+    end_suspended();
+    assert_int_equal(
+        jobq_queue_run_now(queue, (const char *[]){id}, 1, /* dry_run */ false, &result), 0);
+    assert_code(jobq_queue_partial_error(queue, (const char *[]){id}, 1, &result), JOBQ_EINVAL);
+    assert_error_contains("a step has suspended it");
+}
+
 static int slow_attachments(void *store, jobq_attachments *call)
 {
     poll(NULL, 0, 100);
@@ -1089,6 +1104,7 @@ int main(void)
         STEP_TEST(test_write_is_repeated_after_a_store_error),
         STEP_TEST(test_full_store_keeps_earlier_steps),
         STEP_TEST(test_late_reply_does_not_shorten_a_sleep),
+        STEP_TEST(test_sleeping_job_cannot_be_run_now),
         STEP_TEST(test_advancing_by_its_duration_ends_a_sleep),
         STEP_TEST(test_sleep_uses_no_try_and_keeps_its_due_time),
         STEP_TEST(test_no_outcome_overrides_a_suspension),

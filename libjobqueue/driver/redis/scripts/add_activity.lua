@@ -22,7 +22,7 @@ for i = 1, #ARGV, 11 do
         local stored, given = tonumber(old[k]) or 0, tonumber(ARGV[i + 4 + k])
         new[k] = string.format('%.0f', k < 5 and stored + given or math.max(stored, given))
     end
-    new[6] = old[6] or ARGV[i + 10]
+    new[6] = ARGV[i + 10]
     call('HSET', activity_values(kind), id, table.concat(new, ' '))
     written[activity_values(kind)] = true
     for _, index in ipairs({activity_index(kind, ''), activity_index(kind, name)}) do

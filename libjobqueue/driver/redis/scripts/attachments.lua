@@ -82,9 +82,6 @@ if changes then
 end
 
 if ends_wait and record and record.state == JOBQ_DELAYED then
-    local due_at = math.min(now, available_time_of(record.meta))
-    delete_waiting_record(queue, id, record)
-    store_ready_or_blocked(queue, id, record.priority, with_available_time(record.meta, due_at),
-        record.job)
+    end_delay(queue, id, record)
 end
 return {RDS_ATTACHMENTS_OK, now, awaited_value, wants_all and call('HGETALL', hash) or {}}

@@ -37,13 +37,9 @@ if not location then
     return RDS_CANCEL_NOT_FOUND
 end
 
-local function finish_deletion(job, admission)
-    journal_change(queue, job, admission, 0, JOBQ_JOB_EVENT_CLEARED)
-    release_unique_key(queue, unique_key_of(job), id)
-    delete_job_data(queue, id)
-    if has_waiters(queue) then
-        notify_finished(queue, location, id)
-    end
+local function delete(job)
+    job.id = id
+    delete_jobs(queue, {job})
     return RDS_CANCEL_DONE
 end
 
@@ -71,12 +67,11 @@ if location == IN_RECORDS then
     local record = read_record(queue, id)
     if not record or record.is_corrupt or not is_waiting(record) then
         return RDS_CANCEL_NOT_FOUND
+    elseif deletes then
+        return delete(record)
     end
     delete_waiting_record(queue, id, record)
     local admission = admission_of(record.meta)
-    if deletes then
-        return finish_deletion(record.job, admission)
-    end
     return mark_dead(record.priority, decode_meta(record.meta), record.job, admission)
 end
 
@@ -93,6 +88,8 @@ if worker_of(consumer) then
     allow_writes_at_maxmemory(queue)
     call('HSET', queue .. ':delivery', location, strongest)
     return RDS_CANCEL_REQUESTED
+elseif deletes then
+    return delete({location = location, job = job, meta = encoded_meta})
 end
 
 -- The job is ready. It may have progress and counters from a delivery whose lease expired.
@@ -101,9 +98,6 @@ local rescue_counters = call('HGET', queue .. ':rescued', location)
 local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
 local admission = admission_of(current_meta(queue, location, encoded_meta))
 delete_entry(queue, location)
-if deletes then
-    return finish_deletion(job, admission)
-end
 if progress then
     call('HSET', queue .. ':detail', RESULT_PREFIX .. id, progress)
 end

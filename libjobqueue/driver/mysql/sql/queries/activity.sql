@@ -7,7 +7,8 @@
 INSERT INTO jobqueue_activity (kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data)
 VALUES [(:kind, :queue, :at, :label, :weight, :sum1, :sum2, :sum3, :sum4, :peak, :data),]
 ON DUPLICATE KEY UPDATE sum1 = sum1 + VALUES(sum1), sum2 = sum2 + VALUES(sum2),
-    sum3 = sum3 + VALUES(sum3), sum4 = sum4 + VALUES(sum4), peak = GREATEST(peak, VALUES(peak));
+    sum3 = sum3 + VALUES(sum3), sum4 = sum4 + VALUES(sum4), peak = GREATEST(peak, VALUES(peak)),
+    data = VALUES(data);
 
 -- name: activity_get
 -- No weight is below 1, so the weight also limits the number of rows.

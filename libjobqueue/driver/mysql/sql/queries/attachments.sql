@@ -22,11 +22,11 @@ seq, state_or_worker, has_attachments, group_name IS NOT NULL, queue, awaited
 INTO v_seq, v_state, v_has_attachments, v_has_group, v_queue, v_awaited
 FROM jobqueue_job j FORCE INDEX (PRIMARY)
 
--- fragment: wake_job(seq)
-UPDATE jobqueue_job
+-- fragment: wake_jobs(seqs)
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET available_at = LEAST(available_at, {now}), state_or_worker = {ready_or_blocked},
     {match_new_state}
-WHERE seq = {seq}
+WHERE seq IN ({seqs})
 
 -- name: attached_job_lock_fenced
 -- params: seq, nonce, worker_id, id, queue
@@ -96,7 +96,7 @@ BEGIN NOT ATOMIC
             SET has_attachments = has_attachments OR :count > 0, awaited = v_new_awaited
             WHERE seq = v_seq;
         END IF;
-        IF v_wakes THEN {wake_job(v_seq)}; END IF;
+        IF v_wakes THEN {wake_jobs(v_seq)}; END IF;
     END IF;
     -- Sending a large value to a frozen client would block while the job is locked.
     IF OCTET_LENGTH(v_value) > {MAX_INLINE_BYTES} THEN SET v_accepted = 0, v_value = NULL; END IF;
@@ -144,6 +144,6 @@ WHERE {is_reserved_by_caller} ORDER BY a.name;
 -- params: seq, has_attachments, awaited
 UPDATE jobqueue_job SET has_attachments = :has_attachments, awaited = :awaited WHERE seq = :seq;
 
--- name: attached_job_wake
--- params: seq
-{wake_job(:seq)};
+-- name: jobs_wake
+-- params: seqs
+{wake_jobs(:seqs)};

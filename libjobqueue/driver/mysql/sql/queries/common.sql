@@ -55,6 +55,12 @@ GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
 ((SELECT 1 FROM jobqueue_job r FORCE INDEX (jobqueue_job_state)
   WHERE r.state_or_worker = {worker}.worker LIMIT 1) IS NOT NULL)
 
+-- fragment: unreserved_state
+-- The state that is reported for the job j, unless a live worker has reserved it.
+CASE j.state_or_worker WHEN {STATE_DELAYED} THEN IF(j.available_at > {now}, {DELAYED}, {READY})
+    WHEN {STATE_SUCCESSOR} THEN {DELAYED} WHEN {STATE_BLOCKED} THEN {BLOCKED}
+    WHEN {STATE_DONE} THEN {DONE} WHEN {STATE_DEAD} THEN {DEAD} ELSE {READY} END
+
 -- fragment: key_has_owner(job)
 ((SELECT 1 FROM jobqueue_job o FORCE INDEX (jobqueue_job_unique)
   WHERE o.queue = {job}.queue AND o.unique_key = {job}.unique_key AND o.key_state = {KEY_OWNER}
@@ -149,10 +155,6 @@ SELECT {now};
 
 -- name: is_read_only
 SELECT {is_read_only};
-
--- name: job_delete
--- params: seq
-{delete_jobs} WHERE seq = :seq;
 
 -- name: jobs_delete
 -- params: seqs

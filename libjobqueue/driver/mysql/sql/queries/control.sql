@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Operator commands: pause, restart, cancel and clear (control.c), and retrying dead jobs (dead.c).
+-- Operator commands: pause, restart, cancel and clear (control.c), and updates by id (update.c).
 --
 -- The control version counts pauses, restarts and cancel requests, so that workers notice them. The
 -- generation counts only restarts. A successor is a job that waits for a reserved job to release
@@ -58,14 +58,27 @@ WHERE state_or_worker = :state AND queue = :queue
 ORDER BY block_key, `rank`, available_at, seq LIMIT :limit
 FOR UPDATE SKIP LOCKED;
 
--- name: dead_job_get
--- params: id
-SELECT seq, keep_until, keep_until <= {now}, has_attachments, {journal_columns}
-FROM jobqueue_job WHERE id = :id AND state_or_worker = {STATE_DEAD};
+-- name: unreserved_jobs_find
+-- An application's transaction can lock a reserved job for long, so those are not waited for.
+-- params: ids
+SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
+WHERE id IN (:ids) AND state_or_worker < {FIRST_WORKER};
 
--- name: dead_job_key_in_use
--- params: seq
-SELECT 1 FROM jobqueue_job j WHERE j.seq = :seq AND {key_has_owner(j)};
+-- name: jobs_to_update_get
+-- The second column is the job's result (jobq_update_params).
+-- params: ids, seqs, action, states, only_plain
+SELECT FIELD(id, :ids) - 1, CASE
+        WHEN :only_plain AND (journaled OR has_attachments) THEN {EPENDING}
+        WHEN :action = {UPDATE_DELETE} THEN 0
+        WHEN keep_until <= {now} THEN {ELIMIT}
+        WHEN state_or_worker <> {STATE_DELAYED} AND {key_has_owner(j)} THEN {EEXISTS}
+        WHEN state_or_worker = {STATE_DELAYED} AND awaited IS NOT NULL THEN {EINVAL}
+        ELSE 0 END,
+    seq, state_or_worker, keep_until, has_attachments,
+    IF(has_successor AND key_state = {KEY_OWNER}, unique_key, NULL), {journal_columns}
+FROM jobqueue_job j FORCE INDEX (PRIMARY)
+WHERE seq IN (:seqs) AND state_or_worker < {FIRST_WORKER} AND :states & (1 << {unreserved_state})
+ORDER BY 1;
 
 -- name: dead_job_retry
 -- params: seq
@@ -78,3 +91,10 @@ WHERE seq = :seq;
 -- name: expiry_delete
 -- params: seq, keep_until
 DELETE FROM jobqueue_expiry WHERE keep_until = :keep_until AND seq = :seq;
+
+-- name: job_expiries_delete
+-- params: seqs
+DELETE e FROM jobqueue_job j FORCE INDEX (PRIMARY)
+STRAIGHT_JOIN jobqueue_expiry e FORCE INDEX (PRIMARY)
+    ON e.keep_until = j.keep_until AND e.seq = j.seq
+WHERE j.seq IN (:seqs);

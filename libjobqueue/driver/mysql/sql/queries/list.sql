@@ -5,20 +5,11 @@
 -- A rescued job is one that became ready again because its worker's lease expired. A successor is a
 -- job that waits for a reserved job to release its unique key. ../schema.sql describes the columns.
 
--- fragment: api_state
-CASE WHEN j.state_or_worker >= {FIRST_WORKER} THEN {RESERVED}
-     WHEN j.state_or_worker IN ({STATE_READY}, {STATE_RESCUED}) THEN {READY}
-     WHEN j.state_or_worker IN ({STATE_DELAYED}, {STATE_SUCCESSOR}) THEN {DELAYED}
-     WHEN j.state_or_worker = {STATE_BLOCKED} THEN {BLOCKED}
-     WHEN j.state_or_worker = {STATE_DONE} THEN {DONE}
-     WHEN j.state_or_worker = {STATE_DEAD} THEN {DEAD} END
-
 -- fragment: job_columns(header, body, error, history, result)
 -- The columns that jobq__sql_read_job() reads. Jobs that are due and jobs whose lease has expired
 -- are reported as ready, even before maintenance has moved them.
 j.queue,
-IF(j.state_or_worker = {STATE_DELAYED} AND j.available_at <= {now}
-    OR j.state_or_worker >= {FIRST_WORKER} AND w.worker IS NULL, {READY}, {api_state}),
+IF(w.worker IS NULL, {unreserved_state}, {RESERVED}),
 j.rank, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
 j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel,
 {header}, {body}, {error}, {history}, {result},
@@ -148,9 +139,8 @@ FROM (
 -- name: page_from_done
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
-    SELECT {sort_key(0, 0, seq)} FROM {by_state}
-    WHERE state_or_worker = {STATE_DONE} AND queue = :queue AND seq > :after_seq
-    ORDER BY seq LIMIT :limit
+    SELECT {sort_key(`rank`, available_at, seq)} FROM {by_state}
+    WHERE {in_queue(:queue)} AND state_or_worker = {STATE_DONE} AND {next_in_delivery_order}
 ) page {join_page_jobs};
 
 -- fragment: dead(index, condition, time)

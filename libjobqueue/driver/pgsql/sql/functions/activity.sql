@@ -18,7 +18,8 @@ BEGIN
     FROM unnest(queues, labels, all_data) WITH ORDINALITY u(queue, label, data, i)
     ON CONFLICT (kind, queue, at, label) DO UPDATE SET sum1 = a.sum1 + excluded.sum1,
         sum2 = a.sum2 + excluded.sum2, sum3 = a.sum3 + excluded.sum3,
-        sum4 = a.sum4 + excluded.sum4, peak = greatest(a.peak, excluded.peak);
+        sum4 = a.sum4 + excluded.sum4, peak = greatest(a.peak, excluded.peak),
+        data = excluded.data;
 END $$;
 
 -- A NULL queue selects all queues.

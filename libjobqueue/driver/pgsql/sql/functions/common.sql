@@ -91,34 +91,34 @@ CREATE OR REPLACE FUNCTION @.blocked_entry(
     LIMIT 1
 $$;
 
--- Deletes the entry of a waiting job. Returns false if the job is reserved or gone, or if it moved
--- between the tables concurrently.
-CREATE OR REPLACE FUNCTION @.remove_entry(job_seq bigint) RETURNS boolean LANGUAGE plpgsql AS $$
-DECLARE
-    job record;
+-- Deletes the entries of waiting jobs, and returns those jobs. It leaves out a job that is reserved
+-- or gone, or that moved between the tables concurrently.
+CREATE OR REPLACE FUNCTION @.remove_entries(VARIADIC seqs bigint[], OUT removed bigint[])
+LANGUAGE plpgsql AS $$
 BEGIN
-    SELECT j.queue, j.rank, j.available_at, j.predecessor, j.group_name INTO job
-    FROM @.job j WHERE j.seq = job_seq;
-
-    DELETE FROM @.ready e
-    WHERE (e.queue, e.rank, e.available_at, e.seq)
-        = (job.queue, job.rank, job.available_at, job_seq);
-    IF NOT FOUND THEN
-        DELETE FROM @.rescued e
-        WHERE (e.queue, e.rank, e.available_at, e.seq)
-            = (job.queue, job.rank, job.available_at, job_seq);
-    END IF;
-    IF NOT FOUND THEN
-        DELETE FROM @.delayed e
-        WHERE (e.is_successor, e.due, e.seq)
-            = (@.is_successor(job.predecessor), job.available_at, job_seq);
-    END IF;
-    IF NOT FOUND AND job.group_name IS NOT NULL THEN
-        DELETE FROM @.blocked e WHERE e.ctid = (
-            SELECT b.row_id
-            FROM @.blocked_entry(job.queue, job.group_name, job.rank, job.available_at, job_seq) b);
-    END IF;
-    RETURN FOUND;
+    -- Unlike joins, the subqueries stay one index lookup per job, whatever the statistics are.
+    WITH j AS (
+        SELECT x.seq, x.queue, x.rank, x.available_at, x.predecessor, x.group_name
+        FROM @.job x WHERE x.seq = ANY (seqs)
+    ), ready AS (
+        DELETE FROM @.ready WHERE ctid = ANY (ARRAY(SELECT (SELECT ctid FROM @.ready
+            WHERE (queue, rank, available_at, seq) = (j.queue, j.rank, j.available_at, j.seq)
+        ) FROM j)) RETURNING seq
+    ), rescued AS (
+        DELETE FROM @.rescued WHERE ctid = ANY (ARRAY(SELECT (SELECT ctid FROM @.rescued
+            WHERE (queue, rank, available_at, seq) = (j.queue, j.rank, j.available_at, j.seq)
+        ) FROM j)) RETURNING seq
+    ), delayed AS (
+        DELETE FROM @.delayed WHERE ctid = ANY (ARRAY(SELECT (SELECT ctid FROM @.delayed
+            WHERE (is_successor, due, seq) = (@.is_successor(j.predecessor), j.available_at, j.seq)
+        ) FROM j)) RETURNING seq
+    ), blocked AS (
+        DELETE FROM @.blocked WHERE ctid = ANY (ARRAY(
+            SELECT row_id FROM j, @.blocked_entry(queue, group_name, rank, available_at, seq)
+            WHERE group_name IS NOT NULL))
+        RETURNING seq)
+    SELECT ARRAY(TABLE ready) || ARRAY(TABLE rescued) || ARRAY(TABLE delayed)
+        || ARRAY(TABLE blocked) INTO removed;
 END $$;
 
 -- Makes workers scan these queues from the start instead of from their remembered position

@@ -65,14 +65,10 @@ BEGIN
         RETURN {ENOTFOUND};
     END IF;
     FOR attempt IN 1 .. 100 LOOP
-        IF @.remove_entry(job.seq) THEN
+        IF @.remove_entries(job.seq) <> '{}' THEN
             now_ms := @.now_ms();
             IF deletes <> 0 THEN
-                IF @.journal_changes(ARRAY[job.seq], {JOB_EVENT_CLEARED}) THEN
-                    PERFORM @.notify_queue(job.queue, now_ms, now_ms);
-                END IF;
-                PERFORM @.delete_jobs(ARRAY[job.seq], now_ms);
-                PERFORM @.free_capacity(job.queue, 1);
+                PERFORM @.discard_jobs(job.queue, ARRAY[job.seq], {JOB_EVENT_CLEARED});
                 RETURN 0;
             END IF;
             IF @.journal_changes(ARRAY[job.seq], {JOB_EVENT_DEAD}, dead_reason) THEN
@@ -103,7 +99,6 @@ END $$;
 CREATE OR REPLACE FUNCTION @.clear(queue_name text, max_jobs bigint) RETURNS bigint
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
-    now_ms bigint := @.now_ms();
     source record;
     seqs bigint[];
     cleared bigint[] := '{}';
@@ -128,10 +123,6 @@ BEGIN
         INTO seqs USING queue_name, max_jobs - cardinality(cleared);
         cleared := cleared || seqs;
     END LOOP;
-    IF @.journal_changes(cleared, {JOB_EVENT_CLEARED}) THEN
-        PERFORM @.notify_queue(queue_name, now_ms, now_ms);
-    END IF;
-    PERFORM @.delete_jobs(cleared, @.now_ms());
-    PERFORM @.free_capacity(queue_name, cardinality(cleared));
+    PERFORM @.discard_jobs(queue_name, cleared, {JOB_EVENT_CLEARED});
     RETURN cardinality(cleared);
 END $$;

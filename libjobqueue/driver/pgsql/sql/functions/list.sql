@@ -16,11 +16,13 @@ BEGIN
         WHERE j.id = job_id AND (queue_name IS NULL OR j.queue = queue_name));
 END $$;
 
+-- Describes the jobs with the given sort keys, in which the seq of a dead job is negated.
 -- keys_only omits the payload and the error, history and result.
 -- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the current
 -- reservation, so it is added here.
-CREATE OR REPLACE FUNCTION @.job_info(job_seq bigint, keys_only boolean, now_ms bigint)
-RETURNS TABLE (
+CREATE OR REPLACE FUNCTION @.job_info(
+    seqs bigint[], ranks int[], times bigint[], keys_only boolean, now_ms bigint
+) RETURNS TABLE (
     queue text, state int, rank smallint, available_at bigint, id text, name text, version int,
     unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint,
     stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint,
@@ -28,20 +30,12 @@ RETURNS TABLE (
     died_at bigint, reason smallint, rescued boolean,
     reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea,
     error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea,
-    admission smallint, journaled boolean, tracked boolean, dedup_ms bigint
+    admission smallint, journaled boolean, tracked boolean, dedup_ms bigint,
+    key_rank int, key_time bigint, key_seq bigint
 ) LANGUAGE plpgsql STABLE ROWS 1 {ENTRY_POINT} AS $$
 BEGIN
     RETURN QUERY SELECT j.queue,
-        CASE WHEN j.state <> {LIVE} THEN j.state
-            WHEN w.id IS NOT NULL THEN {RESERVED}
-            WHEN @.is_successor(j.predecessor) OR now_ms < (SELECT e.due FROM @.delayed e
-                WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = job_seq)
-            THEN {DELAYED}
-            WHEN j.group_name IS NOT NULL AND EXISTS (
-                SELECT FROM @.blocked_entry(j.queue, j.group_name, j.rank, j.available_at, job_seq)
-                OFFSET 0)
-            THEN {BLOCKED}
-            ELSE {READY} END,
+        CASE WHEN w.id IS NOT NULL THEN {RESERVED} ELSE {unreserved_state} END,
         j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
         CASE WHEN r.worker IS NULL THEN j.deliveries ELSE @.increment(j.deliveries) END,
         j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since, j.snoozed_for,
@@ -51,16 +45,18 @@ BEGIN
         w.id, w.lease_expires_at, j.cancel,
         CASE WHEN NOT keys_only THEN j.header END, CASE WHEN NOT keys_only THEN j.body END,
         d.error, d.history, d.result, j.keep_until, j.group_name, j.admission, j.journaled,
-        j.tracked, j.dedup_ms
-    FROM @.job j
-    LEFT JOIN @.job_detail d ON d.seq = job_seq AND NOT keys_only
-    LEFT JOIN @.reserved r ON r.seq = job_seq
+        j.tracked, j.dedup_ms, k.rank, k.time, k.seq
+    FROM unnest(seqs, ranks, times) k(seq, rank, time)
     -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so it
     -- stays one index lookup per row.
+    CROSS JOIN LATERAL (SELECT * FROM @.job x WHERE x.seq = abs(k.seq) OFFSET 0) j
+    LEFT JOIN LATERAL (
+        SELECT * FROM @.job_detail x WHERE x.seq = j.seq AND NOT keys_only OFFSET 0) d ON true
+    LEFT JOIN LATERAL (
+        SELECT * FROM @.reserved x WHERE x.seq = j.seq AND j.state = {LIVE} OFFSET 0) r ON true
     LEFT JOIN LATERAL (
         SELECT * FROM @.worker x WHERE x.key = r.worker AND x.lease_expires_at > now_ms OFFSET 0
-    ) w ON true
-    WHERE j.seq = job_seq;
+    ) w ON true;
 END $$;
 
 -- Returns one page of jobs whose sort key is greater than (after_rank, after_time, after_seq).
@@ -70,7 +66,7 @@ CREATE OR REPLACE FUNCTION @.list_jobs(
     wanted_state bigint, queue_name text, max_jobs bigint,
     after_rank bigint, after_time bigint, after_seq bigint,
     name_filter text, reason_filter bigint, min_age bigint, now_ms bigint
-) RETURNS TABLE (job_seq bigint, key_rank int, key_time bigint, key_seq bigint)
+) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
     -- Move the cursor past dead jobs younger than min_age.
@@ -81,60 +77,66 @@ BEGIN
 
     IF wanted_state = {READY} THEN
         RETURN QUERY
-        (SELECT e.seq, e.rank::int, e.available_at, e.seq FROM @.ready e
+        (SELECT e.rank::int, e.available_at, e.seq FROM @.ready e
             WHERE e.queue = queue_name
                 AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
             ORDER BY e.rank, e.available_at, e.seq LIMIT max_jobs)
         UNION ALL
-        (SELECT e.seq, e.rank, e.available_at, e.seq FROM @.rescued e
+        (SELECT e.rank, e.available_at, e.seq FROM @.rescued e
             WHERE e.queue = queue_name
                 AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
             ORDER BY e.rank, e.available_at, e.seq LIMIT max_jobs)
         UNION ALL
-        SELECT e.seq, e.rank, e.due, e.seq FROM @.delayed e
+        -- Delayed jobs are indexed by time. Only those of the cursor's rank can be read in order.
+        (SELECT e.rank, e.due, e.seq FROM @.delayed e
+            WHERE (e.queue, e.due, e.seq) > (queue_name, after_time, after_seq)
+                AND (e.queue, e.due) <= (queue_name, now_ms) AND e.is_successor IS NOT TRUE
+                AND e.queue <= queue_name AND e.rank = after_rank AND after_rank >= 0
+            ORDER BY e.queue, e.due, e.seq LIMIT max_jobs)
+        UNION ALL
+        SELECT e.rank, e.due, e.seq FROM @.delayed e
             WHERE e.queue = queue_name AND (e.queue, e.due) <= (queue_name, now_ms)
                 -- Unlike NOT, this test cannot make the planner choose the primary key.
-                AND e.is_successor IS NOT TRUE
-                AND (e.rank, e.due, e.seq) > (after_rank, after_time, after_seq)
+                AND e.is_successor IS NOT TRUE AND e.rank > after_rank AND after_rank < {RANKS} - 1
         UNION ALL
-        SELECT j.seq, j.rank, j.available_at, j.seq FROM @.queue_reservations(queue_name) r,
+        SELECT j.rank, j.available_at, j.seq FROM @.queue_reservations(queue_name) r,
                 LATERAL (SELECT * FROM @.job x WHERE x.seq = r.seq OFFSET 0) j
             WHERE r.lease_expires_at <= now_ms
                 AND (j.rank, j.available_at, j.seq) > (after_rank, after_time, after_seq)
-        ORDER BY 2, 3, 4 LIMIT max_jobs;
+        ORDER BY 1, 2, 3 LIMIT max_jobs;
     ELSIF wanted_state = {DELAYED} THEN
         -- Of the jobs that are due, only successors are delayed. `|| ''` keeps the planner from
         -- looking for them in the index delayed_queue.
-        RETURN QUERY (SELECT e.seq, 0, e.due, e.seq FROM @.delayed e
+        RETURN QUERY (SELECT 0, e.due, e.seq FROM @.delayed e
             WHERE e.is_successor AND (e.due, e.seq) > (after_time, after_seq) AND e.due <= now_ms
                 AND e.queue || '' = queue_name
             ORDER BY e.due, e.seq LIMIT max_jobs)
         UNION ALL
-        (SELECT e.seq, 0, e.due, e.seq FROM @.delayed e
+        (SELECT 0, e.due, e.seq FROM @.delayed e
             -- The two conditions on the queue together mean `queue = queue_name`. Written this way,
             -- they match only an index that starts with the queue.
             WHERE e.queue <= queue_name AND (e.queue, e.due, e.seq) > (queue_name,
                 greatest(after_time, now_ms + 1),
                 CASE WHEN after_time > now_ms THEN after_seq ELSE 0 END)
             ORDER BY e.queue, e.due, e.seq LIMIT max_jobs)
-        ORDER BY 3, 4 LIMIT max_jobs;
+        ORDER BY 2, 3 LIMIT max_jobs;
     ELSIF wanted_state = {RESERVED} THEN
-        RETURN QUERY SELECT r.seq, 0, 0::bigint, r.seq FROM @.queue_reservations(queue_name) r
+        RETURN QUERY SELECT 0, 0::bigint, r.seq FROM @.queue_reservations(queue_name) r
         WHERE r.lease_expires_at > now_ms AND r.seq > after_seq ORDER BY r.seq LIMIT max_jobs;
     ELSIF wanted_state = {DONE} THEN
-        RETURN QUERY SELECT j.seq, 0, 0::bigint, j.seq FROM @.job j
+        RETURN QUERY SELECT 0, 0::bigint, j.seq FROM @.job j
         WHERE j.state = {DONE} AND (j.queue, j.seq) > (queue_name, after_seq)
             AND j.queue <= queue_name
         ORDER BY j.queue, j.seq LIMIT max_jobs;
     ELSIF queue_name IS NULL THEN
-        RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM @.job j
+        RETURN QUERY SELECT 0, -j.died_at, -j.seq FROM @.job j
         WHERE j.state = {DEAD} AND j.died_at IS NOT NULL
             AND (j.died_at, j.seq) < (-after_time, -after_seq)
             AND (name_filter IS NULL OR j.name = name_filter) AND (reason_filter IN (0, j.reason)
                 OR reason_filter = {REASON_ANY_FAILURE} AND j.reason <> {REASON_CANCELLED})
         ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
     ELSE
-        RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM @.job j
+        RETURN QUERY SELECT 0, -j.died_at, -j.seq FROM @.job j
         WHERE j.queue = queue_name AND j.died_at IS NOT NULL
             AND (j.died_at, j.seq) < (-after_time, -after_seq)
             AND (name_filter IS NULL OR j.name = name_filter) AND (reason_filter IN (0, j.reason)
@@ -148,7 +150,7 @@ END $$;
 CREATE OR REPLACE FUNCTION @.list_blocked(
     queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint,
     after_group bytea, only_group bytea
-) RETURNS TABLE (group_name bytea, key_rank int, key_time bigint, key_seq bigint)
+) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 DECLARE
     last_group bytea := coalesce(only_group, decode(repeat('ff', {GROUP_MAX}), 'hex'));
@@ -158,7 +160,7 @@ BEGIN
         after_group := only_group;
         after_place := -{RANKS} - 1;
     END IF;
-    RETURN QUERY SELECT e.group_name, e.place::int, e.available_at, e.seq FROM @.blocked e
+    RETURN QUERY SELECT e.place::int, e.available_at, e.seq FROM @.blocked e
     WHERE e.queue = queue_name AND e.group_name <= last_group
         AND (e.group_name, e.place, e.available_at, e.seq)
             > (after_group, after_place, after_time, after_seq)

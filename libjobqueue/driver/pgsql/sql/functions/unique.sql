@@ -88,7 +88,7 @@ BEGIN
         RETURN;
     END IF;
 
-    IF (CASE WHEN keeps_owner THEN false ELSE @.remove_entry(target) END) THEN
+    IF (CASE WHEN keeps_owner THEN false ELSE @.remove_entries(target) <> '{}' END) THEN
         result := {PUSH_REPLACED};
         owner_id := @.overwrite(target, job_name, job_version, job_rank, due_at,
             job_header, job_body, job_group, is_tracked, max_wait, now_ms);

@@ -7,25 +7,27 @@ SELECT @.now_ms();
 
 -- name: find_job
 -- params: id, queue
-SELECT info.* FROM @.job_info(@.find_seq(:id, :queue), false, @.now_ms()) info;
+SELECT * FROM @.job_info(ARRAY[@.find_seq(:id, :queue)], NULL, NULL, false, @.now_ms());
+
+-- fragment: page_keys
+pg_catalog.array_agg(key_seq) AS seqs, pg_catalog.array_agg(key_rank) AS ranks,
+pg_catalog.array_agg(key_time) AS times
 
 -- name: list_jobs
 -- params: state, queue, limit, after_rank, after_time, after_seq, name, reason, min_age, keys_only
-SELECT info.*, key_rank, key_time, key_seq
-FROM @.now_ms() now_ms,
-    @.list_jobs(
+SELECT info.* FROM @.now_ms() now_ms,
+    LATERAL (SELECT {page_keys} FROM @.list_jobs(
         :state, :queue, :limit, :after_rank, :after_time, :after_seq, :name, :reason, :min_age,
-        now_ms) page,
-    @.job_info(page.job_seq, :keys_only, now_ms) info
+        now_ms)) page,
+    @.job_info(seqs, ranks, times, :keys_only, now_ms) info
 ORDER BY key_rank, key_time, key_seq;
 
 -- name: list_blocked
 -- params: queue, limit, after_place, after_time, after_seq, after_group, group, keys_only
-SELECT info.*, key_rank, key_time, key_seq
-FROM @.list_blocked(
-        :queue, :limit, :after_place, :after_time, :after_seq, :after_group, :group) page,
-    @.job_info(key_seq, :keys_only, @.now_ms()) info
-ORDER BY page.group_name, key_rank, key_time, key_seq;
+SELECT info.* FROM (SELECT {page_keys} FROM @.list_blocked(
+        :queue, :limit, :after_place, :after_time, :after_seq, :after_group, :group)) page,
+    @.job_info(seqs, ranks, times, :keys_only, @.now_ms()) info
+ORDER BY group_name, key_rank, key_time, key_seq;
 
 -- name: count_jobs
 -- params: queue
@@ -37,9 +39,9 @@ SELECT * FROM @.list_queues();
 -- name: deferred_queues
 SELECT * FROM @.deferred_queues();
 
--- name: update_dead
--- params: ids, is_delete, dry_run, fresh
-SELECT result FROM @.retry_or_delete_dead(:ids, :is_delete, :dry_run, :fresh);
+-- name: update_jobs
+-- params: ids, action, states, only_plain, dry_run, fresh
+SELECT * FROM @.update_jobs(:ids, :action, :states, :only_plain, :dry_run, :fresh);
 
 -- name: set_control
 -- params: action, queue, ttl

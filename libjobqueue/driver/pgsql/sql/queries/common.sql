@@ -28,3 +28,14 @@
 SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off
 SET enable_bitmapscan = off SET max_parallel_workers_per_gather = 0
 SET plan_cache_mode = force_generic_plan
+
+-- fragment: unreserved_state
+-- The state that is reported for the job j at the time now_ms, unless it is reserved.
+CASE WHEN j.state <> {LIVE} THEN j.state
+    WHEN @.is_successor(j.predecessor) OR j.available_at > now_ms AND (SELECT true FROM @.delayed e
+        WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = j.seq)
+    THEN {DELAYED}
+    WHEN j.group_name IS NOT NULL AND EXISTS (
+        SELECT FROM @.blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq) OFFSET 0)
+    THEN {BLOCKED}
+    ELSE {READY} END

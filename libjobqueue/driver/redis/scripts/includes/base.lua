@@ -111,3 +111,18 @@ local function append_pair(list, first, second)
     local length = #list
     list[length + 1], list[length + 2] = first, second
 end
+
+-- Returns a function that calls `compute` only once for each argument. It must not return nil.
+local function memoize(compute)
+    local results = {}
+    return function(argument)
+        if results[argument] == nil then
+            results[argument] = compute(argument)
+        end
+        return results[argument]
+    end
+end
+
+local function key_exists(key)
+    return call('EXISTS', key) == 1
+end

@@ -9,8 +9,10 @@
 --- @include "includes/base"
 --- @include "includes/blocked"
 --- @include "includes/detail"
+--- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/metadata"
+--- @include "includes/notify"
 --- @include "includes/records"
 --- @include "includes/routes"
 --- @include "includes/store_job"
@@ -24,6 +26,14 @@ local function delete_waiting_record(queue, id, record)
         call('ZREM', queue .. ':delayed', id)
     end
     call('HDEL', queue .. ':jobs', id)
+end
+
+-- Makes a delayed job ready or blocked.
+local function end_delay(queue, id, record)
+    local due_at = math.min(current_time(), available_time_of(record.meta))
+    delete_waiting_record(queue, id, record)
+    store_ready_or_blocked(queue, id, record.priority, with_available_time(record.meta, due_at),
+        record.job)
 end
 
 -- Releases a unique key (which may be nil) if the job owns it or is waiting for it. A successor
@@ -91,5 +101,57 @@ local function delete_finished_job(queue, id)
     delete_job_data(queue, id)
     if dead_record then
         journal_change(queue, dead_record.job, 0, 0, JOBQ_JOB_EVENT_DEAD_DELETED)
+    end
+end
+
+-- Deletes 1 to 1000 jobs that are not reserved, with one command per key where possible. Each is a
+-- record with its `id`, or has the `id`, `location`, `job` and `meta` of a stream entry.
+local function delete_jobs(queue, jobs)
+    local ids, details, entry_ids = {}, {}, {}
+    local has_details, must_notify = key_exists(queue .. ':detail'), has_waiters(queue)
+    local has_attachments = key_exists(queue .. ':attached')
+    local has_delivery_data = call('EXISTS', queue .. ':delivery', queue .. ':rescued') > 0
+    allow_writes_at_maxmemory(queue)
+    for i, job in ipairs(jobs) do
+        ids[i] = job.id
+        if job.state == JOBQ_DEAD then
+            journal_change(queue, job.job, 0, 0, JOBQ_JOB_EVENT_DEAD_DELETED)
+        elseif job.state ~= JOBQ_DONE then
+            local meta = job.location and current_meta(queue, job.location, job.meta) or job.meta
+            journal_change(queue, job.job, admission_of(meta), 0, JOBQ_JOB_EVENT_CLEARED)
+        end
+        if job.state == JOBQ_BLOCKED then
+            delete_waiting_record(queue, job.id, job)
+        elseif job.location and has_delivery_data then
+            delete_entry(queue, job.location)
+        elseif job.location then
+            local priority, entry_id = split_location(job.location)
+            entry_ids[priority] = entry_ids[priority] or {}
+            table.insert(entry_ids[priority], entry_id)
+        end
+        if has_details then
+            append_detail_fields(details, job.id)
+        end
+        if has_attachments then
+            delete_attachments(queue, job.id)
+        end
+        if must_notify then
+            notify_finished(queue, job.location or IN_RECORDS, job.id)
+        end
+    end
+    for priority, list in pairs(entry_ids) do
+        call('XACK', queue .. ':p' .. priority, GROUP, unpack(list))
+        call('XDEL', queue .. ':p' .. priority, unpack(list))
+    end
+    for _, index in ipairs({':delayed', ':expiry', ':dead', ':cancelled'}) do
+        call('ZREM', queue .. index, unpack(ids))
+    end
+    call('HDEL', queue .. ':jobs', unpack(ids))
+    call('HDEL', queue .. ':ids', unpack(ids))
+    call_in_chunks('HDEL', queue .. ':detail', details)
+    remove_routes(unpack(ids))
+    -- This comes last, so that no key is passed to a successor that is being deleted too.
+    for _, job in ipairs(key_exists(queue .. ':unique') and jobs or {}) do
+        release_unique_key(queue, unique_key_of(job.job), job.id)
     end
 end

@@ -28,9 +28,11 @@
 --- @include "includes/records"
 --- @include "includes/streams"
 
+local queue_has_details = memoize(function(queue) return key_exists(queue .. ':detail') end)
+
 local function visible_part(source, job)
-    local _, _, _, _, dedup_end = field_ends(job)
-    return source.keys_only and dedup_end and job:sub(1, dedup_end) or job
+    local _, _, _, _, dedup_end = field_ends(source.keys_only and job or '')
+    return dedup_end and job:sub(1, dedup_end) or job
 end
 
 -- A one-byte prefix distinguishes an empty value from an absent one.
@@ -40,40 +42,38 @@ end
 
 -- Returns the last error, the history and the result.
 local function read_details(source, id)
-    if not source.keys_only then
+    if not source.keys_only and queue_has_details(source.queue) then
         return unpack(call('HMGET', source.queue .. ':detail', detail_fields(id)))
     end
 end
 
 -- Describes a stream entry. It counts as reserved only while its worker's lease is valid.
 local function entry_info(source, cursor, priority, entry_id, consumer, count, job, encoded_meta)
-    local queue, location = source.queue, priority .. ':' .. entry_id
-    local id = id_and_key(job, priority, entry_id)
+    local queue, id = source.queue, id_and_key(job, priority, entry_id)
     local last_error, history, result = read_details(source, id)
-    local progress = not source.keys_only and
-        call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
+    local request, progress, rescue_counters
+    if consumer then -- only an entry that was delivered has these
+        local location = priority .. ':' .. entry_id
+        request, progress = unpack(call('HMGET', queue .. ':delivery', delivery_fields(location)))
+        rescue_counters = call('HGET', queue .. ':rescued', location)
+        encoded_meta = current_meta(queue, location, encoded_meta)
+    end
     local worker = worker_of(consumer)
     local expires_at = worker and lease_expiry(queue, worker) or 0
     local is_reserved = expires_at > source.now
     return {
         cursor, is_reserved and JOBQ_RESERVED or JOBQ_READY, source.name, id, priority, entry_id,
-        count, is_reserved and worker or '', expires_at,
-        current_meta(queue, location, encoded_meta), 0, 0,
-        visible_part(source, job), call('HGET', queue .. ':rescued', location) or '',
-        optional(last_error), history or '', call('HGET', queue .. ':delivery', location) or '', 0,
-        optional(progress or result),
+        count, is_reserved and worker or '', expires_at, encoded_meta, 0, 0,
+        visible_part(source, job), rescue_counters or '', optional(last_error), history or '',
+        request or '', 0, optional(not source.keys_only and progress or result),
     }
 end
 
--- Describes a record. A delayed job counts as ready once it is due.
+-- Describes a record.
 local function record_info(source, cursor, id, record)
     local last_error, history, result = read_details(source, id)
-    local state = record.state
+    local state = reported_state(record, source.now)
     local expires_at = not is_waiting(record) and call('ZSCORE', source.queue .. ':expiry', id) or 0
-    if state == JOBQ_DELAYED and record.time ~= IS_SUCCESSOR and
-        decode_meta(record.meta).available_at <= source.now then
-        state = JOBQ_READY
-    end
     return {
         cursor, state, source.name, id, record.priority, '', 0, '', 0, record.meta, record.reason,
         record.time, visible_part(source, record.job), '', optional(last_error), history or '', '',

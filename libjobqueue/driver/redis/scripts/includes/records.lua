@@ -48,6 +48,13 @@ local function is_waiting(record)
     return record.state == JOBQ_DELAYED or record.state == JOBQ_BLOCKED
 end
 
+-- A delayed job counts as ready once it is due.
+local function reported_state(record, now)
+    local is_due = record.state == JOBQ_DELAYED and record.time ~= IS_SUCCESSOR and
+        available_time_of(record.meta) <= now
+    return is_due and JOBQ_READY or record.state
+end
+
 local function read_record(queue, id)
     local encoded = call('HGET', queue .. ':jobs', id)
     return encoded and decode_record(encoded)

@@ -7,7 +7,8 @@
 INSERT INTO jobqueue_activity (kind, queue, at, label, weight, sum1, sum2, sum3, sum4, peak, data)
 VALUES (:kind, :queue, :at, :label, :weight, :sum1, :sum2, :sum3, :sum4, :peak, :data)
 ON CONFLICT DO UPDATE SET sum1 = sum1 + excluded.sum1, sum2 = sum2 + excluded.sum2,
-    sum3 = sum3 + excluded.sum3, sum4 = sum4 + excluded.sum4, peak = max(peak, excluded.peak);
+    sum3 = sum3 + excluded.sum3, sum4 = sum4 + excluded.sum4, peak = max(peak, excluded.peak),
+    data = excluded.data;
 
 -- name: get_queue_activity
 -- params: kind, since, queue

@@ -48,7 +48,3 @@ UPDATE jobqueue_job SET awaited = :key WHERE seq = :seq AND awaited IS NOT :key;
 -- name: end_wait
 -- params: seq, key
 UPDATE jobqueue_job SET awaited = NULL WHERE seq = :seq AND awaited = :key;
-
--- name: make_due
--- params: seq, now
-UPDATE jobqueue_job SET available_at = min(available_at, :now) WHERE seq = :seq;

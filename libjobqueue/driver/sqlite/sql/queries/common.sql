@@ -58,6 +58,13 @@ EXISTS (SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq 
 -- Whether the job j is in jobqueue_blocked.
 EXISTS (SELECT 1 FROM jobqueue_blocked b WHERE {is_blocked_entry(b, j)})
 
+-- fragment: unreserved_state
+-- The state that is reported for the job j, unless it is reserved.
+CASE WHEN j.state <> {LIVE} THEN j.state
+    WHEN j.key_state = {KEY_AWAITED} OR j.available_at > :now AND {has_delayed_entry} THEN {DELAYED}
+    WHEN j.group_name IS NOT NULL AND {has_blocked_entry} THEN {BLOCKED}
+    ELSE {READY} END
+
 -- fragment: future_of_group(job, now)
 -- The latest available_at of the blocked jobs with the job's group and rank, or NULL unless that is
 -- in the future, which means that the clock has stepped back.

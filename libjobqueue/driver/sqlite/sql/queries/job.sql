@@ -51,6 +51,10 @@ DELETE FROM jobqueue_blocked WHERE (queue, group_name, rank, available_at, seq) 
     FROM jobqueue_job j CROSS JOIN jobqueue_blocked b
     WHERE j.seq = :seq AND {is_blocked_entry(b, j)});
 
+-- name: make_due
+-- params: seq, now
+UPDATE jobqueue_job SET available_at = min(available_at, :now) WHERE seq = :seq;
+
 -- name: append_history
 -- params: seq, entry
 INSERT INTO jobqueue_history (seq, position, entry)

@@ -17,15 +17,8 @@ CASE WHEN j.has_detail AND NOT :keys_only THEN {value} END
 -- The columns of jobq__sql_read_job. The history has several rows, so its column holds the job's
 -- seq, with which statement.c runs get_history.
 q.name,
-CASE
-    WHEN j.state <> {LIVE} THEN j.state
-    WHEN w.key IS NOT NULL THEN {RESERVED}
-    WHEN r.seq IS NOT NULL THEN {READY}
-    WHEN j.key_state = {KEY_AWAITED} THEN {DELAYED}
-    WHEN j.available_at > :now AND {has_delayed_entry} THEN {DELAYED}
-    WHEN j.group_name IS NOT NULL AND {has_blocked_entry} THEN {BLOCKED}
-    ELSE {READY}
-END,
+CASE WHEN w.key IS NOT NULL THEN {RESERVED} WHEN r.seq IS NOT NULL THEN {READY}
+    ELSE {unreserved_state} END,
 j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
 {counter(deliveries)} + (r.seq IS NOT NULL), {counter(failures)}, {counter(crashes)},
 {counter(releases)}, {counter(stalls)}, {counter(snoozes)},
@@ -76,7 +69,15 @@ WITH keys (rank, time, tiebreaker, seq) AS (
     UNION ALL
     {first_entries(jobqueue_rescued, available_at, queue = :queue)}
     UNION ALL
-    {first_entries(jobqueue_delayed, due, queue = :queue AND due <= :now)}
+    -- Delayed jobs are indexed by time, so only those of the cursor's rank can be read in order.
+    SELECT * FROM (
+        SELECT rank, due, seq, seq FROM jobqueue_delayed
+        WHERE queue = :queue AND due <= :now AND :after_rank >= 0 AND rank = :after_rank
+            AND (due, seq) > (:after_time, :after_seq)
+        ORDER BY 2, 3 LIMIT :limit)
+    UNION ALL
+    {first_entries(jobqueue_delayed, due,
+        queue = :queue AND due <= :now AND rank > :after_rank AND :after_rank < {RANKS} - 1)}
     UNION ALL
     SELECT * FROM (
         SELECT j.rank, j.available_at, j.seq, j.seq

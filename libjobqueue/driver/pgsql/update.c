@@ -1,21 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries or deletes dead jobs (sql/functions/dead.sql).
+ * Retries, deletes or ends the delay of jobs by id (sql/functions/update.sql).
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
 
-int jobq__pgsql_update_dead(void *store, jobq_update_dead_params *params)
+int jobq__pgsql_update_jobs(void *store, jobq_update_params *params)
 {
     pgsql_params args = {0};
     pgsql_rows rows;
     int rc;
 
     jobq__pgsql_add_text_array(&args, params->ids, params->count);
-    jobq__pgsql_add_bool(&args, params->action == JOBQ_UPDATE_DEAD_DELETE);
+    jobq__pgsql_add_int(&args, params->action);
+    jobq__pgsql_add_int(&args, params->states);
+    jobq__pgsql_add_bool(&args, params->only_plain);
     jobq__pgsql_add_bool(&args, params->dry_run);
     jobq__pgsql_add_bool(&args, params->fresh);
-    rc = jobq__pgsql_call(store, SQL_UPDATE_DEAD, &args,
+    rc = jobq__pgsql_call(store, SQL_UPDATE_JOBS, &args,
                           params->dry_run ? PG_SAFE_TO_RETRY : PG_REPORT_UNKNOWN, &rows);
     if (rc < 0)
         return rc;

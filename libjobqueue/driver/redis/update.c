@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries and deletes dead jobs. The job ids are first mapped to their queues (the "routes"), and
- * then update_dead.lua runs once per queue.
+ * Retries, deletes or ends the delay of jobs by id. The ids are first mapped to their queues (the
+ * "routes"), and then update_jobs.lua runs once per queue.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
 /* Pipelines one script per queue. `order` receives the positions of the ids as they are sent. */
-static void add_update_scripts(rds_store *store, const jobq_update_dead_params *params,
+static void add_update_scripts(rds_store *store, const jobq_update_params *params,
                                rds_routes *routes, size_t *order)
 {
     jobq_slice *queues = routes->queues.names;
@@ -23,8 +23,10 @@ static void add_update_scripts(rds_store *store, const jobq_update_dead_params *
                 order[count++] = routes->id_index[k];
                 queues[k].p = NULL;
             }
-        jobq__redis_begin_script(store, RDS_SCRIPT_UPDATE_DEAD, &queue, 1, 3 + count);
-        jobq__redis_add_int(&store->conn, params->action == JOBQ_UPDATE_DEAD_DELETE);
+        jobq__redis_begin_script(store, RDS_SCRIPT_UPDATE_JOBS, &queue, 1, 5 + count);
+        jobq__redis_add_int(&store->conn, params->action);
+        jobq__redis_add_int(&store->conn, params->states);
+        jobq__redis_add_int(&store->conn, params->only_plain);
         jobq__redis_add_int(&store->conn, params->dry_run);
         jobq__redis_add_int(&store->conn, params->fresh);
         for (; count > 0; count--, order++)
@@ -32,12 +34,8 @@ static void add_update_scripts(rds_store *store, const jobq_update_dead_params *
     }
 }
 
-int jobq__redis_update_dead(void *handle, jobq_update_dead_params *params)
+int jobq__redis_update_jobs(void *handle, jobq_update_params *params)
 {
-    static const int results[] = {[RDS_UPDATE_OK] = 0,
-                                  [RDS_UPDATE_NOT_FOUND] = JOBQ_ENOTFOUND,
-                                  [RDS_UPDATE_KEY_IN_USE] = JOBQ_EEXISTS,
-                                  [RDS_UPDATE_EXPIRED] = JOBQ_ELIMIT};
     rds_store *store = handle;
     rds_routes routes = {0};
     rds_reply **replies;
@@ -58,7 +56,7 @@ int jobq__redis_update_dead(void *handle, jobq_update_dead_params *params)
     for (size_t i = 0; i < scripts && rc == 0; i++)
         for (size_t k = 0; k < replies[i]->count && position < routes.queues.count;
              k++, position++) {
-            const int result = results[replies[i]->item[k]->integer & 3];
+            const int result = (int)replies[i]->item[k]->integer;
 
             if (result != JOBQ_ENOTFOUND)
                 params->results[order[position]] = result;

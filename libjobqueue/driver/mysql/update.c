@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Retries, deletes or ends the delay of jobs by id.
+ */
+#include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/attachments.sql.inc"
+#include "driver/mysql/sql/queries/common.sql.inc"
+#include "driver/mysql/sql/queries/control.sql.inc"
+
+/* The columns of SQL_JOBS_TO_UPDATE_GET. The key is NULL unless the job has a successor (a job that
+ * waits for that unique key). */
+enum { INDEX, RESULT, SEQ, STATE, KEEP_UNTIL, HAS_ATTACHMENTS, KEY, JOURNAL_COLUMNS };
+
+/* The jobs that one statement deletes or wakes. */
+typedef struct {
+    int64_t seqs[MYSQL_MAX_BATCH];
+    jobq_slice queues[MYSQL_MAX_BATCH], keys[MYSQL_MAX_BATCH];
+    size_t count;
+    bool has_expiries;
+} job_set;
+
+/* Each job needs its own statement, which may fail because of its unique key. */
+static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, int *result_out)
+{
+    const int64_t seq = row->integer(row, SEQ), keep_until = row->integer(row, KEEP_UNTIL);
+    mysql_journal_job job;
+    int rc = jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job);
+
+    rc = rc ? rc : jobq__mysql_run(store, SQL_DEAD_JOB_RETRY, ARGS(int_arg(seq)));
+    if (rc == JOBQ_EEXISTS) {
+        *result_out = JOBQ_EEXISTS;
+        jobq__error_clear();
+        return 0;
+    }
+    if (rc < 0)
+        return rc;
+    jobq__mysql_journal_change(store, &job, (jobq_journal_entry){.event = JOBQ_JOB_EVENT_RETRIED});
+    jobq__mysql_journal_available(store, &job);
+    if (keep_until)
+        rc = jobq__mysql_run(store, SQL_EXPIRY_DELETE, ARGS(int_arg(seq), int_arg(keep_until)));
+    if (rc == 0 && fresh && row->integer(row, HAS_ATTACHMENTS))
+        rc = jobq__mysql_delete_attachments(store, seq);
+    return rc;
+}
+
+/* Also reports the coming change in the journal. */
+static int add_to_set(mysql_store *store, const jobq__sql_rows *row, int action, job_set *set)
+{
+    const int64_t state = row->integer(row, STATE);
+    const uint8_t event =
+        state == SQL_STATE_DEAD ? JOBQ_JOB_EVENT_DEAD_DELETED : JOBQ_JOB_EVENT_CLEARED;
+    mysql_journal_job job;
+
+    if (jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job) < 0 ||
+        !row->copy(row, KEY, &store->scratch, &set->keys[set->count]))
+        return jobq__error_nomem();
+    if (action == JOBQ_UPDATE_RUN_NOW)
+        jobq__mysql_journal_available(store, &job);
+    else if (state != SQL_STATE_DONE)
+        jobq__mysql_journal_change(store, &job, (jobq_journal_entry){.event = event});
+    set->has_expiries |= row->integer(row, KEEP_UNTIL) != 0;
+    set->queues[set->count] = job.queue;
+    set->seqs[set->count++] = row->integer(row, SEQ);
+    return 0;
+}
+
+static int update_set(mysql_store *store, int action, const job_set *set)
+{
+    const mysql_arg *seqs = ARGS(int_list_arg(set->seqs, set->count));
+    int rc;
+
+    if (action == JOBQ_UPDATE_RUN_NOW)
+        return jobq__mysql_run(store, SQL_JOBS_WAKE, seqs);
+    rc = set->has_expiries ? jobq__mysql_run(store, SQL_JOB_EXPIRIES_DELETE, seqs) : 0;
+    rc = rc ? rc : jobq__mysql_run(store, SQL_JOBS_DELETE, seqs);
+    for (size_t i = 0; i < set->count && rc == 0; i++)
+        if (set->keys[i].p)
+            rc = jobq__mysql_pass_key(store, set->queues[i], set->keys[i], NULL);
+    return rc;
+}
+
+static int update_jobs(mysql_store *store, void *context)
+{
+    const jobq_update_params *params = context;
+    const mysql_arg ids = bytes_list_arg(params->ids, params->count);
+    job_set set = {0};
+    jobq__sql_rows *rows;
+    int rc = jobq__mysql_select_ints(store, SQL_UNRESERVED_JOBS_FIND, ARGS(ids), set.seqs,
+                                     params->count);
+
+    for (size_t i = 0; i < params->count; i++)
+        params->results[i] = JOBQ_ENOTFOUND;
+    if (rc <= 0)
+        return rc;
+    rc = jobq__mysql_select(
+        store, params->dry_run ? SQL_JOBS_TO_UPDATE_GET : SQL_JOBS_TO_UPDATE_GET " FOR UPDATE",
+        ARGS(ids, int_list_arg(set.seqs, (size_t)rc), int_arg(params->action),
+             int_arg(params->states), int_arg(params->only_plain)),
+        &rows);
+    while (rc == 0 && set.count < params->count && rows->next(rows)) {
+        const size_t i = (size_t)rows->integer(rows, INDEX);
+
+        if (i >= params->count)
+            return jobq__mysql_missing_result_error();
+        params->results[i] = (int)rows->integer(rows, RESULT);
+        if (params->results[i] == 0 && !params->dry_run)
+            rc = params->action == JOBQ_UPDATE_RETRY
+                     ? retry_job(store, rows, params->fresh, &params->results[i])
+                     : add_to_set(store, rows, params->action, &set);
+    }
+    return rc < 0 || set.count == 0 ? rc : update_set(store, params->action, &set);
+}
+
+int jobq__mysql_update_jobs(void *handle, jobq_update_params *params)
+{
+    const int flags = params->dry_run ? MYSQL_AUTOCOMMIT : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
+
+    return jobq__mysql_run_operation(handle, flags, update_jobs, params);
+}

@@ -1,0 +1,117 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Retrying, deleting and ending the delay of jobs by id.
+--
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
+-- job is neither done nor dead.
+
+-- Makes a dead job ready or blocked, with reset counters. `fresh` deletes its attachments.
+CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint, fresh boolean) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    job record;
+BEGIN
+    PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_RETRIED});
+    UPDATE @.job j SET
+        state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
+        rank = j.rank | 1,
+        deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
+        deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
+        snoozes = NULL, snoozed_since = NULL, snoozed_for = NULL, suspensions = NULL, awaited = NULL
+    WHERE j.seq = job_seq
+    RETURNING j.queue, j.rank, length(j.body) AS size, j.group_name, j.has_attachments INTO job;
+    IF fresh AND job.has_attachments THEN
+        PERFORM @.delete_attachments(job.queue, job_seq);
+        UPDATE @.job j SET has_attachments = false WHERE j.seq = job_seq;
+    END IF;
+    PERFORM @.add_entry(
+        job_seq, job.queue, job.rank, now_ms, job.size, now_ms, job.group_name IS NOT NULL);
+    PERFORM @.notify_queue(job.queue, now_ms, now_ms);
+END $$;
+
+-- Deletes jobs of one queue that have no entry, and reports the event. For done jobs, which occupy
+-- no capacity, that is JOB_EVENT_NONE.
+CREATE OR REPLACE FUNCTION @.discard_jobs(queue_name text, seqs bigint[], job_event int)
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    now_ms bigint := @.now_ms();
+BEGIN
+    PERFORM @.notify_queue(queue_name, now_ms, now_ms) WHERE @.journal_changes(seqs, job_event);
+    PERFORM @.delete_jobs(seqs, now_ms);
+    PERFORM @.free_capacity(queue_name, cardinality(seqs)) WHERE job_event <> {JOB_EVENT_NONE};
+END $$;
+
+-- Deletes locked jobs. Returns those that it could not delete, because a worker has just reserved
+-- them, which needs no lock on the job.
+CREATE OR REPLACE FUNCTION @.delete_unreserved(seqs bigint[], OUT kept bigint[])
+LANGUAGE plpgsql AS $$
+DECLARE
+    part record;
+    removed bigint[];
+BEGIN
+    FOR part IN SELECT j.queue, j.state, array_agg(j.seq) AS seqs FROM @.job j
+        WHERE j.seq = ANY (seqs) GROUP BY 1, 2
+    LOOP
+        removed := CASE part.state WHEN {LIVE} THEN @.remove_entries(VARIADIC part.seqs)
+            ELSE part.seqs END;
+        kept := kept || ARRAY(SELECT unnest(part.seqs) EXCEPT SELECT unnest(removed));
+        PERFORM @.discard_jobs(part.queue, removed, CASE part.state
+            WHEN {LIVE} THEN {JOB_EVENT_CLEARED} WHEN {DEAD} THEN {JOB_EVENT_DEAD_DELETED}
+            ELSE {JOB_EVENT_NONE} END);
+    END LOOP;
+END $$;
+
+-- Executes a jobq_update_params, and returns one result per id.
+CREATE OR REPLACE FUNCTION @.update_jobs(
+    ids text[], action bigint, states bigint, only_plain boolean, dry_run boolean, fresh boolean
+) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    -- An application's transaction can lock a reserved job for long, so those are not waited for.
+    seqs bigint[] := ARRAY(SELECT (SELECT j.seq FROM @.job j WHERE j.id = u.id
+        AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = j.seq OFFSET 0) FOR UPDATE)
+        FROM unnest(ids) u(id));
+    now_ms bigint := @.now_ms();
+    results int[] := array_fill({ENOTFOUND}, ARRAY[cardinality(ids)]);
+    to_delete bigint[];
+    job record;
+BEGIN
+    FOR job IN SELECT u.i, j.seq, j.unique_key, j.available_at, CASE
+            WHEN only_plain AND (j.journaled OR j.has_attachments) THEN {EPENDING}
+            WHEN action = {UPDATE_DELETE} THEN 0
+            WHEN j.keep_until <= now_ms THEN {ELIMIT}
+            WHEN j.state = {LIVE} AND @.is_successor(j.predecessor) THEN {EEXISTS}
+            WHEN j.state = {LIVE} AND j.awaited IS NOT NULL THEN {EINVAL}
+            -- A job with a predecessor only waits for the unique key, and does not own it.
+            WHEN j.state = {DEAD} AND EXISTS (
+                SELECT FROM @.job o WHERE o.queue = j.queue AND o.unique_key = j.unique_key
+                    AND o.state = {LIVE} AND o.predecessor IS NULL OFFSET 0) THEN {EEXISTS}
+            ELSE 0 END AS result
+        FROM unnest(seqs) WITH ORDINALITY u(seq, i),
+            LATERAL (SELECT * FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
+        WHERE states & (1 << {unreserved_state}) <> 0
+    LOOP
+        results[job.i] := job.result;
+        CONTINUE WHEN job.result <> 0 OR dry_run;
+        IF action = {UPDATE_DELETE} THEN
+            to_delete := to_delete || job.seq;
+        ELSIF action = {UPDATE_RUN_NOW} THEN
+            PERFORM @.end_delay(job.seq, job.available_at, now_ms);
+        ELSIF job.unique_key IS NULL THEN
+            PERFORM @.retry_dead(job.seq, now_ms, fresh);
+        ELSE
+            BEGIN
+                PERFORM @.retry_dead(job.seq, now_ms, fresh);
+            EXCEPTION WHEN unique_violation THEN
+                -- A concurrent push or an earlier job of this call took the key.
+                results[job.i] := {EEXISTS};
+            END;
+        END IF;
+    END LOOP;
+    -- The second call finds the due jobs that maintenance made ready during the first.
+    to_delete := @.delete_unreserved(@.delete_unreserved(to_delete));
+    RETURN QUERY SELECT CASE WHEN u.seq = ANY (to_delete) THEN {ENOTFOUND} ELSE u.result END
+    FROM unnest(seqs, results) u(seq, result);
+    -- An id may be missing because an earlier call retried or deleted its job, and that commit may
+    -- not have reached the synchronous standbys. Do not answer until it has reached them.
+    PERFORM @.await_standbys() WHERE NOT dry_run;
+END $$;

@@ -1,0 +1,104 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Retries, deletes or ends the delay of jobs. The arguments are those of jobq_update_params.
+--
+--   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   ARGV[1]    JOBQ_UPDATE_*
+--   ARGV[2]    the states to act on, one bit each
+--   ARGV[3]    1 to leave out the jobs that are journaled or have attachments
+--   ARGV[4]    1 for a dry run
+--   ARGV[5]    1 if a retry deletes the attachments
+--   ARGV[6..]  job ids
+--
+-- Returns one result per id: 0 or an error code.
+
+--- @include "includes/attachments"
+--- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/job"
+--- @include "includes/journal"
+--- @include "includes/locate"
+--- @include "includes/metadata"
+--- @include "includes/records"
+--- @include "includes/store_job"
+--- @include "includes/streams"
+
+local queue, action, states, now = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2]), current_time()
+local only_plain, dry_run, is_fresh = ARGV[3] == '1', ARGV[4] == '1', ARGV[5] == '1'
+local ids = {unpack(ARGV, 6)}
+local acquired_keys = {} -- lets a dry run detect conflicts between the given jobs
+
+local function retry(id, record)
+    local unique_key = unique_key_of(record.job)
+    if tonumber(call('ZSCORE', queue .. ':expiry', id) or NEVER) <= now then
+        return JOBQ_ELIMIT
+    end
+    if unique_key then
+        if acquired_keys[unique_key] or call('HEXISTS', queue .. ':unique', unique_key) == 1 then
+            return JOBQ_EEXISTS
+        end
+        acquired_keys[unique_key] = true
+    end
+    if not dry_run then
+        local meta = decode_meta(record.meta)
+        reset_attempts(meta, now, now)
+        delete_finished_record(queue, id)
+        if is_fresh then
+            delete_attachments(queue, id)
+        end
+        journal_change(queue, record.job, 0, 0, JOBQ_JOB_EVENT_RETRIED)
+        store_ready_or_blocked(queue, id, record.priority, encode_meta(meta), record.job)
+        if unique_key then
+            call('HSET', queue .. ':unique', unique_key, id)
+        end
+    end
+    return 0
+end
+
+local function run_now(id, record)
+    if record.time == IS_SUCCESSOR then
+        return JOBQ_EEXISTS
+    elseif awaited_key(queue, id) then
+        return JOBQ_EINVAL
+    elseif not dry_run then
+        end_delay(queue, id, record)
+    end
+    return 0
+end
+
+local has_pending = memoize(function(stream) return pending_counts(stream)[1] ~= nil end)
+
+-- Returns a stream entry in the form that delete_jobs() takes, unless a worker has reserved it.
+local function read_ready(location)
+    local priority, entry_id = split_location(location)
+    local stream = queue .. ':p' .. priority
+    local job, encoded_meta = read_entry(stream, entry_id)
+    if job and not (has_pending(stream) and worker_of(read_pending(stream, entry_id))) then
+        return {state = JOBQ_READY, location = location, job = job, meta = encoded_meta}
+    end
+end
+
+local records = call('HMGET', queue .. ':jobs', unpack(ids))
+local locations = call('HMGET', queue .. ':ids', unpack(ids))
+local attached = call('HMGET', queue .. ':attached', unpack(ids))
+local results, to_delete = {}, {}
+for i, id in ipairs(ids) do
+    local location = not records[i] and (locations[i] or locate(queue, id))
+    local found = records[i] and decode_record(records[i]) or location and read_ready(location)
+    if found and found.is_corrupt and read_dead_record(queue, id) then
+        found.state = JOBQ_DEAD
+    end
+    if not found or not has_flag(states, 2 ^ reported_state(found, now)) then
+        results[i] = JOBQ_ENOTFOUND
+    elseif only_plain and (attached[i] or is_journaled(found.job)) then
+        results[i] = JOBQ_EPENDING
+    elseif action == JOBQ_UPDATE_DELETE then
+        results[i], found.id, to_delete[#to_delete + 1] = 0, id, found
+    else
+        results[i] = (action == JOBQ_UPDATE_RETRY and retry or run_now)(id, found)
+    end
+end
+if #to_delete > 0 and not dry_run then
+    delete_jobs(queue, to_delete)
+end
+return results

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Retries, deletes or ends the delay of jobs by id.
+ */
+#include <jobqueue/inspect.h>
+
+#include "driver/sqlite/sql/queries/update.sql.inc"
+#include "driver/sqlite/sqlite.h"
+
+static int retry_job(sqlite_store *store, int64_t seq, bool fresh, int64_t now_ms)
+{
+    const sqlite_change change = {.event = JOBQ_JOB_EVENT_RETRIED};
+    int rc = fresh ? jobq__sqlite_delete_attachments(store, seq) : 0;
+
+    rc = rc ? rc
+            : jobq__sqlite_execute(store, SQL_RETRY_DEAD_JOB, ARGS(INTEGER(seq), INTEGER(now_ms)));
+    rc = rc ? rc : jobq__sqlite_change_job(store, seq, change);
+    return rc ? rc : jobq__sqlite_schedule(store, seq, ENTRY_READY);
+}
+
+static int update_job(sqlite_store *store, const jobq_update_params *params, size_t i)
+{
+    enum { SEQ, STATE, RESULT, COLUMNS };
+    const int64_t now_ms = jobq__sqlite_clock_ms(store);
+    int64_t job[COLUMNS];
+    const int rc =
+        jobq__sqlite_select(store, SQL_FIND_JOB_TO_UPDATE,
+                            ARGS(STRING(params->ids[i]), INTEGER(now_ms), INTEGER(params->action),
+                                 INTEGER(params->states), INTEGER(params->only_plain)),
+                            job, COLUMNS);
+
+    params->results[i] = rc > 0 ? (int)job[RESULT] : JOBQ_ENOTFOUND;
+    if (params->results[i] != 0 || params->dry_run)
+        return rc < 0 ? rc : 0;
+    if (params->action == JOBQ_UPDATE_RETRY)
+        return retry_job(store, job[SEQ], params->fresh, now_ms);
+    if (params->action == JOBQ_UPDATE_RUN_NOW)
+        return jobq__sqlite_end_delay(store, job[SEQ], now_ms);
+    if (job[STATE] == JOBQ_DONE)
+        return jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_NONE, NO_DATA);
+    if (job[STATE] == JOBQ_DEAD)
+        return jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
+    return jobq__sqlite_delete_waiting_job(store, job[SEQ]);
+}
+
+int jobq__sqlite_update_jobs(void *store, jobq_update_params *params)
+{
+    int rc = params->dry_run ? jobq__sqlite_enter(store) : jobq__sqlite_enter_transaction(store);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < params->count && rc == 0; i++)
+        rc = update_job(store, params, i);
+    if (params->dry_run)
+        return jobq__sqlite_leave(store, rc);
+    return jobq__sqlite_leave_transaction(store, rc);
+}
