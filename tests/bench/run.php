@@ -24,6 +24,7 @@ require __DIR__ . '/applications.php';
 require __DIR__ . '/peers.php';
 require __DIR__ . '/features.php';
 require __DIR__ . '/capacity.php';
+require __DIR__ . '/bulk_actions.php';
 require __DIR__ . '/store_workloads.php';
 require __DIR__ . '/orchestration.php';
 require __DIR__ . '/steps.php';
@@ -41,6 +42,7 @@ const GROUPS = [
     'applications' => Applications::class,
     'features' => Features::class,
     'capacity' => Capacity::class,
+    'bulk' => BulkActions::class,
     'stores' => StoreWorkloads::class,
     'orchestration' => Orchestration::class,
     'steps' => Steps::class,
@@ -176,6 +178,12 @@ const TARGETS = [
     'feature_dead' => ['jobs that die, against plain', '/s', 'feature_plain', '>= ratio', 0.2],
     'feature_many_queues' => ['worker of 60 queues, against one queue', '/s', 'feature_plain', '>= ratio', 0.7],
     'rate_share' => ['rate-limited backlog: share of the configured rate', '', null, 'up to 1 from', 0.95],
+    'bulk_delete_ready' => ['delete half of the ready jobs, against a drain', 's', 'bulk_drain', '<= ratio', 3],
+    'bulk_delete_ready_cpu' => ['delete half of the ready jobs: CPU', 's', 'bulk_drain_cpu', null, null],
+    'bulk_delete_dead' => ['delete half of the dead jobs, against a drain', 's', 'bulk_drain', '<= ratio', 3],
+    'bulk_delete_dead_cpu' => ['delete half of the dead jobs: CPU', 's', 'bulk_drain_cpu', null, null],
+    'bulk_cancel' => ['cancel 20,000 ready jobs', 's', null, null, null],
+    'bulk_cancel_cpu' => ['cancel 20,000 ready jobs: CPU', 's', null, null, null],
     'cluster_imbalance' => ['Redis Cluster: CPU of the busiest node / the mean', '', null, '<=', 1.2],
     'analyzed_drain' => ['drain after ANALYZE, against without', '/s', 'unanalyzed_drain', '>= ratio', 0.9],
     'fpm_bridge' => ['Laravel dispatch in php-fpm, against persistent PDO', 'ms', 'fpm_stock', '<= ratio', 1],

@@ -123,6 +123,17 @@ function push_backlog(string $dsn, string $n, string $options): array
     return ['pushed' => (int) $n];
 }
 
+function push_alternating_tags(string $dsn, string $n): array
+{
+    $tagged = function () use ($n): Generator {
+        foreach (jobs((int) $n) as $i => $job) {
+            yield $job + ['tags' => [$i % 2 ? 'odd' : 'even']];
+        }
+    };
+    (new Queue($dsn))->pushMany($tagged(), fn(array $ids) => null);
+    return ['pushed' => (int) $n];
+}
+
 function push_batch(string $dsn, string $n): array
 {
     (new Queue($dsn))->batch(jobs((int) $n));
