@@ -10,6 +10,7 @@
 #include <dlfcn.h>
 #include <ext/standard/info.h>
 #include <jobqueue/sys/console.h>
+#include <zend_observer.h>
 
 ZEND_DECLARE_MODULE_GLOBALS(jobqueue)
 
@@ -85,6 +86,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_pools();
     php_jobq_register_console();
     php_jobq_register_dashboard();
+    zend_observer_error_register(php_jobq_trace_on_error);
     previous_interrupt = zend_interrupt_function;
     zend_interrupt_function = interrupt_vm;
     return SUCCESS;

@@ -686,6 +686,14 @@ void php_jobq_signals_free(php_jobq_signals *saved);
  * that the library and the processes that it starts see that it is ignored. */
 void php_jobq_signals_keep_nohup(void);
 
+/* ---- worker/trace.c -------------------------------------------------------------------------- */
+
+void php_jobq_trace_write(jobq_trace *out); /* the library's `trace` hook */
+/* An error observer. It records the trace of a job's fatal error, before PHP unwinds the stack. */
+void php_jobq_trace_on_error(int type, zend_string *file, uint32_t line, zend_string *message);
+/* Sets the exception's file, line and trace from stored text. Both strings may be NULL. */
+void php_jobq_trace_apply(zend_object *exception, const char *location, const char *trace);
+
 /* ---- worker/output.c ------------------------------------------------------------------------- */
 
 /* Copies the `output` option to `out` if it is a stream or callable; otherwise `out` is

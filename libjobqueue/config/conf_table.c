@@ -157,6 +157,9 @@ const jobq__option jobq__options[] = {
      "128", NULL, NULL,
      "replace a child after its current job if its private memory has grown by more than this "
      "since the application loaded; in Python the default is 0"},
+    {"max_memory", JOBQ__TYPE_MEGABYTES, W, COMMON, FIELD(max_memory_mb),
+     RANGE_0(0, 1048576, "no limit"), "0", NULL, NULL,
+     "kill a job whose child has more resident memory than this, which counts as a crash"},
     {"recycle_jobs", JOBQ__TYPE_INT, W, ADVANCED, FIELD(recycle_jobs),
      RANGE_0(0, 1000000000000, "never"), "0", NULL, NULL, "replace a child after this many jobs"},
     {"recycle_time", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(recycle_time_ms),

@@ -14,6 +14,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fork.h"
+#include "util/platform.h"
 #include "worker/child/child.h"
 #include "worker/common/handlers.h"
 #include "worker/common/hook_run.h"
@@ -297,6 +298,10 @@ static int choose_mode(jobq_worker *worker, bool single_job)
     jobq__settings *settings = &worker->run_conf->s;
     char option[64];
 
+    if (settings->max_memory_mb && !single_job && (settings->processes == 0 || !JOBQ__LINUX))
+        return jobq__error_invalid(
+            "max_memory", "%s needs child processes and Linux",
+            jobq__conf_format_merged_name(worker->run_conf, "max_memory", option, sizeof(option)));
     if (jobq__store_driver(worker->queue->store)->features & JOBQ_FEATURE_SHARED)
         return 0;
     if (single_job) {

@@ -101,7 +101,28 @@ void php_jobq_recorded_make(zval *out, const jobq_info *info)
     set_string(self, ZEND_STRL("className"), class_name);
     set_string(self, ZEND_STRL("location"), location);
     set_string(self, ZEND_STRL("recordedTrace"), trace);
+    if (!class_name) {
+        php_jobq_trace_apply(self, location, trace);
+    }
     php_jobq_set_error_code(self, "recorded");
+}
+
+static const char *find_string(const HashTable *array, const char *key)
+{
+    const zval *value = array ? zend_hash_str_find(array, key, strlen(key)) : NULL;
+    return value && Z_TYPE_P(value) == IS_STRING ? Z_STRVAL_P(value) : NULL;
+}
+
+ZEND_METHOD(JobQueue_RecordedException, applyTrace)
+{
+    zend_object *exception;
+    HashTable *error;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJ_OF_CLASS(exception, zend_ce_throwable)
+        Z_PARAM_ARRAY_HT_OR_NULL(error)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_trace_apply(exception, find_string(error, "location"), find_string(error, "trace"));
+    RETURN_OBJ_COPY(exception);
 }
 
 void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,

@@ -283,6 +283,17 @@ final class RecordedException extends QueueException
     public readonly ?string $location;
     /** The stack trace of the original exception, without argument values. */
     public readonly ?string $recordedTrace;
+
+    /**
+     * Gives an exception the file, line and trace of a stored error, so that logs and error trackers show where the
+     * job was. Returns the exception, which is unchanged if the error has no trace.
+     *
+     * @template T of \Throwable
+     * @phpstan-param T $exception
+     * @phpstan-param array<string, mixed>|null $error JobInfo::$lastError, or an event's data
+     * @phpstan-return T
+     */
+    public static function applyTrace(\Throwable $exception, ?array $error): \Throwable {}
 }
 
 /** Throw this in a handler to fail the attempt and retry after $seconds instead of the backoff. */
@@ -469,15 +480,17 @@ final class Job
 
     /**
      * Sets a callback that runs when the handler is interrupted, before the exception is thrown and so before any catch or
-     * finally block. Its argument is true for a timeout and false for a hard cancel or a shutdown that cannot wait any
-     * longer. The callback must finish within the timeoutGrace option, and may call release(), fail() or delete() to
+     * finally block. Its first argument is true for a timeout and false for a hard cancel or a shutdown that cannot wait
+     * any longer. The second says where the handler is, for RecordedException::applyTrace().
+     *
+     * The callback must finish within the timeoutGrace option, and may call release(), fail() or delete() to
      * choose the job's outcome.
      *
      * In a worker with child processes, the callback may kill its own process to keep catch and finally blocks from
      * running. That does not count as a crash: the job keeps the outcome that the callback chose, or else counts as
      * timed out or stopped.
      *
-     * @phpstan-param callable(bool): mixed $callback
+     * @phpstan-param callable(bool, array{location: string, trace: string}): mixed $callback
      * @throws \LogicException outside a handler
      */
     public function onInterrupt(callable $callback): void {}
@@ -1814,6 +1827,7 @@ final class Worker
      * @param ?int $maxJobs stop after this many jobs (default 0)
      * @param \DateInterval|int|float|null $maxTime stop after running for this long, including idle time (default 0)
      * @param ?int $memory replace a child after its current job if its private memory has grown by more than this since the application loaded; in Python the default is 0 (default 128)
+     * @param ?int $maxMemory kill a job whose child has more resident memory than this, which counts as a crash (default 0)
      * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
      * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
      * @param mixed $output log format, or the path of a log file (default auto)
@@ -1859,7 +1873,7 @@ final class Worker
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \ValueError an option is unknown, is not a worker option, or is out of range
      */
-    public function __construct(Queue $queue, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
+    public function __construct(Queue $queue, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
 
     /**
      * Registers the handler for a job name and version.
@@ -1979,6 +1993,7 @@ final class Worker
      * @param ?int $maxJobs stop after this many jobs (default 0)
      * @param \DateInterval|int|float|null $maxTime stop after running for this long, including idle time (default 0)
      * @param ?int $memory replace a child after its current job if its private memory has grown by more than this since the application loaded; in Python the default is 0 (default 128)
+     * @param ?int $maxMemory kill a job whose child has more resident memory than this, which counts as a crash (default 0)
      * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
      * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
      * @param mixed $output log format, or the path of a log file (default auto)
@@ -2024,7 +2039,7 @@ final class Worker
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \LogicException a worker is already running in this process, or the caller is inside a Fiber
      */
-    public function run(array|string $queues = [], ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
+    public function run(array|string $queues = [], ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
 
     /**
      * Runs at most one job in this process, without output, and returns whether there was one.

@@ -430,7 +430,7 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
 static void call_on_interrupt(php_jobq_attempt *a, bool timed_out)
 {
     php_jobq_job *job = job_of(a);
-    zval callback, argument;
+    zval callback, arguments[2];
     if (!job || Z_ISUNDEF(job->on_interrupt)) {
         return;
     }
@@ -438,10 +438,15 @@ static void call_on_interrupt(php_jobq_attempt *a, bool timed_out)
         jobq_job_record_outcome(a->job, timed_out ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED,
                                 PHP_JOBQ_NO_DELAY);
     }
+    const jobq_trace *trace = jobq_worker_record_trace(a->worker->worker);
     ZVAL_COPY_VALUE(&callback, &job->on_interrupt);
     ZVAL_UNDEF(&job->on_interrupt);
-    ZVAL_BOOL(&argument, timed_out);
-    php_jobq_call(&callback, 1, &argument, NULL);
+    ZVAL_BOOL(&arguments[0], timed_out);
+    array_init(&arguments[1]);
+    add_assoc_string(&arguments[1], "location", trace->location);
+    add_assoc_string(&arguments[1], "trace", trace->text);
+    php_jobq_call(&callback, 2, arguments, NULL);
+    zval_ptr_dtor(&arguments[1]);
     zval_ptr_dtor(&callback);
 }
 

@@ -45,6 +45,7 @@ zend_result php_jobq_install_hooks(jobq_worker *worker)
         .prepare_pool = php_jobq_process_find_connection,
         .after_fork_child = after_fork_child,
         .interrupt = interrupt,
+        .trace = php_jobq_trace_write,
     };
     if (jobq_worker_set_hooks(worker, &hooks) < 0) {
         return php_jobq_throw_last();

@@ -112,7 +112,7 @@ user error         delayed - crashed failures=0 crashes=1 releases=0 | unrecover
 compile            delayed - crashed failures=0 crashes=1 releases=0 | Cannot %Sdeclare class Duplicate%S
 parse              delayed - failed failures=1 crashes=0 releases=0 | ParseError %s
 time limit         delayed - crashed failures=0 crashes=1 releases=0 | Maximum execution time of 1 second exceeded
-recursion          delayed - crashed failures=0 crashes=1 releases=0 | killed by signal 11 (SIGSEGV)
+recursion          delayed - crashed failures=0 crashes=1 releases=0 | killed by signal 11 (SIGSEGV) in %s
 kill               delayed - crashed failures=0 crashes=1 releases=0 | killed by signal 9 (SIGKILL)
 builds             delayed - failed failures=1 crashes=0 releases=0 | LogicException built
 fork               gone | 

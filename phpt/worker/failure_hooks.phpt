@@ -85,7 +85,7 @@ print_exception(fn () => (new Worker($queue))->on('job.faild', 'strlen'));
 print_exception(fn () => (new Worker($queue))->on('job.pushed', 'strlen'));
 print_exception(fn () => $queue->on('job.failed', 'strlen'));
 ?>
---EXPECT--
+--EXPECTF--
 exit code: 0
 failed: 8
 dead: 11
@@ -108,7 +108,7 @@ event silent default failed_by_handler same id NULL recorded
 event slow default timed_out same id NULL recorded
 event throws default attempts_exhausted same id NULL recorded
 failed cancelled cancelled dead {"to":"ada"} null
-failed crashes crashed dead {"to":"ada"} NULL killed by signal 11 (SIGSEGV)
+failed crashes crashed dead {"to":"ada"} NULL killed by signal 11 (SIGSEGV) in %s
 failed expired expired dead {"to":"ada"} null
 failed fails failed_by_handler dead {"to":"ada"} NULL enough
 failed fatal attempts_exhausted dead {"to":"ada"} 'CompileError' Cannot use the final modifier on an abstract class
@@ -116,7 +116,7 @@ failed slow timed_out dead {"to":"ada"} 'JobQueue\\JobTimeout' the job exceeded 
 failed throws attempts_exhausted dead {"to":"ada"} 'DomainException' no
 --
 Queue job cancelled ID failed permanently: cancelled
-Queue job crashes ID failed permanently: killed by signal 11 (SIGSEGV)
+Queue job crashes ID failed permanently: killed by signal 11 (SIGSEGV) in %s
 Queue job expired ID failed permanently: expired
 Queue job fails ID failed permanently: enough
 Queue job fatal ID failed permanently: Cannot use the final modifier on an abstract class

@@ -169,6 +169,16 @@ def test_a_crash_is_reported_in_the_trace_of_the_push(sentry, queue, worker_clas
     assert {e["contexts"]["trace"]["trace_id"] for e in sentry.events()} == {parent.trace_id}
 
 
+def test_a_crash_has_frames(sentry, queue):  # rule I6
+    def crash(job, payload):
+        signal.raise_signal(signal.SIGSYS)  # pytest handles the usual signals
+
+    queue.push("a")
+    run(queue, crash, tries=1)
+    [exception] = sentry.events()[0]["exception"]["values"]
+    assert exception["stacktrace"]["frames"][-1]["function"] == "crash"
+
+
 def test_the_sampling_decision_is_inherited(sentry, queue):
     with request(sampled=False):
         queue.push("a")

@@ -15,7 +15,7 @@ use Psr\Log\LogLevel;
  *
  * Records have the level "error", or "warning" for RetryAfter and for a job that died of an
  * attempt that was logged as an error. Their context has the keys job_id,
- * job_name and job_queue. A failed attempt adds job_attempt, job_outcome and, if one was thrown,
+ * job_name and job_queue. A failed attempt adds job_attempt, job_outcome and, if it has a trace,
  * exception. A dead job adds job_reason. Payloads are not logged.
  */
 final class FailureLogger
@@ -72,6 +72,8 @@ final class FailureLogger
         if ($exception instanceof \Throwable) {
             $context['exception'] = $exception;
             $cause = get_debug_type($exception) . ': ' . $exception->getMessage();
+        } elseif (isset($event->data['trace'])) {
+            $context['exception'] = RecordedException::applyTrace(new \RuntimeException($cause), $event->data);
         }
         $level = $exception instanceof RetryAfter ? LogLevel::WARNING : LogLevel::ERROR;
         $this->log($job, $level, "Queue job $job->name $job->id failed on attempt $job->attempt: $cause", $context);

@@ -9,6 +9,7 @@ use Illuminate\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\Jobs\Job as Base;
 use JobQueue\JobInfo;
+use JobQueue\RecordedException;
 
 /**
  * Adapts a job that jobqueue has marked as dead (permanently failed or cancelled) for Laravel's failed-job handling.
@@ -24,6 +25,7 @@ final class DeadJob extends Base implements JobContract
         ?\Throwable $cause,
     ) {
         $this->error = new \RuntimeException("The job was removed from its queue: $info->reason.", 0, $cause);
+        isset($info->lastError['class']) || RecordedException::applyTrace($this->error, $info->lastError);
         $this->container = $container;
         $this->connectionName = $connection;
         $this->queue = $info->queue;

@@ -148,7 +148,8 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
             'payload' => is_string($info->payload) ? $info->payload : '{}',
             'exception' => isset($error['class'])
                 ? "{$error['class']}: {$error['message']} in {$error['location']}\nStack trace:\n{$error['trace']}"
-                : $error['message'] ?? $info->reason,
+                : ($error['message'] ?? $info->reason) .
+                    (isset($error['trace']) ? "\nStack trace:\n{$error['trace']}" : ''),
             'failed_at' => Date::instance($info->diedAt)->setTimezone(date_default_timezone_get())->toDateTimeString(),
             'reason' => $info->reason,
         ];

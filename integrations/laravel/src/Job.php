@@ -56,6 +56,9 @@ final class Job extends Base implements JobContract
      */
     public ?\Throwable $thrown = null;
 
+    /** @internal The timeout that is being reported, with the stack trace of the place where the job was. */
+    public ?TimeoutExceededException $timeoutError = null;
+
     private readonly int $reservedAtNs;
     private readonly TransactionGuard $transactions;
     private bool $running = false;

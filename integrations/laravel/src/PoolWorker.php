@@ -8,6 +8,7 @@ namespace JobQueue\Laravel;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Queue\Events\WorkerIdle;
 use Illuminate\Queue\Events\WorkerStarting;
+use Illuminate\Queue\MaxAttemptsExceededException;
 use Illuminate\Queue\TimeoutExceededException;
 use Illuminate\Queue\Worker;
 use Illuminate\Queue\WorkerOptions;
@@ -19,6 +20,7 @@ use JobQueue\Job as NativeJob;
 use JobQueue\JobInfo;
 use JobQueue\Laravel\Events\LongWaitDetected;
 use JobQueue\OpenTelemetry\WorkerTracing;
+use JobQueue\RecordedException;
 use JobQueue\State;
 use JobQueue\Worker as NativeWorker;
 
@@ -155,6 +157,25 @@ final class PoolWorker extends Worker
             $this->reportEarlierTimeout($job);
         }
         parent::markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries);
+    }
+
+    protected function timeoutExceededException($job)
+    {
+        return $job->timeoutError ?? parent::timeoutExceededException($job);
+    }
+
+    /** If the last attempt crashed, Laravel's exception alone would not say why or where. */
+    protected function maxAttemptsExceededException($job)
+    {
+        $e = parent::maxAttemptsExceededException($job);
+        $info = $job instanceof Job && $job->native()->crashes ? $this->driver->native()->find($job->getJobId()) : null;
+        if ((last($info->history ?? [])['outcome'] ?? null) !== 'crashed' || !isset($info->lastError['trace'])) {
+            return $e;
+        }
+        $e = new MaxAttemptsExceededException("{$e->getMessage()} Last error: {$info->lastError['message']}");
+        $e->job = $job;
+
+        return RecordedException::applyTrace($e, $info->lastError);
     }
 
     protected function queueShouldRestart($lastRestart)
@@ -323,11 +344,14 @@ final class PoolWorker extends Worker
     /**
      * Kills this process without unwinding, so that no catch block, finally block or destructor commits partial work.
      */
-    private function interruptJob(bool $timedOut): void
+    private function interruptJob(bool $timedOut, array $place): void
     {
         try {
             if ($timedOut && $this->runningJob) {
-                $this->runningJob->thrown = $this->timeoutExceededException($this->runningJob);
+                $this->runningJob->thrown = $this->runningJob->timeoutError = RecordedException::applyTrace(
+                    parent::timeoutExceededException($this->runningJob),
+                    $place,
+                );
                 $this->runTimeoutHandler($this->runningJob);
             }
         } catch (\Throwable $e) {
@@ -365,7 +389,8 @@ final class PoolWorker extends Worker
         if (($native = $job->native())->failures === 0) {
             return;
         }
-        $previous = last($this->driver->native()->find($native->id)->history ?? []);
+        $info = $this->driver->native()->find($native->id);
+        $previous = last($info->history ?? []);
         // A release adds no history entry, so later deliveries see the same timeout. The cache key prevents a second
         // report. It contains the time, because retrying a dead job resets its counters.
         if (
@@ -378,6 +403,7 @@ final class PoolWorker extends Worker
         ) {
             return;
         }
+        $job->timeoutError = RecordedException::applyTrace(parent::timeoutExceededException($job), $info->lastError);
         [$this->runningJob, $job->previousAttempt] = [null, true];
         rescue(fn() => $this->runTimeoutHandler($job));
         [$this->runningJob, $job->previousAttempt] = [$job, false];

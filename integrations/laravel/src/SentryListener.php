@@ -42,7 +42,7 @@ final class SentryListener
                 (Worker::$killOnTimeout ?? true) &&
                 !($job->previousAttempt && $job->hasFailed())
             ) {
-                \Sentry\captureException(TimeoutExceededException::forJob($job));
+                \Sentry\captureException($job->timeoutError ?? TimeoutExceededException::forJob($job));
             }
         });
     }

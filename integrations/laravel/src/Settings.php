@@ -73,6 +73,7 @@ final class Settings
         'timeout' => 'a number',
         'backoff' => 'a number or a list',
         'memory' => 'a number',
+        'max_memory' => 'a number',
         'max_jobs' => 'a number',
         'max_time' => 'a number',
         'sleep' => 'a number',

@@ -24,6 +24,7 @@ final class WorkCommand extends Base
         {--scale-down-after=30 : The number of idle seconds after which an added child process is removed}
         {--weights= : One weight per queue, such as 3,1, to take jobs in that ratio instead of in strict order}
         {--preload=auto : Boot once and fork (true) or boot each child (false); auto forks unless booting connects}
+        {--max-memory=0 : Kill a job whose process uses more than this many megabytes (0 is unlimited)}
         {--grace=30 : The number of seconds that failed() and listeners may take after a timeout}
         {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
         {--rolling-restart : After queue:restart, start new code at once while the running jobs finish}
@@ -74,9 +75,13 @@ final class WorkCommand extends Base
         }
         if ($this->option('once') || (string) $this->option('processes') === '0') {
             // Laravel's own loop would ignore these options, and a queue could starve unnoticed.
-            if ($this->option('weights') !== null || (int) $this->option('max-processes') !== 0) {
+            if (
+                $this->option('weights') !== null ||
+                (int) $this->option('max-processes') !== 0 ||
+                $this->option('max-memory')
+            ) {
                 $this->components->error(
-                    '--weights and --max-processes cannot be combined with --once or --processes=0.',
+                    '--max-memory, --weights and --max-processes cannot be combined with --once or --processes=0.',
                 );
 
                 return self::INVALID;
@@ -105,6 +110,7 @@ final class WorkCommand extends Base
                                         throw new \ValueError(
                                             "--preload must be auto, true or false, [$preload] given.",
                                         ),
+                            'maxMemory' => $this->option('max-memory'),
                             'timeoutGrace' => $this->option('grace'),
                             'drain' => $this->option('drain'),
                             'rollingRestart' => $this->option('rolling-restart'),

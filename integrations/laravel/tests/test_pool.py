@@ -297,6 +297,22 @@ def test_timeout_in_a_blocking_call_is_reported_once(pool):
     assert pool.events().count("JobTimedOut") == 1
 
 
+@pytest.mark.parametrize(
+    "code, timeout",
+    [("exec('sleep 600')", 1), ("sleep(600)", 1), ("[str_repeat('x', 200 << 20), sleep(600)]", 0)],
+    ids=["blocked", "interrupted", "memory"],
+)
+def test_failure_of_a_killed_job_has_its_trace(pool, code, timeout):  # rule I6
+    pool.on_boot(
+        f"""
+        function stuck() {{ ini_set('memory_limit', -1); return {code}; }}
+        Queue::failing(fn ($e) => record(array_column($e->exception->getTrace(), 'function')));"""
+    )
+    pool.php(f"dispatch(job('a', fn () => stuck(), tries: 1, timeout: {timeout}));")
+    pool.work("--max-memory=200")
+    assert "stuck" in pool.notes()[-1][:2]
+
+
 def test_end_of_drain_returns_the_job_without_unwinding(pool):
     pool.php(
         "dispatch(job('a', function () { try { wait_for_gate(); } finally { record('end'); } }));"

@@ -52,7 +52,7 @@ final class Configuration
             ->stringPrototype();
         $pool->arrayNode('weights')->info('One for each transport')->performNoDeepMerging()->integerPrototype();
         $pool->integerNode('processes')->min(1);
-        foreach (['max_processes', 'limit', 'failure_limit'] as $name) {
+        foreach (['max_processes', 'max_memory', 'limit', 'failure_limit'] as $name) {
             $pool->integerNode($name)->min(0);
         }
         foreach (['scale_down_after', 'timeout', 'time_limit', 'sleep', 'drain', 'long_wait'] as $name) {

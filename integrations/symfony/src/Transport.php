@@ -14,6 +14,7 @@ use JobQueue\NotRetryable;
 use JobQueue\PayloadException;
 use JobQueue\Queue;
 use JobQueue\QueueException;
+use JobQueue\RecordedException;
 use JobQueue\State;
 use JobQueue\Stats;
 use JobQueue\Symfony\Steps\StepValues;
@@ -345,7 +346,14 @@ final class Transport implements
     private function abortOf(Job $job, ?JobInfo $info): ?\Throwable
     {
         if ($this->maxCrashes && $job->crashes >= $this->maxCrashes) {
-            return new MessageCrashedException("The process that handled the message crashed $job->crashes times.");
+            $error =
+                (array_slice($info->history ?? [], -1)[0]['outcome'] ?? null) === 'crashed' ? $info?->lastError : null;
+            $cause = isset($error['trace']) ? " Last error: {$error['message']}" : '';
+
+            return RecordedException::applyTrace(
+                new MessageCrashedException("The process that handled the message crashed $job->crashes times.$cause"),
+                $error,
+            );
         }
         $outcomes = array_intersect(array_column($job->failures ? $info->history ?? [] : [], 'outcome'), [
             'failed',
@@ -354,7 +362,7 @@ final class Transport implements
             'exited',
         ]);
 
-        return match (end($outcomes)) {
+        $abort = match (end($outcomes)) {
             'timed_out' => new AttemptAbortedException(AttemptAbortedException::TIMED_OUT),
             'exited' => new AttemptAbortedException('The handler ended its process, for example with exit().'),
             'failed' => ($info->lastError['class'] ?? null) === AttemptAbortedException::class
@@ -362,6 +370,8 @@ final class Transport implements
                 : null,
             default => null,
         };
+
+        return $abort ? RecordedException::applyTrace($abort, $info?->lastError) : null;
     }
 
     public function ack(Envelope $envelope): void

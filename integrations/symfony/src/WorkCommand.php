@@ -84,6 +84,8 @@ final class WorkCommand
         #[Option('Replace a child after this many seconds; 0 is unlimited', shortcut: 't')] ?float $timeLimit = null,
         #[Option('Replace a child whose memory grows by this much (128M if omitted); 0 is unlimited', shortcut: 'm')]
         ?string $memoryLimit = null,
+        #[Option('Kill a handler whose process uses more than this many megabytes; 0 is unlimited')]
+        ?int $maxMemory = null,
         #[Option('Stop when no message is ready, without waiting for delayed ones')] bool $stopWhenEmpty = false,
         #[Option(
             'Seconds between the events of an idle worker, and between polls if the store needs them (1 if omitted)',
@@ -123,6 +125,7 @@ final class WorkCommand
                     'failureLimit',
                     'timeLimit',
                     'memoryLimit',
+                    'maxMemory',
                     'sleep',
                     'drain',
                     'longWait',

@@ -8,9 +8,7 @@ import pytest
 from symfony_app import wait_until
 
 CRASH = "posix_kill(getmypid(), SIGKILL)"
-ENDLESS_QUERY = (
-    "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n"
-)
+ENDLESS_QUERY = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n"
 OUT_OF_MEMORY = "ini_set('memory_limit', '64M'); $x = str_repeat(uniqid(), 10 << 20)"
 CONNECT = "$this->db->executeStatement('CREATE TABLE IF NOT EXISTS pids (pid INTEGER)')"
 
@@ -20,16 +18,11 @@ CONNECT = "$this->db->executeStatement('CREATE TABLE IF NOT EXISTS pids (pid INT
 def test_children_run_in_parallel_with_their_own_doctrine_connections(pool, preload):
     insert = "$this->db->insert('pids', ['pid' => getmypid()]); $this->note(1); $this->await()"
     pool.send(insert, insert)
-    worker = pool.work(
-        "async", "--processes=2", "--stop-when-empty", *preload, on_boot=CONNECT
-    )
+    worker = pool.work("async", "--processes=2", "--stop-when-empty", *preload, on_boot=CONNECT)
     wait_until(lambda: len(pool.notes()) == 2)
     pool.proceed()
     worker.output()
-    assert (
-        pool.run("return $this->db->fetchOne('SELECT count(DISTINCT pid) FROM pids')")
-        == 2
-    )
+    assert pool.run("return $this->db->fetchOne('SELECT count(DISTINCT pid) FROM pids')") == 2
     assert len(pool.events("Started")) == len(pool.events("Stopped")) == 2
 
 
@@ -76,17 +69,13 @@ def test_the_limits_replace_a_child_without_stopping_the_pool(pool):
 
 
 @pytest.mark.parametrize("processes", [1, 2], ids=["all-busy", "one-idle"])
-def test_a_rolling_restart_starts_new_code_while_a_long_message_finishes(
-    pool, processes
-):
+def test_a_rolling_restart_starts_new_code_while_a_long_message_finishes(pool, processes):
     release = pool.directory / "release"
     release.write_text("old")
     note = "$this->note(RELEASE)"
     pool.send(f"{note}; $this->await(); {note}")
     boot = f"define('RELEASE', file_get_contents('{release}'))"
-    worker = pool.work(
-        "async", "--rolling-restart", f"--processes={processes}", on_boot=boot
-    )
+    worker = pool.work("async", "--rolling-restart", f"--processes={processes}", on_boot=boot)
     wait_until(pool.notes)
     release.write_text("new")
     pool.console("messenger:stop-workers").output()
@@ -129,6 +118,15 @@ def test_an_aborted_attempt_follows_the_retry_strategy(pool, code, error):
     wait_until(lambda: pool.dead_reasons() == ["failed_by_handler"])
 
 
+@pytest.mark.parametrize("limit", ["--timeout=1", "--max-memory=200"])
+def test_the_failure_of_a_killed_handler_has_its_trace(pool, limit):  # rule I6
+    pool.send("ini_set('memory_limit', -1); $a = str_repeat('x', 200 << 20); sleep(600)")
+    pool.work("async", limit)
+    wait_until(lambda: pool.count("failed") == 1)
+    output = pool.console("messenger:failed:show", *pool.failed_ids(), "-vv").output()
+    assert "src/Script.php:" in output
+
+
 def test_a_timeout_rolls_back_the_transaction_of_the_handler(pool):
     pool.send(
         """$this->db->beginTransaction();
@@ -141,9 +139,7 @@ def test_a_timeout_rolls_back_the_transaction_of_the_handler(pool):
     assert pool.run("return $this->db->fetchOne('SELECT count(*) FROM pids')") == 1
 
 
-@pytest.mark.skipif(
-    "JOBQUEUE_TEST_POSTGRES" not in os.environ, reason="needs PostgreSQL"
-)
+@pytest.mark.skipif("JOBQUEUE_TEST_POSTGRES" not in os.environ, reason="needs PostgreSQL")
 def test_postgresql_cancels_the_query_of_a_killed_child(pool):
     """A retry can take the lock only if the server has ended the query of the first attempt."""
     pool.send(
@@ -185,9 +181,9 @@ def test_a_message_that_keeps_crashing_fails_for_good(pool, crash):
     worker = pool.work("async")
     wait_until(lambda: worker.log.read_text().count(") crashed.") == 3)
     wait_until(lambda: pool.dead_reasons() == ["failed_by_handler"])
-    assert pool.events("Failed") == [
-        ["async", 0, False, "The process that handled the message crashed 3 times."]
-    ]
+    [[*event, message]] = pool.events("Failed")
+    assert event == ["async", 0, False]
+    assert message.startswith("The process that handled the message crashed 3 times.")
     assert sorted(pool.notes()) == ["other", "started", "started", "started"]
 
 
@@ -202,9 +198,7 @@ def test_a_replacement_child_obeys_an_earlier_stop_workers(pool):
 
 
 def test_the_memory_limit_replaces_a_child_without_stopping_the_pool(pool):
-    pool.send(
-        *["$GLOBALS['leak'] = str_repeat('x', 80 << 20); $this->note(getmypid())"] * 2
-    )
+    pool.send(*["$GLOBALS['leak'] = str_repeat('x', 80 << 20); $this->note(getmypid())"] * 2)
     pool.work("async", "--memory-limit=64M", "--stop-when-empty").output()
     assert len(set(pool.notes())) == 2
 
@@ -246,13 +240,9 @@ def test_all_consumes_every_store_and_every_kind_of_transport(pool, preload):
 
 def test_a_transport_of_another_kind_keeps_a_message_that_cannot_be_sent_on(pool):
     pool.env["TEST_FAILURE_DSN"] = "doctrine://default?auto_setup=false"
-    pool.send(
-        "throw new Exception\\UnrecoverableMessageHandlingException()", to="doctrine"
-    )
+    pool.send("throw new Exception\\UnrecoverableMessageHandlingException()", to="doctrine")
     assert 'The transport "doctrine" failed' in pool.work_until_empty("doctrine")
-    assert pool.run(
-        "return count([...$this->transports->get('doctrine')->find(1)->all()])"
-    )
+    assert pool.run("return count([...$this->transports->get('doctrine')->find(1)->all()])")
 
 
 def test_a_long_wait_is_an_event_even_if_every_child_is_busy(pool):
@@ -278,9 +268,7 @@ def test_invalid_transport_options_are_explained(pool, query, error):
     assert error in pool.work("async").output(1)
 
 
-@pytest.mark.parametrize(
-    "option", ["--keepalive", "--keepalive=5", "--memory-limit=1.5G"]
-)
+@pytest.mark.parametrize("option", ["--keepalive", "--keepalive=5", "--memory-limit=1.5G"])
 def test_an_option_of_messenger_consume_is_accepted(pool, option):
     assert "WARNING" not in pool.work_until_empty("async", option)
 
@@ -290,9 +278,7 @@ def test_keepalive_warns_about_a_transport_that_needs_it(pool):
 
 
 def test_queues_is_refused_with_advice(pool):
-    assert "Name one transport for each queue" in pool.work(
-        "async", "--queues=a"
-    ).output(1)
+    assert "Name one transport for each queue" in pool.work("async", "--queues=a").output(1)
 
 
 def test_another_kind_of_transport_needs_no_writable_temporary_directory(pool):

@@ -29,6 +29,7 @@
 #include "worker/common/hook_run.h"
 #include "worker/common/signals.h"
 #include "worker/common/spawn.h"
+#include "worker/common/trace.h"
 
 enum { IDLE_SLEEP_MS = 1000, BUFFER_FULL_SLEEP_MS = 20, OOM_SCORE_INCREASE = 200 };
 enum { CONNECTION_IDLE_MS = 500 }; /* after which an idle child closes a store connection */
@@ -147,6 +148,13 @@ void jobq__child_check_stdio(jobq_worker *worker)
         jobq__child_retire(worker, reason, sizeof(reason) - 1);
 }
 
+/* A job must not be killed for the memory that earlier jobs have left in its process. */
+static bool lacks_free_memory(const struct jobq__child *child, int64_t max_mb)
+{
+    return max_mb &&
+           child->slot->meter.resident_kb > (child->initial_resident_kb + max_mb * 1024) / 2;
+}
+
 void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms)
 {
     const jobq__settings *limits = &worker->run_conf->s;
@@ -155,6 +163,8 @@ void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms)
     if (used_mb > 0)
         jobq__child_recycle(worker, "it has grown by %lld MB, above the memory limit of %lld MB",
                             (long long)used_mb, (long long)limits->memory_mb);
+    else if (lacks_free_memory(worker->child, limits->max_memory_mb))
+        jobq__child_recycle(worker, "it has grown halfway to max_memory");
     else if (limits->recycle_jobs &&
              atomic_load(&worker->child->slot->jobs_run) >= limits->recycle_jobs)
         jobq__child_recycle(worker, "it reached the recycle_jobs limit of %lld",
@@ -170,6 +180,9 @@ static void complete_startup(jobq_worker *worker)
     uint32_t starting = JOBQ__SLOT_STARTING;
 
     jobq__memory_start(&child->memory, worker->run_conf->s.memory_mb * 1024);
+    if (worker->run_conf->s.max_memory_mb)
+        child->initial_resident_kb = jobq__os_resident_kb();
+    jobq__trace_install(worker);
     jobq__stdio_guard_init(&worker->stdio);
     atomic_store(&child->slot->started, 1);
     atomic_store(&worker->shared.control_block->child_started, 1);

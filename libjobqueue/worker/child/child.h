@@ -45,6 +45,7 @@ struct jobq__child {
     int64_t started_ms;
     int64_t handlers_reset_us; /* when the signal handlers were last restored */
     jobq__memory_gauge memory;
+    int64_t initial_resident_kb; /* measured only with max_memory */
     jobq__buf job_error, result_data;
     jobq__child_connection connections[JOBQ__CHILD_CONNECTIONS];
     jobq_event event;

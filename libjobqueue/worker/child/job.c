@@ -413,7 +413,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     if (!fill_attempt(worker, message, i, now_ms)) /* may release `message` */
         return fail_out_of_memory(worker);
     atomic_store(&run->delivery_number, delivery_number);
-    if (timeout_ms)
+    if (timeout_ms || worker->run_conf->s.max_memory_mb)
         jobq__child_wake_master(worker);
     *job_out = child->attempts[i].job;
     return is_failure_hook(*job_out) ? jobq__hook_open(worker, dead_job_n) : JOBQ_STEP_JOB;

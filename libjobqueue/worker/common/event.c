@@ -131,6 +131,10 @@ void jobq__event_write(jobq__buf *out, const jobq__delivery *delivery, jobq_outc
         add_text(out, "class", job_error->class_name);
         add_text(out, "message", job_error->message);
     }
+    if (job_error && !job_error->class_name.p && job_error->trace.p) {
+        add_text(out, "location", job_error->where);
+        add_field(out, FIELD_TEXT, "trace", job_error->trace.p, 0);
+    }
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */

@@ -227,6 +227,22 @@ void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data)
     pthread_sigmask(SIG_SETMASK, &mask, NULL);
 }
 
+void jobq__signals_handle_fatal(void (*handler)(int))
+{
+    static const int signals[] = {JOBQ__TRACE_SIGNAL, SIGSEGV, SIGBUS, SIGABRT, SIGFPE, SIGILL};
+    static char stack[128 * 1024]; /* the ordinary one may have overflowed */
+    struct sigaction old,
+        action = {.sa_handler = handler, .sa_flags = (int)(SA_ONSTACK | SA_RESETHAND)};
+
+    sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof(stack)}, NULL);
+    sigfillset(&action.sa_mask);
+    /* An existing handler of faults stays, because a runtime such as a JVM recovers from them. */
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(signals); i++)
+        if (signals[i] == JOBQ__TRACE_SIGNAL ||
+            (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler == SIG_DFL))
+            sigaction(signals[i], &action, NULL);
+}
+
 /* A child.started listener may have replaced the worker's handlers or blocked their signals. */
 static void reinstall_own_handlers(void)
 {

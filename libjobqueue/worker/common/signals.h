@@ -6,12 +6,18 @@
 #ifndef JOBQ_WORKER_COMMON_SIGNALS_H
 #define JOBQ_WORKER_COMMON_SIGNALS_H
 
+#include <signal.h>
 #include <stdbool.h>
+
+/* Makes a child record its trace and kill itself. Unlike SIGABRT, applications do not handle it. */
+enum { JOBQ__TRACE_SIGNAL = SIGSYS };
 
 int jobq__signals_install(bool pool); /* remembers the old handlers */
 void jobq__signals_restore(void);
 /* In a child: installs no-op handlers, and calls `interrupt` on SIGURG. */
 void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data);
+/* Calls `handler` once, with all signals blocked, for JOBQ__TRACE_SIGNAL or a crash. */
+void jobq__signals_handle_fatal(void (*handler)(int));
 /* Inline, after install: calls `interrupt` on SIGURG and on stop signals. */
 void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data);
 /* Cancels the interval timers that were started since the baseline, and restores its mask. The

@@ -17,6 +17,7 @@
 
 #include "util/process.h"
 #include "util/str.h"
+#include "worker/common/trace.h"
 #include "worker/scheduler/accept.h"
 #include "worker/scheduler/assign.h"
 #include "worker/scheduler/event_queue.h"
@@ -206,7 +207,8 @@ static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_num
     int status = atomic_load(&slot->wait_status); /* macOS takes its address */
     uint32_t kind = atomic_load(&slot->kill_kind);
 
-    if (kind == JOBQ__KILL_STOP)
+    if (kind == JOBQ__KILL_STOP || (kind == JOBQ__KILL_MEMORY && !had_concurrent_jobs &&
+                                    atomic_load(&slot->killed_delivery) != delivery_number))
         return JOBQ_OUTCOME_STOPPED;
     if (kind == JOBQ__KILL_TIMEOUT)
         return atomic_load(&slot->killed_delivery) == delivery_number ? JOBQ_OUTCOME_TIMED_OUT
@@ -251,6 +253,36 @@ static void set_error(const jobq__slot *slot, jobq__inflight *inflight,
         jobq__inflight_set_error(inflight, error);
 }
 
+/* Replaces the description of the death in `text` if the worker caused it, and adds the place. */
+static void explain_death(const jobq__scheduler *scheduler, const jobq__slot *slot,
+                          jobq_outcome outcome, int64_t timeout_ms, char *text, size_t size)
+{
+    const jobq_trace *trace = &slot->trace;
+
+    if (outcome == JOBQ_OUTCOME_TIMED_OUT)
+        jobq__format(text, size, "the job exceeded its timeout of %.6g s and was killed",
+                     (double)timeout_ms / 1000);
+    else if (outcome == JOBQ_OUTCOME_STOPPED)
+        jobq__format(text, size, "the job was cancelled and killed");
+    else if (atomic_load(&slot->kill_kind) == JOBQ__KILL_MEMORY)
+        jobq__format(text, size, "the job exceeded max_memory of %lld MB and was killed",
+                     (long long)scheduler->settings->max_memory_mb);
+    else if (atomic_load(&slot->fatal_n) > 0)
+        return; /* a fatal error names its place */
+    if (trace->location[0])
+        jobq__format(text + strlen(text), size - strlen(text), " in %.*s() at %.*s",
+                     (int)sizeof(trace->function), trace->function, (int)sizeof(trace->location),
+                     trace->location);
+}
+
+static bool needs_error(const jobq__inflight *inflight, jobq_outcome outcome)
+{
+    if (outcome == JOBQ_OUTCOME_STOPPED)
+        return inflight->cancel == JOBQ_CANCEL_HARD;
+    return outcome != JOBQ_OUTCOME_DONE && !jobq__outcome_is_release(outcome) &&
+           outcome != JOBQ_OUTCOME_SUSPENDED;
+}
+
 static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child,
                             jobq__inflight *inflight, bool had_concurrent_jobs)
 {
@@ -273,18 +305,14 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
         since > 0 && since <= scheduler->now_ms ? (scheduler->now_ms - since) * 1000 : 0;
     if (inflight->delivery->concurrency <= 1)
         inflight->usage = slot->final_usage;
-    if (outcome == JOBQ_OUTCOME_TIMED_OUT)
-        jobq__format(text, sizeof(text),
-                     "the job exceeded its timeout of %.6g s, did not stop and was killed",
-                     (double)timeout_ms / 1000);
-    else
-        describe_death(slot, text, sizeof(text));
-    error.message = jobq__slice_text(text);
+    describe_death(slot, text, sizeof(text));
     if (run && atomic_load(&run->reset_limits_delivery) == inflight->delivery->number)
         jobq__retry_reset_counters(&inflight->delivery->counters);
     outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
-    if (outcome != JOBQ_OUTCOME_STOPPED && outcome != JOBQ_OUTCOME_DONE &&
-        !jobq__outcome_is_release(outcome) && outcome != JOBQ_OUTCOME_SUSPENDED)
+    explain_death(scheduler, slot, outcome, timeout_ms, text, sizeof(text));
+    error.message = jobq__slice_text(text);
+    jobq__trace_attach(&slot->trace, &error);
+    if (needs_error(inflight, outcome))
         set_error(slot, inflight, &error);
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;

@@ -20,6 +20,7 @@
 #include "worker/common/hook_run.h"
 #include "worker/common/readiness.h"
 #include "worker/common/signals.h"
+#include "worker/common/trace.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/event_queue.h"
 #include "worker/scheduler/exchange.h"
@@ -262,10 +263,11 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
 void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
 {
     struct jobq__inline *state = worker->inline_state;
-    const jobq__job_error job_error = {.message = jobq__slice(text, text ? n : 0)};
+    jobq__job_error job_error = {.message = jobq__slice(text, text ? n : 0)};
 
     if (!state->current)
         return;
+    jobq__trace_attach(jobq__trace_of(worker), &job_error);
     jobq__inflight_set_error(state->current, &job_error);
     jobq__inline_end_current(state, JOBQ_OUTCOME_CRASHED, /* delay_ms */ -1);
     jobq__exchange_run(state->scheduler, /* want */ 0, /* want_rescued */ 0);

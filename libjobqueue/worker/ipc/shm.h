@@ -12,6 +12,8 @@
 #ifndef JOBQ_WORKER_IPC_SHM_H
 #define JOBQ_WORKER_IPC_SHM_H
 
+#include <jobqueue/sys/worker.h>
+
 #include "util/fd.h"
 #include "util/usage.h"
 #include "worker/ipc/control_block.h"
@@ -75,7 +77,7 @@ enum { JOBQ__SLOT_CAPACITY = 2048 };
 enum { JOBQ__MARK_LOST = 1, JOBQ__MARK_CANCELLED = 2, JOBQ__MARK_HARD_CANCEL = 4 };
 
 /* Why the master killed a child (kill_kind). */
-enum { JOBQ__KILL_NONE, JOBQ__KILL_TIMEOUT, JOBQ__KILL_STOP };
+enum { JOBQ__KILL_NONE, JOBQ__KILL_TIMEOUT, JOBQ__KILL_STOP, JOBQ__KILL_MEMORY };
 
 enum { JOBQ__FATAL_SIZE = 8192, JOBQ__RECORDED_ERROR_SIZE = 65536, JOBQ__RUNNING_STEP_SIZE = 136 };
 
@@ -127,11 +129,12 @@ typedef struct {
     /* Child: the encoded error of the latest recorded outcome. It comes before `started` because
      * clearing it would allocate its pages. */
     char recorded_error[JOBQ__RECORDED_ERROR_SIZE];
-    jobq__atomic_u32 started;          /* child: the child.started listeners have finished */
-    _Atomic int32_t pid;               /* master */
-    _Atomic int32_t wait_status;       /* master, before DEAD: as from waitpid */
-    jobq__atomic_u32 wakeup;           /* futex, incremented by any process to wake the child */
-    jobq__atomic_u32 sleeping;         /* child; a wakeup by pipe resets it to AWAKE */
+    jobq_trace trace;            /* child: where it died. Likewise, only its location is cleared. */
+    jobq__atomic_u32 started;    /* child: the child.started listeners have finished */
+    _Atomic int32_t pid;         /* master */
+    _Atomic int32_t wait_status; /* master, before DEAD: as from waitpid */
+    jobq__atomic_u32 wakeup;     /* futex, incremented by any process to wake the child */
+    jobq__atomic_u32 sleeping;   /* child; a wakeup by pipe resets it to AWAKE */
     jobq__atomic_u32 exit_requested;   /* dispatcher or master: exit after the running job */
     jobq__atomic_u32 vetoed;           /* child: JOBQ__VETO_*, or 0 if it accepts jobs */
     jobq__atomic_u32 lost_connection;  /* child: see jobq_worker_abandon_connection */
@@ -203,6 +206,7 @@ typedef struct {
     uint8_t priority, is_hook_job; /* a hook job runs a dead job's `failed` callback */
     uint8_t write_ahead;           /* JOBQ__WRITE_AHEAD_* */
     uint8_t admission;             /* JOBQ_ADMISSION_* */
+    bool was_rescued;              /* its previous worker died */
     bool is_coordinated;           /* its settlement may write to the coordinator's journal */
     bool in_step;                  /* see jobq__attempt_end */
     uint16_t concurrency;          /* the handler's limit per child */

@@ -28,6 +28,7 @@ void jobq__slot_clear(jobq__slot *slot)
     const size_t preserved = offsetof(jobq__slot, started);
 
     memset((char *)slot + preserved, 0, sizeof(*slot) - preserved);
+    slot->trace.location[0] = '\0';
     set_ring(&slot->jobs, JOBQ__JOB_RING, start);
     set_ring(&slot->results, JOBQ__RESULT_RING, start + JOBQ__JOB_RING);
     for (uint32_t i = 1; i < slot->concurrency; i++)

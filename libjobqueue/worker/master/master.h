@@ -16,6 +16,7 @@ enum { JOBQ__TICK_MS = 50, JOBQ__IDLE_TICK_MS = 1000 };
 typedef struct {
     pid_t pid; /* 0 = no process */
     int64_t forked_ms;
+    int64_t kill_at_ms; /* the end of its time to record a stack trace, or 0 */
     bool seen_started, killed;
 } jobq__child_process;
 
@@ -85,7 +86,8 @@ void jobq__master_step_down(jobq__master *master);
 /* Steps down after a restart request, and reports the pool's state to the supervisor. */
 void jobq__master_report(jobq__master *master);
 
-/* timeout.c: interrupts or kills the overdue jobs of child i, or all of its jobs if `hard_stop`. */
+/* timeout.c: interrupts or kills the overdue jobs of child i, or all of its jobs if `hard_stop`.
+ * Also enforces max_memory. */
 void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_stop);
 
 /* supervise.c */

@@ -7,13 +7,18 @@
  * A job is interrupted with SIGURG after its timeout, in a hard stop (a shutdown that does not wait
  * for jobs), or after a cancellation with the option `hard`, for which the slot has a flag (mark).
  * The child is killed if the handler does not receive the interrupt within min(1 s, timeout_grace),
- * or is still running timeout_grace after receiving it.
+ * or is still running timeout_grace after receiving it. It is killed without an interrupt if it
+ * exceeds max_memory.
  */
 #include "worker/master/timeout.h"
 
 #include <signal.h>
 
+#include "util/platform.h"
+#include "worker/common/signals.h"
 #include "worker/master/master.h"
+
+enum { TRACE_LIMIT_MS = 500 };
 
 void jobq__timeout_read(const jobq__slot *slot, const jobq__run *run, jobq__timeout_input *out)
 {
@@ -89,8 +94,23 @@ static void interrupt_child(const jobq__master *master, uint32_t i, jobq__run *r
     kill(master->children[i].pid, SIGURG);
 }
 
+/* The child normally kills itself at once. It is killed later if it has blocked the signal. */
+static void kill_with_trace(jobq__master *master, uint32_t i)
+{
+    jobq__child_process *process = &master->children[i];
+
+    if (!master->worker->hooks.trace) {
+        jobq__master_kill_child(master, i);
+        return;
+    }
+    atomic_store(&jobq__master_slot(master, i)->exit_requested, 1);
+    process->killed = true;
+    process->kill_at_ms = master->now_ms + TRACE_LIMIT_MS;
+    kill(process->pid, JOBQ__TRACE_SIGNAL);
+}
+
 /* Checks again just before the kill, because the job may have finished in the meantime. */
-static void kill_overdue(jobq__master *master, uint32_t i, const jobq__run *run,
+static void kill_for_job(jobq__master *master, uint32_t i, const jobq__run *run,
                          const jobq__timeout_input *input, uint32_t kind)
 {
     jobq__slot *slot = jobq__master_slot(master, i);
@@ -101,7 +121,7 @@ static void kill_overdue(jobq__master *master, uint32_t i, const jobq__run *run,
     atomic_store(&slot->killed_delivery, input->running_delivery);
     if (atomic_load(&run->delivery_number) == input->running_delivery &&
         jobq__slot_delivery_state(slot, input->running_delivery) == JOBQ__RUNNING) {
-        jobq__master_kill_child(master, i);
+        kill_with_trace(master, i);
     } else {
         atomic_store(&slot->killed_delivery, 0);
         atomic_store(&slot->kill_kind, JOBQ__KILL_NONE);
@@ -126,11 +146,23 @@ static void enforce_timeout(jobq__master *master, uint32_t i, jobq__run *run, bo
         kill(master->children[i].pid, SIGURG);
         break;
     case JOBQ__TIMEOUT_KILL:
-        kill_overdue(master, i, run, &input, decision.kind);
+        kill_for_job(master, i, run, &input, decision.kind);
         break;
     default:
         break;
     }
+}
+
+static void enforce_max_memory(jobq__master *master, uint32_t i)
+{
+    const jobq__slot *slot = jobq__master_slot(master, i);
+    const int64_t max_kb = master->worker->run_conf->s.max_memory_mb * 1024;
+    const jobq__timeout_input input = {.running_delivery = max_kb ? jobq__slot_oldest(slot) : 0};
+    const jobq__run *run =
+        input.running_delivery ? jobq__slot_find(slot, input.running_delivery) : NULL;
+
+    if (run && jobq__os_resident_kb_of(master->children[i].pid) > max_kb)
+        kill_for_job(master, i, run, &input, JOBQ__KILL_MEMORY);
 }
 
 /* Killing the child for one job also ends its concurrent jobs. */
@@ -141,4 +173,7 @@ void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_s
 
     for (uint32_t k = 0; k < used && k < slot->concurrency; k++)
         enforce_timeout(master, i, jobq__slot_run(slot, k), hard_stop);
+    enforce_max_memory(master, i);
+    if (master->children[i].kill_at_ms && master->now_ms >= master->children[i].kill_at_ms)
+        jobq__master_kill_child(master, i);
 }

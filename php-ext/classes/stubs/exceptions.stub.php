@@ -117,6 +117,17 @@ final class RecordedException extends QueueException
     public readonly ?string $location;
     /** The stack trace of the original exception, without argument values. */
     public readonly ?string $recordedTrace;
+
+    /**
+     * Gives an exception the file, line and trace of a stored error, so that logs and error trackers show where the
+     * job was. Returns the exception, which is unchanged if the error has no trace.
+     *
+     * @template T of \Throwable
+     * @phpstan-param T $exception
+     * @phpstan-param array<string, mixed>|null $error JobInfo::$lastError, or an event's data
+     * @phpstan-return T
+     */
+    public static function applyTrace(\Throwable $exception, ?array $error): \Throwable {}
 }
 
 /** Throw this in a handler to fail the attempt and retry after $seconds instead of the backoff. */

@@ -92,15 +92,17 @@ final class Job
 
     /**
      * Sets a callback that runs when the handler is interrupted, before the exception is thrown and so before any catch or
-     * finally block. Its argument is true for a timeout and false for a hard cancel or a shutdown that cannot wait any
-     * longer. The callback must finish within the timeoutGrace option, and may call release(), fail() or delete() to
+     * finally block. Its first argument is true for a timeout and false for a hard cancel or a shutdown that cannot wait
+     * any longer. The second says where the handler is, for RecordedException::applyTrace().
+     *
+     * The callback must finish within the timeoutGrace option, and may call release(), fail() or delete() to
      * choose the job's outcome.
      *
      * In a worker with child processes, the callback may kill its own process to keep catch and finally blocks from
      * running. That does not count as a crash: the job keeps the outcome that the callback chose, or else counts as
      * timed out or stopped.
      *
-     * @phpstan-param callable(bool): mixed $callback
+     * @phpstan-param callable(bool, array{location: string, trace: string}): mixed $callback
      * @throws \LogicException outside a handler
      */
     public function onInterrupt(callable $callback): void {}

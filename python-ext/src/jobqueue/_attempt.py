@@ -21,6 +21,7 @@ from . import _core, _process
 from ._callbacks import await_result, check_result, is_awaitable, is_loop_running
 from ._core import Job
 from ._reporting import (
+    error_with_frames,
     exception_chain,
     log,
     log_exception,
@@ -82,8 +83,11 @@ def log_killed_attempt(event: Event) -> None:
     already_logged = event.name == "job.timed_out" and event.data.get("class")
     if event.job is not None and not already_logged:
         outcome = event.data["outcome"]
+        cause = event.data.get("message") or outcome
+        if trace := event.data.get("trace"):
+            cause = error_with_frames(cause, trace)
         with sentry_scope(event.job):
-            log_failed_attempt(event.job, outcome, event.data.get("message") or outcome)
+            log_failed_attempt(event.job, outcome, cause)
 
 
 class Attempt:

@@ -6,10 +6,10 @@ import logging
 import os
 import re
 import traceback
-from types import TracebackType
+from types import FunctionType, TracebackType
 from typing import TYPE_CHECKING
 
-from .errors import NotRetryable, RetryAfter, StepFailed
+from .errors import NotRetryable, RecordedError, RetryAfter, StepFailed
 
 if TYPE_CHECKING:
     from ._core import Job
@@ -41,6 +41,7 @@ _PACKAGE_DIRECTORY = os.path.dirname(os.path.abspath(__file__)) + os.sep
 _TRACE_MAX = 60 * 1024
 # Tracebacks quote source lines, which may contain a URL with a password.
 _PASSWORD = re.compile(r"(\w://[^\s:/@'\"]*):[^\s@'\"]+@")
+_FRAME = re.compile(r'^  File "(.*)", line (\d+), in (.*)$', re.MULTILINE)
 _REASONS_OF_ATTEMPTS = (
     "attempts_exhausted",
     "crashed",
@@ -134,6 +135,17 @@ def describe_error(error: BaseException) -> tuple[str, str, str, str]:
     return class_name(type(cause)), message_of(cause), _location(cause), _format_traceback(error)
 
 
+def error_with_frames(message: str, trace: str) -> RecordedError:
+    """Rebuilds the traceback of a process that died, so that logs and Sentry show its frames."""
+    entry = None
+    for file, line, name in reversed(_FRAME.findall(trace)):
+        # Calling a generator function creates a frame without running it.
+        code = (lambda: (yield)).__code__
+        code = code.replace(co_filename=file, co_name=name, co_firstlineno=int(line))
+        entry = TracebackType(entry, FunctionType(code, {})().gi_frame, -1, int(line))
+    return RecordedError(message).with_traceback(entry)
+
+
 def record_error(job: Job, error: str | BaseException, text: str = "") -> None:
     """Sets the error that is stored with the job's outcome. `text` replaces its message."""
     parts = ("", error, "", "") if isinstance(error, str) else describe_error(error)
@@ -188,7 +200,9 @@ def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> No
             job.name,
             job.id,
             job.attempt,
-            cause if error is None else f"{class_name(type(error))}: {message_of(error)}",
+            str(cause)
+            if error is None or isinstance(error, RecordedError)
+            else f"{class_name(type(error))}: {message_of(error)}",
             exc_info=None if error is None else (type(error), error, error.__traceback__),
             extra={
                 "job_id": job.id,

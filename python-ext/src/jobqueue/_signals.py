@@ -6,7 +6,9 @@ own table of handlers, which is restored here.
 """
 from __future__ import annotations
 
+import faulthandler
 import functools
+import os
 import signal
 import sys
 from itertools import chain
@@ -40,6 +42,17 @@ def restore(core: _core.Worker, saved: tuple[Any, ...]) -> tuple[Any, ...]:
     saved = save()
     core.reset_signals()
     return saved
+
+
+def enable_traces(core: _core.Worker) -> None:
+    """Lets the library take a stack trace when this child is killed or crashes (rule I6)."""
+    # Valgrind reserves the last real-time signal, and macOS has none.
+    number = getattr(signal, "SIGEMT", None) or signal.SIGRTMAX - 1
+    reader, writer = os.pipe()
+    os.set_blocking(reader, False)
+    os.set_blocking(writer, False)
+    faulthandler.register(number, writer, all_threads=False)
+    core.set_trace_source(number, reader)
 
 
 def guard(core: _core.Worker, inherited: list[Any], ignored: set[int]) -> None:

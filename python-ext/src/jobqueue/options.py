@@ -44,6 +44,7 @@ class WorkerOptions(TypedDict, total=False):
     max_jobs: int | None
     max_time: Seconds | None
     memory: int | None
+    max_memory: int | None
     stop_when_empty: bool | None
     once: bool | None
     output: str | IO[Any] | Callable[[str], Any] | None

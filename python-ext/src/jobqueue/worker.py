@@ -505,6 +505,7 @@ class Worker:
             os.register_at_fork(after_in_child=_process.restore_signals)
             _process.enable_line_buffering()
             self._save_directory()
+            _signals.enable_traces(self._core)
             inherited = _signals.handlers()
             error = self._fire_child_started()
             _signals.guard(self._core, inherited, _process.MASTER_SIGNALS)

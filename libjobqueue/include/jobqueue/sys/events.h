@@ -22,7 +22,7 @@
  *     worker.scaled     -     processes (the new number of children), message
  *
  * delay, duration, retry, downtime and wait are in seconds; attempt and failures are counts. Fields
- * with unknown values are omitted.
+ * with unknown values are omitted. A job whose process died also has location and trace.
  */
 #ifndef JOBQUEUE_SYS_EVENTS_H
 #define JOBQUEUE_SYS_EVENTS_H

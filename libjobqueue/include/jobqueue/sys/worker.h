@@ -78,6 +78,13 @@ JOBQ_API void jobq_worker_veto(jobq_worker *worker);
  * Returns true for the first failure of an outage in the whole worker. @since 0.1 */
 JOBQ_API bool jobq_worker_back_off(jobq_worker *worker, const char *cause);
 
+/* Where a process is. The strings are NUL-terminated. */
+typedef struct {
+    char location[1024]; /* "file:line"; empty if there is no trace */
+    char function[256];  /* the innermost one */
+    char text[30000];    /* the stack, in the language's usual format and without values */
+} jobq_trace;
+
 /* A binding's callbacks for forks, interruptions and waits. Any of them may be NULL. */
 typedef struct {
     size_t size; /* sizeof(jobq_worker_hooks) */
@@ -97,6 +104,9 @@ typedef struct {
      * open whose client does not reconnect, write the client's name ("PDO pgsql") to `client`, a
      * buffer of `size` bytes. The options preload and check_connections decide the result. */
     void (*prepare_pool)(void *user_data, char *client, size_t size);
+    /* Fills a zeroed trace before a child is killed or crashes. It is called from a Unix signal
+     * handler, and must not allocate, block or run application code. */
+    void (*trace)(jobq_trace *out);
 } jobq_worker_hooks;
 /* Installs a copy of the callbacks. Returns 0 or JOBQ_EINVAL. */
 JOBQ_API int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks);
@@ -186,6 +196,9 @@ JOBQ_API void jobq_worker_abandon_connection(jobq_worker *worker);
  * own table of handlers, and call it again to undo that table's effect on the worker's handlers.
  * Do not call it before the first step, or while other jobs are running. @since 0.1 */
 JOBQ_API void jobq_worker_reset_signals(jobq_worker *worker);
+/* Calls the `trace` hook now. If this process then dies, or reports a fatal error, the running
+ * job's error has that trace. The result is valid until the next call. @since 0.1 */
+JOBQ_API const jobq_trace *jobq_worker_record_trace(jobq_worker *worker);
 /* Reports a fatal error that is about to end this process. `text` becomes the crash message of the
  * running job. An inline worker settles the job as crashed immediately. */
 JOBQ_API void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n);

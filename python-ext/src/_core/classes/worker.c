@@ -337,6 +337,7 @@ static PyMethodDef methods[] = {
     {"poll_interrupt", METHOD(core_worker_poll_interrupt), METH_VARARGS, NULL},
     {"call", METHOD(core_worker_call), METH_FASTCALL, NULL},
     {"set_cancel_callback", METHOD(core_worker_set_cancel_callback), METH_O, NULL},
+    {"set_trace_source", METHOD(core_worker_set_trace_source), METH_VARARGS, NULL},
     {"settle", METHOD(core_worker_settle), METH_VARARGS, NULL},
     {"begin_exit", METHOD(worker_begin_exit), METH_NOARGS, NULL},
     {"is_spawned", METHOD(worker_is_spawned), METH_NOARGS, NULL},

@@ -49,6 +49,10 @@ PyObject *core_worker_set_cancel_callback(core_worker *self, PyObject *callable)
 PyObject *core_worker_received_interrupt(core_worker *self, PyObject *unused);
 PyObject *core_worker_poll_interrupt(core_worker *self, PyObject *args);
 
+/* worker/trace.c */
+PyObject *core_worker_set_trace_source(core_worker *self, PyObject *args);
+void core_trace_write(jobq_trace *out); /* the library's `trace` hook */
+
 /* pools.c */
 PyObject *core_check_pool(PyObject *module, PyObject *args);
 PyObject *core_start_pools(PyObject *module, PyObject *list);

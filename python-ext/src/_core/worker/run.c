@@ -117,6 +117,7 @@ bool core_worker_install_hooks(core_worker *self)
         .after_fork_parent = after_fork_parent,
         .after_fork_child = after_fork_child,
         .interrupt = interrupt,
+        .trace = core_trace_write,
         .idle_enter = idle_enter,
         .idle_leave = idle_leave,
     };

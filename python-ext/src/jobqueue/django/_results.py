@@ -140,16 +140,29 @@ def result_of_info(task: Any, info: JobInfo, alias: str) -> Any:
 
 def _errors(info: JobInfo) -> list[Any]:
     """One TaskError per failed attempt. Only the last error's traceback is never shortened."""
-    failures = [e for e in info.history if e["outcome"] not in ("done", "released", "stopped")]
-    texts = [(e["class"], e.get("trace") or e["message"] or e["outcome"]) for e in failures]
-    if texts and info.last_error and info.last_error["trace"]:
-        texts[-1] = (info.last_error["class"], info.last_error["trace"])
+    message = info.last_error["message"] if info.last_error else ""
+    failures = [
+        e
+        for e in info.history
+        if e["outcome"] not in ("done", "released", "stopped")
+        or (info.reason == "cancelled" and e is info.history[-1] and e["message"] == message)
+    ]
+    if failures and info.last_error and info.last_error["trace"]:
+        failures[-1] = {**failures[-1], **info.last_error}
+    texts = [(e["class"], _traceback(e)) for e in failures]
     if not texts and info.state is State.DEAD:  # for example, cancelled
         texts = [(None, info.reason)]
     return [
         tasks.base.TaskError(exception_class_path=_class_path(cls), traceback=text)
         for cls, text in texts
     ]
+
+
+def _traceback(attempt: dict[str, Any]) -> str | None:
+    trace, message = attempt.get("trace"), attempt["message"] or attempt["outcome"]
+    if trace and not attempt["class"]:  # the process died, so the trace has only frames
+        return f"{trace}{_class_path(None)}: {message}\n"
+    return str(trace or message)
 
 
 def _class_path(name: str | None) -> str:

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Calls the binding's `trace` hook before a process dies. A child's hook writes directly to shared
+ * memory, so the frames that it has written survive even if the hook crashes.
+ */
+#include "worker/common/trace.h"
+
+#include <string.h>
+
+#include "worker/common/signals.h"
+
+static jobq_worker *traced_worker;
+
+jobq_trace *jobq__trace_of(const jobq_worker *worker)
+{
+    static jobq_trace inline_trace;
+
+    return worker->role == JOBQ_ROLE_CHILD ? &jobq__slot_at(&worker->shared, worker->slot)->trace
+                                           : &inline_trace;
+}
+
+const jobq_trace *jobq_worker_record_trace(jobq_worker *worker)
+{
+    if (worker->hooks.trace && !jobq__worker_is_forked(worker))
+        worker->hooks.trace(memset(jobq__trace_of(worker), 0, sizeof(jobq_trace)));
+    return jobq__trace_of(worker);
+}
+
+/* All signals are blocked here, so a fault in the hook ends the process. After a crash, the signal
+ * has its default action again, and takes it when this function returns. */
+static void record_and_die(int signal_number)
+{
+    const jobq__slot *slot = jobq__slot_at(&traced_worker->shared, traced_worker->slot);
+
+    jobq_worker_record_trace(traced_worker);
+    raise(atomic_load(&slot->kill_kind) == JOBQ__KILL_NONE ? signal_number : SIGKILL);
+}
+
+void jobq__trace_install(jobq_worker *worker)
+{
+    traced_worker = worker;
+    if (worker->hooks.trace)
+        jobq__signals_handle_fatal(record_and_die);
+}
+
+void jobq__trace_attach(const jobq_trace *trace, jobq__job_error *error)
+{
+    if (!trace->location[0])
+        return;
+    if (!error->where.p)
+        error->where =
+            jobq__slice(trace->location, strnlen(trace->location, sizeof(trace->location)));
+    error->trace = jobq__slice(trace->text, strnlen(trace->text, sizeof(trace->text)));
+}

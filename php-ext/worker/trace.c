@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Writes the stack trace of a process that is about to die, and gives it to an exception in another
+ * process. debug_backtrace() cannot be used, because it allocates: the memory may be exhausted, or
+ * a signal may have interrupted the allocator.
+ */
+#include "php_jobqueue.h"
+
+enum { FRAMES_MAX = 500 };
+
+static bool is_user_code(const zend_execute_data *frame)
+{
+    return frame && frame->func && ZEND_USER_CODE(frame->func->type) && frame->opline;
+}
+
+/* A frame that is about to be unwound points to an instruction without a line. */
+static uint32_t line_of(const zend_execute_data *frame)
+{
+    return frame->opline->lineno ? frame->opline->lineno : zend_get_executed_lineno();
+}
+
+/* Writes "Mailer->send". */
+static void format_function(const zend_execute_data *frame, char *out, size_t size)
+{
+    const zend_string *name = frame->func->common.function_name;
+    const zend_class_entry *scope = name ? frame->func->common.scope : NULL;
+    const char *separator = Z_TYPE(frame->This) == IS_OBJECT ? "->" : "::";
+    snprintf(out, size, "%s%s%s", scope ? ZSTR_VAL(scope->name) : "", scope ? separator : "",
+             name ? ZSTR_VAL(name) : "require");
+}
+
+void php_jobq_trace_write(jobq_trace *out)
+{
+    const zend_execute_data *frame = EG(current_execute_data);
+    char *at = out->text, *const end = at + sizeof(out->text), function[sizeof(out->function)];
+    int number = 0;
+    for (int i = 0; frame && i < FRAMES_MAX; i++, frame = frame->prev_execute_data) {
+        const zend_execute_data *caller = frame->prev_execute_data;
+        if (is_user_code(frame) && !out->location[0]) {
+            snprintf(out->location, sizeof(out->location), "%s:%u",
+                     ZSTR_VAL(frame->func->op_array.filename), line_of(frame));
+        }
+        /* Generators and fibers add frames that are not calls. */
+        if (!caller || !frame->func ||
+            (!frame->func->common.function_name && !is_user_code(frame))) {
+            continue;
+        }
+        format_function(frame, function, sizeof(function));
+        if (number == 0) {
+            strlcpy(out->function, function, sizeof(out->function));
+        }
+        at += is_user_code(caller)
+                  ? slprintf(at, (size_t)(end - at), "#%d %s(%u): %s()\n", number,
+                             ZSTR_VAL(caller->func->op_array.filename), line_of(caller), function)
+                  : slprintf(at, (size_t)(end - at), "#%d [internal function]: %s()\n", number,
+                             function);
+        number++;
+    }
+    slprintf(at, (size_t)(end - at), "#%d {main}", number);
+}
+
+void php_jobq_trace_on_error(int type, zend_string *file, uint32_t line, zend_string *message)
+{
+    (void)file, (void)line, (void)message;
+    if (JQG(attempt) && type & (E_ERROR | E_CORE_ERROR | E_COMPILE_ERROR)) {
+        jobq_worker_record_trace(JQG(attempt)->worker->worker);
+    }
+}
+
+/* Parses lines such as "#0 /app/mail.php(12): Mailer->send()", up to the first of another form. */
+static void parse_frames(const char *text, zval *out)
+{
+    char place[1024];
+    array_init(out);
+    for (; text && sscanf(text, " #%*u %1023[^\n]", place) == 1; text = strchr(text + 1, '\n')) {
+        char *separator = strstr(place, ": "), *line;
+        zval frame;
+        if (!separator || strlen(separator) < strlen(": f()")) {
+            break;
+        }
+        *separator = '\0';
+        array_init(&frame);
+        if ((line = strrchr(place, '('))) {
+            add_assoc_stringl(&frame, "file", place, (size_t)(line - place));
+            add_assoc_long(&frame, "line", ZEND_STRTOL(line + 1, NULL, 10));
+        }
+        add_assoc_stringl(&frame, "function", separator + 2, strlen(separator + 2) - strlen("()"));
+        add_next_index_zval(out, &frame);
+    }
+}
+
+void php_jobq_trace_apply(zend_object *exception, const char *location, const char *trace)
+{
+    zend_class_entry *base = zend_get_exception_base(exception);
+    const char *colon = location ? strrchr(location, ':') : NULL;
+    zval frames;
+    if (!trace || trace[0] != '#') {
+        return;
+    }
+    if (colon) {
+        zend_update_property_stringl(base, exception, ZEND_STRL("file"), location,
+                                     (size_t)(colon - location));
+        zend_update_property_long(base, exception, ZEND_STRL("line"),
+                                  ZEND_STRTOL(colon + 1, NULL, 10));
+    }
+    parse_frames(trace, &frames);
+    zend_update_property(base, exception, ZEND_STRL("trace"), &frames);
+    zval_ptr_dtor(&frames);
+}
