@@ -12,6 +12,7 @@
 #include "core/job/settlement.h"
 #include "orchestration/flows/start_check.h"
 #include "orchestration/steps/store.h"
+#include "util/rng.h"
 #include "worker/common/handlers.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/failure_hooks.h"
@@ -41,6 +42,7 @@ static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
         jobq__steps_correct_counters(scheduler->store, record, &delivery->counters);
     }
+    delivery->was_rescued = record->was_rescued;
     delivery->fence = record->fence;
     delivery->enqueued_at_ms = record->enqueued_at_ms;
     delivery->deadline_base_ms = record->deadline_base_ms;
@@ -128,6 +130,46 @@ static void block_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
 }
 
+/* Returns the crashes of a job whose last worker died, otherwise 0. */
+static int64_t crashes_if_rescued(const jobq__inflight *inflight)
+{
+    const jobq_counters *counters = &inflight->delivery->counters;
+
+    return counters->stalls > 0 || inflight->delivery->was_rescued ? counters->crashes : 0;
+}
+
+/* One job can kill a whole worker, which counts as a crash of all running jobs. After the second
+ * time they are kept apart, so that only that job has a third crash (rule C5). */
+static bool must_run_apart(const jobq__job_table *jobs, const jobq__inflight *inflight)
+{
+    const int64_t crashes = crashes_if_rescued(inflight);
+
+    for (size_t i = 0; crashes > 0 && i < jobs->capacity; i++) {
+        const jobq__inflight *other = &jobs->entries[i];
+
+        if (other != inflight &&
+            (other->phase == JOBQ__INFLIGHT_PREFETCHED ||
+             other->phase == JOBQ__INFLIGHT_ASSIGNED) &&
+            crashes_if_rescued(other) >= (crashes == 1 ? 2 : 1))
+            return true;
+    }
+    return false;
+}
+
+/* The store forgets that the job was rescued, so a stall records it. */
+static void postpone_rescued(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    enum { MAX_DELAY_MS = 2000 };
+
+    inflight->decided = true;
+    inflight->disposition =
+        (jobq__disposition){.op = JOBQ_OP_RETRY,
+                            .delay_ms = (int64_t)(jobq__rng_unit() * MAX_DELAY_MS),
+                            .counters = inflight->delivery->counters};
+    inflight->disposition.counters.stalls = 1;
+    jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
+}
+
 /* Ends the job if it must not be passed to a handler. */
 static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, int header_error)
 {
@@ -144,6 +186,8 @@ static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, i
         jobq__jobs_end(scheduler, inflight, missing_handler_outcome(scheduler, delivery));
     else if (delivery->is_hook_job && !scheduler->worker->runs_hooks)
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE);
+    else if (must_run_apart(scheduler->jobs, inflight))
+        postpone_rescued(scheduler, inflight);
     else if (jobq__coordination_must_block(scheduler, inflight->record))
         block_job(scheduler, inflight);
 }
