@@ -69,7 +69,7 @@ wait_until(function () use ($queue, $expired) {
         $queue->retry($expired, dryRun: true);
         return false;
     } catch (JobQueue\NotFound $e) {
-        return $e->ids === [$expired] && preg_match('/retention .* has expired|no dead job/', $e->getMessage());
+        return $e->ids === [$expired] && preg_match('/retention .* has expired|no job has/', $e->getMessage());
     }
 }, 'the end of its retention');
 // A cursor works on this connection and on another one.

@@ -686,7 +686,7 @@ def test_keep_dead(queue: Queue) -> None:
         return info is None or (info.kept_until or info.enqueued_at) < datetime.now(timezone.utc)
 
     wait_for(has_expired, "the end of its retention")
-    with pytest.raises(NotFound, match="retention .* has expired|no dead job") as caught:
+    with pytest.raises(NotFound, match="retention .* has expired|no job has") as caught:
         queue.retry(id)
     assert caught.value.ids == [id] and queue.stats("default").ready == 0
 

@@ -147,7 +147,7 @@ check_wait() {
 
 # cannot_retry ID: whether retry rejects the job because it has expired or has been purged.
 cannot_retry() {
-    jobqueue retry "$1" --dry-run 2>&1 >/dev/null | grep 'retention\|no dead job'
+    jobqueue retry "$1" --dry-run 2>&1 >/dev/null | grep 'retention\|no job has'
 }
 
 check_keep_dead() {
@@ -159,7 +159,7 @@ check_keep_dead() {
     wait_until cannot_retry "$QUEUE"
     run_jobqueue 1 retry "$QUEUE" --json
     assert_stdout_contains '"retried":0'
-    grep -q 'retention\|no dead job' stderr.txt
+    grep -q 'retention\|no job has' stderr.txt
 }
 
 # bats test_tags=sqlite
