@@ -133,7 +133,7 @@ void jobq__event_write(jobq__buf *out, const jobq__delivery *delivery, jobq_outc
     }
     if (job_error && !job_error->class_name.p && job_error->trace.p) {
         add_text(out, "location", job_error->where);
-        add_field(out, FIELD_TEXT, "trace", job_error->trace.p, 0);
+        add_field(out, "trace", job_error->trace.p, 0);
     }
 }
 
