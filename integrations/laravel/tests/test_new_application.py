@@ -142,7 +142,8 @@ def test_the_dashboard_follows_the_gates_with_cached_configuration_and_routes(ap
 
     if VERSION >= 12:
         app.artisan("queue:pause", "jobqueue:a/b")
-        site.request("admin", "/api/queues/a%2Fb/resume?job=Other", "POST", **token)
+        for action in ("pause?job=Other", "resume?job=Other"):
+            assert site.request("admin", f"/api/queues/a%2Fb/{action}", "POST", **token)[0] == 200
         assert app.php("echo (int) Queue::isPaused('jobqueue', 'a/b');") == "1"
         assert site.request("admin", "/api/queues/a%2Fb/resume", "POST", **token)[0] == 200
         assert app.php("echo (int) Queue::isPaused('jobqueue', 'a/b');") == "0"
