@@ -72,7 +72,7 @@ AC_DEFUN([JOBQ_DRIVER], [
     AC_SUBST([JOBQ_WITH_$3])
     AM_CONDITIONAL([WITH_$3], [test "$JOBQ_WITH_$3" = 1])
 ])
-JOBQ_DRIVER([redis], [redis], [REDIS], [hiredis >= 0.14 openssl >= 1.1.1], [libhiredis-dev libssl-dev])
+JOBQ_DRIVER([redis], [redis], [REDIS], [hiredis >= 0.14 openssl >= 1.1.1 zlib >= 1.2], [libhiredis-dev libssl-dev zlib1g-dev])
 JOBQ_DRIVER([pgsql], [postgresql], [PGSQL], [libpq >= 14], [libpq-dev])
 JOBQ_DRIVER([mysql], [mysql], [MYSQL], [libmariadb >= 3.1], [libmariadb-dev])
 AS_IF([test "x$with_redis" = xno], [JOBQ_LEFT_OUT="$JOBQ_LEFT_OUT|2"])

@@ -25,7 +25,10 @@ MODULE = Path("python-ext/src/_core")
 # driver -> (pkg-config modules of its client libraries, Debian packages that provide them)
 DRIVERS = {
     "sqlite": ("sqlite3 >= 3.35", "libsqlite3-dev"),
-    "redis": ("hiredis >= 0.14 openssl >= 1.1.1", "libhiredis-dev libssl-dev"),
+    "redis": (
+        "hiredis >= 0.14 openssl >= 1.1.1 zlib >= 1.2",
+        "libhiredis-dev libssl-dev zlib1g-dev",
+    ),
     "pgsql": ("libpq >= 14", "libpq-dev"),
     "mysql": ("libmariadb >= 3.1", "libmariadb-dev"),
 }

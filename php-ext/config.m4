@@ -12,7 +12,7 @@ PHP_ARG_WITH([libjobqueue],
 dnl Bundled core only; a linked library has the drivers it was built with.
 PHP_ARG_WITH([jobqueue-redis],
   [for the job queue's Redis driver],
-  [AS_HELP_STRING([--with-jobqueue-redis], [Job queue: the Redis driver (needs hiredis and OpenSSL); default: when found])],
+  [AS_HELP_STRING([--with-jobqueue-redis], [Job queue: the Redis driver (needs hiredis, OpenSSL and zlib); default: when found])],
   [auto], [no])
 PHP_ARG_WITH([jobqueue-pgsql],
   [for the job queue's PostgreSQL driver],
@@ -142,7 +142,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     fi
     jobqueue_omitted=
     JOBQUEUE_DRIVER([sqlite], [auto], [sqlite3 >= 3.35], [libsqlite3-dev])
-    JOBQUEUE_DRIVER([redis], [$PHP_JOBQUEUE_REDIS], [hiredis >= 0.14 openssl >= 1.1.1], [libhiredis-dev libssl-dev])
+    JOBQUEUE_DRIVER([redis], [$PHP_JOBQUEUE_REDIS], [hiredis >= 0.14 openssl >= 1.1.1 zlib >= 1.2], [libhiredis-dev libssl-dev zlib1g-dev])
     JOBQUEUE_DRIVER([pgsql], [$PHP_JOBQUEUE_PGSQL], [libpq >= 14], [libpq-dev])
     JOBQUEUE_DRIVER([mysql], [$PHP_JOBQUEUE_MYSQL], [libmariadb >= 3.1], [libmariadb-dev])
     dnl A build needs at least one store.

@@ -70,7 +70,7 @@ jobs:
           docker run --rm -v "$PWD:/src" -w /src debian:12 sh -euc '
             apt-get update
             apt-get install -y --no-install-recommends ca-certificates build-essential pkg-config python3-dev python3-venv \
-              libmsgpack-dev libsqlite3-dev libhiredis-dev libssl-dev libpq-dev libmariadb-dev libevent-dev
+              libmsgpack-dev libsqlite3-dev libhiredis-dev libssl-dev zlib1g-dev libpq-dev libmariadb-dev libevent-dev
             python3 -m venv /opt/venv
             /opt/venv/bin/pip install setuptools wheel auditwheel patchelf
             PATH=/opt/venv/bin:$PATH PYTHON=/opt/venv/bin/python tools/package-wheel wheels sdist/*.tar.gz
@@ -79,7 +79,7 @@ jobs:
         run: |
           docker run --rm -v "$PWD:/src" -w /src python:3.11-alpine sh -euc '
             apk add bash coreutils tar build-base linux-headers pkgconf \
-              msgpack-c-dev sqlite-dev hiredis-dev openssl-dev libpq-dev mariadb-connector-c-dev libevent-dev
+              msgpack-c-dev sqlite-dev hiredis-dev openssl-dev zlib-dev libpq-dev mariadb-connector-c-dev libevent-dev
             pip install setuptools wheel auditwheel patchelf
             PYTHON=python3 tools/package-wheel wheels sdist/*.tar.gz
           '

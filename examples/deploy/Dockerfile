@@ -7,7 +7,7 @@
 FROM debian:12-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
         build-essential autoconf automake libtool autoconf-archive pkg-config \
-        libmsgpack-dev libsqlite3-dev libssl-dev libhiredis-dev libpq-dev libmariadb-dev
+        libmsgpack-dev libsqlite3-dev libssl-dev zlib1g-dev libhiredis-dev libpq-dev libmariadb-dev
 COPY . /src
 WORKDIR /src
 RUN ./autogen.sh && ./configure --prefix=/usr && make && make install DESTDIR=/out

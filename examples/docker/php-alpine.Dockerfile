@@ -6,7 +6,7 @@
 
 FROM php:8.4-cli-alpine AS build
 RUN apk add --no-cache autoconf build-base linux-headers pkgconf \
-        msgpack-c-dev sqlite-dev hiredis-dev openssl-dev libpq-dev mariadb-connector-c-dev libevent-dev
+        msgpack-c-dev sqlite-dev hiredis-dev openssl-dev zlib-dev libpq-dev mariadb-connector-c-dev libevent-dev
 COPY jobqueue-*.tgz /tmp/
 # Laravel's workers need pcntl.
 RUN MAKEFLAGS="-j$(nproc)" pecl install /tmp/jobqueue-*.tgz </dev/null && \

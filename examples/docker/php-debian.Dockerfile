@@ -6,7 +6,7 @@
 
 FROM php:8.4-cli-trixie AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
-        libmsgpack-c-dev libsqlite3-dev libhiredis-dev libssl-dev libpq-dev libmariadb-dev libevent-dev
+        libmsgpack-c-dev libsqlite3-dev libhiredis-dev libssl-dev zlib1g-dev libpq-dev libmariadb-dev libevent-dev
 COPY jobqueue-*.tgz /tmp/
 # Laravel's workers need pcntl.
 RUN MAKEFLAGS="-j$(nproc)" pecl install /tmp/jobqueue-*.tgz </dev/null && \

@@ -7,7 +7,7 @@
 
 FROM python:3.13-alpine AS build
 RUN apk add --no-cache build-base linux-headers pkgconf \
-        msgpack-c-dev sqlite-dev hiredis-dev openssl-dev libpq-dev mariadb-connector-c-dev libevent-dev
+        msgpack-c-dev sqlite-dev hiredis-dev openssl-dev zlib-dev libpq-dev mariadb-connector-c-dev libevent-dev
 COPY libjobqueue-*.tar.gz /tmp/
 RUN python -m venv /opt/venv && \
     JOBQUEUE_WITH="redis pgsql mysql" /opt/venv/bin/pip install --no-cache-dir /tmp/libjobqueue-*.tar.gz

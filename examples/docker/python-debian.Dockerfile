@@ -7,7 +7,7 @@
 
 FROM python:3.13-slim-trixie AS build
 RUN apt-get update && apt-get install -y --no-install-recommends build-essential pkg-config \
-        libmsgpack-c-dev libsqlite3-dev libhiredis-dev libssl-dev libpq-dev libmariadb-dev libevent-dev
+        libmsgpack-c-dev libsqlite3-dev libhiredis-dev libssl-dev zlib1g-dev libpq-dev libmariadb-dev libevent-dev
 COPY libjobqueue-*.tar.gz /tmp/
 RUN python -m venv /opt/venv && \
     JOBQUEUE_WITH="redis pgsql mysql" /opt/venv/bin/pip install --no-cache-dir /tmp/libjobqueue-*.tar.gz

@@ -68,7 +68,7 @@ static const struct {
 } optional_drivers[] = {
     {"sqlite", "sqlite memory", "SQLite (Debian: libsqlite3-dev)", REASON(1)},
     {"redis", "redis rediss redis+unix redis-sentinel rediss-sentinel redis-cluster rediss-cluster",
-     "hiredis and OpenSSL (Debian: libhiredis-dev libssl-dev)", REASON(2)},
+     "hiredis, OpenSSL and zlib (Debian: libhiredis-dev libssl-dev zlib1g-dev)", REASON(2)},
     {"postgresql", "postgresql postgres", "libpq (Debian: libpq-dev)", REASON(4)},
     {"mysql", "mysql mariadb", "libmariadb (Debian: libmariadb-dev)", REASON(8)},
 };

@@ -67,7 +67,7 @@ configure_fails() {
 
 @test "a requested driver has no client library" {
     only_libraries msgpack=3.3 sqlite3=3.40
-    configure_fails 'libhiredis-dev libssl-dev' --with-jobqueue-redis
+    configure_fails 'libhiredis-dev libssl-dev zlib1g-dev' --with-jobqueue-redis
     configure_fails 'libpq-dev' --with-jobqueue-pgsql
     configure_fails 'libmariadb-dev' --with-jobqueue-mysql
 }

@@ -74,7 +74,7 @@ sysconfig.get_path = lambda name, *a, **k: "/nowhere" if name == "include" else 
 
 @test "a requested driver has no client library" {
     only_libraries msgpack=3.3 sqlite3=3.40
-    install_fails 'libhiredis-dev libssl-dev' JOBQUEUE_WITH=redis
+    install_fails 'libhiredis-dev libssl-dev zlib1g-dev' JOBQUEUE_WITH=redis
     install_fails 'libpq-dev' JOBQUEUE_WITH=pgsql
 }
 

@@ -42,7 +42,7 @@ configure_tree() {
 
 optional_libraries() {
     local module
-    for module in hiredis openssl libpq libmariadb cmocka; do
+    for module in hiredis openssl zlib libpq libmariadb cmocka; do
         echo "$module=$(pkg-config --modversion "$module" 2>/dev/null)"
     done | xargs
 }

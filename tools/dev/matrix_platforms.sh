@@ -11,7 +11,7 @@
 
 CROSS_TARGETS=(aarch64-macos x86_64-freebsd x86_64-linux-musl)
 ARM64_LIBRARIES=(libc6-dev libcmocka-dev libevent-dev libhiredis-dev libmariadb-dev libmsgpack-dev libpq-dev libsqlite3-dev
-    libssl-dev)
+    libssl-dev zlib1g-dev)
 # The integration programs that need nothing that the fallback lacks (libjobqueue/util/platform.h).
 WORKER_TESTS=(job_lifecycle async child_exit control events failure_hooks final_attempts inline kill output pool rescue
     results_and_fencing sd_notify signals sqlite_locks timeouts)
@@ -31,7 +31,7 @@ platform_prepare() {
         sh "$ROOT/libjobqueue/embed-sql.sh" embedded "${file#libjobqueue/}" || return
     done
     sh "$ROOT/libjobqueue/embed-lua.sh" embedded && sh "$ROOT/libjobqueue/embed-assets.sh" embedded &&
-        ln -sf /usr/include/{msgpack,msgpack.h,sqlite3.h,hiredis,postgresql,mariadb} include/ &&
+        ln -sf /usr/include/{msgpack,msgpack.h,sqlite3.h,hiredis,zlib.h,zconf.h,postgresql,mariadb} include/ &&
         ln -sf /usr/include/openssl/* /usr/include/*-linux-*/openssl/* include/openssl/
 }
 

@@ -5,7 +5,7 @@
 
 # Build dependencies, followed by test dependencies.
 MATRIX_PACKAGES='build-essential debhelper dh-php chrpath autoconf-archive automake libtool pkg-config libmsgpack-dev libsqlite3-dev
-    libhiredis-dev libssl-dev libpq-dev libmariadb-dev php-dev php-cli php-pear php-sqlite3 dh-python python3-dev python3-setuptools
+    libhiredis-dev libssl-dev zlib1g-dev libpq-dev libmariadb-dev php-dev php-cli php-pear php-sqlite3 dh-python python3-dev python3-setuptools
     libevent-dev procps ca-certificates
     python3-venv python3-wheel python3-pytest python3-pytest-asyncio python3-mypy python3-msgpack python3-psycopg python3-pymysql
     redis-server mariadb-client-core psmisc'

@@ -4,7 +4,7 @@
 
 declare -A PACKAGES=(
     [build]='build-essential autoconf automake libtool autoconf-archive pkg-config libmsgpack-dev
-        libsqlite3-dev libhiredis-dev libssl-dev libpq-dev libmariadb-dev libevent-dev php-cli php-dev php-parser procps
+        libsqlite3-dev libhiredis-dev libssl-dev zlib1g-dev libpq-dev libmariadb-dev libevent-dev php-cli php-dev php-parser procps
         python3 python3-dev python3-setuptools python3-wheel'
     [test]='bats curl libcmocka-dev locales sqlite3 psmisc php-sqlite3 php-pgsql php-mysql universal-ctags pmccabe
         python3-venv python3-pip python3-pytest python3-pytest-asyncio python3-mypy python3-msgpack python3-psycopg python3-pymysql

@@ -10,29 +10,29 @@
 
 /* ---- decoding a job -------------------------------------------------------------------------- */
 
-/* Each entry is prefixed with its 4-byte length. */
-static int read_history(jobq_slice packed, jobq_batch *out, jobq_record *record)
+static bool copy_details(const rds_details *details, jobq_batch *out, jobq_record *record)
 {
-    const unsigned char *p = packed.p;
-    size_t remaining = packed.n;
+    const size_t count = details->history_count;
 
-    if (remaining < 4)
-        return 0;
-    record->history = jobq_batch_alloc(out, JOBQ__HISTORY_MAX * sizeof(jobq_slice));
-    if (!record->history)
-        return jobq__error_nomem();
-    while (remaining >= 4 && record->history_count < JOBQ__HISTORY_MAX) {
-        size_t n = jobq__redis_read_le(p, 4);
+    if (count > 0 && !(record->history = jobq_batch_alloc(out, count * sizeof(jobq_slice))))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (!jobq__batch_copy_slice(out, &record->history[i], details->history[i]))
+            return false;
+    record->history_count = count;
+    return jobq__batch_copy_slice(out, &record->error, details->error);
+}
 
-        if (n > remaining - 4)
-            break;
-        record->history[record->history_count] = jobq_batch_copy(out, p + 4, n);
-        if (!record->history[record->history_count++].p)
-            return jobq__error_nomem();
-        p += 4 + n;
-        remaining -= 4 + n;
-    }
-    return 0;
+/* record->error is the stored field on entry. */
+static int read_details(jobq_slice history, jobq_batch *out, jobq_record *record)
+{
+    jobq__buf buffer = {0};
+    rds_details details;
+    const bool ok = jobq__redis_read_details(record->error, history, &buffer, &details) == 0 &&
+                    copy_details(&details, out, record);
+
+    jobq__buf_free(&buffer);
+    return ok ? 0 : jobq__error_nomem();
 }
 
 /* A one-byte prefix distinguishes an empty value from an absent one. */
@@ -90,7 +90,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
         record->died_at_ms = 0; /* the stored field has other meanings in other states */
     rc = rc ? rc : read_optional_string(result, out, &record->stored_result);
     rc = rc ? rc : read_optional_string(error, out, &record->error);
-    return rc ? rc : read_history(history, out, record);
+    return rc ? rc : read_details(history, out, record);
 }
 
 /* ---- find ------------------------------------------------------------------------------------ */

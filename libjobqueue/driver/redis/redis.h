@@ -327,6 +327,21 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item);
 uint64_t jobq__redis_read_le(const void *p, int n); /* little-endian integers of n bytes */
 void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n);
 
+/* ---- errors and history (details.c) ---------------------------------------------------------- */
+
+typedef struct {
+    jobq_slice error, history[JOBQ__HISTORY_MAX];
+    size_t history_count;
+} rds_details;
+/* Decodes a job's two fields of :detail. The result points into them and into `buffer`, which must
+ * be empty. Returns 0 or JOBQ_ENOMEM. */
+int jobq__redis_read_details(jobq_slice error_field, jobq_slice history_field, jobq__buf *buffer,
+                             rds_details *out);
+/* Adds the settlement's error and history entry, and builds in the store's arena the error field
+ * that replaces both fields. Returns 0 or JOBQ_ENOMEM. */
+int jobq__redis_compress_details(rds_store *store, rds_details *earlier,
+                                 const jobq_settlement *settlement, jobq_slice *field_out);
+
 /* ---- parts of operations that other files use ------------------------------------------------ */
 
 /* push.c: adds the RDS_ITEM_ARGS arguments of a push item (scripts/includes/push_item.lua). */

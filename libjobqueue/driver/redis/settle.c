@@ -26,10 +26,11 @@ typedef struct {
 struct rds_settle_batch {
     settle_group *groups;
     size_t group_count;
-    int *group_of;        /* group index of each settlement */
-    size_t *order;        /* settlements in the order they were sent */
-    size_t *starts;       /* offset of each script's settlements in `order` */
-    size_t scripts, sent; /* numbers of pipelined scripts and settlements */
+    jobq_settlement *compressed; /* copies of the settlements, or NULL if none has an error */
+    int *group_of;               /* group index of each settlement */
+    size_t *order;               /* settlements in the order they were sent */
+    size_t *starts;              /* offset of each script's settlements in `order` */
+    size_t scripts, sent;        /* numbers of pipelined scripts and settlements */
 };
 
 static bool entry_precedes(rds_entry_id a, rds_entry_id b)
@@ -205,7 +206,7 @@ static void add_group(rds_store *store, const jobq_exchange *x, rds_settle_batch
     jobq__redis_add_int(&store->conn, (int64_t)stream->read_count);
     for (size_t i = 0; i < x->settle_count; i++)
         if (batch->group_of[i] == (int)group) {
-            add_settlement(store, &x->settle[i]);
+            add_settlement(store, batch->compressed ? &batch->compressed[i] : &x->settle[i]);
             batch->order[batch->sent++] = i;
         }
 }
@@ -277,11 +278,75 @@ int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x)
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
+static bool extends_details(const jobq_settlement *settlement)
+{
+    return settlement->error.p &&
+           jobq__redis_token_parts(settlement->token).flags & RDS_HAS_METADATA;
+}
+
+/* Pipelines one read for the settlements from `first` that are in the same queue. Returns their
+ * end. includes/detail.lua defines the fields. */
+static size_t add_details_read(rds_store *store, const jobq_exchange *x, size_t first)
+{
+    const jobq_slice queue = x->settle[first].queue;
+    size_t end = first, count = 0;
+
+    while (end < x->settle_count && jobq__slice_equal(x->settle[end].queue, queue))
+        count += extends_details(&x->settle[end++]);
+    jobq__redis_begin_command(&store->conn, "HMGET", 1 + 2 * count);
+    jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, queue, ":detail"));
+    for (size_t i = first; i < end; i++)
+        for (const char *prefix = "eh"; *prefix && extends_details(&x->settle[i]); prefix++) {
+            jobq__buf_addc(jobq__redis_scratch(store), *prefix);
+            jobq__buf_add(&store->scratch, x->settle[i].id.p, x->settle[i].id.n);
+            jobq__redis_add_buf(&store->conn, &store->scratch);
+        }
+    return end;
+}
+
+/* Moves each job's history into its new error (details.c). The history cannot change between this
+ * read and the settlement without ending the lease, in which case the settlement is rejected. */
+static int compress_errors(rds_store *store, const jobq_exchange *x, rds_settle_batch *batch)
+{
+    jobq__buf buffer = {0};
+    rds_reply **replies = NULL;
+    rds_iter iter = {0};
+    int rc;
+
+    for (size_t i = 0; i < x->settle_count;)
+        i = extends_details(&x->settle[i]) ? add_details_read(store, x, i) : i + 1;
+    batch->compressed =
+        jobq__arena_copy(&store->arena, x->settle, x->settle_count * sizeof(*x->settle));
+    if (!batch->compressed)
+        return jobq__error_nomem();
+    rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
+    for (size_t i = 0; i < x->settle_count && rc == 0; i++) {
+        rds_details earlier = {0};
+
+        if (extends_details(&x->settle[i])) {
+            jobq_slice error;
+
+            if (!jobq__redis_has_next(&iter) && *replies)
+                iter = (rds_iter){*replies++, 0};
+            error = jobq__redis_next_string(&iter);
+            rc = jobq__redis_read_details(error, jobq__redis_next_string(&iter), &buffer, &earlier);
+        }
+        if (rc == 0 && x->settle[i].error.p) {
+            rc = jobq__redis_compress_details(store, &earlier, &x->settle[i],
+                                              &batch->compressed[i].error);
+            batch->compressed[i].history = (jobq_slice){0};
+        }
+    }
+    jobq__buf_free(&buffer);
+    return rc;
+}
+
 int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settle_batch **batch_out,
                              size_t *scripts_out)
 {
     size_t n = x->settle_count;
     rds_settle_batch *batch = jobq__arena_alloc(&store->arena, sizeof(*batch));
+    int rc;
 
     if (!batch)
         return jobq__error_nomem();
@@ -291,8 +356,12 @@ int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settle_batc
     batch->starts = RDS_NEW_ARRAY(store, size_t, n);
     if (!batch->groups || !batch->group_of || !batch->order || !batch->starts)
         return jobq__error_nomem();
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
         assign_group(batch, &x->settle[i], i);
+        if (x->settle[i].error.p && !batch->compressed &&
+            (rc = compress_errors(store, x, batch)) < 0)
+            return rc;
+    }
     for (size_t i = 0; i < batch->group_count; i++)
         add_script(store, x, batch, i);
     *batch_out = batch;

@@ -37,10 +37,10 @@ static const struct {
     const char *name, *dsn, *packages;
 } optional_drivers[] = {
     {"sqlite", "sqlite:q.db", "(Debian: libsqlite3-dev)"},
-    {"redis", "redis://u:hunter2@h/0", "(Debian: libhiredis-dev libssl-dev)"},
-    {"redis", "rediss://u:hunter2@h/0", "(Debian: libhiredis-dev libssl-dev)"},
-    {"redis", "redis+unix:///run/x.sock", "(Debian: libhiredis-dev libssl-dev)"},
-    {"redis", "redis-sentinel://h:1,h:2/main/0", "(Debian: libhiredis-dev libssl-dev)"},
+    {"redis", "redis://u:hunter2@h/0", "(Debian: libhiredis-dev libssl-dev zlib1g-dev)"},
+    {"redis", "rediss://u:hunter2@h/0", "(Debian: libhiredis-dev libssl-dev zlib1g-dev)"},
+    {"redis", "redis+unix:///run/x.sock", "(Debian: libhiredis-dev libssl-dev zlib1g-dev)"},
+    {"redis", "redis-sentinel://h:1,h:2/main/0", "(Debian: libhiredis-dev libssl-dev zlib1g-dev)"},
     {"postgresql", "postgresql://u:hunter2@h/db", "(Debian: libpq-dev)"},
     {"postgresql", "postgres://u:hunter2@h/db", "(Debian: libpq-dev)"},
     {"mysql", "mysql://u:hunter2@h/db", "(Debian: libmariadb-dev)"},

@@ -197,7 +197,7 @@ end
 local now, has_requeued = reply[1], false
 local has_rescued_jobs = has_extras and call('EXISTS', queue .. ':rescued') == 1
 local records, unreserved, completed_ids, completed_details = new_record_batch(), {}, {}, {}
-local details, history_fields, history_entries = {}, {}, {}
+local details, history_fields, history_entries, merged_fields = {}, {}, {}, {}
 
 skip_journal_wakeup(queue) -- the caller runs the coordinator's next round itself
 
@@ -235,6 +235,7 @@ local function read_changes(id, data)
         group = struct.unpack(CHANGES, data)
     if has_error == 1 then
         append_pair(details, ERROR_PREFIX .. id, err)
+        merged_fields[#merged_fields + 1] = HISTORY_PREFIX .. id -- `err` includes the history
     end
     if has_history == 1 then
         local count = #history_fields + 1
@@ -379,6 +380,7 @@ if #history_fields > 0 then
     end
 end
 call_in_chunks('HSET', queue .. ':detail', details)
+call_in_chunks('HDEL', queue .. ':detail', merged_fields)
 store_records(queue, records)
 if #unreserved > 0 then
     make_ready_or_block(queue, unreserved)

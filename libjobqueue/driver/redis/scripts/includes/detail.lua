@@ -2,8 +2,8 @@
 --
 -- Data that only some jobs have, in two hashes per queue:
 --
---   :detail    'e' .. job id    the last error
---              'h' .. job id    the history
+--   :detail    'e' .. job id    the last error and the history up to it, compressed (details.c)
+--              'h' .. job id    the later history
 --              'r' .. job id    the result
 --   :delivery  location         the cancel request of a reserved job
 --              'p' .. location  the progress of a reserved job

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Compresses a job's last error together with its history. Redis holds them in memory, and the
+ * attempts of a failing job mostly repeat each other's message, stack trace and log.
+ *
+ * The error field of :detail has the uncompressed size (4 bytes) and a zlib stream of the error and
+ * the history up to that error. Scripts cannot compress, so they append later entries to the history
+ * field. In both fields, each item is preceded by its length (4 bytes).
+ */
+#include <string.h>
+#include <zlib.h>
+
+#include "driver/redis/redis.h"
+#include "util/error.h"
+
+enum { LENGTH_SIZE = 4, UNCOMPRESSED_MAX = 16 << 20 };
+
+static bool take_item(jobq_slice *items, jobq_slice *item_out)
+{
+    const char *p = items->p;
+    const size_t n = items->n >= LENGTH_SIZE ? jobq__redis_read_le(p, LENGTH_SIZE) : 0;
+
+    if (items->n < LENGTH_SIZE || n > items->n - LENGTH_SIZE)
+        return false;
+    *item_out = jobq__slice(p + LENGTH_SIZE, n);
+    *items = jobq__slice(p + LENGTH_SIZE + n, items->n - LENGTH_SIZE - n);
+    return true;
+}
+
+static void add_item(jobq__buf *out, jobq_slice item)
+{
+    jobq__redis_write_le(out, item.n, LENGTH_SIZE);
+    jobq__buf_add(out, item.p, item.n);
+}
+
+static void append_entry(rds_details *details, jobq_slice entry)
+{
+    if (details->history_count == JOBQ__HISTORY_MAX)
+        memmove(details->history, details->history + 1, --details->history_count * sizeof(entry));
+    details->history[details->history_count++] = entry;
+}
+
+int jobq__redis_read_details(jobq_slice error_field, jobq_slice history_field, jobq__buf *buffer,
+                             rds_details *out)
+{
+    const Bytef *p = error_field.p;
+    uLongf size = error_field.n > LENGTH_SIZE ? jobq__redis_read_le(p, LENGTH_SIZE) : 0;
+    jobq_slice items, entry;
+    int rc = Z_DATA_ERROR;
+
+    if (size > 0 && size <= UNCOMPRESSED_MAX)
+        rc = jobq__buf_reserve(buffer, size)
+                 ? uncompress((Bytef *)buffer->p, &size, p + LENGTH_SIZE,
+                              error_field.n - LENGTH_SIZE)
+                 : Z_MEM_ERROR;
+    items = jobq__slice(buffer->p, rc == Z_OK ? size : 0);
+    /* A corrupt field is passed on, so that the job's error is reported as undecodable. */
+    *out = (rds_details){.error = error_field};
+    take_item(&items, &out->error);
+    while (take_item(&items, &entry) || take_item(&history_field, &entry))
+        append_entry(out, entry);
+    return rc == Z_MEM_ERROR ? jobq__error_nomem() : 0;
+}
+
+int jobq__redis_compress_details(rds_store *store, rds_details *earlier,
+                                 const jobq_settlement *settlement, jobq_slice *field_out)
+{
+    jobq__buf *items = jobq__redis_scratch(store), field = {0};
+    jobq_slice copy = {0};
+    uLongf size;
+
+    if (settlement->history.p)
+        append_entry(earlier, settlement->history);
+    add_item(items, settlement->error);
+    for (size_t i = 0; i < earlier->history_count; i++)
+        add_item(items, earlier->history[i]);
+    size = compressBound(items->n);
+    jobq__redis_write_le(&field, items->n, LENGTH_SIZE);
+    if (!items->failed && jobq__buf_reserve(&field, size) &&
+        compress((Bytef *)field.p + LENGTH_SIZE, &size, (Bytef *)items->p, items->n) == Z_OK)
+        copy = jobq__arena_slice(&store->arena, field.p, LENGTH_SIZE + size);
+    jobq__buf_free(&field);
+    *field_out = copy;
+    return copy.p ? 0 : jobq__error_nomem();
+}
