@@ -35,7 +35,34 @@ static void append_frame(smart_str *out, zend_long frame_number, HashTable *fram
     smart_str_appends(out, "()\n");
 }
 
-static void append_trace(smart_str *out, zend_object *exception)
+/* The Laravel and Symfony adapters call a handler through Job::untilSuspended(). The 40 frames
+ * below that are the same for every job, and would be most of a dead job's size. */
+static bool is_handler_call(HashTable *frame)
+{
+    zval *function = zend_hash_find(frame, ZSTR_KNOWN(ZEND_STR_FUNCTION));
+    return function && Z_TYPE_P(function) == IS_STRING &&
+           zend_string_equals_literal(Z_STR_P(function), "untilSuspended");
+}
+
+/* Whether the trace of `outer` has the same call, `depth` frames from its end. */
+static bool is_shared(HashTable *frame, zend_long depth, zend_object *outer)
+{
+    zval rv, *trace = php_jobq_exception_property(outer, ZEND_STR_TRACE, &rv);
+    zval *other =
+        Z_TYPE_P(trace) == IS_ARRAY
+            ? zend_hash_index_find(Z_ARR_P(trace), zend_array_count(Z_ARR_P(trace)) - depth)
+            : NULL;
+    bool is_same = other && Z_TYPE_P(other) == IS_ARRAY;
+    for (int i = 0; i < 2 && is_same; i++) {
+        zend_string *key = ZSTR_KNOWN(i ? ZEND_STR_FILE : ZEND_STR_LINE);
+        zval *a = zend_hash_find(frame, key), *b = zend_hash_find(Z_ARR_P(other), key);
+        is_same = a && b && zend_is_identical(a, b);
+    }
+    return is_same;
+}
+
+/* The trace of a previous exception ends where it joins that of `outer`, which may be NULL. */
+static void append_trace(smart_str *out, zend_object *exception, zend_object *outer)
 {
     zval rv, *frame;
     zend_long frame_number = 0;
@@ -43,7 +70,12 @@ static void append_trace(smart_str *out, zend_object *exception)
     if (Z_TYPE_P(trace) == IS_ARRAY) {
         ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(trace), frame) {
             if (Z_TYPE_P(frame) == IS_ARRAY && smart_str_get_len(out) < TRACE_MAX) {
+                const zend_long depth = zend_array_count(Z_ARR_P(trace)) - frame_number;
                 append_frame(out, frame_number++, Z_ARRVAL_P(frame));
+                if (is_handler_call(Z_ARRVAL_P(frame)) ||
+                    (outer && is_shared(Z_ARRVAL_P(frame), depth, outer))) {
+                    break;
+                }
             }
         }
         ZEND_HASH_FOREACH_END();
@@ -65,6 +97,7 @@ static void append_location(smart_str *out, zend_object *exception)
 
 static void append_chain(smart_str *out, zend_object *exception)
 {
+    zend_object *outer = exception;
     zval rv;
     for (int i = 0; i < CHAIN_MAX && (exception = php_jobq_exception_previous(exception)) &&
                     smart_str_get_len(out) < TRACE_MAX;
@@ -79,7 +112,7 @@ static void append_chain(smart_str *out, zend_object *exception)
         smart_str_appends(out, " in ");
         append_location(out, exception);
         smart_str_appendc(out, '\n');
-        append_trace(out, exception);
+        append_trace(out, exception, outer);
     }
 }
 
@@ -101,7 +134,7 @@ php_jobq_error_text php_jobq_error_text_of(zend_object *exception)
                                      read_string(exception, "recordedTrace")};
     }
     append_location(&location, exception);
-    append_trace(&trace, exception);
+    append_trace(&trace, exception, NULL);
     append_chain(&trace, exception);
     const char *name = ZSTR_VAL(exception->ce->name); /* an anonymous class's path follows a NUL */
     return (php_jobq_error_text){zend_string_init(name, strlen(name), false), message,
