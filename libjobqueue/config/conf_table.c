@@ -116,6 +116,8 @@ const jobq__option jobq__options[] = {
     {"keep_dead", JOBQ__TYPE_SECONDS, C | W | H, ADVANCED, FIELD(keep_dead_ms),
      RANGE_0(0, 315619200, "forever"), "0", NULL, NULL,
      "how long dead jobs are retained and can be retried"},
+    {"job_log", JOBQ__TYPE_BOOL, C | W, ADVANCED, FIELD(job_log), FORMAT("true or false"), "true",
+     NULL, NULL, "store the last lines that each attempt has logged"},
     {"maps", JOBQ__TYPE_ENUM, H, COMMON, FIELD(maps), FORMAT("array or object"), "array",
      map_keywords, NULL, "PHP: decode payload maps as arrays or as objects"},
     {"async_concurrency", JOBQ__TYPE_INT, H, COMMON, FIELD(async_concurrency), RANGE(1, 1000), "1",

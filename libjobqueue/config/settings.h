@@ -64,7 +64,7 @@ typedef struct {
     /* worker, handler, push */
     int64_t tries, timeout_ms, max_crashes, max_releases, keep_done_ms, keep_dead_ms;
     int64_t record_starts_from;
-    bool fail_on_timeout;
+    bool fail_on_timeout, job_log;
     jobq__backoff backoff;
     double jitter;
     jobq__names dont_retry, retry_on;

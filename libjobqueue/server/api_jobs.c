@@ -234,6 +234,14 @@ static int write_flow(jobq__request *request, const jobq_info *job)
     return 0;
 }
 
+static void write_field_without_log(void *json, const jobq_field *field)
+{
+    if (field->name && strcmp(field->name, "log") == 0)
+        jobq__json_null(json, "log");
+    else
+        jobq__json_field(json, field);
+}
+
 static int get_job(jobq__request *request)
 {
     const bool is_hidden = request->server->options.hide_payloads;
@@ -245,7 +253,8 @@ static int get_job(jobq__request *request)
 
     if (rc < 0)
         return rc;
-    jobq_info_fields(job, JOBQ__JSON_FIELDS(json));
+    jobq_info_fields(
+        job, &(jobq_field_visitor){is_hidden ? write_field_without_log : jobq__json_field, json});
     write_display_name(json, job);
     write_completion(json, job);
     jobq__json_int(json, "suspensions", jobq_info_number(job, JOBQ_INFO_SUSPENSIONS));

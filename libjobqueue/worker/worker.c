@@ -288,6 +288,8 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
         worker->run_conf->s.keep_done_ms = connection->s.keep_done_ms;
     if (!jobq__conf_is_set(worker->run_conf, keep_dead_ms))
         worker->run_conf->s.keep_dead_ms = connection->s.keep_dead_ms;
+    if (!jobq__conf_is_set(worker->run_conf, job_log))
+        worker->run_conf->s.job_log = connection->s.job_log;
     return 0;
 }
 

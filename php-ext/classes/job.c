@@ -339,6 +339,15 @@ ZEND_METHOD(JobQueue_Job, onInterrupt)
     }
 }
 
+ZEND_METHOD(JobQueue_Job, log)
+{
+    zend_string *message;
+    if (zend_parse_parameters(ZEND_NUM_ARGS(), "S", &message) == SUCCESS) {
+        jobq_job_log(php_jobq_job_from(Z_OBJ_P(ZEND_THIS))->job, ZSTR_VAL(message),
+                     ZSTR_LEN(message));
+    }
+}
+
 ZEND_METHOD(JobQueue_Job, extend)
 {
     ZEND_PARSE_PARAMETERS_NONE();

@@ -548,6 +548,12 @@ final class Job
     public function progress(int|float $percent, ?string $note = null): void {}
 
     /**
+     * Adds a message of up to 1024 bytes to the job's log, whose last 4096 bytes are stored with the attempt. It never
+     * blocks or throws, and does nothing after the attempt has ended.
+     */
+    public function log(string $message): void {}
+
+    /**
      * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
      * $function. See doc/guides/steps.md.
      *
@@ -811,8 +817,9 @@ final class JobInfo
      * Up to 10 attempts, oldest first. "shared" marks a crash of a process that was also running other jobs.
      * "trace" is the shortened stack trace of an attempt that was retried automatically.
      * "cpuTime" is in seconds, and "peakMemory" is the resident size of the process in bytes.
+     * "log" has the last lines from Job::log(), and "logDropped" counts the earlier ones.
      *
-     * @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, cpuTime: ?float, peakMemory: ?int, trace?: string, shared?: true}>
+     * @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, cpuTime: ?float, peakMemory: ?int, log: ?string, logDropped: int, trace?: string, shared?: true}>
      */
     public readonly array $history;
     /**
@@ -821,6 +828,8 @@ final class JobInfo
      * @var array{percent: float, note: ?string}|null
      */
     public readonly ?array $progress;
+    /** The last lines of a run that is in progress, was suspended or was lost with its worker. */
+    public readonly ?string $log;
     /** The handler's return value, if the job is done and was retained. */
     public readonly mixed $result;
     /** The reason why the job's result could not be stored or decoded. */
@@ -1842,6 +1851,7 @@ final class Worker
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
      * @param \DateInterval|int|float|null $keepDone how long completed jobs are retained (default 0)
      * @param \DateInterval|int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
+     * @param ?bool $jobLog store the last lines that each attempt has logged (default true)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
      * @param \DateInterval|int|float|null $scaleDownAfter idle time after which autoscaling removes a child process (default 30)
      * @param array|string|null $weights take jobs from the queues in this ratio instead of in strict order
@@ -1873,7 +1883,7 @@ final class Worker
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \ValueError an option is unknown, is not a worker option, or is out of range
      */
-    public function __construct(Queue $queue, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
+    public function __construct(Queue $queue, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, ?bool $jobLog = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
 
     /**
      * Registers the handler for a job name and version.
@@ -2008,6 +2018,7 @@ final class Worker
      * @param ?bool $failOnTimeout mark a job dead after a timeout instead of retrying it (default false)
      * @param \DateInterval|int|float|null $keepDone how long completed jobs are retained (default 0)
      * @param \DateInterval|int|float|null $keepDead how long dead jobs are retained and can be retried (default 0)
+     * @param ?bool $jobLog store the last lines that each attempt has logged (default true)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
      * @param \DateInterval|int|float|null $scaleDownAfter idle time after which autoscaling removes a child process (default 30)
      * @param array|string|null $weights take jobs from the queues in this ratio instead of in strict order
@@ -2039,7 +2050,7 @@ final class Worker
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \LogicException a worker is already running in this process, or the caller is inside a Fiber
      */
-    public function run(array|string $queues = [], ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
+    public function run(array|string $queues = [], ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, ?bool $jobLog = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
 
     /**
      * Runs at most one job in this process, without output, and returns whether there was one.

@@ -47,6 +47,17 @@ def test_hidden_payloads_are_not_sent() -> None:
     assert call(Dashboard(queue, hide_payloads=True), "GET", target)[1]["payload"] is None
 
 
+def test_logs_are_hidden_with_the_payloads() -> None:
+    queue = Queue("memory:")
+    target = "/api/jobs/" + queue.push("a")
+    job = queue.reserve()
+    assert job
+    job.log("private")
+    job.fail("no")
+    assert call(Dashboard(queue), "GET", target)[1]["history"][0]["log"] == "private"
+    assert "private" not in str(call(Dashboard(queue, hide_payloads=True), "GET", target))
+
+
 def test_threads_share_a_dashboard(queue: Queue) -> None:
     queue.push("a")
     dashboard = Dashboard(queue)

@@ -242,6 +242,27 @@ static void test_cancelled_is_not_ready(void **state)
     assert_int_equal(count_jobs("q").ready, 0);
 }
 
+static void test_errors_and_history_are_compressed_together(void **state)
+{
+    char text[2000];
+
+    (void)state;
+    push_job("a", "q");
+    for (int i = 0; i < 14; i++) {
+        jobq_settlement s = next_settlement("q", i < 3 ? JOBQ_OP_REQUEUE : JOBQ_OP_RETRY);
+
+        memset(text, 'a' + i, sizeof(text));
+        s.history = jobq__slice(text, sizeof(text));
+        s.error = i % 3 == 0 ? s.history : (jobq_slice){0};
+        assert_int_equal(settle_with("w", &s), 0);
+        assert_int_equal(find_job("a")->history_count, i < 10 ? i + 1 : 10);
+    }
+    for (int i = 0; i < 10; i++)
+        assert_int_equal(*(const char *)find_job("a")->history[i].p, 'e' + i);
+    assert_int_equal(*(const char *)find_job("a")->error.p, 'm');
+    assert_in_range(atoi(redis_cli("hstrlen '{%s:q}:detail' ea", prefix)), 1, 500);
+}
+
 /* Clearing a queue also removes its index entries, unique keys, details and due times. */
 static void test_clear_leaves_no_keys(void **state)
 {
@@ -1824,6 +1845,7 @@ int main(void)
         cmocka_unit_test(test_outbox_is_delivered_at_maxmemory),
         cmocka_unit_test(test_cancelled_is_not_ready),
         cmocka_unit_test(test_clear_leaves_no_keys),
+        cmocka_unit_test(test_errors_and_history_are_compressed_together),
         cmocka_unit_test(test_scripts_are_loaded_again),
         cmocka_unit_test(test_reconnects_after_idle_disconnect),
         cmocka_unit_test(test_configuration_errors_are_fatal),

@@ -52,6 +52,12 @@ return [
     // How long every completed job is kept. The dashboard lists recent jobs without this.
     'keep_done' => 0,
 
+    // How long a failed job is kept, such as 7 * 86400. 0 keeps it until you retry or delete it.
+    'keep_dead' => 0,
+
+    // Whether the last lines that a job logs are stored with each attempt.
+    'job_log' => true,
+
     // A wait of this length raises JobQueue\Laravel\Events\LongWaitDetected. 0 turns the event off.
     'long_wait' => 60,
 

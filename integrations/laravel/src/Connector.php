@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Queue\Connectors\ConnectorInterface;
+use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
 use JobQueue\OpenTelemetry\TracedQueue;
 use OpenTelemetry\API\Globals;
@@ -36,10 +37,7 @@ final class Connector implements ConnectorInterface
         }
         $dsn = $this->store->dsn($config);
         $database = $this->store->databaseOf($config);
-        $native = new \JobQueue\Queue(
-            $dsn,
-            $this->nativeOptions($dsn, $config['options'] ?? [], $config['queue'] ?? null),
-        );
+        $native = new \JobQueue\Queue($dsn, $this->nativeOptions($dsn, $config));
 
         return new Queue(
             $native,
@@ -54,9 +52,11 @@ final class Connector implements ConnectorInterface
      * Unless the DSN or the options say otherwise, the driver behaves like Laravel's own. They limit neither crashes
      * nor payload size, and wait for SQLite's write lock as long as PDO does.
      */
-    private function nativeOptions(#[\SensitiveParameter] string $dsn, array $options, mixed $queue): array
+    private function nativeOptions(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): array
     {
+        [$options, $queue] = [$config['options'] ?? [], $config['queue'] ?? null];
         $defaults = ['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES];
+        $defaults += Arr::whereNotNull(Arr::only($config, ['keep_dead', 'job_log']));
         if (str_starts_with($dsn, 'sqlite:')) {
             $defaults['read_timeout'] = 60;
         }

@@ -265,6 +265,7 @@ final class Job extends Base implements JobContract
 
     public function fire()
     {
+        $this->container->make(JobLog::class)->begin($this);
         $this->driver->tracing
             ? WorkerTracing::run($this->native, $this->attempts(), $this->fireGuarded(...))
             : $this->fireGuarded();

@@ -35,6 +35,7 @@ final class ServiceProvider extends Base
     public function register(): void
     {
         $this->app->singleton(Store::class);
+        $this->app->singleton(JobLog::class);
         $this->app->singleton(SharedDatabase::class);
         $this->app->booting(function (): void {
             $this->app->make(SharedDatabase::class)->listen();

@@ -34,6 +34,8 @@ final class Settings
         'options' => 'an array',
         'limits' => 'an array',
         'keep_done' => 'a number',
+        'keep_dead' => 'a number',
+        'job_log' => 'a boolean',
         'long_wait' => 'a number',
     ];
     private const APPLICATION_KEYS = [

@@ -273,3 +273,39 @@ def test_a_command_does_not_hold_all_payloads_in_memory(view, command):
     )
     view.on_boot("ini_set('memory_limit', memory_get_usage(true) + (32 << 20));")
     view.artisan(*f"queue:{command}".split())
+
+
+def fail_logging_job(app, settings=None):
+    use_view(app).configure(settings or {})
+    app.php("dispatch(new Fixtures\\LoggingJob());")
+    app.work()
+    return json.loads(app.php(f"echo json_encode({STORE}->dead(Queue::getQueue())[0]);"))
+
+
+@pytest.mark.parametrize("worker", [DRIVER, POOL])
+def test_each_attempt_has_what_the_log_channel_wrote(make_app, worker):
+    """Rule N11."""
+    channel = "logging.channels.single"
+    with make_app(worker) as app:
+        job = fail_logging_job(
+            app, {f"{channel}.level": "info", f"{channel}.tap": ["Fixtures\\LoggingJob"]}
+        )
+        written = [line.rstrip() for line in app.log().splitlines() if "INFO: a ***" in line]
+        assert [attempt["log"] for attempt in job["history"]] == written
+
+
+def test_the_stack_trace_leaves_out_the_worker(pool):
+    """Rule F5."""
+    trace = fail_logging_job(pool)["lastError"]["trace"]
+    assert trace.count("LoggingJob->handle()") == 1 and "PDO->prepare()" in trace
+    assert "Worker" not in trace
+
+
+@pytest.mark.parametrize("worker", [DRIVER, POOL])
+def test_the_connection_limits_what_is_kept(make_app, worker):
+    connection = "queue.connections.tested"
+    with make_app(worker) as app:
+        job = fail_logging_job(
+            app, {f"{connection}.keep_dead": 3600, f"{connection}.job_log": False}
+        )
+        assert job["keptUntil"] and job["history"][0]["log"] is None

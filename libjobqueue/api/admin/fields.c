@@ -135,7 +135,7 @@ static void emit_last_error(const jobq_field_visitor *v, const jobq_info *info)
 static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
 {
     const char *worker, *outcome, *class_name, *message;
-    int64_t started, ended;
+    int64_t started, ended, dropped;
 
     jobq__emit_marker(v, "history", JOBQ_FIELD_LIST);
     for (size_t i = 0;
@@ -156,6 +156,8 @@ static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
         JOBQ__EMIT(v, .name = "peak_memory",
                    .type = usage.peak_kb ? JOBQ_FIELD_INT : JOBQ_FIELD_NULL,
                    .integer = usage.peak_kb * 1024);
+        jobq__emit_string(v, "log", jobq_info_attempt_log(info, i, &dropped));
+        jobq__emit_int(v, "log_dropped", dropped);
         if (trace)
             jobq__emit_string(v, "trace", trace);
         if (jobq_info_attempt_shared(info, i))
@@ -211,6 +213,7 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     emit_info_string(v, "reason", info, JOBQ_INFO_REASON, NULL);
     jobq__emit_string(v, "cancel", jobq__info_cancel_name(info));
     emit_progress(v, info);
+    jobq__emit_string(v, "log", jobq_info_log(info));
     emit_last_error(v, info);
     emit_history(v, info);
     emit_info_string(v, "cursor", info, JOBQ_INFO_CURSOR, NULL);

@@ -111,7 +111,9 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
                                   .started_at_ms = job->delivered_at_ms,
                                   .started = res->worker_id[0] != '\0',
                                   .failure_hook = true};
+    char log[JOBQ__JOB_LOG_MAX];
 
+    ended.log = jobq__log_ring_read(job->own_log, log);
     ended.ended_at_ms = ended.now_ms = jobq__job_store_now(job);
     if (!jobq__job_error_is_empty(&job->job_error)) {
         jobq__job_error_write(&res->error, &job->job_error);

@@ -244,6 +244,7 @@ static int fetch_job(reserve_context *ctx)
     ctx->res->job.policy.max_crashes = queue->conf->s.max_crashes;
     ctx->res->job.policy.keep_done_ms = queue->conf->s.keep_done_ms;
     ctx->res->job.policy.keep_dead_ms = queue->conf->s.keep_dead_ms;
+    ctx->res->job.policy.keeps_log = queue->conf->s.job_log;
     jobq__policy_apply_retention(&ctx->res->job.policy, queue->batch.first);
     if (rc < 0)
         mark_lease_in_doubt(queue);

@@ -315,6 +315,26 @@ static void print_history(jobq__cli *cli, const jobq_info *info)
         jobq__table_end(&t);
 }
 
+static void print_logs(jobq__cli *cli, const jobq_info *info)
+{
+    const char *outcome, *log;
+    int64_t started, dropped;
+
+    for (size_t i = 0; jobq_info_attempt(info, i, &started, NULL, NULL, &outcome, NULL, NULL);
+         i++) {
+        if (!(log = jobq_info_attempt_log(info, i, &dropped)))
+            continue;
+        printf("%-10s attempt of %s (%s)\n", "log", jobq__cli_time(cli, started),
+               jobq__cli_sanitize(cli, outcome));
+        if (dropped > 0)
+            print_block(cli,
+                        jobq__cli_format(cli, "[earlier lines dropped: %lld]", (long long)dropped));
+        print_block(cli, log);
+    }
+    print_field("log", jobq_info_log(info) ? "unfinished attempt" : "");
+    print_block(cli, jobq_info_log(info));
+}
+
 static void print_details(jobq__cli *cli, const jobq_info *info)
 {
     print_field("id", jobq__job_string(cli, info, JOBQ_INFO_ID));
@@ -342,6 +362,7 @@ static void print_details(jobq__cli *cli, const jobq_info *info)
     print_error(cli, info);
     jobq__steps_print(cli, info);
     print_history(cli, info);
+    print_logs(cli, info);
 }
 
 void jobq__job_print(jobq__cli *cli, const jobq_info *info)

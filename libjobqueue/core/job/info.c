@@ -359,6 +359,11 @@ bool jobq_info_progress(const jobq_info *info, double *percent_out, const char *
     return o->has_percent;
 }
 
+const char *jobq_info_log(const jobq_info *info)
+{
+    return info->record->state == JOBQ_DONE ? NULL : decode_result(info)->log.p;
+}
+
 const void *jobq_info_result(const jobq_info *info, size_t *n_out, int *format_out,
                              const char **error_out)
 {
@@ -399,32 +404,37 @@ bool jobq_info_error(const jobq_info *info, const char **class_name, const char 
     return true;
 }
 
+/* The entry is empty if it is missing or unreadable. */
+static jobq__history_entry read_entry(const jobq_info *info, size_t i)
+{
+    jobq__history_entry entry = {0};
+
+    if (i < info->record->history_count)
+        jobq__history_entry_read(info->record->history[i], &((jobq_info *)info)->arena, &entry);
+    return entry;
+}
+
 bool jobq_info_attempt_shared(const jobq_info *info, size_t i)
 {
-    jobq_info *mutable_info = (jobq_info *)info;
-    jobq__history_entry entry;
-
-    return i < info->record->history_count &&
-           jobq__history_entry_read(info->record->history[i], &mutable_info->arena, &entry) &&
-           entry.had_concurrent_jobs;
+    return read_entry(info, i).had_concurrent_jobs;
 }
 
 const char *jobq_info_attempt_trace(const jobq_info *info, size_t i)
 {
-    jobq__history_entry entry = {0};
-
-    if (i < info->record->history_count)
-        jobq__history_entry_read(info->record->history[i], &((jobq_info *)info)->arena, &entry);
-    return entry.trace.p;
+    return read_entry(info, i).trace.p;
 }
 
 jobq_usage jobq_info_attempt_usage(const jobq_info *info, size_t i)
 {
-    jobq__history_entry entry = {0};
+    return read_entry(info, i).usage;
+}
 
-    if (i < info->record->history_count)
-        jobq__history_entry_read(info->record->history[i], &((jobq_info *)info)->arena, &entry);
-    return entry.usage;
+const char *jobq_info_attempt_log(const jobq_info *info, size_t i, int64_t *dropped_out)
+{
+    const jobq__job_log log = read_entry(info, i).log;
+
+    *dropped_out = log.dropped;
+    return log.text.p;
 }
 
 bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "core/job/failure_hook.h"
+#include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -19,6 +20,7 @@
 
 void jobq__job_reset(jobq_job *job)
 {
+    jobq__free(job->own_log);
     *job = (jobq_job){.arena = job->arena,
                       .job_error_arena = job->job_error_arena,
                       .note = job->note,
@@ -38,6 +40,8 @@ void jobq__job_release_memory(jobq_job *job)
 {
     jobq__arena_free(&job->arena);
     jobq__arena_free(&job->job_error_arena);
+    jobq__free(job->own_log);
+    job->own_log = NULL;
     jobq__buf_free(&job->note);
     jobq__buf_free(&job->result);
     jobq__batch_free(&job->scratch);

@@ -37,6 +37,8 @@ typedef struct {
     int (*interruption)(const jobq_job *job);
     void (*free)(jobq_job *job);    /* NULL if the owner frees the job */
     int (*progress)(jobq_job *job); /* publishes the progress stored in the job */
+    /* Returns the ring buffer for the job's log, or NULL. Without this, the job allocates one. */
+    jobq__log_ring *(*open_log)(jobq_job *job);
     /* Acquire and release store access for jobq_job_execute_fenced or, with `for_done`,
      * jobq_job_done_statement. The first returns 0 or an error code. The second may be NULL. */
     int (*acquire_store)(jobq_job *job, jobq__job_store_access *r);
@@ -66,6 +68,7 @@ struct jobq_job {
     uint32_t concurrency_slot; /* index among the running jobs of this process */
     jobq__job_error job_error; /* set by jobq_job_set_error; uses the arena below */
     jobq__arena job_error_arena;
+    jobq__log_ring *own_log; /* NULL until the first message, and with ops->open_log */
     /* Progress and result (handler_ops.c). */
     bool has_progress_or_result, has_percent, has_note, has_result, has_result_error;
     double percent;

@@ -125,7 +125,7 @@ static void put_short_trace(jobq__buf *out, jobq_slice trace)
 void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
 {
     jobq__buf_reset(out);
-    jobq__buf_addc(out, '\x9a'); /* list of 10 */
+    jobq__buf_addc(out, entry->log.text.p ? '\x9c' : '\x9a'); /* list of 12 or 10 */
     put_int(out, entry->started_at_ms);
     put_int(out, entry->ended_at_ms);
     put_string(out, entry->worker, WORKER_MAX);
@@ -136,6 +136,10 @@ void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
     jobq__buf_addc(out, entry->had_concurrent_jobs ? '\xc3' : '\xc2'); /* true or false */
     put_int(out, entry->usage.cpu_us);
     put_int(out, entry->usage.peak_kb);
+    if (entry->log.text.p) {
+        put_string(out, entry->log.text, JOBQ__JOB_LOG_MAX);
+        put_int(out, entry->log.dropped);
+    }
     if (out->failed)
         jobq__buf_reset(out);
 }
@@ -210,6 +214,8 @@ static bool read_details(jobq_reader *r, jobq__arena *arena, jobq__history_entry
         entry->usage.cpu_us = quantity_of(&token);
     if (jobq_reader_next(r, &token) == 1)
         entry->usage.peak_kb = quantity_of(&token);
+    if (read_strings(r, arena, &entry->log.text, 1))
+        read_ints(r, &entry->log.dropped, 1);
     return true;
 }
 

@@ -6,7 +6,7 @@
  *
  *     error    msgpack list [class, message, where, trace], at most 64 KiB
  *     entry    msgpack list [started_ms, ended_ms, worker, outcome, class, message,
- *                            trace, shared, cpu_us, peak_kb]
+ *                            trace, shared, cpu_us, peak_kb, log, dropped lines]
  *
  * An entry's message is limited to 1 KiB, and its stack trace to 2 KiB. The values after the
  * message may be missing. `shared` means that other jobs were running in the process that crashed.
@@ -17,6 +17,7 @@
 
 #include <jobqueue/inspect.h>
 
+#include "core/job/log.h"
 #include "driver/interface.h"
 #include "util/buf.h"
 
@@ -40,6 +41,7 @@ typedef struct {
     bool had_concurrent_jobs;
     jobq_slice trace;
     jobq_usage usage;
+    jobq__job_log log;
 } jobq__history_entry;
 
 bool jobq__job_error_is_empty(const jobq__job_error *error);

@@ -47,7 +47,9 @@ static void put_percent(jobq__buf *out, const jobq__stored_result *result)
 void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result)
 {
     jobq__buf_reset(out);
-    jobq__buf_addc(out, (char)(FIXARRAY | (result->name.p ? FLOW_FIELD_COUNT : FIELD_COUNT)));
+    jobq__buf_addc(out,
+                   (char)(FIXARRAY | (result->name.p ? FLOW_FIELD_COUNT
+                                                     : FIELD_COUNT + (result->log.p != NULL))));
     put_percent(out, result);
     put_slice(out, STR_32, result->note);
     jobq__buf_addc(out, (char)result->format);
@@ -57,6 +59,8 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
         put_slice(out, STR_32, result->name);
         jobq__buf_addc(out, (char)INT_64);
         put_big_endian(out, (uint64_t)result->run_ms, 8);
+    } else if (result->log.p) {
+        put_slice(out, BIN_32, result->log);
     }
     if (out->failed)
         jobq__buf_reset(out);
@@ -104,6 +108,8 @@ static bool read_appended(jobq_reader *r, string_store *strings, jobq__stored_re
     for (size_t i = 0; (rc = jobq_reader_next(r, &token)) == 1; i++)
         if (i == 0 && token.kind == JOBQ_STR)
             out->name = copy_text(strings, &token);
+        else if (i == 0 && token.kind == JOBQ_BYTES)
+            out->log = copy_text(strings, &token);
         else if (i == 1 && token.kind == JOBQ_INT && out->name.p)
             out->run_ms = token.as.integer;
     return rc == 0;

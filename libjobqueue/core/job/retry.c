@@ -88,6 +88,7 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->record_starts_from = worker->s.record_starts_from;
     policy->jitter = PICK(jitter);
     policy->error_class_only = worker->s.errors == JOBQ__ERRORS_CLASS;
+    policy->keeps_log = worker->s.job_log && !policy->error_class_only;
 }
 
 void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options)

@@ -47,6 +47,7 @@ typedef struct {
     bool tracked, until_started; /* the options track and unique_scope=until_started */
     bool in_flow;                /* the flow needs the result, even if the job is not retained */
     bool error_class_only;       /* the option errors=class */
+    bool keeps_log;              /* the option job_log, unless errors=class */
     bool unresolved; /* provisional: the handler is not known yet (worker/scheduler/resolve.h) */
     jobq__backoff backoff;
     double jitter;

@@ -71,6 +71,7 @@ static void encode_history(const jobq__ended_delivery *ended, const jobq_settlem
                                  .message = error->message,
                                  .had_concurrent_jobs = ended->had_concurrent_jobs};
 
+    entry.log = ended->log;
     entry.outcome = jobq__slice_text(jobq_outcome_display_name(ended->outcome));
     /* The trace of a job's final attempt is stored only once, in its last error. */
     if (settlement->op != JOBQ_OP_DEAD)

@@ -36,6 +36,7 @@ typedef struct {
     int64_t started_at_ms, ended_at_ms, now_ms;
     jobq_slice error, result, progress; /* encoded; each may be empty */
     jobq_usage usage;
+    jobq__job_log log;
     bool started;             /* the job was passed to the application */
     bool had_concurrent_jobs; /* other jobs were running in the process that crashed */
     bool failure_hook;        /* if the job becomes dead, queue its `failed` callback */

@@ -113,6 +113,12 @@ typedef struct {
 } jobq_usage;
 /* Returns what the i-th attempt used. @since 0.1 */
 JOBQ_API jobq_usage jobq_info_attempt_usage(const jobq_info *info, size_t i);
+/* Returns the last lines that the i-th attempt logged, or NULL. *dropped_out is the number of
+ * earlier lines. @since 0.1 */
+JOBQ_API const char *jobq_info_attempt_log(const jobq_info *info, size_t i, int64_t *dropped_out);
+/* Returns the last lines of a run that is in progress, was suspended or was lost with its worker,
+ * or NULL. @since 0.1 */
+JOBQ_API const char *jobq_info_log(const jobq_info *info);
 /* Reads the last reported progress. Both output pointers may be NULL, and *note_out is NULL if
  * there is no note. Returns false if the job has not reported any progress. @since 0.1 */
 JOBQ_API bool jobq_info_progress(const jobq_info *info, double *percent_out, const char **note_out);

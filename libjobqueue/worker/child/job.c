@@ -9,6 +9,8 @@
  * dispatcher sets on a running job.
  */
 #include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
 
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -20,7 +22,7 @@
 #include "worker/common/hook_run.h"
 #include "worker/common/signals.h"
 
-enum { PAYLOAD_RETAINED_MAX = 65536 };
+enum { PAYLOAD_RETAINED_MAX = 65536, OUTPUT_POLL_US = 100, OUTPUT_POLLS = 10000 };
 
 static int check_process(const jobq_job *job)
 {
@@ -53,6 +55,11 @@ static uint64_t delivery_of(const jobq_job *job)
 static jobq__run *run_of(const jobq_job *job)
 {
     return jobq__slot_run(child_of(job)->slot, job->concurrency_slot);
+}
+
+static jobq__log_ring *log_of(const jobq_job *job)
+{
+    return jobq__slot_log(child_of(job)->slot, job->concurrency_slot);
 }
 
 /* ---- running and settling -------------------------------------------------------------------- */
@@ -102,16 +109,25 @@ static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
     }
 }
 
-static void write_result(const jobq_worker *worker, jobq__result_message *result)
+/* The log is copied, because the next job may overwrite it before the dispatcher has read it. */
+static void write_result(const jobq_job *job, jobq__result_message *result)
 {
+    const jobq_worker *worker = job->owner;
+    const bool has_log = atomic_load(&run_of(job)->log_delivery) == result->delivery &&
+                         (result->outcome != JOBQ_OUTCOME_DONE || jobq_job_is_kept(job));
+    char text[JOBQ__JOB_LOG_MAX];
+    const jobq__job_log log = has_log ? jobq__log_ring_read(log_of(job), text) : (jobq__job_log){0};
     struct jobq__child *child = worker->child;
     const size_t inline_result_n = result->result_in_overflow ? 0 : result->result_n;
-    const size_t n = sizeof(*result) + result->job_error_n + inline_result_n;
+    const size_t n = sizeof(*result) + result->job_error_n + inline_result_n + log.text.n;
     char *buffer = wait_for_ring_space(worker, n);
 
     if (!buffer)
         return;
+    result->log_n = (uint32_t)log.text.n;
+    result->log_dropped = log.dropped;
     memcpy(buffer, result, sizeof(*result));
+    memcpy(buffer + n - log.text.n, text, log.text.n);
     if (result->job_error_n)
         memcpy(buffer + sizeof(*result), child->job_error.p, result->job_error_n);
     if (inline_result_n)
@@ -134,6 +150,16 @@ static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_outc
     if (outcome == JOBQ_OUTCOME_CLEANUP_FAILED)
         jobq__child_recycle(worker, "a deferred cleanup failed");
     return outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
+}
+
+/* Waits, for about a second at most, until the master has read the job's output, because a pipe does not show
+ * where the next job's begins. */
+static void finish_output(jobq__slot *slot)
+{
+    for (int i = 0, n = 0; i < OUTPUT_POLLS && ioctl(STDOUT_FILENO, FIONREAD, &n) == 0 && n > 0;
+         i++)
+        usleep(OUTPUT_POLL_US);
+    slot->output_job_id[0] = '\0';
 }
 
 /* The order matters. The run entry is cleared first, so that a timeout cannot kill a finished job.
@@ -176,10 +202,12 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     }
     if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
         jobq__child_encode_result(worker, job, &result);
-    write_result(worker, &result);
+    write_result(job, &result);
     jobq__slot_end(slot, delivery_number);
     release_attempt(child, attempt_of(job));
     jobq__child_wake_dispatcher(worker);
+    if (slot->output_job_id[0])
+        finish_output(slot);
     return 0;
 }
 
@@ -263,6 +291,18 @@ static int report_progress(jobq_job *job)
     return rc < 0 ? rc : jobq__child_progress(job);
 }
 
+static jobq__log_ring *open_log(jobq_job *job)
+{
+    if (jobq__worker_is_forked(job->owner) || !delivery_of(job))
+        return NULL;
+    if (atomic_load(&run_of(job)->log_delivery) != delivery_of(job)) {
+        atomic_store(&log_of(job)->byte_count, 0);
+        atomic_store(&log_of(job)->line_count, 0);
+        atomic_store(&run_of(job)->log_delivery, delivery_of(job));
+    }
+    return log_of(job);
+}
+
 /* The lease is not checked here, because the store checks it with the statement. */
 static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
@@ -325,6 +365,7 @@ static const jobq__job_ops job_ops = {
     .interrupted = receive_interrupt,
     .interruption = get_interruption,
     .progress = report_progress,
+    .open_log = open_log,
     .acquire_store = acquire_store,
     .release_store = release_store,
 };
@@ -385,6 +426,8 @@ static bool fill_attempt(jobq_worker *worker, const jobq__job_message *message, 
     job->concurrency_slot = i;
     job->max_result = worker->queue->conf->s.max_payload;
     job->started_mono_ms = now_ms;
+    if (child->slot->has_json_output && child->exclusive && !is_failure_hook(job))
+        memcpy(child->slot->output_job_id, job->id, sizeof(job->id));
     if (message->concurrency > 1)
         jobq__child_release_message(child);
     return true;

@@ -74,6 +74,11 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
     n -= sizeof(*message);
     if (message->job_error_n > 0 && message->job_error_n <= n)
         inflight->job_error = jobq__slice(message + 1, message->job_error_n);
+    if (message->log_n <= n) {
+        const jobq_slice text = {(const char *)(message + 1) + n - message->log_n, message->log_n};
+
+        jobq__inflight_set_log(inflight, (jobq__job_log){text, message->log_dropped});
+    }
     inflight->has_done_statement = message->has_done_statement;
     inflight->delivery->in_step = message->in_step;
     if (message->has_reset_limits)

@@ -171,6 +171,7 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
 {
     jobq__scheduler *scheduler = state->scheduler;
     jobq__inflight *inflight = state->current;
+    char log[JOBQ__JOB_LOG_MAX];
 
     set_timer(state, 0);
     stop_if_unsafe(state, outcome == JOBQ_OUTCOME_SUSPENDED ? scheduler->worker->job.handler_outcome
@@ -184,6 +185,7 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
         return;
     }
     inflight->delay_ms = delay_ms;
+    jobq__inflight_set_log(inflight, jobq__log_ring_read(scheduler->worker->job.own_log, log));
     if (jobq__outcome_was_started(outcome)) {
         inflight->ran_us = jobq__clock_mono_us() - state->started_us;
         inflight->usage = jobq__usage_end(&state->meter, state->started_us + inflight->ran_us);

@@ -104,9 +104,10 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
     int rc;
 
     shared->concurrency = concurrency;
-    shared->slot_size = round_to_pages(sizeof(jobq__slot) + 64 + JOBQ__JOB_RING +
-                                       JOBQ__RESULT_RING + (concurrency - 1) * sizeof(jobq__run) +
-                                       concurrency * sizeof(jobq__progress_report));
+    shared->slot_size =
+        round_to_pages(sizeof(jobq__slot) + 64 + JOBQ__JOB_RING + JOBQ__RESULT_RING +
+                       (concurrency - 1) * sizeof(jobq__run) +
+                       concurrency * (sizeof(jobq__progress_report) + sizeof(jobq__log_ring)));
     shared->size = control_block_size() + slots * shared->slot_size;
     if (!(shared->control_block = map(shared->size, "slots")))
         return JOBQ_ENOMEM;

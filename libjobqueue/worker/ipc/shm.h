@@ -14,6 +14,7 @@
 
 #include <jobqueue/sys/worker.h>
 
+#include "core/job/log.h"
 #include "util/fd.h"
 #include "util/usage.h"
 #include "worker/ipc/control_block.h"
@@ -51,6 +52,8 @@ typedef struct {
     jobq_usage usage;
     /* Length of the encoded result, which follows the error or is in the overflow buffer. */
     uint32_t result_n;
+    uint32_t log_n; /* length of the job's log, which ends the message */
+    int64_t log_dropped;
     uint8_t result_in_overflow;
     uint8_t has_done_statement; /* the application's transaction may have completed the job */
     uint8_t has_reset_limits;   /* see jobq__job_reset_limits */
@@ -94,6 +97,7 @@ typedef struct {
     /* Child: the delivery that called jobq_job_done_statement. */
     jobq__atomic_u64 done_statement_delivery;
     jobq__atomic_u64 reset_limits_delivery; /* likewise, for jobq__job_reset_limits */
+    jobq__atomic_u64 log_delivery; /* child: the delivery whose lines are in jobq__slot_log */
     /* The job's current timeout and running step, if step_delivery is its delivery number. */
     jobq__atomic_u64 step_delivery;
     int64_t step_timeout_ms, step_backoff_ms;
@@ -153,6 +157,9 @@ typedef struct {
     /* Child: the length and delivery number of recorded_error. The number is written last. */
     jobq__atomic_u32 recorded_error_n;
     jobq__atomic_u64 recorded_error_delivery;
+    bool has_json_output; /* master, before the fork: it wraps the child's stdout in JSON */
+    /* Child, in that case: the job that wrote what is in its stdout pipe, or "". */
+    char output_job_id[JOBQ_ID_SIZE];
     char retire_reason[160]; /* the child writes it before `retiring`; the master logs it */
     jobq__atomic_u64 states[JOBQ__SLOT_CAPACITY];
     jobq__atomic_u64 marks[JOBQ__SLOT_CAPACITY]; /* dispatcher */
@@ -285,6 +292,7 @@ bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark
 void jobq__slot_release_body(jobq__slot *slot, char *overflow);
 /* Does the same for the result buffer. */
 void jobq__slot_release_result(jobq__slot *slot, char *out);
+jobq__log_ring *jobq__slot_log(const jobq__slot *slot, uint32_t i); /* of run entry i */
 /* Child: overwrites the progress of run entry i. n must not exceed JOBQ__PROGRESS_SIZE. */
 void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, const void *p,
                                size_t n);

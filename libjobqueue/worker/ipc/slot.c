@@ -50,6 +50,11 @@ static jobq__progress_report *slot_progress(const jobq__slot *slot, uint32_t i)
     return (jobq__progress_report *)(void *)jobq__slot_run(slot, slot->concurrency) + i;
 }
 
+jobq__log_ring *jobq__slot_log(const jobq__slot *slot, uint32_t i)
+{
+    return (jobq__log_ring *)(void *)slot_progress(slot, slot->concurrency) + i;
+}
+
 static uint32_t used_runs(const jobq__slot *slot)
 {
     const uint32_t used = atomic_load_explicit(&slot->used, memory_order_acquire);

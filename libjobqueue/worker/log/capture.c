@@ -49,8 +49,8 @@ static void forward_lines(void *user_data, const char *lines, size_t n)
         return;
     }
     for (; n > 0 && (end = memchr(lines, '\n', n)); n -= (size_t)(end + 1 - lines), lines = end + 1)
-        jobq__json_output(context->capture->logger, context->stream->pid, lines,
-                          (size_t)(end - lines));
+        jobq__json_output(context->capture->logger, context->stream->pid, context->stream->job_id,
+                          lines, (size_t)(end - lines));
 }
 
 static void add_lines(jobq__capture *capture, jobq__stream *stream, const char *p, size_t n)
@@ -108,6 +108,17 @@ static void receive(jobq__capture *capture, jobq__stream *stream, size_t n)
     stream->backlog -= n < stream->backlog ? n : stream->backlog;
     add_lines(capture, stream, capture->chunk, n);
     stream->partial_line_delivery = oldest_running(capture, stream);
+}
+
+/* Call this before reading the pipe: the child starts its next job as soon as the pipe is empty. */
+static void identify_job(jobq__capture *capture, jobq__stream *stream)
+{
+    const jobq__slot *slot = jobq__slot_at(capture->shared, (uint32_t)stream->slot);
+    const char *id = atomic_load(&slot->pid) == stream->pid ? slot->output_job_id : "";
+
+    if (strncmp(id, stream->job_id, JOBQ_ID_SIZE) != 0)
+        jobq__stream_end_line(capture, stream);
+    *stpncpy(stream->job_id, id, JOBQ_ID_SIZE - 1) = '\0';
 }
 
 /* Returns true if data was read. */
@@ -258,6 +269,8 @@ static bool read_streams(jobq__capture *capture, bool from_dispatcher)
         if ((stream->slot == JOBQ__CAPTURE_DISPATCHER) != from_dispatcher ||
             capture->polls[CALLER_FDS + i].fd < 0)
             continue;
+        if (is_readable(capture, i) && !from_dispatcher && !stream->err)
+            identify_job(capture, stream);
         if (is_readable(capture, i))
             received = read_stream(capture, stream) || received;
         else

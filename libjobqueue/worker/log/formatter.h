@@ -69,12 +69,11 @@ void jobq__text_trace(jobq__buf *line, const jobq__job_error *job_error);
 enum { JOBQ__LOG_NAME_MAX = 128, JOBQ__LOG_MESSAGE_MAX = 1000 };
 
 /* json.c: wraps a line of a child's output, and formats the report of dropped lines. */
-void jobq__json_output(jobq__logger *logger, pid_t child, const char *p, size_t n);
+void jobq__json_output(jobq__logger *logger, pid_t child, const char *job_id, const char *p,
+                       size_t n);
 void jobq__json_dropped(void *logger, jobq__buf *line, int64_t dropped);
 
 /* logger.c, for output capture */
-/* Whether the children's stdout is wrapped in JSON objects. */
-bool jobq__logger_is_json(const jobq__logger *logger);
 void jobq__logger_flush(jobq__logger *logger, int64_t mono_ms);
 
 #endif

@@ -155,13 +155,15 @@ const jobq__log_formatter jobq__log_formatter_json = {format_start, format_proce
 
 /* ---- captured output and dropped lines ------------------------------------------------------- */
 
-void jobq__json_output(jobq__logger *logger, pid_t child, const char *p, size_t n)
+void jobq__json_output(jobq__logger *logger, pid_t child, const char *job_id, const char *p,
+                       size_t n)
 {
     do {
         const size_t cut = jobq__utf8_truncate(p, n, TEXT_MAX);
 
         begin_object(logger, &logger->line, "output");
         jobq__buf_addf(&logger->line, ",\"child\":%lld", (long long)child);
+        add_field_text(&logger->line, "id", *job_id ? job_id : NULL);
         add_field(&logger->line, "text", p, cut);
         end_object(logger);
         jobq__buf_addc(&logger->line, '\n');

@@ -52,4 +52,7 @@ void jobq__logger_info(jobq__logger *logger, const char *fmt, ...) JOBQ_PRINTF(2
 void jobq__logger_draining(jobq__logger *logger, uint32_t running);
 void jobq__logger_stopping(jobq__logger *logger, const char *reason, int64_t jobs_run, int code);
 
+/* Whether the children's stdout is wrapped in JSON objects. */
+bool jobq__logger_is_json(const jobq__logger *logger);
+
 #endif

@@ -26,6 +26,7 @@ typedef struct {
     uint64_t oldest_at_child_poll;  /* the same, before poll_children() */
     uint64_t partial_line_delivery; /* the last job that may have written the partial line */
     size_t backlog;                 /* bytes to forward before the dispatcher's deferred output */
+    char job_id[JOBQ_ID_SIZE];      /* of the job that wrote the latest data, or "" */
     jobq__lines lines;
     jobq__buf deferred; /* dispatcher output waiting for the children's backlog */
 } jobq__stream;

@@ -140,6 +140,7 @@ static int fork_child(jobq__master *master, uint32_t i)
     int saved;
 
     atomic_store(&slot->state, JOBQ__SLOT_STARTING);
+    slot->has_json_output = jobq__logger_is_json(master->logger);
     jobq__capture_open(master->capture, &pipes);
     pid = fork_blocked(master->worker);
     if (pid == 0) {

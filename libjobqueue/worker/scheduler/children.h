@@ -15,6 +15,7 @@ typedef struct jobq__child_state {
     uint64_t cursor;                                /* read position in the result ring */
     uint32_t progress_updates;                      /* last value seen of the slot's counter */
     size_t unsettled;                               /* results read but not yet stored */
+    int64_t logs_read_ms;  /* when the logs of its running jobs were last read */
     int64_t rest_until_ms; /* end of the pause after a job (the `rest` option) */
     int64_t retire_at_ms;  /* when autoscaling may remove this idle child; 0 if it has jobs */
     /* How long all concurrency slots have been busy; 0 if one is free. */

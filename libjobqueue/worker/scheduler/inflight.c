@@ -59,6 +59,14 @@ void jobq__inflight_set_result(jobq__inflight *inflight, jobq_slice encoded)
     inflight->result_data = jobq__slice(inflight->own_result, inflight->own_result ? encoded.n : 0);
 }
 
+void jobq__inflight_set_log(jobq__inflight *inflight, jobq__job_log log)
+{
+    const char *copy = log.text.n ? jobq__memdup(log.text.p, log.text.n) : NULL;
+
+    jobq__free((void *)inflight->log.text.p);
+    inflight->log = (jobq__job_log){{copy, copy ? log.text.n : 0}, log.dropped};
+}
+
 jobq__job_error jobq__inflight_error(const jobq__inflight *inflight, jobq__arena *arena)
 {
     jobq__job_error job_error = {0};

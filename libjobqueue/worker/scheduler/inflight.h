@@ -44,6 +44,8 @@ typedef struct jobq__inflight {
     jobq_slice result_data; /* encoded; points into shared memory or own_result */
     char *own_result;
     bool result_in_overflow;
+    jobq__job_log log; /* owns its text */
+    bool progress_has_log;
     /* The latest progress report. The buffer is reused between jobs. */
     jobq__buf progress;
     bool progress_dirty, progress_unsaved; /* not stored yet; still not stored when the job ended */
@@ -85,6 +87,7 @@ void jobq__inflight_list_remove(jobq__inflight_list *list, jobq__inflight *infli
 void jobq__inflight_set_error(jobq__inflight *inflight, const jobq__job_error *job_error);
 void jobq__inflight_set_error_message(jobq__inflight *inflight, const char *message);
 void jobq__inflight_set_result(jobq__inflight *inflight, jobq_slice encoded);
+void jobq__inflight_set_log(jobq__inflight *inflight, jobq__job_log log);
 /* Decodes the job's error into the arena. The result is empty if there is no error. */
 jobq__job_error jobq__inflight_error(const jobq__inflight *inflight, jobq__arena *arena);
 /* Whether the job ended because this worker has no handler for it. */

@@ -262,6 +262,7 @@ void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
     if (inflight->result_in_overflow)
         release_result_buffer(scheduler, inflight);
     jobq__free(inflight->own_result);
+    jobq__inflight_set_log(inflight, (jobq__job_log){0});
     jobq__free(inflight->own_job_error);
     inflight->own_result = inflight->own_job_error = NULL;
     inflight->phase = JOBQ__INFLIGHT_FREE;

@@ -4,11 +4,15 @@
  * progress, or are made just before it starts: to release its unique key, or to report the start to
  * its rate limit. They are sent with the next exchange (the store call that acknowledges and
  * fetches jobs).
+ *
+ * The stored progress also carries the log of a run that has no history entry: one that is still
+ * running or was suspended.
  */
 #include "worker/scheduler/progress.h"
 
 #include <string.h>
 
+#include "core/job/result.h"
 #include "util/clock.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/job_table.h"
@@ -17,6 +21,14 @@
 #include "worker/scheduler/write_ahead.h"
 
 enum { PROGRESS_INTERVAL_MS = 1000 /* minimum interval between writes */ };
+/* Shorter jobs cause no write for their log. */
+enum { LOG_INTERVAL_MS = 500 };
+
+static void set_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    scheduler->jobs->progress_dirty_count += !inflight->progress_dirty;
+    inflight->progress_dirty = true;
+}
 
 void jobq__progress_record(jobq__scheduler *scheduler, jobq__inflight *inflight, const void *p,
                            size_t n)
@@ -25,10 +37,8 @@ void jobq__progress_record(jobq__scheduler *scheduler, jobq__inflight *inflight,
         return; /* unchanged; another job in the child reported progress */
     jobq__buf_reset(&inflight->progress);
     jobq__buf_add(&inflight->progress, p, n);
-    if (inflight->progress.failed || inflight->progress_dirty)
-        return;
-    inflight->progress_dirty = true;
-    scheduler->jobs->progress_dirty_count++;
+    if (!inflight->progress.failed)
+        set_dirty(scheduler, inflight);
 }
 
 static void clear_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
@@ -37,23 +47,99 @@ static void clear_dirty(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->progress_dirty = false;
 }
 
+static jobq__inflight *find_running(const jobq__child_state *child, uint64_t number)
+{
+    jobq__inflight *inflight = child->by_number[number % JOBQ__SLOT_CAPACITY];
+
+    return inflight && inflight->delivery->number == number &&
+                   inflight->phase == JOBQ__INFLIGHT_ASSIGNED
+               ? inflight
+               : NULL;
+}
+
+static void read_log(jobq__scheduler *scheduler, const jobq__child_state *child, uint32_t i,
+                     bool is_dead)
+{
+    const jobq__run *run = jobq__slot_run(child->slot, i);
+    const uint64_t number = atomic_load(&run->log_delivery);
+    jobq__inflight *inflight = find_running(child, number);
+    char text[JOBQ__JOB_LOG_MAX];
+    jobq__job_log log;
+
+    if (!inflight ||
+        (!is_dead && scheduler->now_ms - atomic_load(&run->started_ms) < LOG_INTERVAL_MS))
+        return;
+    log = jobq__log_ring_read(jobq__slot_log(child->slot, i), text);
+    if (!log.text.p || atomic_load(&run->log_delivery) != number)
+        return;
+    if (!jobq__slice_equal(log.text, inflight->log.text) && !scheduler->progress->omits_logs &&
+        !jobq__jobs_has_done_statement(scheduler, inflight))
+        set_dirty(scheduler, inflight);
+    jobq__inflight_set_log(inflight, log);
+}
+
+/* Puts `log`, which may be absent, into inflight->progress. Returns false on failure. The next run
+ * may depend on the progress of an earlier one, so that is kept until this run reports its own. */
+static bool merge_log(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_slice log)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+    jobq_slice encoded = jobq__slice(inflight->progress.p, inflight->progress.n);
+    jobq__stored_result progress = {0};
+    jobq_batch batch = {0};
+    bool ok = true;
+
+    if (encoded.n == 0 && delivery->fence > 1) {
+        jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+        ok = jobq__store_find(scheduler->store, jobq__slice(delivery->queue, delivery->queue_n),
+                              jobq__slice_text(delivery->id), &batch) >= 0 &&
+             batch.first;
+        encoded = ok ? batch.first->stored_result : encoded;
+    }
+    ok = ok && (encoded.n == 0 || jobq__stored_result_read(encoded, &batch.arena, &progress));
+    if (ok) {
+        progress.log = log;
+        jobq__stored_result_write(&inflight->progress, &progress);
+        inflight->progress_has_log = log.p != NULL;
+    }
+    jobq__batch_free(&batch);
+    return inflight->progress.n > 0;
+}
+
+/* Leaves the log of an ended run in its progress only if it will not be in the history. */
+static void finish_log(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    /* Under REPEATABLE READ, the write of a log makes jobq_job_done_statement fail. That must not
+     * happen to every attempt. */
+    scheduler->progress->omits_logs |= inflight->progress_has_log && inflight->has_done_statement &&
+                                       inflight->outcome != JOBQ_OUTCOME_DONE;
+    if (inflight->outcome == JOBQ_OUTCOME_SUSPENDED)
+        inflight->progress_unsaved = merge_log(scheduler, inflight, inflight->log.text);
+    else if (inflight->progress_has_log)
+        inflight->progress_unsaved = merge_log(scheduler, inflight, (jobq_slice){0});
+}
+
 /* A report that is being written is picked up in the next round. */
 void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t updates = atomic_load(&child->slot->progress_updates);
     const uint32_t used = atomic_load_explicit(&child->slot->used, memory_order_acquire);
+    const bool is_dead = atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD;
     char bytes[JOBQ__PROGRESS_SIZE];
 
+    if (is_dead || scheduler->now_ms - child->logs_read_ms >= LOG_INTERVAL_MS) {
+        child->logs_read_ms = scheduler->now_ms;
+        for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++)
+            read_log(scheduler, child, i, is_dead);
+    }
     if (updates == child->progress_updates)
         return;
     child->progress_updates = updates;
     for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
         uint64_t number = 0;
         const size_t n = jobq__slot_read_progress(child->slot, i, &number, bytes);
-        jobq__inflight *inflight = n ? child->by_number[number % JOBQ__SLOT_CAPACITY] : NULL;
+        jobq__inflight *inflight = n ? find_running(child, number) : NULL;
 
-        if (inflight && inflight->delivery->number == number &&
-            inflight->phase == JOBQ__INFLIGHT_ASSIGNED)
+        if (inflight)
             jobq__progress_record(scheduler, inflight, bytes, n);
     }
 }
@@ -90,7 +176,9 @@ static size_t add_progress(jobq__scheduler *scheduler, size_t n)
     for (size_t i = 0; i < scheduler->child_count; i++)
         for (jobq__inflight *inflight = scheduler->children[i].assigned.first;
              inflight && n < scheduler->settlements->max; inflight = inflight->next)
-            if (inflight->progress_dirty)
+            if (inflight->progress_dirty &&
+                (inflight->log.text.p ? merge_log(scheduler, inflight, inflight->log.text)
+                                      : inflight->progress.n > 0))
                 add_settlement(scheduler, n++, inflight, JOBQ_OP_PROGRESS);
     return n;
 }
@@ -145,7 +233,10 @@ void jobq__progress_store_before_retries(jobq__scheduler *scheduler)
     for (jobq__inflight *inflight = scheduler->jobs->ended.first;
          inflight && exchange.settle_count < scheduler->settlements->max;
          inflight = inflight->next) {
-        if (!inflight->progress_unsaved || !jobq__settlement_is_due(scheduler, inflight))
+        if (inflight->log.text.p)
+            finish_log(scheduler, inflight);
+        if (!inflight->progress_unsaved || inflight->progress.n == 0 ||
+            !jobq__settlement_is_due(scheduler, inflight))
             continue;
         jobq__jobs_decide(scheduler, inflight);
         if (inflight->disposition.op == JOBQ_OP_RETRY)

@@ -13,9 +13,10 @@
 
 typedef struct jobq__progress {
     int64_t stored_ms; /* when progress was last written to the store */
+    bool omits_logs;   /* see finish_log() */
 } jobq__progress;
 
-/* Reads the new progress reports of the child's jobs. */
+/* Reads the new progress reports and log lines of the child's jobs. */
 void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child);
 void jobq__progress_record(jobq__scheduler *scheduler, jobq__inflight *inflight, const void *p,
                            size_t n);

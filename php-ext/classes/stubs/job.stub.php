@@ -160,6 +160,12 @@ final class Job
     public function progress(int|float $percent, ?string $note = null): void {}
 
     /**
+     * Adds a message of up to 1024 bytes to the job's log, whose last 4096 bytes are stored with the attempt. It never
+     * blocks or throws, and does nothing after the attempt has ended.
+     */
+    public function log(string $message): void {}
+
+    /**
      * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
      * $function. See doc/guides/steps.md.
      *

@@ -85,8 +85,9 @@ final class JobInfo
      * Up to 10 attempts, oldest first. "shared" marks a crash of a process that was also running other jobs.
      * "trace" is the shortened stack trace of an attempt that was retried automatically.
      * "cpuTime" is in seconds, and "peakMemory" is the resident size of the process in bytes.
+     * "log" has the last lines from Job::log(), and "logDropped" counts the earlier ones.
      *
-     * @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, cpuTime: ?float, peakMemory: ?int, trace?: string, shared?: true}>
+     * @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, cpuTime: ?float, peakMemory: ?int, log: ?string, logDropped: int, trace?: string, shared?: true}>
      */
     public readonly array $history;
     /**
@@ -95,6 +96,8 @@ final class JobInfo
      * @var array{percent: float, note: ?string}|null
      */
     public readonly ?array $progress;
+    /** The last lines of a run that is in progress, was suspended or was lost with its worker. */
+    public readonly ?string $log;
     /** The handler's return value, if the job is done and was retained. */
     public readonly mixed $result;
     /** The reason why the job's result could not be stored or decoded. */

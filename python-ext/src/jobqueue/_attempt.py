@@ -17,7 +17,7 @@ import sys
 from collections.abc import Coroutine, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from . import _core, _process
+from . import _core, _job_log, _process
 from ._callbacks import await_result, check_result, is_awaitable, is_loop_running
 from ._core import Job
 from ._reporting import (
@@ -123,11 +123,19 @@ class Attempt:
         if getsignal(signal.SIGURG) is not _core.interrupt:  # a handler replaced it
             signal.signal(signal.SIGURG, _core.interrupt)
         self.runner.awaited = False
+        if worker._is_child:
+            _job_log.exclusive_job = self.job
+        else:
+            _job_log.current_job.set(self.job)
         if "sentry_sdk" in sys.modules:
             with self._sentry_scope():
                 self._run_stages()
         else:
             self._run_stages()
+        if worker._is_child:
+            _job_log.exclusive_job = None
+        else:
+            _job_log.current_job.set(None)
         if self.runner.cancelled:
             self.runner.cancelled = False
             self.runner.allow_reuse(self.job)

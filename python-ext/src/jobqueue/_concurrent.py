@@ -18,7 +18,7 @@ import sys
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any
 
-from . import _core, _signals
+from . import _core, _job_log, _signals
 from ._attempt import Attempt
 from ._reload import watch_loaded_modules
 from ._reporting import log_exception, log_open_transaction
@@ -39,6 +39,7 @@ class ConcurrentAttempt(Attempt):
 
     async def arun(self) -> None:
         """The async equivalent of run()."""
+        _job_log.current_job.set(self.job)
         transactions = self.transactions
         transactions.concurrent_jobs += 1
         transactions.overlapped |= transactions.concurrent_jobs > 1

@@ -131,6 +131,14 @@ class JobMethods:
             raise TypeError("progress(): percent must be a number from 0 to 100")
         self._progress(percent, note)
 
+    def log(self: Any, message: str) -> None:
+        """Adds up to 1024 bytes to the job's log, whose last 4096 bytes are kept with the attempt.
+
+        A worker also adds what the handlers of `logging` write. This never blocks, and does nothing
+        after the attempt has ended.
+        """
+        self._log(str(message).encode(errors="backslashreplace"))
+
     def done_statement(
         self: Any, paramstyle: str | None = None, result: Any = None
     ) -> tuple[str, tuple[Value, ...]]:

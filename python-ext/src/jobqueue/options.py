@@ -56,6 +56,7 @@ class WorkerOptions(TypedDict, total=False):
     fail_on_timeout: bool | None
     keep_done: Seconds | None
     keep_dead: Seconds | None
+    job_log: bool | None
     jitter: float | None
     scale_down_after: Seconds | None
     weights: Sequence[int] | str | None

@@ -51,8 +51,10 @@ class JobInfo:
     last_error: dict[str, str | None] | None  # class, message, location, trace
     # Per attempt: started, ended, worker, outcome, class, message and, if it was retried, trace.
     # cpu_time (seconds) and peak_memory (bytes) are None if unknown.
+    # Its log has the last lines that it logged, and log_dropped counts the earlier ones.
     history: list[dict[str, Any]]
     progress: dict[str, Any] | None = None  # {"percent": 40.0, "note": "page 4"}
+    log: str | None = None  # the last lines of a run that is in progress, suspended or lost
     result: Any = None
     result_error: str | None = None  # why the result could not be stored or decoded
     kept_until: datetime | None = None  # when the retention of a done or dead job ends

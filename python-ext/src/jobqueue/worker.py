@@ -19,7 +19,7 @@ from itertools import chain
 from types import ModuleType
 from typing import Any, NoReturn, Unpack
 
-from . import _core, _process, _signals
+from . import _core, _job_log, _process, _signals
 from ._attempt import OUTCOME_EVENT_NAMES, Attempt, FailureHookAttempt, log_killed_attempt
 from ._callbacks import check_listener, is_async, is_loop_running, reject_generator, synchronous
 from ._concurrent import ConcurrentLoop
@@ -483,6 +483,7 @@ class Worker:
             if isinstance(error, SystemExit):
                 exit_status = _process.exit_status(error)
             else:
+                _job_log.install()
                 jobs, exit_status = self._loop()
             if not single_job:
                 self._fire_child_stopping()
@@ -511,6 +512,7 @@ class Worker:
             _signals.guard(self._core, inherited, _process.MASTER_SIGNALS)
             if isinstance(error, SystemExit):
                 self._core.retire("a listener of child.started called sys.exit()")
+            _job_log.install()
             if self._has_concurrent_handlers():
                 ConcurrentLoop(self).run()
             else:

@@ -28,10 +28,17 @@ static void errors_and_history_round_trip(void **state)
                           {0},
                           slice_of("#0 main")},
                     out;
-    jobq__history_entry
-        entry = {1,   -2, slice_of("host:1:ab"), slice_of("failed"), {0}, slice_of("why"), false,
-                 {0}, {0}},
-        decoded;
+    jobq__history_entry entry = {1,
+                                 -2,
+                                 slice_of("host:1:ab"),
+                                 slice_of("failed"),
+                                 {0},
+                                 slice_of("why"),
+                                 false,
+                                 {0},
+                                 {0},
+                                 {{0}, 0}},
+                        decoded;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
@@ -114,7 +121,7 @@ static void truncates_huge_strings(void **state)
     char *huge = malloc(n);
     jobq_slice text = {huge, n};
     jobq__job_error in = {text, text, text, text}, out;
-    jobq__history_entry entry = {1, 2, text, text, text, text, false, text, {0}}, decoded;
+    jobq__history_entry entry = {1, 2, text, text, text, text, false, text, {0}, {{0}, 0}}, decoded;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 

@@ -139,6 +139,18 @@ static bool require_active(core_job *self, const char *method)
     return !PyErr_Occurred();
 }
 
+/* _log(bytes). The GIL keeps the calls of several threads apart. */
+static PyObject *job_log(core_job *self, PyObject *args)
+{
+    const char *message;
+    Py_ssize_t n;
+    if (!PyArg_ParseTuple(args, "y#", &message, &n)) {
+        return NULL;
+    }
+    jobq_job_log(self->job, message, (size_t)n);
+    return Py_NewRef(Py_None);
+}
+
 /* _progress(percent, note or None) */
 static PyObject *job_progress(core_job *self, PyObject *args)
 {
@@ -408,6 +420,7 @@ PyMethodDef core_job_methods[] = {
     {"_set_cooperative", METHOD(job_set_cooperative), METH_NOARGS, NULL},
     {"_set_outcome", METHOD(job_set_outcome), METH_VARARGS, NULL},
     {"_throttle", METHOD(job_throttle), METH_O, NULL},
+    {"_log", METHOD(job_log), METH_VARARGS, NULL},
     {"_progress", METHOD(job_progress), METH_VARARGS, NULL},
     {"_done_statement", METHOD(job_done_statement), METH_VARARGS, NULL},
     {"_result_of", METHOD(job_result_of), METH_O, NULL},

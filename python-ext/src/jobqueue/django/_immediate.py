@@ -71,6 +71,9 @@ class ImmediateJob(StepMethods):
     def progress(self, percent: float = 0, note: str | None = None) -> None:
         """Does nothing, because there is no worker to report to."""
 
+    def log(self, message: str) -> None:
+        """Does nothing, because no attempt is stored."""
+
     checkpoint = extend = keep_alive = progress
 
     def _call(self, name: str, messages: Any, keys: bytes, within: Any) -> Any:
