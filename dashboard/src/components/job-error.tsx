@@ -20,7 +20,7 @@ function Section({ kind, entries, libraries }: TraceSection) {
 }
 
 export function JobError({ class: errorClass, message, location, trace }: JobErrorProps) {
-    const short = parseTrace(trace ?? "", location ?? "");
+    const { sections, shorten } = parseTrace(trace ?? "");
     return (
         <div class="job-error">
             {(errorClass || message) && (
@@ -31,11 +31,11 @@ export function JobError({ class: errorClass, message, location, trace }: JobErr
                             {message && ": "}
                         </span>
                     )}
-                    {message}
+                    <span title={message ?? ""}>{shorten(message ?? "")}</span>
                 </p>
             )}
-            {location && <code title={location}>at {short.location}</code>}
-            {trace && <Code label="Stack trace">{short.sections.map(Section)}</Code>}
+            {location && <code title={location}>at {shorten(location)}</code>}
+            {trace && <Code label="Stack trace">{sections.map(Section)}</Code>}
         </div>
     );
 }

@@ -11,7 +11,7 @@ const LIBRARIES = [
     /\/(?:site|dist)-packages\/([^/.]+)/,
     /\/lib(?:64)?\/python3[^/]*\/([^/.]+)/,
     // jobqueue's own packages, when they are used from its source tree
-    /\/integrations\/\w+\/src\/|\/jobqueue\/(?:\w+\/)?\w+\.py/,
+    /\/integrations\/(?:laravel|symfony)\/src\/|\/python-ext\/\w+\/jobqueue\//,
     // Frames without a file, and the frameworks' entry scripts
     /^[[{<]|(?:^|\/)(?:artisan|bin\/console|manage\.py)$/,
 ];
@@ -39,7 +39,7 @@ export interface TraceSection {
     libraries: Set<string>;
 }
 
-export function parseTrace(trace: string, location: string) {
+export function parseTrace(trace: string) {
     const entries = trace.match(ENTRY) ?? [];
     const root = `${findRoot(entries.flatMap((entry) => pathOf(entry) ?? []))}/`;
     // Only the start of a path is removed, because a root such as /app/ can occur in it again.
@@ -60,5 +60,5 @@ export function parseTrace(trace: string, location: string) {
         sections.at(-1)!.entries.push(shorten(entry));
         if (library?.[1]) sections.at(-1)!.libraries.add(library[1]);
     }
-    return { sections, location: shorten(location) };
+    return { sections, shorten };
 }
