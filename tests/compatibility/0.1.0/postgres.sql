@@ -50,7 +50,8 @@ BEGIN
     FROM unnest(queues, labels, all_data) WITH ORDINALITY u(queue, label, data, i)
     ON CONFLICT (kind, queue, at, label) DO UPDATE SET sum1 = a.sum1 + excluded.sum1,
         sum2 = a.sum2 + excluded.sum2, sum3 = a.sum3 + excluded.sum3,
-        sum4 = a.sum4 + excluded.sum4, peak = greatest(a.peak, excluded.peak);
+        sum4 = a.sum4 + excluded.sum4, peak = greatest(a.peak, excluded.peak),
+        data = excluded.data;
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_add_entry(job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size integer, now_ms bigint, needs_admission boolean, successor boolean DEFAULT false) RETURNS void
@@ -364,14 +365,10 @@ BEGIN
         RETURN -12;
     END IF;
     FOR attempt IN 1 .. 100 LOOP
-        IF "jobqueue".jobqueue_remove_entry(job.seq) THEN
+        IF "jobqueue".jobqueue_remove_entries(job.seq) <> '{}' THEN
             now_ms := "jobqueue".jobqueue_now_ms();
             IF deletes <> 0 THEN
-                IF "jobqueue".jobqueue_journal_changes(ARRAY[job.seq], 3) THEN
-                    PERFORM "jobqueue".jobqueue_notify_queue(job.queue, now_ms, now_ms);
-                END IF;
-                PERFORM "jobqueue".jobqueue_delete_jobs(ARRAY[job.seq], now_ms);
-                PERFORM "jobqueue".jobqueue_free_capacity(job.queue, 1);
+                PERFORM "jobqueue".jobqueue_discard_jobs(job.queue, ARRAY[job.seq], 3);
                 RETURN 0;
             END IF;
             IF "jobqueue".jobqueue_journal_changes(ARRAY[job.seq], 2, dead_reason) THEN
@@ -467,7 +464,6 @@ CREATE FUNCTION jobqueue.jobqueue_clear(queue_name text, max_jobs bigint) RETURN
     SET plan_cache_mode TO 'force_generic_plan'
     AS $_$
 DECLARE
-    now_ms bigint := "jobqueue".jobqueue_now_ms();
     source record;
     seqs bigint[];
     cleared bigint[] := '{}';
@@ -490,11 +486,7 @@ BEGIN
         INTO seqs USING queue_name, max_jobs - cardinality(cleared);
         cleared := cleared || seqs;
     END LOOP;
-    IF "jobqueue".jobqueue_journal_changes(cleared, 3) THEN
-        PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms);
-    END IF;
-    PERFORM "jobqueue".jobqueue_delete_jobs(cleared, "jobqueue".jobqueue_now_ms());
-    PERFORM "jobqueue".jobqueue_free_capacity(queue_name, cardinality(cleared));
+    PERFORM "jobqueue".jobqueue_discard_jobs(queue_name, cleared, 3);
     RETURN cardinality(cleared);
 END $_$;
 
@@ -636,6 +628,25 @@ BEGIN
             OFFSET 0));
 END $$;
 
+CREATE FUNCTION jobqueue.jobqueue_delete_unreserved(seqs bigint[], OUT kept bigint[]) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    part record;
+    removed bigint[];
+BEGIN
+    FOR part IN SELECT j.queue, j.state, array_agg(j.seq) AS seqs FROM "jobqueue".jobqueue_job j
+        WHERE j.seq = ANY (seqs) GROUP BY 1, 2
+    LOOP
+        removed := CASE part.state WHEN 0 THEN "jobqueue".jobqueue_remove_entries(VARIADIC part.seqs)
+            ELSE part.seqs END;
+        kept := kept || ARRAY(SELECT unnest(part.seqs) EXCEPT SELECT unnest(removed));
+        PERFORM "jobqueue".jobqueue_discard_jobs(part.queue, removed, CASE part.state
+            WHEN 0 THEN 3 WHEN 4 THEN 5
+            ELSE 0 END);
+    END LOOP;
+END $$;
+
 CREATE FUNCTION jobqueue.jobqueue_deregister(worker_id text, listener_key bigint) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -650,6 +661,17 @@ BEGIN
 
         AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.worker = w.key OFFSET 0);
     DELETE FROM "jobqueue".jobqueue_listener l WHERE l.key = listener_key;
+END $$;
+
+CREATE FUNCTION jobqueue.jobqueue_discard_jobs(queue_name text, seqs bigint[], job_event integer) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
+BEGIN
+    PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms) WHERE "jobqueue".jobqueue_journal_changes(seqs, job_event);
+    PERFORM "jobqueue".jobqueue_delete_jobs(seqs, now_ms);
+    PERFORM "jobqueue".jobqueue_free_capacity(queue_name, cardinality(seqs)) WHERE job_event <> 0;
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_done(job_id text, worker_id text, job_seq bigint, job_nonce bigint, keep_ms bigint, drop_body bigint, job_result bytea, history_entry bytea) RETURNS boolean
@@ -1146,7 +1168,7 @@ CREATE FUNCTION jobqueue.jobqueue_items_of_jobs(items anyarray, seqs bigint[], w
     SELECT ARRAY(SELECT items[array_position(seqs, w)] FROM unnest(wanted) w)
 $$;
 
-CREATE FUNCTION jobqueue.jobqueue_job_info(job_seq bigint, keys_only boolean, now_ms bigint) RETURNS TABLE(queue text, state integer, rank smallint, available_at bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, died_at bigint, reason smallint, rescued boolean, reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea, error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea, admission smallint, journaled boolean, tracked boolean, dedup_ms bigint)
+CREATE FUNCTION jobqueue.jobqueue_job_info(seqs bigint[], ranks integer[], times bigint[], keys_only boolean, now_ms bigint) RETURNS TABLE(queue text, state integer, rank smallint, available_at bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, died_at bigint, reason smallint, rescued boolean, reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea, error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea, admission smallint, journaled boolean, tracked boolean, dedup_ms bigint, key_rank integer, key_time bigint, key_seq bigint)
     LANGUAGE plpgsql STABLE ROWS 1
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1157,16 +1179,7 @@ CREATE FUNCTION jobqueue.jobqueue_job_info(job_seq bigint, keys_only boolean, no
     AS $$
 BEGIN
     RETURN QUERY SELECT j.queue,
-        CASE WHEN j.state <> 0 THEN j.state
-            WHEN w.id IS NOT NULL THEN 2
-            WHEN "jobqueue".jobqueue_is_successor(j.predecessor) OR now_ms < (SELECT e.due FROM "jobqueue".jobqueue_delayed e
-                WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = job_seq)
-            THEN 1
-            WHEN j.group_name IS NOT NULL AND EXISTS (
-                SELECT FROM "jobqueue".jobqueue_blocked_entry(j.queue, j.group_name, j.rank, j.available_at, job_seq)
-                OFFSET 0)
-            THEN 5
-            ELSE 0 END,
+        CASE WHEN w.id IS NOT NULL THEN 2 ELSE CASE WHEN j.state <> 0 THEN j.state WHEN "jobqueue".jobqueue_is_successor(j.predecessor) OR j.available_at > now_ms AND (SELECT true FROM "jobqueue".jobqueue_delayed e WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = j.seq) THEN 1 WHEN j.group_name IS NOT NULL AND EXISTS (SELECT FROM "jobqueue".jobqueue_blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq) OFFSET 0) THEN 5 ELSE 0 END END,
         j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
         CASE WHEN r.worker IS NULL THEN j.deliveries ELSE "jobqueue".jobqueue_increment(j.deliveries) END,
         j.failures, j.crashes, j.releases, j.stalls, j.snoozes, j.snoozed_since, j.snoozed_for,
@@ -1176,15 +1189,17 @@ BEGIN
         w.id, w.lease_expires_at, j.cancel,
         CASE WHEN NOT keys_only THEN j.header END, CASE WHEN NOT keys_only THEN j.body END,
         d.error, d.history, d.result, j.keep_until, j.group_name, j.admission, j.journaled,
-        j.tracked, j.dedup_ms
-    FROM "jobqueue".jobqueue_job j
-    LEFT JOIN "jobqueue".jobqueue_job_detail d ON d.seq = job_seq AND NOT keys_only
-    LEFT JOIN "jobqueue".jobqueue_reserved r ON r.seq = job_seq
+        j.tracked, j.dedup_ms, k.rank, k.time, k.seq
+    FROM unnest(seqs, ranks, times) k(seq, rank, time)
 
+    CROSS JOIN LATERAL (SELECT * FROM "jobqueue".jobqueue_job x WHERE x.seq = abs(k.seq) OFFSET 0) j
+    LEFT JOIN LATERAL (
+        SELECT * FROM "jobqueue".jobqueue_job_detail x WHERE x.seq = j.seq AND NOT keys_only OFFSET 0) d ON true
+    LEFT JOIN LATERAL (
+        SELECT * FROM "jobqueue".jobqueue_reserved x WHERE x.seq = j.seq AND j.state = 0 OFFSET 0) r ON true
     LEFT JOIN LATERAL (
         SELECT * FROM "jobqueue".jobqueue_worker x WHERE x.key = r.worker AND x.lease_expires_at > now_ms OFFSET 0
-    ) w ON true
-    WHERE j.seq = job_seq;
+    ) w ON true;
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_journal_changes(seqs bigint[], job_event integer, dead_reason bigint DEFAULT 0, results bytea[] DEFAULT NULL::bytea[], kept_flags integer DEFAULT 0, added_flags integer DEFAULT 0) RETURNS boolean
@@ -1370,7 +1385,7 @@ BEGIN
     WHERE v.max_rows > 0 AND coalesce(e.bytes_before, 0) < greatest(max_bytes, 1);
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_list_blocked(queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint, after_group bytea, only_group bytea) RETURNS TABLE(group_name bytea, key_rank integer, key_time bigint, key_seq bigint)
+CREATE FUNCTION jobqueue.jobqueue_list_blocked(queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint, after_group bytea, only_group bytea) RETURNS TABLE(key_rank integer, key_time bigint, key_seq bigint)
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1387,14 +1402,14 @@ BEGIN
         after_group := only_group;
         after_place := -20 - 1;
     END IF;
-    RETURN QUERY SELECT e.group_name, e.place::int, e.available_at, e.seq FROM "jobqueue".jobqueue_blocked e
+    RETURN QUERY SELECT e.place::int, e.available_at, e.seq FROM "jobqueue".jobqueue_blocked e
     WHERE e.queue = queue_name AND e.group_name <= last_group
         AND (e.group_name, e.place, e.available_at, e.seq)
             > (after_group, after_place, after_time, after_seq)
     ORDER BY e.group_name, e.place, e.available_at, e.seq LIMIT max_jobs;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_list_jobs(wanted_state bigint, queue_name text, max_jobs bigint, after_rank bigint, after_time bigint, after_seq bigint, name_filter text, reason_filter bigint, min_age bigint, now_ms bigint) RETURNS TABLE(job_seq bigint, key_rank integer, key_time bigint, key_seq bigint)
+CREATE FUNCTION jobqueue.jobqueue_list_jobs(wanted_state bigint, queue_name text, max_jobs bigint, after_rank bigint, after_time bigint, after_seq bigint, name_filter text, reason_filter bigint, min_age bigint, now_ms bigint) RETURNS TABLE(key_rank integer, key_time bigint, key_seq bigint)
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1412,58 +1427,64 @@ BEGIN
 
     IF wanted_state = 0 THEN
         RETURN QUERY
-        (SELECT e.seq, e.rank::int, e.available_at, e.seq FROM "jobqueue".jobqueue_ready e
+        (SELECT e.rank::int, e.available_at, e.seq FROM "jobqueue".jobqueue_ready e
             WHERE e.queue = queue_name
                 AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
             ORDER BY e.rank, e.available_at, e.seq LIMIT max_jobs)
         UNION ALL
-        (SELECT e.seq, e.rank, e.available_at, e.seq FROM "jobqueue".jobqueue_rescued e
+        (SELECT e.rank, e.available_at, e.seq FROM "jobqueue".jobqueue_rescued e
             WHERE e.queue = queue_name
                 AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
             ORDER BY e.rank, e.available_at, e.seq LIMIT max_jobs)
         UNION ALL
-        SELECT e.seq, e.rank, e.due, e.seq FROM "jobqueue".jobqueue_delayed e
+
+        (SELECT e.rank, e.due, e.seq FROM "jobqueue".jobqueue_delayed e
+            WHERE (e.queue, e.due, e.seq) > (queue_name, after_time, after_seq)
+                AND (e.queue, e.due) <= (queue_name, now_ms) AND e.is_successor IS NOT TRUE
+                AND e.queue <= queue_name AND e.rank = after_rank AND after_rank >= 0
+            ORDER BY e.queue, e.due, e.seq LIMIT max_jobs)
+        UNION ALL
+        SELECT e.rank, e.due, e.seq FROM "jobqueue".jobqueue_delayed e
             WHERE e.queue = queue_name AND (e.queue, e.due) <= (queue_name, now_ms)
 
-                AND e.is_successor IS NOT TRUE
-                AND (e.rank, e.due, e.seq) > (after_rank, after_time, after_seq)
+                AND e.is_successor IS NOT TRUE AND e.rank > after_rank AND after_rank < 20 - 1
         UNION ALL
-        SELECT j.seq, j.rank, j.available_at, j.seq FROM "jobqueue".jobqueue_queue_reservations(queue_name) r,
+        SELECT j.rank, j.available_at, j.seq FROM "jobqueue".jobqueue_queue_reservations(queue_name) r,
                 LATERAL (SELECT * FROM "jobqueue".jobqueue_job x WHERE x.seq = r.seq OFFSET 0) j
             WHERE r.lease_expires_at <= now_ms
                 AND (j.rank, j.available_at, j.seq) > (after_rank, after_time, after_seq)
-        ORDER BY 2, 3, 4 LIMIT max_jobs;
+        ORDER BY 1, 2, 3 LIMIT max_jobs;
     ELSIF wanted_state = 1 THEN
 
-        RETURN QUERY (SELECT e.seq, 0, e.due, e.seq FROM "jobqueue".jobqueue_delayed e
+        RETURN QUERY (SELECT 0, e.due, e.seq FROM "jobqueue".jobqueue_delayed e
             WHERE e.is_successor AND (e.due, e.seq) > (after_time, after_seq) AND e.due <= now_ms
                 AND e.queue || '' = queue_name
             ORDER BY e.due, e.seq LIMIT max_jobs)
         UNION ALL
-        (SELECT e.seq, 0, e.due, e.seq FROM "jobqueue".jobqueue_delayed e
+        (SELECT 0, e.due, e.seq FROM "jobqueue".jobqueue_delayed e
 
             WHERE e.queue <= queue_name AND (e.queue, e.due, e.seq) > (queue_name,
                 greatest(after_time, now_ms + 1),
                 CASE WHEN after_time > now_ms THEN after_seq ELSE 0 END)
             ORDER BY e.queue, e.due, e.seq LIMIT max_jobs)
-        ORDER BY 3, 4 LIMIT max_jobs;
+        ORDER BY 2, 3 LIMIT max_jobs;
     ELSIF wanted_state = 2 THEN
-        RETURN QUERY SELECT r.seq, 0, 0::bigint, r.seq FROM "jobqueue".jobqueue_queue_reservations(queue_name) r
+        RETURN QUERY SELECT 0, 0::bigint, r.seq FROM "jobqueue".jobqueue_queue_reservations(queue_name) r
         WHERE r.lease_expires_at > now_ms AND r.seq > after_seq ORDER BY r.seq LIMIT max_jobs;
     ELSIF wanted_state = 3 THEN
-        RETURN QUERY SELECT j.seq, 0, 0::bigint, j.seq FROM "jobqueue".jobqueue_job j
+        RETURN QUERY SELECT 0, 0::bigint, j.seq FROM "jobqueue".jobqueue_job j
         WHERE j.state = 3 AND (j.queue, j.seq) > (queue_name, after_seq)
             AND j.queue <= queue_name
         ORDER BY j.queue, j.seq LIMIT max_jobs;
     ELSIF queue_name IS NULL THEN
-        RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM "jobqueue".jobqueue_job j
+        RETURN QUERY SELECT 0, -j.died_at, -j.seq FROM "jobqueue".jobqueue_job j
         WHERE j.state = 4 AND j.died_at IS NOT NULL
             AND (j.died_at, j.seq) < (-after_time, -after_seq)
             AND (name_filter IS NULL OR j.name = name_filter) AND (reason_filter IN (0, j.reason)
                 OR reason_filter = 255 AND j.reason <> 11)
         ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
     ELSE
-        RETURN QUERY SELECT j.seq, 0, -j.died_at, -j.seq FROM "jobqueue".jobqueue_job j
+        RETURN QUERY SELECT 0, -j.died_at, -j.seq FROM "jobqueue".jobqueue_job j
         WHERE j.queue = queue_name AND j.died_at IS NOT NULL
             AND (j.died_at, j.seq) < (-after_time, -after_seq)
             AND (name_filter IS NULL OR j.name = name_filter) AND (reason_filter IN (0, j.reason)
@@ -2403,34 +2424,33 @@ BEGIN
     RETURN capacity - actual.size;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_remove_entry(job_seq bigint) RETURNS boolean
+CREATE FUNCTION jobqueue.jobqueue_remove_entries(VARIADIC seqs bigint[], OUT removed bigint[]) RETURNS bigint[]
     LANGUAGE plpgsql
     AS $$
-DECLARE
-    job record;
 BEGIN
-    SELECT j.queue, j.rank, j.available_at, j.predecessor, j.group_name INTO job
-    FROM "jobqueue".jobqueue_job j WHERE j.seq = job_seq;
 
-    DELETE FROM "jobqueue".jobqueue_ready e
-    WHERE (e.queue, e.rank, e.available_at, e.seq)
-        = (job.queue, job.rank, job.available_at, job_seq);
-    IF NOT FOUND THEN
-        DELETE FROM "jobqueue".jobqueue_rescued e
-        WHERE (e.queue, e.rank, e.available_at, e.seq)
-            = (job.queue, job.rank, job.available_at, job_seq);
-    END IF;
-    IF NOT FOUND THEN
-        DELETE FROM "jobqueue".jobqueue_delayed e
-        WHERE (e.is_successor, e.due, e.seq)
-            = ("jobqueue".jobqueue_is_successor(job.predecessor), job.available_at, job_seq);
-    END IF;
-    IF NOT FOUND AND job.group_name IS NOT NULL THEN
-        DELETE FROM "jobqueue".jobqueue_blocked e WHERE e.ctid = (
-            SELECT b.row_id
-            FROM "jobqueue".jobqueue_blocked_entry(job.queue, job.group_name, job.rank, job.available_at, job_seq) b);
-    END IF;
-    RETURN FOUND;
+    WITH j AS (
+        SELECT x.seq, x.queue, x.rank, x.available_at, x.predecessor, x.group_name
+        FROM "jobqueue".jobqueue_job x WHERE x.seq = ANY (seqs)
+    ), ready AS (
+        DELETE FROM "jobqueue".jobqueue_ready WHERE ctid = ANY (ARRAY(SELECT (SELECT ctid FROM "jobqueue".jobqueue_ready
+            WHERE (queue, rank, available_at, seq) = (j.queue, j.rank, j.available_at, j.seq)
+        ) FROM j)) RETURNING seq
+    ), rescued AS (
+        DELETE FROM "jobqueue".jobqueue_rescued WHERE ctid = ANY (ARRAY(SELECT (SELECT ctid FROM "jobqueue".jobqueue_rescued
+            WHERE (queue, rank, available_at, seq) = (j.queue, j.rank, j.available_at, j.seq)
+        ) FROM j)) RETURNING seq
+    ), delayed AS (
+        DELETE FROM "jobqueue".jobqueue_delayed WHERE ctid = ANY (ARRAY(SELECT (SELECT ctid FROM "jobqueue".jobqueue_delayed
+            WHERE (is_successor, due, seq) = ("jobqueue".jobqueue_is_successor(j.predecessor), j.available_at, j.seq)
+        ) FROM j)) RETURNING seq
+    ), blocked AS (
+        DELETE FROM "jobqueue".jobqueue_blocked WHERE ctid = ANY (ARRAY(
+            SELECT row_id FROM j, "jobqueue".jobqueue_blocked_entry(queue, group_name, rank, available_at, seq)
+            WHERE group_name IS NOT NULL))
+        RETURNING seq)
+    SELECT ARRAY(TABLE ready) || ARRAY(TABLE rescued) || ARRAY(TABLE delayed)
+        || ARRAY(TABLE blocked) INTO removed;
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_renew(worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[], new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint, new_label text, new_status text, new_schedules text, OUT now_ms bigint, OUT reserved_count bigint, OUT was_rescued boolean, OUT control_version bigint) RETURNS record
@@ -2507,7 +2527,7 @@ BEGIN
         RETURN;
     END IF;
 
-    IF (CASE WHEN keeps_owner THEN false ELSE "jobqueue".jobqueue_remove_entry(target) END) THEN
+    IF (CASE WHEN keeps_owner THEN false ELSE "jobqueue".jobqueue_remove_entries(target) <> '{}' END) THEN
         result := 2;
         owner_id := "jobqueue".jobqueue_overwrite(target, job_name, job_version, job_rank, due_at,
             job_header, job_body, job_group, is_tracked, max_wait, now_ms);
@@ -2690,60 +2710,6 @@ BEGIN
     PERFORM "jobqueue".jobqueue_add_entry(
         job_seq, job.queue, job.rank, now_ms, job.size, now_ms, job.group_name IS NOT NULL);
     PERFORM "jobqueue".jobqueue_notify_queue(job.queue, now_ms, now_ms);
-END $$;
-
-CREATE FUNCTION jobqueue.jobqueue_retry_or_delete_dead(ids text[], is_delete boolean, dry_run boolean, fresh boolean) RETURNS TABLE(result integer)
-    LANGUAGE plpgsql
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET jit TO 'off'
-    SET enable_seqscan TO 'off'
-    SET enable_bitmapscan TO 'off'
-    SET max_parallel_workers_per_gather TO '0'
-    SET plan_cache_mode TO 'force_generic_plan'
-    AS $$
-DECLARE
-    now_ms bigint := "jobqueue".jobqueue_now_ms();
-    job_id text;
-    job record;
-
-    simulated text[] := '{}';
-BEGIN
-    FOREACH job_id IN ARRAY ids LOOP
-        result := 0;
-        SELECT j.seq, j.queue, j.unique_key, j.keep_until INTO job
-        FROM "jobqueue".jobqueue_job j WHERE j.id = job_id AND j.state = 4 FOR UPDATE;
-        IF NOT FOUND OR job_id = ANY (simulated) THEN
-            result := -12;
-        ELSIF NOT is_delete AND job.keep_until <= now_ms THEN
-            result := -14;
-
-        ELSIF NOT is_delete AND EXISTS (
-            SELECT FROM "jobqueue".jobqueue_job j WHERE j.queue = job.queue AND j.unique_key = job.unique_key
-                AND j.state = 0 AND j.predecessor IS NULL)
-        THEN
-            result := -11;
-        ELSIF dry_run THEN
-            simulated := simulated || job_id;
-        ELSIF is_delete THEN
-            IF "jobqueue".jobqueue_journal_changes(ARRAY[job.seq], 5) THEN
-                PERFORM "jobqueue".jobqueue_notify_queue(job.queue, now_ms, now_ms);
-            END IF;
-            PERFORM "jobqueue".jobqueue_delete_jobs(ARRAY[job.seq], now_ms);
-            PERFORM "jobqueue".jobqueue_free_capacity(job.queue, 1);
-        ELSIF job.unique_key IS NULL THEN
-            PERFORM "jobqueue".jobqueue_retry_dead(job.seq, now_ms, fresh);
-        ELSE
-            BEGIN
-                PERFORM "jobqueue".jobqueue_retry_dead(job.seq, now_ms, fresh);
-            EXCEPTION WHEN unique_violation THEN
-
-                result := -11;
-            END;
-        END IF;
-        RETURN NEXT;
-    END LOOP;
-
-    PERFORM "jobqueue".jobqueue_await_standbys() WHERE NOT dry_run;
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_save_coordinator(state jobqueue.jobqueue_coordinator) RETURNS void
@@ -3045,9 +3011,11 @@ BEGIN
             job_count => CASE WHEN NOT changed.any_rescued THEN cardinality(seqs) END);
 
     WHEN 7 THEN
+        PERFORM "jobqueue".jobqueue_journal_changes(seqs, 0) WHERE new_group IS NOT NULL;
         WITH updated AS (
             UPDATE "jobqueue".jobqueue_job j SET
-                group_name = coalesce(j.group_name, new_group), rescued = false, rank = j.rank | 1,
+                admission = CASE WHEN new_group IS NULL THEN j.admission ELSE 0 END,
+                group_name = coalesce(new_group, j.group_name), rescued = false, rank = j.rank | 1,
                 fence = "jobqueue".jobqueue_increment(j.fence), deliveries = "jobqueue".jobqueue_increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
             WHERE j.seq = ANY (seqs) RETURNING j.seq)
@@ -3170,6 +3138,65 @@ BEGIN
     RETURN "jobqueue".jobqueue_lock_coordinator(queue_name);
 EXCEPTION WHEN lock_not_available THEN
     RETURN NULL;
+END $$;
+
+CREATE FUNCTION jobqueue.jobqueue_update_jobs(ids text[], action bigint, states bigint, only_plain boolean, dry_run boolean, fresh boolean) RETURNS SETOF integer
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET max_parallel_workers_per_gather TO '0'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $$
+DECLARE
+
+    seqs bigint[] := ARRAY(SELECT (SELECT j.seq FROM "jobqueue".jobqueue_job j WHERE j.id = u.id
+        AND NOT EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.seq = j.seq OFFSET 0) FOR UPDATE)
+        FROM unnest(ids) u(id));
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
+    results int[] := array_fill(-12, ARRAY[cardinality(ids)]);
+    to_delete bigint[];
+    job record;
+BEGIN
+    FOR job IN SELECT u.i, j.seq, j.unique_key, j.available_at, CASE
+            WHEN only_plain AND (j.journaled OR j.has_attachments) THEN -23
+            WHEN action = 1 THEN 0
+            WHEN j.keep_until <= now_ms THEN -14
+            WHEN j.state = 0 AND "jobqueue".jobqueue_is_successor(j.predecessor) THEN -11
+            WHEN j.state = 0 AND j.awaited IS NOT NULL THEN -1
+
+            WHEN j.state = 4 AND EXISTS (
+                SELECT FROM "jobqueue".jobqueue_job o WHERE o.queue = j.queue AND o.unique_key = j.unique_key
+                    AND o.state = 0 AND o.predecessor IS NULL OFFSET 0) THEN -11
+            ELSE 0 END AS result
+        FROM unnest(seqs) WITH ORDINALITY u(seq, i),
+            LATERAL (SELECT * FROM "jobqueue".jobqueue_job x WHERE x.seq = u.seq OFFSET 0) j
+        WHERE states & (1 << CASE WHEN j.state <> 0 THEN j.state WHEN "jobqueue".jobqueue_is_successor(j.predecessor) OR j.available_at > now_ms AND (SELECT true FROM "jobqueue".jobqueue_delayed e WHERE NOT e.is_successor AND e.due = j.available_at AND e.seq = j.seq) THEN 1 WHEN j.group_name IS NOT NULL AND EXISTS (SELECT FROM "jobqueue".jobqueue_blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq) OFFSET 0) THEN 5 ELSE 0 END) <> 0
+    LOOP
+        results[job.i] := job.result;
+        CONTINUE WHEN job.result <> 0 OR dry_run;
+        IF action = 1 THEN
+            to_delete := to_delete || job.seq;
+        ELSIF action = 2 THEN
+            PERFORM "jobqueue".jobqueue_end_delay(job.seq, job.available_at, now_ms);
+        ELSIF job.unique_key IS NULL THEN
+            PERFORM "jobqueue".jobqueue_retry_dead(job.seq, now_ms, fresh);
+        ELSE
+            BEGIN
+                PERFORM "jobqueue".jobqueue_retry_dead(job.seq, now_ms, fresh);
+            EXCEPTION WHEN unique_violation THEN
+
+                results[job.i] := -11;
+            END;
+        END IF;
+    END LOOP;
+
+    to_delete := "jobqueue".jobqueue_delete_unreserved("jobqueue".jobqueue_delete_unreserved(to_delete));
+    RETURN QUERY SELECT CASE WHEN u.seq = ANY (to_delete) THEN -12 ELSE u.result END
+    FROM unnest(seqs, results) u(seq, result);
+
+    PERFORM "jobqueue".jobqueue_await_standbys() WHERE NOT dry_run;
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_update_reserved_job(worker_key integer, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint, progress bytea) RETURNS boolean
@@ -3511,8 +3538,8 @@ CREATE TABLE jobqueue.jobqueue_scan_epoch (
 WITH (fillfactor='50');
 
 CREATE TABLE jobqueue.jobqueue_schema_version (
-    version integer DEFAULT 5 NOT NULL,
-    compatible_version integer DEFAULT 5
+    version integer DEFAULT 6 NOT NULL,
+    compatible_version integer DEFAULT 6
 );
 
 CREATE UNLOGGED TABLE jobqueue.jobqueue_size_delta (
@@ -3535,62 +3562,71 @@ ALTER TABLE jobqueue.jobqueue_worker ALTER COLUMN key ADD GENERATED BY DEFAULT A
 );
 
 COPY jobqueue.jobqueue_activity (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data) FROM stdin;
-3	1433117400000	1	63182	4768000	13	8	0	default	\\x00	\\x
+3	1433117400000	1	36949	1984000	13	8	0	default	\\x00	\\x
 3	1433117400000	1	2	0	0	0	0	default	\\x01	\\x
-3	1433117400000	1	0	10	0	1	0	default	\\x02	\\x
-3	1433117400000	1	0	4	0	0	0	default	\\x03	\\x
-3	1433117400000	1	1	1	1	1	0	default	\\x09	\\x
-3	1433117400000	1	0	1	10	0	0	default	\\x0a	\\x
-3	1433117400000	1	346	168000	2	2	0	limited	\\x00	\\x
+3	1433117400000	1	0	10	0	2	0	default	\\x02	\\x
+3	1433117400000	1	2	1	0	0	0	default	\\x03	\\x
+3	1433117400000	1	1	2	1	0	0	default	\\x09	\\x
+3	1433117400000	1	1	10	0	0	0	default	\\x0a	\\x
+3	1433117400000	1	501	98000	2	2	0	limited	\\x00	\\x
 3	1433117400000	1	0	2	0	0	0	limited	\\x02	\\x
-3	1433117400000	1	2	0	0	0	0	limited	\\x0a	\\x
-0	1433117401081	8	0	0	0	0	0	default	\\xd0b3eed40b	\\x010001000000e1b9d0e3da29f6bcd0e3da29f302ad02010004646f6e65046e6f74650000010001000000f0b9d0e3da2990bdd0e3da298703da010080b899290a6964656d706f74656e74046e6f74650000010001000000b0bad0e3da2982bed0e3da29ca03ec0100002430313464616337342d316431382d373566632d396537612d643935376464616237616531046e6f746539016d81a16692d929666c6f777e30313464616337342d316431382d373566632d396537612d643935376464616237616531a764656661756c7400010001000000c8bad0e3da29b2bed0e3da29de038c0200002430313464616337342d316433612d373765652d386533662d643935373230333335333735046e6f746539016d81a16692d929666c6f777e30313464616337342d316433612d373765652d386533662d643935373230333335333735a764656661756c7400010001000000f6bad0e3da29dabed0e3da29dd03d50100002430313464616337342d316436662d373064302d386461612d643935376335646137393234046e6f74653e016d81a16693d929666c6f777e30313464616337342d316436662d373064302d386461612d643935376335646137393234a764656661756c74a46c65667400010001000000d3bed0e3da2992bfd0e3da293dcc0100002430313464616337342d316433612d373765652d386533662d6439353732303333353336360863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316433612d373765652d386533662d643935373230333335333735a764656661756c7400010001000000fbbed0e3da299cbfd0e3da291e850200002430313464616337342d316637362d373439322d383534342d643935376433386530313738046e6f746539016d81a16692d929666c6f777e30313464616337342d316637362d373439322d383534342d643935376433386530313738a764656661756c7400010001000000e7bfd0e3da29f9bfd0e3da290ec80100002430313464616337342d316665352d373630332d396664352d643935373966373563636162046e6f746539016d81a16692d929666c6f777e30313464616337342d316665352d373630332d396664352d643935373966373563636162a764656661756c7400
-0	1433117401119	2	0	0	0	0	0	limited	\\x4ac607460b	\\x010001000000a9bbd0e3da2990c0d0e3da294bba01000009726571756573742d31046e6f746500056170693a31010001000000acbbd0e3da299fc0d0e3da295da001000009726571756573742d32046e6f746500056170693a31
-1	1433117400000	1	0	0	1	13189	13189	default	\\x617070726f76616c	\\x
-1	1433117400000	1	1	0	1	204	204	default	\\x63616c6c6261636b	\\x
-1	1433117400000	1	0	2	2	897	494	default	\\x6661696c5f6669727374	\\x
-1	1433117400000	1	7	0	7	1697	301	default	\\x6e6f7465	\\x
-1	1433117400000	1	0	0	3	44754	15488	default	\\x6f72646572	\\x
-1	1433117400000	1	0	0	1	2441	2441	default	\\x72656d696e646572	\\x
-1	1433117400000	1	2	0	2	346	186	limited	\\x6e6f7465	\\x
-3	1433117400000	1	18306	84000	1	0	0	php	\\x00	\\x
-3	1433117400000	1	1	1	0	0	0	php	\\x03	\\x
-3	1433117400000	1	1	0	0	0	0	php	\\x09	\\x
-3	1433117400000	1	1	0	0	0	0	php	\\x0a	\\x
-1	1433117400000	1	0	0	2	18306	13587	php	\\x696e766f696365	\\x
+3	1433117400000	1	0	0	0	2	0	limited	\\x09	\\x
+0	1433117400433	8	0	0	0	0	0	default	\\x0e2b29d10b	\\x0100010000009bb8d0e3da29bbb9d0e3da299301800301008003a4840204646f6e65046e6f74650000010001000000a0b8d0e3da29c5b9d0e3da299c01ad020080b89929ad02a484020a6964656d706f74656e74046e6f74650000010001000000bab8d0e3da29fcb9d0e3da29bf01a2020000a202a484022430313464616337342d316332652d373038612d623634662d643935373962333039363631046e6f746539016d81a16692d929666c6f777e30313464616337342d316332652d373038612d623634662d643935373962333039363631a764656661756c7400010001000000c1b8d0e3da298fbad0e3da29ca01b6020000b602a484022430313464616337342d316333652d373031322d623233632d643935373131353163306464046e6f746539016d81a16692d929666c6f777e30313464616337342d316333652d373031322d623233632d643935373131353163306464a764656661756c7400010001000000ccb8d0e3da299fbad0e3da29ce01c9020000c902a484022430313464616337342d316334612d373063302d393437372d643935376437633131386337046e6f74653e016d81a16693d929666c6f777e30313464616337342d316334612d373063302d393437372d643935376437633131386337a764656661756c74a46c656674000100010000009dbad0e3da29b8bad0e3da2918830200008302a484022430313464616337342d316333652d373031322d623233632d6439353731313531633063650863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316333652d373031322d623233632d643935373131353163306464a764656661756c7400010001000000aebad0e3da29bfbad0e3da2910900200009002a484022430313464616337342d316432622d373166622d623837342d643935373661323338613037046e6f746539016d81a16692d929666c6f777e30313464616337342d316432622d373166622d623837342d643935373661323338613037a764656661756c7400010001000000e3bad0e3da29f1bad0e3da290bff010000ff01a484022430313464616337342d316436302d373365622d613430622d643935376138366464643533046e6f746539016d81a16692d929666c6f777e30313464616337342d316436302d373365622d613430622d643935376138366464643533a764656661756c7400
+0	1433117400451	2	0	0	0	0	0	limited	\\x326cd47f0b	\\x010001000000d8b8d0e3da29fbbad0e3da292cf9010000f901a4840209726571756573742d31046e6f746500056170693a31010001000000dbb8d0e3da2983bbd0e3da2936fc010000fc01a4840209726571756573742d32046e6f746500056170693a31
+1	1433117400000	1	0	0	1	3403	3403	default	\\x617070726f76616c	\\x
+1	1433117400000	1	1	0	1	259	259	default	\\x63616c6c6261636b	\\x
+1	1433117400000	1	0	2	2	975	508	default	\\x6661696c5f6669727374	\\x
+1	1433117400000	1	7	0	7	2141	384	default	\\x6e6f7465	\\x
+1	1433117400000	1	0	0	3	27126	14493	default	\\x6f72646572	\\x
+1	1433117400000	1	0	0	1	3045	3045	default	\\x72656d696e646572	\\x
+1	1433117400000	1	2	0	2	501	252	limited	\\x6e6f7465	\\x
+4	1433117400000	1	1	1316	0	0	33316	default	\\x617070726f76616c	\\x
+4	1433117400000	1	1	259	0	0	33316	default	\\x63616c6c6261636b	\\x
+4	1433117400000	1	2	975	0	0	33316	default	\\x6661696c5f6669727374	\\x
+4	1433117400000	1	7	2141	0	0	33316	default	\\x6e6f7465	\\x
+4	1433117400000	1	3	6335	0	0	33316	default	\\x6f72646572	\\x
+4	1433117400000	1	1	1367	0	0	33316	default	\\x72656d696e646572	\\x
+4	1433117400000	1	2	501	0	0	33316	limited	\\x6e6f7465	\\x
+3	1433117400000	1	6417	30000	1	0	0	php	\\x00	\\x
+3	1433117400000	1	0	0	1	0	0	php	\\x02	\\x
+3	1433117400000	1	1	0	0	0	0	php	\\x03	\\x
+3	1433117400000	1	0	1	0	0	0	php	\\x08	\\x
+3	1433117400000	1	0	0	1	0	0	php	\\x09	\\x
+1	1433117400000	1	0	0	2	6417	4662	php	\\x696e766f696365	\\x
+4	1433117400000	1	2	1385	0	0	33504	php	\\x696e766f696365	\\x
 \.
 
 COPY jobqueue.jobqueue_attachment (seq, queue, key, value) FROM stdin;
-4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741d0e0000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000189383a210c59ae29
+4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741c2a0000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000176552b95cac991ac
 4	default	\\x612a000000000000000000	\\x31
 5	default	\\x612a000000000000000000	\\x31
-5	default	\\x736472616674000000000000000000	\\x000100000000000000000000014dac741ed50000014dac741ed50000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000188dcd0f880f71adf
-5	default	\\x73766f7465000000000000000000	\\x020100000000000000010000014dac741edb0000014dac741edb0000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000015410ff874d52bda9
+5	default	\\x736472616674000000000000000000	\\x000100000000000000000000014dac741ce80000014dac741ce80000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000014ebae608d1cb646b
+5	default	\\x73766f7465000000000000000000	\\x020100000000000000010000014dac741ce80000014dac741ce80000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000014596e230edcef989
 5	default	\\x67766f7465000000000000000000	\\x75736564
-5	default	\\x73766f7465000000000000000001	\\x020400000000000000020000014dac741ee200000000000000000000014db19a7ae200ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001fbf7af091bfb96bd
-6	default	\\x7373656e64000000000000000000	\\x000100000000000000000000014dac741ef30000014dac741ef3000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000017fd822ef5cb73b2e
-6	default	\\x737061757365000000000000000000	\\x010400000000000000010000014dac741ef300000000000000000000014dad4fd8f300ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001282cf4feb99ba002
-4	default	\\x7363617264000000000000000000	\\x000200000000000000000000014dac741eb00000014dac741eb2000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003a7374657020226361726422206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000c754726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c0012fbaa7fa7fbd3e6b
-4	default	\\x736974656d000000000000000000	\\x000100000000000000010000014dac741f710000014dac741f72000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000132434755a0e24359
-4	default	\\x736974656d000000000000000001	\\x000100000000000000020000014dac741f730000014dac741f73000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001031fb4d033e7db9a
-4	default	\\x736669727374000000000000000000	\\x030100000000000000030000014dac741f750000014dac741fe5000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316637362d373439322d383534342d643935376433386530313738000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316637362d373439322d383534342d64393537643338653031373800ffffffffffffffffffffffffffffffff000000000000000c0000000000000000000000000000000001aa4c5cccda953ef3
-4	default	\\x7372657374000000000000000000	\\x030400000000000000040000014dac741fe500000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316665352d373630332d396664352d6439353739663735636361620000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d316665352d373630332d396664352d64393537396637356363616200ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316665352d373630332d396664352d62666532396637356363616300ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000010426e090618a7e46
-4	default	\\x6d666c6f777e30313464616337342d316665352d373630332d396664352d643935373966373563636162000000000000000000	\\x
-23	php	\\x736e756d626572000000000000000000	\\x000100000000000000000000014dac7421560000014dac742156000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001d1b919e9b774f702
-23	php	\\x736d61696c000000000000000000	\\x000200000000000000010000014dac74215b0000014dac74215e000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003b7374657020226d61696c22206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000e02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d000000000000000000010001c533f5db04846d59
-23	php	\\x737061757365000000000000000000	\\x010400000000000000020000014dac74218900000000000000000000014dacab100900ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000138ad50d751d888a5
-44	crashed	\\x73726f7773000000000000000000	\\x000000000000000000000000014dac74232600000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000010000000000000000013bb58575f1c9f1e2
+5	default	\\x73766f7465000000000000000001	\\x020400000000000000020000014dac741ce900000000000000000000014db19a78e900ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000131017a3d8f78a8f1
+6	default	\\x7373656e64000000000000000000	\\x000100000000000000000000014dac741cf50000014dac741cf5000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000019fb09cf30f825ec2
+6	default	\\x737061757365000000000000000000	\\x010400000000000000010000014dac741cf500000000000000000000014dad4fd6f500ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001ba97234dc077595a
+4	default	\\x7363617264000000000000000000	\\x000200000000000000000000014dac741cd50000014dac741cd6000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003a7374657020226361726422206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000c754726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c0011943bd346b3e9056
+4	default	\\x736974656d000000000000000000	\\x000100000000000000010000014dac741d290000014dac741d29000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001e1f9e93e7069c742
+4	default	\\x736974656d000000000000000001	\\x000100000000000000020000014dac741d2a0000014dac741d2a000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000017866be255a6cde92
+4	default	\\x736669727374000000000000000000	\\x030100000000000000030000014dac741d2b0000014dac741d5e000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316432622d373166622d623837342d643935373661323338613037000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316432622d373166622d623837342d64393537366132333861303700ffffffffffffffffffffffffffffffff000000000000000c0000000000000000000000000000000001a82f9d9594a6902e
+4	default	\\x7372657374000000000000000000	\\x030400000000000000040000014dac741d5f00000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316436302d373365622d613430622d6439353761383664646435330000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d316436302d373365622d613430622d64393537613836646464353300ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316436302d373365622d613430622d62666532613836646464353400ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000014c730c840b5cee2d
+4	default	\\x6d666c6f777e30313464616337342d316436302d373365622d613430622d643935376138366464643533000000000000000000	\\x
+23	php	\\x736e756d626572000000000000000000	\\x000100000000000000000000014dac741e000000014dac741e00000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000010f1f4403dcfff182
+23	php	\\x736d61696c000000000000000000	\\x000200000000000000010000014dac741e020000014dac741e03000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003b7374657020226d61696c22206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000e02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d000000000000000000010001d491706564df6a81
+23	php	\\x737061757365000000000000000000	\\x010400000000000000020000014dac741e0f00000000000000000000014dacab0c8f00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000127456ac5b52f4956
+44	crashed	\\x73726f7773000000000000000000	\\x000000000000000000000000014dac741ebe00000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001000000000000000001cf643a23878f8821
 \.
 
 COPY jobqueue.jobqueue_blocked (available_at, seq, place, queue, group_name) FROM stdin;
-1433117400493	15	19	limited	\\x6170693a31
-1433117401784	41	19	limited	\\x6163636f756e743a37
-1433117401785	42	19	limited	\\x6163636f756e743a37
+1433117400156	15	19	limited	\\x6170693a31
+1433117400722	41	19	limited	\\x6163636f756e743a37
+1433117400724	42	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_blocked_gap (available_at, seq, expires_at, place, queue, group_name) FROM stdin;
-1433117400489	13	1433118001017	19	limited	\\x6170693a31
-1433117401779	40	1433118001832	19	limited	\\x6163636f756e743a37
+1433117400152	13	1433118000394	19	limited	\\x6170693a31
+1433117400720	40	1433118000740	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_capacity (queue, value) FROM stdin;
@@ -3608,64 +3644,64 @@ COPY jobqueue.jobqueue_coordinator (version, txid, claim, claimed_until, wake_at
 8	781	0	0	0	\N	781	0	,index	{}	\N	\N	\N
 12	866	0	0	1433120400000	\N	866	0	periodic	{}	\N	\N	\N
 8	883	0	0	0	\N	883	0	later	{}	\N	\N	\N
-36	891	0	0	1433117460952	\N	891	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
-18	956	0	0	1433131801111	\N	956	2	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
+36	891	0	0	1433117460364	\N	891	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
+18	956	0	0	1433131800446	\N	956	2	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
 \.
 
 COPY jobqueue.jobqueue_delayed (due, seq, size, rank, queue, has_group, is_successor) FROM stdin;
-1433203800803	5	1	19	default	f	f
-1433131800820	6	1	19	default	f	f
-1748736601075	4	1	19	default	f	f
-1433121001484	23	1	19	php	f	f
-1433131801546	29	8	19	default	f	f
-1433131801767	39	12	19	crashed	f	f
-1433117401877	46	10	19	crashed	f	t
+1433203800298	5	1	19	default	f	f
+1433131800310	6	1	19	default	f	f
+1748736600428	4	1	19	default	f	f
+1433121000592	23	1	19	php	f	f
+1433131800624	29	8	19	default	f	f
+1433131800715	39	12	19	crashed	f	f
+1433117400758	46	10	19	crashed	f	t
 \.
 
 COPY jobqueue.jobqueue_job (seq, available_at, enqueued_at, version, rank, state, reason, rescued, has_detail, has_attachments, tracked, admission, journaled, deadline_base, deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions, fence, died_at, dedup_ms, keep_until, predecessor, successor, cancel, queue, id, name, unique_key, group_name, awaited, header, body) FROM stdin;
-39	1433131801767	1433117401718	1	19	0	0	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
-10	1433117400427	1433117400427	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d3a-77ee-8e3f-bfe220335377	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316433612d373765652d386533662d643935373230333335333735a764656661756c74	\\xa762617463682032
-12	1433117400457	1433117400457	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d6f-70d0-8daa-bfe2c5da7925	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316436662d373064302d386461612d643935376335646137393234a764656661756c74a57269676874	\\xab6772617068207269676874
-15	1433117400493	1433117400493	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
-1	1433117400289	1433117400289	1	19	3	0	f	t	f	t	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	\N	1433121000694	\N	\N	\N	default	done	note	\N	\N	\N	\N	\\xa7747261636b6564
-2	1433117400304	1433117400304	1	19	3	0	f	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	86400000	1433203800720	\N	\N	\N	default	idempotent	note	\N	\N	\N	\N	\\x
-3	1433117400308	1433117400308	1	19	4	9	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400723	\N	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
-22	1433117401072	1433117401072	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1fe5-7603-9fd5-bfe29f75ccac	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316665352d373630332d396664352d643935373966373563636162a764656661756c74	\\xad77616974696e67206368696c64
-4	1748736601075	1433117400309	1	19	0	0	f	f	t	f	0	f	\N	3	0	0	0	0	0	0	0	3	3	\N	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316665352d373630332d396664352d643935373966373563636162000000000000000000	\N	\\xc0
-41	1433117401784	1433117401784	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
-42	1433117401785	1433117401785	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
-5	1433203800803	1433117400310	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
-6	1433131800820	1433117400316	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
-17	1433117400865	1433117400865	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d18-75fc-9e7a-bfe2ddab7ae2	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316431382d373566632d396537612d643935376464616237616531a764656661756c74	\\x9100
-9	1433117400392	1433117400392	1	19	4	9	f	t	f	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400900	\N	\N	\N	\N	\N	default	014dac74-1d3a-77ee-8e3f-d95720335376	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316433612d373765652d386533662d643935373230333335333735a764656661756c74	\\xa762617463682031
-40	1433117401835	1433117401779	1	18	0	0	f	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
-46	1433117401877	1433117401877	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\N	\\xa9737563636573736f72
-43	1433117401786	1433117401786	1	19	0	0	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\N	\\xab7072656465636573736f72
-44	1433117401788	1433117401788	1	19	0	0	f	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
-23	1433121001484	1433117401309	1	19	0	0	f	f	t	f	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
-24	1433117401504	1433117401504	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-25	1433117401513	1433117401513	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-26	1433117401538	1433117401538	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
-27	1433117401544	1433117401544	1	1	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
-28	1433117401545	1433117401545	2	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
-29	1433131801546	1433117401546	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
-30	1433117401548	1433117401548	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
-31	1433117401548	1433117401548	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\N	\\xa6756e69717565
-32	1433117401549	1433117401549	1	19	4	11	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117401555	\N	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
-33	1433117401560	1433117401560	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-21d1-7583-83cd-0fac954c0ecd	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac7421d1
-34	1433117401571	1433117401571	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
-35	1433117401583	1433117401583	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-36	1433117401587	1433117401587	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-37	1433117401588	1433117401588	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
-38	1433117401695	1433117401695	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
+39	1433131800715	1433117400697	1	19	0	0	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
+10	1433117400137	1433117400137	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c3e-7012-b23c-bfe21151c0df	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316333652d373031322d623233632d643935373131353163306464a764656661756c74	\\xa762617463682032
+12	1433117400144	1433117400144	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c4a-70c0-9477-bfe2d7c118c8	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316334612d373063302d393437372d643935376437633131386337a764656661756c74a57269676874	\\xab6772617068207269676874
+15	1433117400156	1433117400156	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
+1	1433117400091	1433117400091	1	19	3	0	f	t	f	t	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	\N	1433121000251	\N	\N	\N	default	done	note	\N	\N	\N	\N	\\xa7747261636b6564
+2	1433117400096	1433117400096	1	19	3	0	f	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	86400000	1433203800261	\N	\N	\N	default	idempotent	note	\N	\N	\N	\N	\\x
+3	1433117400097	1433117400097	1	19	4	9	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400265	\N	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
+22	1433117400426	1433117400426	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d60-73eb-a40b-bfe2a86ddd54	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316436302d373365622d613430622d643935376138366464643533a764656661756c74	\\xad77616974696e67206368696c64
+4	1748736600428	1433117400097	1	19	0	0	f	f	t	f	0	f	\N	3	0	0	0	0	0	0	0	3	3	\N	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316436302d373365622d613430622d643935376138366464643533000000000000000000	\N	\\xc0
+41	1433117400722	1433117400722	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
+42	1433117400724	1433117400724	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
+5	1433203800298	1433117400098	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
+6	1433131800310	1433117400098	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
+17	1433117400329	1433117400329	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1c2e-708a-b64f-bfe29b309662	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316332652d373038612d623634662d643935373962333039363631a764656661756c74	\\x9100
+9	1433117400129	1433117400129	1	19	4	9	f	t	f	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400341	\N	\N	\N	\N	\N	default	014dac74-1c3e-7012-b23c-d9571151c0de	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316333652d373031322d623233632d643935373131353163306464a764656661756c74	\\xa762617463682031
+40	1433117400743	1433117400720	1	18	0	0	f	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
+46	1433117400758	1433117400758	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\N	\\xa9737563636573736f72
+43	1433117400725	1433117400725	1	19	0	0	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\N	\\xab7072656465636573736f72
+44	1433117400725	1433117400725	1	19	0	0	f	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
+23	1433121000592	1433117400531	1	19	0	0	f	f	t	f	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
+24	1433117400608	1433117400608	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+25	1433117400612	1433117400612	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+26	1433117400619	1433117400619	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
+27	1433117400623	1433117400623	1	1	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
+28	1433117400623	1433117400623	2	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
+29	1433131800624	1433117400624	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
+30	1433117400624	1433117400624	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
+31	1433117400625	1433117400625	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\N	\\xa6756e69717565
+32	1433117400626	1433117400626	1	19	4	11	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117400630	\N	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
+33	1433117400634	1433117400634	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-1e33-72c9-b30d-0fac9e1337ff	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac741e33
+34	1433117400640	1433117400640	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
+35	1433117400645	1433117400645	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+36	1433117400646	1433117400646	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+37	1433117400647	1433117400647	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
+38	1433117400689	1433117400689	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
 \.
 
 COPY jobqueue.jobqueue_job_detail (seq, error, history, result) FROM stdin;
-1	\N	{"\\\\x96d30000014dac741e54d30000014dac741e54db0000001a6578616d706c653a32313233343a353131333362353238366166db00000004646f6e65c0c0"}	\\x95c0c000c600000008a7545241434b4544c0
-3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x96d30000014dac741e91d30000014dac741e91db0000001a6578616d706c653a32313233343a353131333362353238366166db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62"}	\N
-9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x96d30000014dac741f3bd30000014dac741f3bdb0000001a6578616d706c653a32313233343a353131333362353238366166db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031"}	\N
-32	\N	{"\\\\x96d30000014dac7421d1d30000014dac7421d1c0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564"}	\N
-39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x97d30000014dac742288d30000014dac74228ddb0000001a6578616d706c653a32313233343a333339386634343861323834db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a"}	\N
+1	\N	{"\\\\x9ad30000014dac741caed30000014dac741caedb000000196578616d706c653a313131363a623036626163386563373035db00000004646f6e65c0c0c0c2d30000000000000180d30000000000008224"}	\\x95c0c000c600000008a7545241434b4544c0
+3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x9ad30000014dac741cc6d30000014dac741cc6db000000196578616d706c653a313131363a623036626163386563373035db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0c2d300000000000001fcd30000000000008224"}	\N
+9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x9ad30000014dac741d13d30000014dac741d13db000000196578616d706c653a313131363a623036626163386563373035db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0c2d300000000000001d3d30000000000008224"}	\N
+32	\N	{"\\\\x9ad30000014dac741e33d30000014dac741e33c0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564c0c2d30000000000000000d30000000000000000"}	\N
+39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x9ad30000014dac741e80d30000014dac741e81db000000196578616d706c653a313131363a353266326530323935306161db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720ac2d30000000000000000d30000000000000000"}	\N
 43	\N	{}	\\x95cb4044000000000000db0000000670616765203400c0c0
 \.
 
@@ -3674,62 +3710,62 @@ COPY jobqueue.jobqueue_journal (txid, seq, job_count, mark, first_available_at, 
 
 COPY jobqueue.jobqueue_kv (queue, key, value) FROM stdin;
 ,index	\\x6664656661756c74	\\x
-default	\\x4630313464616337342d316431382d373566632d396537612d6439353764646162376165316f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
-default	\\x4630313464616337342d316431382d373566632d396537612d6439353764646162376165316e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316431382d373566632d396537612d643935376464616237616533000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316431382d373566632d396537612d643935376464616237616531a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100017fcd3996f7894462
-default	\\x4630313464616337342d316431382d373566632d396537612d6439353764646162376165316e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316431382d373566632d396537612d643935376464616237616431000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431382d373566632d396537612d643935376464616237616531a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100012881b83c7ffeceff
-default	\\x4630313464616337342d316431382d373566632d396537612d6439353764646162376165316e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316431382d373566632d396537612d643935376464616237616432000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431382d373566632d396537612d643935376464616237616531a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000182eb28074ab4c7a0
-default	\\x4630313464616337342d316431382d373566632d396537612d6439353764646162376165316e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316431382d373566632d396537612d643935376464616237616433000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431382d373566632d396537612d643935376464616237616531a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001bdf189458777815f
-default	\\x55666c6f777e30313464616337342d316431382d373566632d396537612d643935376464616237616531	\\x
-default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316431382d373566632d396537612d64393537646461623761653101a240c587f2fcd59a
-default	\\x4630313464616337342d316433612d373765652d386533662d6439353732303333353337356e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316433612d373765652d386533662d643935373230333335333635000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316433612d373765652d386533662d643935373230333335333735a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000142e10d125657b864
-default	\\x4630313464616337342d316433612d373765652d386533662d6439353732303333353337356e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316433612d373765652d386533662d643935373230333335333637000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316433612d373765652d386533662d643935373230333335333735a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100015827e9bd53593190
-default	\\x55666c6f777e30313464616337342d316433612d373765652d386533662d643935373230333335333735	\\x
-default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316433612d373765652d386533662d64393537323033333533373501c80b306df99ea5cd
-default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316436662d373064302d386461612d64393537633564613739323401789a551559635cc3
-default	\\x66cfcecb9b9e9cc8cbd2ce9bcc9ed2c8c89a9ad2c79acc99d29bc6cac8cdcfcccccaccc8ca	\\x0000000000000029666c6f777e30313464616337342d316433612d373765652d386533662d64393537323033333533373500000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316433612d373765652d386533662d643935373230333335333736000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000020000014dac741d3b0000014dac741d4d000000000000000000000000000000000000014dac741f960000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000190f73f359b767441
+default	\\x4630313464616337342d316332652d373038612d623634662d6439353739623330393636316f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
+default	\\x4630313464616337342d316332652d373038612d623634662d6439353739623330393636316e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316332652d373038612d623634662d643935373962333039363633000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316332652d373038612d623634662d643935373962333039363631a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100018058ec5ee25d8f98
+default	\\x4630313464616337342d316332652d373038612d623634662d6439353739623330393636316e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316332652d373038612d623634662d643935373962333039363531000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332652d373038612d623634662d643935373962333039363631a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001c49859f7a1e6d4fd
+default	\\x4630313464616337342d316332652d373038612d623634662d6439353739623330393636316e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316332652d373038612d623634662d643935373962333039363532000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332652d373038612d623634662d643935373962333039363631a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000173739072c54405d2
+default	\\x4630313464616337342d316332652d373038612d623634662d6439353739623330393636316e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316332652d373038612d623634662d643935373962333039363533000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316332652d373038612d623634662d643935373962333039363631a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001463d862a32e7ca0d
+default	\\x55666c6f777e30313464616337342d316332652d373038612d623634662d643935373962333039363631	\\x
+default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316332652d373038612d623634662d643935373962333039363631014efbacaf55b32d33
+default	\\x4630313464616337342d316333652d373031322d623233632d6439353731313531633064646e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316333652d373031322d623233632d643935373131353163306364000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333652d373031322d623233632d643935373131353163306464a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000164a02d1a44593326
+default	\\x4630313464616337342d316333652d373031322d623233632d6439353731313531633064646e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316333652d373031322d623233632d643935373131353163306366000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316333652d373031322d623233632d643935373131353163306464a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100017670bab19872cba6
+default	\\x55666c6f777e30313464616337342d316333652d373031322d623233632d643935373131353163306464	\\x
+default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316333652d373031322d623233632d643935373131353163306464010a8859a2eb52d6d9
+default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316334612d373063302d393437372d6439353764376331313863370108882f8a3c7d594c
+default	\\x66cfcecb9b9e9cc8cbd2ce9ccc9ad2c8cfcecdd29dcdcc9cd29bc6cac8cececace9ccf9b9b	\\x0000000000000029666c6f777e30313464616337342d316333652d373031322d623233632d64393537313135316330646400000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316333652d373031322d623233632d643935373131353163306465000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000020000014dac741c3f0000014dac741c43000000000000000000000000000000000000014dac741d3c00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001b7e6b994388a17b9
 default	\\x4f6c61746572	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x66cfcecb9b9e9cc8cbd2ce9bcec7d2c8ca999cd2c69ac89ed29bc6cac89b9b9e9dc89e9ace	\\x0000000000000029666c6f777e30313464616337342d316431382d373566632d396537612d64393537646461623761653100000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741d1e0000000000000000000000000000000000000000000000000000014dac741f0f00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001b58c84fa61b9cc1e
-default	\\x4630313464616337342d316431382d373566632d396537612d6439353764646162376165316e0000000000000001	\\x0000000000000010000000000000000200000000000000c901a5aeaa5d98162a0f
+default	\\x66cfcecb9b9e9cc8cbd2ce9ccd9ad2c8cfc79ed29dc9cb99d29bc6cac8c69dcccfc6c9c9ce	\\x0000000000000029666c6f777e30313464616337342d316332652d373038612d623634662d64393537396233303936363100000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c310000000000000000000000000000000000000000000000000000014dac741d010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000116ea780d829a2b51
+default	\\x4630313464616337342d316332652d373038612d623634662d6439353739623330393636316e0000000000000001	\\x0000000000000010000000000000000200000000000000c901a5aeaa5d98162a0f
 later	\\x4964656661756c74	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x4630313464616337342d316436662d373064302d386461612d6439353763356461373932346f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
-default	\\x4630313464616337342d316436662d373064302d386461612d6439353763356461373932346e0000000000000001	\\x0000000000000010000000000000000200000000000000d801a57bae5d97ead742
-default	\\x4630313464616337342d316436662d373064302d386461612d6439353763356461373932346e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316436662d373064302d386461612d643935376335646137393236000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316436662d373064302d386461612d643935376335646137393234a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100012473325de578f6e8
-default	\\x4630313464616337342d316436662d373064302d386461612d6439353763356461373932346e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316436662d373064302d386461612d643935376335646137393134000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316436662d373064302d386461612d643935376335646137393234a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100018af964baaece6f72
-default	\\x4630313464616337342d316436662d373064302d386461612d6439353763356461373932346e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316436662d373064302d386461612d643935376335646137393135000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316436662d373064302d386461612d643935376335646137393234a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100016e6b143d91f7a267
-default	\\x4630313464616337342d316436662d373064302d386461612d6439353763356461373932346e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316436662d373064302d386461612d643935376335646137393136000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316436662d373064302d386461612d643935376335646137393234a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001c802976ccd1aecaa
-default	\\x55666c6f777e30313464616337342d316436662d373064302d386461612d643935376335646137393234	\\x
-limited	\\x4c	\\x00000000000000050000000000000000000000000000000000000000000000000000000000000000046170693a000000000000000000000000000000020000000000dbba0000000000000000030001ee4df26b28757c4b
+default	\\x4630313464616337342d316334612d373063302d393437372d6439353764376331313863376f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
+default	\\x4630313464616337342d316334612d373063302d393437372d6439353764376331313863376e0000000000000001	\\x0000000000000010000000000000000200000000000000d801a57bae5d97ead742
+default	\\x4630313464616337342d316334612d373063302d393437372d6439353764376331313863376e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316334612d373063302d393437372d643935376437633131386339000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316334612d373063302d393437372d643935376437633131386337a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001fd04e496fd26e82e
+default	\\x4630313464616337342d316334612d373063302d393437372d6439353764376331313863376e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316334612d373063302d393437372d643935376437633131386237000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316334612d373063302d393437372d643935376437633131386337a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001c94aa1f6205a4280
+default	\\x4630313464616337342d316334612d373063302d393437372d6439353764376331313863376e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316334612d373063302d393437372d643935376437633131386238000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316334612d373063302d393437372d643935376437633131386337a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001a4d0879e627d5fab
+default	\\x4630313464616337342d316334612d373063302d393437372d6439353764376331313863376e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316334612d373063302d393437372d643935376437633131386239000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316334612d373063302d393437372d643935376437633131386337a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100018eb137b41abc7de4
+default	\\x55666c6f777e30313464616337342d316334612d373063302d393437372d643935376437633131386337	\\x
+limited	\\x4c	\\x000000000000000500000000000000000000000000000000000000000000000000000000000000000200000000000000046170693a000000000000000000000000000000020000000000dbba00000000000000000300000000000000000001f946cca6b8537b61
 limited	\\x6c6163636f756e743a37	\\x00000000000000000000000000000000000000000000000000000000000000000201b535741c8e626b0c
 ,index	\\x73706572696f646963	\\x
 ,index	\\x6e686f75726c79	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014daca1e28073686f75726c79	\\x01f99a09e5ce27230f
 periodic	\\x73686f75726c79	\\x0000000000000006686f75726c79ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000930202a202a202a202a0000000000000003555443000000000000000002000000000000014daca1e2800000000000000000000000000000000001fe45592d7e9042da
 ,index	\\x6e696e74657276616c	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x740000014dace1fabd73696e74657276616c	\\x01d9dd919c7d615bf4
-periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000003000000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1fabd00000000000000000000000000000000011bc8053d48b8178e
-periodic	\\x53	\\x0000014dac741dd2ffffffffffffffff013dd69e0618ddfdc3
+periodic	\\x740000014dace1f96473696e74657276616c	\\x01e9852fe3dbe1db94
+periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000003000000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1f964000000000000000000000000000000000143487db4cab7334e
+periodic	\\x53	\\x0000014dac741c71ffffffffffffffff0155b7b49cb49c7317
 ,index	\\x6e6265726c696e	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014dad9913c0736265726c696e	\\x01e38b91737ecfa338
 periodic	\\x736265726c696e	\\x00000000000000066265726c696effffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000a33302037202a202a202a000000000000000d4575726f70652f4265726c696e000000000000000000000000000000014dad9913c0000000000000000000000000000000000191a4133f82e9bb6b
 ,index	\\x6e706175736564	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-default	\\x4630313464616337342d316436662d373064302d386461612d643935376335646137393234750000000000000002	\\x000000000000000101e6011d3a248d4849
-periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac75082c00000000000000000000000000000000016047b32235581a8a
-default	\\x4630313464616337342d316431382d373566632d396537612d6439353764646162376165317230	\\x97c0c000c600000008a7434841494e2030c0db000000046e6f7465d30000000000000000017004cb8c2cebde33
-default	\\x4630313464616337342d316433612d373765652d386533662d6439353732303333353337357230	\\x97c0c000c600000008a742415443482030c0db000000046e6f7465d3000000000000000001353a5feacb82d09e
-default	\\x4630313464616337342d316433612d373765652d386533662d6439353732303333353337357231	\\x6661696c656401d027382418761c4f
-default	\\x4630313464616337342d316433612d373765652d386533662d6439353732303333353337356430313464616337342d316433612d373765652d386533662d643935373230333335333736	\\x
-default	\\x66cfcecb9b9e9cc8cbd2ce9bc999d2c8cf9bcfd2c79b9e9ed29bc6cac89cca9b9ec8c6cdcb	\\x0000000000000029666c6f777e30313464616337342d316436662d373064302d386461612d64393537633564613739323400000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741d700000014dac741d79000000000000000000000000000000000000014dac741f66000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000017f81131d4613d81f
-default	\\x4630313464616337342d316436662d373064302d386461612d643935376335646137393234726c656674	\\x97c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d300000000000000000129b6497c04b0fed9
-default	\\x740000014dac7509d866500000000000000029666c6f777e30313464616337342d316637362d373439322d383534342d64393537643338653031373800000000000000000000000000000000	\\x013107a43cc1d3c481
-default	\\x4630313464616337342d316637362d373439322d383534342d6439353764333865303137387230	\\x97c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000016dd0ee81cdbf95ae
-default	\\x66cfcecb9b9e9cc8cbd2ce99c8c9d2c8cbc6cdd2c7cacbcbd29bc6cac89bccc79acfcec8c7	\\x0000000000000029666c6f777e30313464616337342d316637362d373439322d383534342d64393537643338653031373800000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741f7800000000000000000000014dac741faa0000014db19a7bd50000014dac741fd500000000000000000000000000000001000000000000000c00000000000000000000000000000000000000000000000001d28d5e3aeed5d21c
-default	\\x740000014db19a7bd566650000000000000029666c6f777e30313464616337342d316637362d373439322d383534342d64393537643338653031373800000000000000000000000000000000	\\x01c79298de83955c6f
-default	\\x740000014dac750a4666500000000000000029666c6f777e30313464616337342d316665352d373630332d396664352d64393537396637356363616200000000000000000000000000000000	\\x012ca3712f0a6c2b28
-default	\\x55666c6f777e30313464616337342d316665352d373630332d396664352d643935373966373563636162	\\x
-default	\\x66cfcecb9b9e9cc8cbd2ce999acad2c8c9cfccd2c6999bcad29bc6cac8c699c8ca9c9c9e9d	\\x0000000000000029666c6f777e30313464616337342d316665352d373630332d396664352d64393537396637356363616200000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741fe60000000000000000000000000000000000000000000000000000014dac74200200000000000000000000000000000000000000000000000f00000000000000000000000000000000000000000000000001d8af9bf3c07aac2f
-default	\\x4630313464616337342d316665352d373630332d396664352d6439353739663735636361627230	\\x97c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000000012f0ba0cfb88fdab8
-limited	\\x740000014dad4fda176c6170693a31	\\x018aa7bc88c86176da
-limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff5000000000000000000000000000000000000000000000000000000000000000000000014dad4fda17000000014dac74202b0000000000000002012aec6991c7f52a3e
+default	\\x4630313464616337342d316334612d373063302d393437372d643935376437633131386337750000000000000002	\\x000000000000000101e6011d3a248d4849
+periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac7506ce00000000000000000000000000000000017bf2f9746a1421ce
+default	\\x4630313464616337342d316332652d373038612d623634662d6439353739623330393636317230	\\x97c0c000c600000008a7434841494e2030c0db000000046e6f7465d30000000000000000017004cb8c2cebde33
+default	\\x4630313464616337342d316333652d373031322d623233632d6439353731313531633064647230	\\x97c0c000c600000008a742415443482030c0db000000046e6f7465d30000000000000001013536fbeacb7ff0db
+default	\\x4630313464616337342d316333652d373031322d623233632d6439353731313531633064647231	\\x6661696c656401d027382418761c4f
+default	\\x4630313464616337342d316333652d373031322d623233632d6439353731313531633064646430313464616337342d316333652d373031322d623233632d643935373131353163306465	\\x
+default	\\x66cfcecb9b9e9cc8cbd2ce9ccb9ed2c8cf9ccfd2c6cbc8c8d29bc6cac89bc89ccecec79cc8	\\x0000000000000029666c6f777e30313464616337342d316334612d373063302d393437372d64393537643763313138633700000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741c4a0000014dac741c4d000000000000000000000000000000000000014dac741d21000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000016e034ecb0e2f4b85
+default	\\x4630313464616337342d316334612d373063302d393437372d643935376437633131386337726c656674	\\x97c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d300000000000000000129b6497c04b0fed9
+default	\\x740000014dac75078c66500000000000000029666c6f777e30313464616337342d316432622d373166622d623837342d64393537366132333861303700000000000000000000000000000000	\\x014829bb513f1abf50
+default	\\x4630313464616337342d316432622d373166622d623837342d6439353736613233386130377230	\\x97c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000016dd0ee81cdbf95ae
+default	\\x66cfcecb9b9e9cc8cbd2ce9bcd9dd2c8ce999dd29dc7c8cbd29bc6cac8c99ecdccc79ecfc8	\\x0000000000000029666c6f777e30313464616337342d316432622d373166622d623837342d64393537366132333861303700000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741d2c00000000000000000000014dac741d440000014db19a79550000014dac741d5500000000000000000000000000000001000000000000000c0000000000000000000000000000000000000000000000000185baf617dd985aeb
+default	\\x740000014db19a795566650000000000000029666c6f777e30313464616337342d316432622d373166622d623837342d64393537366132333861303700000000000000000000000000000000	\\x010778ae4b9a2d6462
+default	\\x740000014dac7507c166500000000000000029666c6f777e30313464616337342d316436302d373365622d613430622d64393537613836646464353300000000000000000000000000000000	\\x01def338340258b5c1
+default	\\x55666c6f777e30313464616337342d316436302d373365622d613430622d643935376138366464643533	\\x
+default	\\x66cfcecb9b9e9cc8cbd2ce9bc9cfd2c8cc9a9dd29ecbcf9dd29bc6cac89ec7c99b9b9bcacc	\\x0000000000000029666c6f777e30313464616337342d316436302d373365622d613430622d64393537613836646464353300000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741d610000000000000000000000000000000000000000000000000000014dac741d7400000000000000000000000000000000000000000000000f00000000000000000000000000000000000000000000000001600631c2d06bf56c
+default	\\x4630313464616337342d316436302d373365622d613430622d6439353761383664646435337230	\\x97c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000000012f0ba0cfb88fdab8
+limited	\\x740000014dad4fd77e6c6170693a31	\\x01dd12137bc1901c74
+limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff5000000000000000000000000000000000000000000000000000000000000000000000014dad4fd77e000000014dac741d890000000000000002011860e7643a5bb1b5
 limited	\\x71	\\x000000000012543000000000000000020000000000000000ffffffffffffffff0000000000000000010000000000000000000000000000000000000000000000000001a9245aa5305d9ddb
 limited	\\x676163636f756e743a37	\\x0000000000000003000000000000000100000000001d5380000000000000000000000000000000010000000000000000000000000000000000000000000000000001fefc6acd4eb3b12b
 \.
@@ -3742,32 +3778,32 @@ paused	0
 \.
 
 COPY jobqueue.jobqueue_ready (available_at, seq, size, rank, queue) FROM stdin;
-1433117400427	10	8	19	later
-1433117400457	12	12	19	later
-1433117400865	17	2	19	later
-1433117401072	22	14	19	later
-1433117401504	24	225	19	php
-1433117401513	25	225	19	python
-1433117401538	26	6	19	default
-1433117401544	27	7	1	default
-1433117401545	28	10	19	default
-1433117401548	30	8	19	default
-1433117401548	31	7	19	default
-1433117401560	33	45	19	default
-1433117401571	34	7	19	paused
-1433117401583	35	218	19	python
-1433117401587	36	218	19	php
-1433117401588	37	64	19	python
-1433117401695	38	33	19	python
+1433117400137	10	8	19	later
+1433117400144	12	12	19	later
+1433117400329	17	2	19	later
+1433117400426	22	14	19	later
+1433117400608	24	225	19	php
+1433117400612	25	225	19	python
+1433117400619	26	6	19	default
+1433117400623	27	7	1	default
+1433117400623	28	10	19	default
+1433117400624	30	8	19	default
+1433117400625	31	7	19	default
+1433117400634	33	45	19	default
+1433117400640	34	7	19	paused
+1433117400645	35	218	19	python
+1433117400646	36	218	19	php
+1433117400647	37	64	19	python
+1433117400689	38	33	19	python
 \.
 
 COPY jobqueue.jobqueue_rescued (available_at, seq, size, rank, queue) FROM stdin;
 \.
 
 COPY jobqueue.jobqueue_reserved (seq, nonce, worker, queue) FROM stdin;
-40	2322795663848026521	3	limited
-43	1191924906123390416	4	crashed
-44	1946532275657178797	5	crashed
+40	3855925672868318804	3	limited
+43	45474328167327794	4	crashed
+44	1877316795093502029	5	crashed
 \.
 
 COPY jobqueue.jobqueue_scan_epoch (queue, txid, epoch) FROM stdin;
@@ -3782,9 +3818,9 @@ paused	1	f	\N
 \.
 
 COPY jobqueue.jobqueue_worker (key, id, lease_expires_at, lease, started_at, rescued, running_seq, running_nonce, host, pid, queues, handlers, label, status, schedules, processes) FROM stdin;
-3	example:21234:3398f448a284	1433117404864	3000	1433117401730	f	{40}	{2322795663848026521}	\N	\N	\N	\N	\N	\N	\N	\N
-4	example:21234:840a2dc0c3f2	1433117404873	3000	1433117401865	f	{43}	{1191924906123390416}	\N	\N	\N	\N	\N	\N	\N	\N
-5	example:21234:853506abd934	1433117404876	3000	1433117401873	f	{44}	{1946532275657178797}	\N	\N	\N	\N	\N	\N	\N	\N
+3	example:1116:52f2e02950aa	1433117403753	3000	1433117400701	f	{40}	{3855925672868318804}	\N	\N	\N	\N	\N	\N	\N	\N
+4	example:1116:7fc5597a519e	1433117403756	3000	1433117400754	f	{43}	{45474328167327794}	\N	\N	\N	\N	\N	\N	\N	\N
+5	example:1116:10c1079d69b6	1433117403758	3000	1433117400756	f	{44}	{1877316795093502029}	\N	\N	\N	\N	\N	\N	\N	\N
 \.
 
 SELECT pg_catalog.setval('jobqueue.jobqueue_job_seq_seq', 46, true);
@@ -3933,7 +3969,11 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_delete_jobs(seqs bigint[], now_ms bigin
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_delete_stale_entries(queues text[]) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_delete_unreserved(seqs bigint[], OUT kept bigint[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_deregister(worker_id text, listener_key bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_discard_jobs(queue_name text, seqs bigint[], job_event integer) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_done(job_id text, worker_id text, job_seq bigint, job_nonce bigint, keep_ms bigint, drop_body bigint, job_result bytea, history_entry bytea) FROM PUBLIC;
 
@@ -3973,7 +4013,7 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_is_valid_entry(queue_name text, job_ran
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_items_of_jobs(items anyarray, seqs bigint[], wanted bigint[]) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_job_info(job_seq bigint, keys_only boolean, now_ms bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_job_info(seqs bigint[], ranks integer[], times bigint[], keys_only boolean, now_ms bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_journal_changes(seqs bigint[], job_event integer, dead_reason bigint, results bytea[], kept_flags integer, added_flags integer) FROM PUBLIC;
 
@@ -4055,7 +4095,7 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_reject(name text, allowed text) FROM PU
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_remaining_capacity(queue_name text, wanted bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_remove_entry(job_seq bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_remove_entries(VARIADIC seqs bigint[], OUT removed bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_renew(worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[], new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint, new_label text, new_status text, new_schedules text, OUT now_ms bigint, OUT reserved_count bigint, OUT was_rescued boolean, OUT control_version bigint) FROM PUBLIC;
 
@@ -4072,8 +4112,6 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_reserve(queue_name text, worker_key int
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_resolve_due(due bigint, now_ms bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_retry_dead(job_seq bigint, now_ms bigint, fresh boolean) FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_retry_or_delete_dead(ids text[], is_delete boolean, dry_run boolean, fresh boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_save_coordinator(state jobqueue.jobqueue_coordinator) FROM PUBLIC;
 
@@ -4100,6 +4138,8 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_take_claim(queue_name text, new_claim b
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_trim_activity(of_kind bigint, queue_name text, since bigint, max_weight bigint, max_expired bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_try_lock_coordinator(queue_name text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_update_jobs(ids text[], action bigint, states bigint, only_plain boolean, dry_run boolean, fresh boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_update_reserved_job(worker_key integer, now_ms bigint, job_seq bigint, job_nonce bigint, op bigint, progress bytea) FROM PUBLIC;
 
