@@ -73,11 +73,11 @@ def test_deleting_reports_the_running_job_that_it_leaves(mixed: Queue) -> None:
 @pytest.mark.parametrize("action", ["cancel_all", "forget"])
 def test_no_job_of_a_limited_group_is_missed(store: Queue, action: str) -> None:
     store.limit("default", "shop", concurrency=1)
-    store.push_many([("mail", i, {"group": "shop"}) for i in range(60)])
+    store.push_many([("mail", i, {"group": "shop"}) for i in range(900)])
     job = store.reserve()
     assert job
     job.release()
-    assert getattr(store, action)(state="waiting", group="shop") == 60
+    assert getattr(store, action)(state="waiting", group="shop") == 900
     assert store.stats("default").backlog == 0
 
 
