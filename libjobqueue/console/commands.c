@@ -301,7 +301,8 @@ static const jobq__command commands[] = {
         .summary = "check that a worker is alive, or that each QUEUE has one",
         .details =
             "Prints the same as \"workers\". A worker that was killed counts until its "
-            "lease expires. Laravel's queue:work and Symfony's messenger:consume do not report their queues.",
+            "lease expires. Laravel's queue:work and Symfony's messenger:consume do not report "
+            "their queues.",
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = "0 success, 3 a worker is missing",

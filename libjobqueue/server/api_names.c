@@ -66,7 +66,8 @@ static int parse_order(jobq__request *request)
             return (int)i;
     return jobq__request_fail(
         request, 400, "invalid_argument",
-        "sort must be run_mean, run_max, run_total, done, failed, cpu_time or peak_memory, got \"%s\"",
+        "sort must be run_mean, run_max, run_total, done, failed, cpu_time or peak_memory, "
+        "got \"%s\"",
         name);
 }
 

@@ -14,7 +14,8 @@
 
 /* Returns 0, or records a 400 reply and returns a negative value. */
 int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out);
-/* Returns the options for one request's part of a scan, which continues at the parameter `after`. */
+/* Returns the options for one request's part of a scan, which continues at the parameter
+ * `after`. */
 jobq_scan_options jobq__api_scan_options(const jobq__request *request, size_t expected);
 /* If there are many queues, makes the scan skip those in which the sampler saw no jobs of a state.
  * Returns the time of the sample, or 0 if it is not used. */

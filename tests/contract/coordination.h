@@ -9,8 +9,8 @@
 
 #include "contract/contract.h"
 
-/* The test cases of each coordination*.c file, attachments.c and updates.c. An element whose name is NULL
- * ends each array. */
+/* The test cases of each coordination*.c file, attachments.c and updates.c. An element whose name
+ * is NULL ends each array. */
 extern const struct CMUnitTest coordination_tests[], coordination_job_tests[],
     coordination_process_tests[], coordination_replay_tests[], attachment_tests[], update_tests[];
 

@@ -16,9 +16,7 @@ def test_serves_the_default_connection(pool):
     pattern = re.compile(r"127\.0\.0\.1:(\d+)/#token=(\w+)\n")
     wait_until(lambda: pattern.search(server.log.read_text()), "the URL")
     port, token = pattern.search(server.log.read_text()).groups()
-    with closing(
-        http.client.HTTPConnection("127.0.0.1", int(port), timeout=60)
-    ) as client:
+    with closing(http.client.HTTPConnection("127.0.0.1", int(port), timeout=60)) as client:
         client.request("GET", "/api/info", headers={"Authorization": f"Bearer {token}"})
         info = json.load(client.getresponse())
     assert (info["read_only"], info["hide_payloads"]) == (True, False)
@@ -32,13 +30,8 @@ def test_refuses_another_driver(pool):
 
 
 def test_uses_the_default_queue_and_skips_the_options_of_artisan(pool):
-    pool.artisan(
-        "-n", "jobqueue", "push", "a", "--id", "first", "--env", "local", "--no-ansi"
-    )
-    assert (
-        json.loads(pool.artisan("jobqueue", "show", "first", "--json"))["queue"]
-        == pool.queue
-    )
+    pool.artisan("-n", "jobqueue", "push", "a", "--id", "first", "--env", "local", "--no-ansi")
+    assert json.loads(pool.artisan("jobqueue", "show", "first", "--json"))["queue"] == pool.queue
 
 
 def test_shows_job_names_without_the_prefix(pool):
@@ -49,15 +42,11 @@ def test_shows_job_names_without_the_prefix(pool):
 def test_status_fails_until_a_worker_runs(pool):
     pool.start("jobqueue", "status", pool.queue).output(3)
     pool.start_worker()
-    wait_until(
-        lambda: pool.start("jobqueue", "status", pool.queue).status() == 0, "the worker"
-    )
+    wait_until(lambda: pool.start("jobqueue", "status", pool.queue).status() == 0, "the worker")
 
 
 def test_help_describes_the_command(pool):
-    assert "Usage: php artisan jobqueue retry" in pool.artisan(
-        "jobqueue", "retry", "--help"
-    )
+    assert "Usage: php artisan jobqueue retry" in pool.artisan("jobqueue", "retry", "--help")
 
 
 def test_hints_name_artisan(pool):

@@ -385,7 +385,7 @@ final class Transport implements
                 $stamp->job?->flowId !== null => self::finishChild($stamp, $stamp->job, $envelope),
                 $stamp->job !== null => $stamp->job->delete(self::causeOf($stamp->error)),
                 $stamp->dead => $this->store->forget($stamp->id),
-                // The store deletes only dead jobs by id, and cancelling a waiting job makes it dead.
+                // Cancelling first also stops a job that a worker has taken meanwhile.
                 default => $this->store->cancel($stamp->id) && $this->store->forget($stamp->id),
             },
         );

@@ -18,14 +18,10 @@ def test_serves_the_store_of_a_transport(pool):
     pattern = re.compile(r"127\.0\.0\.1:(\d+)/#token=(\w+)\n")
     wait_until(lambda: pattern.search(server.log.read_text()))
     port, token = pattern.search(server.log.read_text()).groups()
-    with closing(
-        http.client.HTTPConnection("127.0.0.1", int(port), timeout=60)
-    ) as client:
+    with closing(http.client.HTTPConnection("127.0.0.1", int(port), timeout=60)) as client:
 
         def get(path):
-            client.request(
-                "GET", path, headers={"Authorization": f"Bearer {token}", "Host": "ops"}
-            )
+            client.request("GET", path, headers={"Authorization": f"Bearer {token}", "Host": "ops"})
             return json.load(client.getresponse())
 
         info = get("/api/info")
@@ -36,23 +32,16 @@ def test_serves_the_store_of_a_transport(pool):
 
 
 def test_uses_the_queue_of_the_transport(pool):
-    pool.console(
-        "jobqueue", "push", "a", "--priority", "0", "--transport", "failed"
-    ).output()
+    pool.console("jobqueue", "push", "a", "--priority", "0", "--transport", "failed").output()
     assert (pool.count("async"), pool.count("failed")) == (0, 1)
 
 
 def test_returns_the_exit_code(pool):
-    assert "has no live worker" in pool.console(
-        "jobqueue", "status", "unserved"
-    ).output(3)
+    assert "has no live worker" in pool.console("jobqueue", "status", "unserved").output(3)
 
 
 def test_help_describes_the_command(pool):
-    assert (
-        "Usage: bin/console jobqueue retry"
-        in pool.console("jobqueue", "retry", "-h").output()
-    )
+    assert "Usage: bin/console jobqueue retry" in pool.console("jobqueue", "retry", "-h").output()
 
 
 def test_work_refers_to_the_worker_of_the_bundle(pool):

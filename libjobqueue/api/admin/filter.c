@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates a filter, and compares jobs with it (see jobqueue/filter.h). Nothing here depends on the
- * locale of the host program.
+ * Validates a filter, and compares jobs with it (see jobqueue/filter.h). Nothing here depends on
+ * the locale of the host program.
  */
 #include "api/admin/filter.h"
 

@@ -25,8 +25,8 @@ typedef struct {
 int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jobq__selection *out);
 /* Whether the filter has more than a queue, state and reason. */
 bool jobq__filter_tests_jobs(const jobq_filter *filter);
-/* Tests all but the queue, state and reason, by which the store lists jobs. Payloads and results are
- * searched unless `reader` is NULL. */
+/* Tests all but the queue, state and reason, by which the store lists jobs. Payloads and results
+ * are searched unless `reader` is NULL. */
 bool jobq__selection_matches(const jobq__selection *selection, const jobq_info *job,
                              jobq_reader *reader);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels and deletes flows, and retries or deletes their dead jobs. These calls also run the coordinator, so
- * that their effect is visible when they return, even if no worker is running.
+ * Cancels and deletes flows, and retries or deletes their dead jobs. These calls also run the
+ * coordinator, so that their effect is visible when they return, even if no worker is running.
  */
 #include <jobqueue/control.h>
 

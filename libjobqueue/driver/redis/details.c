@@ -4,8 +4,8 @@
  * attempts of a failing job mostly repeat each other's message, stack trace and log.
  *
  * The error field of :detail has the uncompressed size (4 bytes) and a zlib stream of the error and
- * the history up to that error. Scripts cannot compress, so they append later entries to the history
- * field. In both fields, each item is preceded by its length (4 bytes).
+ * the history up to that error. Scripts cannot compress, so they append later entries to the
+ * history field. In both fields, each item is preceded by its length (4 bytes).
  */
 #include <string.h>
 #include <zlib.h>

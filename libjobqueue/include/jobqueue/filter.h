@@ -68,13 +68,13 @@ typedef struct {
     char next[JOBQ_SCAN_CURSOR_SIZE]; /* where to continue; "" if the scan is complete */
 } jobq_scan_result;
 
-/* Starts a scan. Without a state, the filter selects all states, or the dead jobs if it has a reason
- * or key. Its strings must outlive the scan. Returns 0, after which jobq_scan_finish must be
+/* Starts a scan. Without a state, the filter selects all states, or the dead jobs if it has a
+ * reason or key. Its strings must outlive the scan. Returns 0, after which jobq_scan_finish must be
  * called, or an error code. @since 0.1 */
 JOBQ_API int jobq_scan_start(jobq_queue *queue, const jobq_filter *filter,
                              const jobq_scan_options *options, jobq_scan **scan_out);
-/* Returns the next matching job, which is valid until the next call on the scan. Returns NULL at the
- * end, when the budget is used up, and after an error. @since 0.1 */
+/* Returns the next matching job, which is valid until the next call on the scan. Returns NULL at
+ * the end, when the budget is used up, and after an error. @since 0.1 */
 JOBQ_API const jobq_info *jobq_scan_next(jobq_scan *scan);
 /* Skips the remaining jobs with the queue and state of the unfinished job that was just returned.
  * @since 0.1 */
@@ -95,9 +95,9 @@ typedef enum {
 /* Zero-initialise it. */
 typedef struct {
     jobq_action_kind kind;
-    /* Unless NULL, these jobs or flows are retried or deleted, and the filter may have only a state.
-     * Without one, dead and delayed jobs are retried, and dead and done jobs are deleted. `results`
-     * receives a code for each id, for jobq_queue_partial_error. */
+    /* Unless NULL, these jobs or flows are retried or deleted, and the filter may have only a
+     * state. Without one, dead and delayed jobs are retried, and dead and done jobs are deleted.
+     * `results` receives a code for each id, for jobq_queue_partial_error. */
     const char *const *ids;
     size_t id_count;
     int *results;

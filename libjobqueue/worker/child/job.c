@@ -152,8 +152,8 @@ static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_outc
     return outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
 }
 
-/* Waits, for about a second at most, until the master has read the job's output, because a pipe does not show
- * where the next job's begins. */
+/* Waits, for about a second at most, until the master has read the job's output, because a pipe
+ * does not show where the next job's begins. */
 static void finish_output(jobq__slot *slot)
 {
     for (int i = 0, n = 0; i < OUTPUT_POLLS && ioctl(STDOUT_FILENO, FIONREAD, &n) == 0 && n > 0;

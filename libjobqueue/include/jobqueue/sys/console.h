@@ -18,9 +18,9 @@ typedef struct {
     /* `source_option` names the option from which `work` loads the application ("bootstrap",
      * "exec"). `source_placeholder` ("FILE") and `source_help` describe it in the help.
      *
-     * Set `ready_worker` instead if the application has already created a worker. That worker has its own
-     * queue handle, so --dsn is a usage error. `work CONNECTION` points the handle at the named
-     * connection with jobq_queue_select. */
+     * Set `ready_worker` instead if the application has already created a worker. That worker has
+     * its own queue handle, so --dsn is a usage error. `work CONNECTION` points the handle at the
+     * named connection with jobq_queue_select. */
     const char *source_option, *source_placeholder, *source_help;
     jobq_worker *ready_worker;
     /* Loads the application that `source` names, before `work` is called. NULL if `work` does that
