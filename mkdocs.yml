@@ -86,6 +86,7 @@ nav:
       - Deployment: operations/deployment.md
       - Upgrading: operations/upgrading.md
       - Capacity planning: operations/capacity.md
+      - Runbook: operations/runbook.md
       - Troubleshooting: operations/troubleshooting.md
       - Worker output: operations/logging.md
       - Prometheus metrics: operations/prometheus.md
