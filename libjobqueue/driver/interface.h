@@ -352,7 +352,6 @@ enum { JOBQ_REASON_CANCELLED = 11, JOBQ_REASON_ANY_FAILURE = 255 };
 /* Lists one page of the jobs in a state. Only dead jobs can be listed across queues. */
 typedef struct {
     jobq_slice queue;      /* absent = all (dead only) */
-    jobq_slice name;       /* dead only; absent = any */
     jobq_slice group;      /* blocked only; absent = any */
     uint8_t state, reason; /* reason: 0 = any, JOBQ_REASON_ANY_FAILURE, or one reason */
     int64_t older_than_ms; /* dead: died_at <= now - this; 0 = any */

@@ -1223,9 +1223,9 @@ static void test_lists_with_cursors(void **state)
 static void test_list_dead_jobs(void **state)
 {
     static const struct {
-        const char *id, *queue, *name;
+        const char *id, *queue;
         uint8_t reason;
-    } rows[] = {{"a", "q", "n1", 1}, {"b", "q", "n2", 2}, {"c", "r", "n1", 1}, {"d", "q", "n1", 3}};
+    } rows[] = {{"a", "q", 1}, {"b", "q", 2}, {"c", "r", 1}, {"d", "q", 3}};
     jobq_list_params l = {.state = JOB_DEAD, .limit = 1};
     char ids[128] = "";
 
@@ -1234,7 +1234,6 @@ static void test_list_dead_jobs(void **state)
         jobq_push item = job_item(rows[i].id, rows[i].queue);
         jobq_settlement s;
 
-        item.name = TEXT(rows[i].name);
         push_item(&item);
         s = settlement(reserve_one("w", rows[i].queue, rows[i].id), JOBQ_OP_DEAD);
         s.reason = rows[i].reason;
@@ -1246,9 +1245,6 @@ static void test_list_dead_jobs(void **state)
     l.queue = TEXT("q");
     list_all_pages(l, ids, sizeof(ids));
     assert_string_equal(ids, "d b a");
-    l.name = TEXT("n1");
-    list_all_pages(l, ids, sizeof(ids));
-    assert_string_equal(ids, "d a");
     l.reason = 3;
     list_all_pages(l, ids, sizeof(ids));
     assert_string_equal(ids, "d");

@@ -306,9 +306,8 @@ static const char add_unrelated_jobs[] =
     "INSERT INTO jobqueue_activity SELECT 3, 1, 1, 1, 0, 0, 0, 0, id, '', '' FROM "
     "jobqueue_job WHERE version = 3";
 
-#define LIST(state, queue)                 \
-    "jobqueue_list_jobs(" state ", " queue \
-    ", 1, -1, -5000000000000, -1, NULL, 0, 0, jobqueue_now_ms())"
+#define LIST(state, queue) \
+    "jobqueue_list_jobs(" state ", " queue ", 1, -1, -5000000000000, -1, 0, 0, jobqueue_now_ms())"
 /* Calls of the driver's stored functions (libjobqueue/driver/pgsql/sql/functions). */
 static const char *const operations[] = {
     "jobqueue_job_info(ARRAY[jobqueue_find_seq('later', 'q')], NULL, NULL, false, 0)",
@@ -332,7 +331,7 @@ static const char *const operations[] = {
      "'{q}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
     "jobqueue_done('reserved', 'w', 2, 1, 60000, 1, 'result', 'history')",
     LIST("0", "'q'"),
-    "jobqueue_list_jobs(0, 'q', 1, 19, 0, 0, NULL, 0, 0, jobqueue_now_ms())",
+    "jobqueue_list_jobs(0, 'q', 1, 19, 0, 0, 0, 0, jobqueue_now_ms())",
     LIST("1", "'q'"),
     LIST("2", "'q'"),
     LIST("3", "'q'"),

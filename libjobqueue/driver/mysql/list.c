@@ -60,12 +60,12 @@ static int list(mysql_store *store, void *context)
     jobq__sql_sort_key after;
     jobq__sql_rows *rows;
     int rc = jobq__sql_begin_page(params, &after);
-    const mysql_arg *args = ARGS(
-        int_arg(store->server_start_ms), bytes_arg(params->queue),
-        int_arg((int64_t)params->limit + 1 /* reveals a next page */), int_arg(after.rank),
-        int_arg(after.time), int_arg(after.seq), bytes_arg(params->name), int_arg(params->reason),
-        int_arg(params->older_than_ms > 0 ? params->older_than_ms : 0),
-        bytes_arg(after_group.p ? after_group : jobq__slice("", 0)), bytes_arg(params->group));
+    const mysql_arg *args =
+        ARGS(int_arg(store->server_start_ms), bytes_arg(params->queue),
+             int_arg((int64_t)params->limit + 1 /* reveals a next page */), int_arg(after.rank),
+             int_arg(after.time), int_arg(after.seq), int_arg(params->reason),
+             int_arg(params->older_than_ms > 0 ? params->older_than_ms : 0),
+             bytes_arg(after_group.p ? after_group : jobq__slice("", 0)), bytes_arg(params->group));
 
     rc = rc ? rc : jobq__mysql_select(store, page_queries[listing][params->keys_only], args, &rows);
     return rc ? rc : jobq__sql_read_page(rows, params);

@@ -40,7 +40,6 @@ int jobq__pgsql_list(void *store, jobq_list_params *params)
         jobq__pgsql_add_bytes(&args, jobq__sql_cursor_group(params->after));
         jobq__pgsql_add_bytes(&args, params->group);
     } else {
-        jobq__pgsql_add_text(&args, params->name);
         jobq__pgsql_add_int(&args, params->reason);
         jobq__pgsql_add_int(&args, params->older_than_ms);
     }

@@ -171,8 +171,7 @@ static void add_dead_script(rds_store *store, const page_state *state, const job
     const jobq_list_params *params = state->params;
     rds_conn *conn = &store->conn;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_LIST_DEAD, queues, n, 6 + n);
-    jobq__redis_add_slice(conn, params->name);
+    jobq__redis_begin_script(store, RDS_SCRIPT_LIST_DEAD, queues, n, 5 + n);
     jobq__redis_add_int(conn, params->reason);
     jobq__redis_add_int(conn, params->older_than_ms > 0 ? params->older_than_ms : 0);
     jobq__redis_add_int(conn, (int64_t)state->limit);

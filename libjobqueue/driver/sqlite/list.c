@@ -53,13 +53,13 @@ static int list_jobs(sqlite_store *store, jobq_list_params *params)
         rc = jobq__sqlite_queue_id(store, params->queue, /* create */ false, &queue);
     if (rc < 0 || (params->queue.p && queue == 0))
         return rc;
-    rows = jobq__sqlite_query(
-        store, list_query(params),
-        ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),
-             INTEGER(params->keys_only), INTEGER(queue),
-             INTEGER((int64_t)params->limit + 1 /* reveals a next page */), INTEGER(after.rank),
-             INTEGER(after.time), INTEGER(after.seq), STRING(params->name), INTEGER(params->reason),
-             INTEGER(params->older_than_ms), STRING(params->group), STRING(first_group(params))));
+    rows = jobq__sqlite_query(store, list_query(params),
+                              ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),
+                                   INTEGER(params->keys_only), INTEGER(queue),
+                                   INTEGER((int64_t)params->limit + 1 /* reveals a next page */),
+                                   INTEGER(after.rank), INTEGER(after.time), INTEGER(after.seq),
+                                   INTEGER(params->reason), INTEGER(params->older_than_ms),
+                                   STRING(params->group), STRING(first_group(params))));
     return jobq__sqlite_end_query(&rows, jobq__sql_read_page(&rows.base, params));
 }
 

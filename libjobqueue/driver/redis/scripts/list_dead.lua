@@ -3,13 +3,12 @@
 -- Lists a page of the dead jobs of some queues, newest first.
 --
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
---   ARGV[1]     job name ('': any)
---   ARGV[2]     reason code (0: any), or JOBQ_REASON_ANY_FAILURE
---   ARGV[3]     minimum age in milliseconds
---   ARGV[4]     page size
---   ARGV[5]     1 to omit bodies and details
---   ARGV[6]     cursor "time of death.id", or '' to start
---   ARGV[7..]   the n queue names
+--   ARGV[1]     reason code (0: any), or JOBQ_REASON_ANY_FAILURE
+--   ARGV[2]     minimum age in milliseconds
+--   ARGV[3]     page size
+--   ARGV[4]     1 to omit bodies and details
+--   ARGV[5]     cursor "time of death.id", or '' to start
+--   ARGV[6..]   the n queue names
 --
 -- Returns a list of job descriptions (includes/job_info.lua). If MAX_SCANNED jobs were read without
 -- filling the page, the last element is the cursor to continue from.
@@ -20,10 +19,10 @@
 --- @include "includes/records"
 --- @include "includes/sorted_sets"
 
-local MAX_SCANNED, SCAN_SIZE, FIRST_NAME_ARG = 2000, 100, 7
-local job_name, reason, min_age = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
-local limit, keys_only, now = tonumber(ARGV[4]), ARGV[5] == '1', current_time()
-local after_time, after_id = ARGV[6]:match('^(%d+)%.(.*)$')
+local MAX_SCANNED, SCAN_SIZE, FIRST_NAME_ARG = 2000, 100, 6
+local reason, min_age = tonumber(ARGV[1]), tonumber(ARGV[2])
+local limit, keys_only, now = tonumber(ARGV[3]), ARGV[4] == '1', current_time()
+local after_time, after_id = ARGV[5]:match('^(%d+)%.(.*)$')
 local newest_allowed = min_age > 0 and now - min_age or NEVER
 local max_time = math.min(tonumber(after_time or now + 1000), newest_allowed) -- now, with a margin
 
@@ -40,12 +39,6 @@ end
 
 local function is_newer(a, b)
     return a.died_at > b.died_at or (a.died_at == b.died_at and sorts_after(a.id, b.id))
-end
-
-local function matches_filters(record)
-    local id_end, name_end = field_ends(record.job)
-    return (reason == 0 or reason == JOBQ_REASON_ANY_FAILURE or record.reason == reason) and
-        (job_name == '' or (id_end and record.job:sub(id_end + 1, name_end) == job_name))
 end
 
 -- Most queues have no dead jobs, and this takes one command for all of them.
@@ -75,6 +68,7 @@ for position, key in ipairs(dead_keys) do
     end
 end
 
+local is_any_reason = reason == 0 or reason == JOBQ_REASON_ANY_FAILURE
 local infos, cursor = {}, nil
 for _ = 1, MAX_SCANNED do
     local newest
@@ -88,7 +82,7 @@ for _ = 1, MAX_SCANNED do
     end
     cursor = newest.died_at .. '.' .. newest.id
     local record = read_record(newest.queue, newest.id)
-    if record and matches_filters(record) then
+    if record and (is_any_reason or record.reason == reason) then
         infos[#infos + 1] = record_info(newest, cursor, newest.id, record)
     end
     advance(newest)

@@ -119,12 +119,12 @@ STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = page.seq {join_liv
 ORDER BY j.group_name, sort_rank, sort_time, sort_seq
 
 -- name: page_from_blocked
--- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
+-- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
 -- params: after_group
 {page_from_blocked(TRUE)};
 
 -- name: page_from_blocked_in_group
--- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
+-- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
 -- params: after_group, group
 {page_from_blocked(block_key BETWEEN :group AND CONCAT(:group, X'00'))};
 
@@ -147,16 +147,16 @@ FROM (
 -- `time` is the column by which `index` sorts dead jobs. The sort key is negated to list the newest
 -- job first.
 (SELECT {sort_key(0, -died_at, -seq)} FROM jobqueue_job FORCE INDEX ({index})
- WHERE {condition} AND (:name IS NULL OR name = :name)
+ WHERE {condition}
     AND :reason IN (0, reason, IF(reason = {REASON_CANCELLED}, 0, {REASON_ANY_FAILURE}))
     AND ({time} < -:after_time OR ({time} = -:after_time AND seq < -:after_seq))
     AND (:min_age = 0 OR {time} <= {now} - :min_age)
  ORDER BY {time} DESC, seq DESC LIMIT :limit)
 
 -- name: page_from_dead
--- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
+-- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
 FROM ({dead(jobqueue_job_queue, queue = :queue AND died_at > 0, died_at)}) page {join_page_jobs};
 
 -- name: page_from_dead_in_all_queues
--- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
+-- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
 FROM ({dead(jobqueue_job_due, due_state = {STATE_DEAD}, due)}) page {join_page_jobs};

@@ -65,7 +65,7 @@ END $$;
 CREATE OR REPLACE FUNCTION @.list_jobs(
     wanted_state bigint, queue_name text, max_jobs bigint,
     after_rank bigint, after_time bigint, after_seq bigint,
-    name_filter text, reason_filter bigint, min_age bigint, now_ms bigint
+    reason_filter bigint, min_age bigint, now_ms bigint
 ) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
@@ -132,14 +132,14 @@ BEGIN
         RETURN QUERY SELECT 0, -j.died_at, -j.seq FROM @.job j
         WHERE j.state = {DEAD} AND j.died_at IS NOT NULL
             AND (j.died_at, j.seq) < (-after_time, -after_seq)
-            AND (name_filter IS NULL OR j.name = name_filter) AND (reason_filter IN (0, j.reason)
+            AND (reason_filter IN (0, j.reason)
                 OR reason_filter = {REASON_ANY_FAILURE} AND j.reason <> {REASON_CANCELLED})
         ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
     ELSE
         RETURN QUERY SELECT 0, -j.died_at, -j.seq FROM @.job j
         WHERE j.queue = queue_name AND j.died_at IS NOT NULL
             AND (j.died_at, j.seq) < (-after_time, -after_seq)
-            AND (name_filter IS NULL OR j.name = name_filter) AND (reason_filter IN (0, j.reason)
+            AND (reason_filter IN (0, j.reason)
                 OR reason_filter = {REASON_ANY_FAILURE} AND j.reason <> {REASON_CANCELLED})
         ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
     END IF;

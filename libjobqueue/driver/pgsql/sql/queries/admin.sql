@@ -14,10 +14,10 @@ pg_catalog.array_agg(key_seq) AS seqs, pg_catalog.array_agg(key_rank) AS ranks,
 pg_catalog.array_agg(key_time) AS times
 
 -- name: list_jobs
--- params: state, queue, limit, after_rank, after_time, after_seq, name, reason, min_age, keys_only
+-- params: state, queue, limit, after_rank, after_time, after_seq, reason, min_age, keys_only
 SELECT info.* FROM @.now_ms() now_ms,
     LATERAL (SELECT {page_keys} FROM @.list_jobs(
-        :state, :queue, :limit, :after_rank, :after_time, :after_seq, :name, :reason, :min_age,
+        :state, :queue, :limit, :after_rank, :after_time, :after_seq, :reason, :min_age,
         now_ms)) page,
     @.job_info(seqs, ranks, times, :keys_only, now_ms) info
 ORDER BY key_rank, key_time, key_seq;

@@ -121,7 +121,7 @@ WITH keys (rank, time, tiebreaker, seq) AS (
 -- name: list_blocked
 -- Lists the groups from :after_group to :group_name. Every string sorts before the blob x''.
 -- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
--- params: name, reason, min_age, group_name, after_group
+-- params: reason, min_age, group_name, after_group
 SELECT {job_columns}, b.rank, b.available_at, b.seq
 FROM jobqueue_blocked b
 CROSS JOIN jobqueue_job j ON j.seq = b.seq {job_joins}
@@ -135,7 +135,6 @@ ORDER BY b.group_name, b.rank, b.available_at, b.seq LIMIT :limit;
 WITH keys (rank, time, tiebreaker, seq) AS (
     SELECT 0, -died_at, -seq, seq FROM jobqueue_job
     WHERE state = {DEAD} AND {queue_condition} AND (died_at, seq) < (-:after_time, -:after_seq)
-        AND (:name IS NULL OR name = :name)
         AND :reason IN (0, reason, iif(reason = {REASON_CANCELLED}, 0, {REASON_ANY_FAILURE}))
         AND (:min_age <= 0 OR died_at <= :now - :min_age)
     ORDER BY died_at DESC, seq DESC LIMIT :limit
@@ -143,10 +142,10 @@ WITH keys (rank, time, tiebreaker, seq) AS (
 
 -- name: list_dead
 -- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
--- params: name, reason, min_age
+-- params: reason, min_age
 {dead_page(queue = :queue)};
 
 -- name: list_dead_in_all_queues
 -- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
--- params: name, reason, min_age
+-- params: reason, min_age
 {dead_page(true)};
