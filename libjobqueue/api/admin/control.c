@@ -9,6 +9,7 @@
 #include "api/admin/list.h"
 #include "api/admin/restarts.h"
 #include "api/flows/flows.h"
+#include "api/limits/change.h"
 #include "core/job/cancel.h"
 #include "core/pauses.h"
 #include "core/queue.h"
@@ -32,7 +33,13 @@ static int send_control(jobq_queue *queue, jobq_control *c)
     return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_control(queue->store, c));
 }
 
-int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_ms)
+static bool selects_all(jobq_selector jobs)
+{
+    return !jobs.group && !jobs.job && !jobs.tag;
+}
+
+int jobq_queue_pause_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                          int64_t ttl_ms)
 {
     jobq_control c = {
         .action = JOBQ_CONTROL_PAUSE, .queue = jobq__slice(name, name ? n : 0), .ttl_ms = ttl_ms};
@@ -42,7 +49,13 @@ int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_
                                    "ttl must be 0 (until resumed) to 315619200 seconds, got "
                                    "%lld ms",
                                    (long long)ttl_ms);
-    return send_control(queue, &c);
+    return selects_all(jobs) ? send_control(queue, &c)
+                             : jobq__pause_add(queue, name, n, jobs, ttl_ms);
+}
+
+int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_ms)
+{
+    return jobq_queue_pause_jobs(queue, name, n, (jobq_selector){0}, ttl_ms);
 }
 
 int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
@@ -50,6 +63,12 @@ int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
     jobq_control c = {.action = JOBQ_CONTROL_RESUME, .queue = jobq__slice(name, name ? n : 0)};
 
     return send_control(queue, &c);
+}
+
+int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
+{
+    return selects_all(jobs) ? jobq_queue_resume(queue, name, n)
+                             : jobq__pause_remove(queue, name, n, jobs);
 }
 
 int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t *until_ms_out)

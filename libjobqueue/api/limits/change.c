@@ -2,7 +2,8 @@
  *
  * Validates, sets and removes limits and pauses of jobs. A rule is their stored form (rules.h).
  */
-#include <jobqueue/control.h>
+#include "api/limits/change.h"
+
 #include <jobqueue/limits.h>
 #include <string.h>
 
@@ -248,25 +249,19 @@ static int store_pause(jobq__store *store, jobq_slice queue, jobq_selector jobs,
     return rc < 0 ? rc : jobq__txn_run(store, queue, change_rule, &change);
 }
 
-int jobq_queue_pause_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
-                          int64_t ttl_ms)
+int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                    int64_t ttl_ms)
 {
-    if (!jobs.group && !jobs.job && !jobs.tag)
-        return jobq_queue_pause(queue, name, n, ttl_ms);
-    if (ttl_ms < 0 || ttl_ms > JOBQ__TEN_YEARS_MS)
-        return jobq__error_invalid("ttl", "ttl must be 0 (until resumed) to 315619200 seconds");
     return jobq__count_if_failed(queue, store_pause(queue->store, jobq__slice(name, n), jobs,
                                                     (rule_change){.ttl_ms = ttl_ms}));
 }
 
-int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
+int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
     const char *subject = jobs.job ? jobs.job : jobs.tag ? jobs.tag : jobs.group;
     rule_change change = {.is_pause = true};
     int rc;
 
-    if (!subject)
-        return jobq_queue_resume(queue, name, n);
     rc = read_selector(name, n, jobs, &change.item);
     rc = rc < 0 ? rc : store_change(queue, jobq__slice(name, n), &change);
     if (rc < 0 || change.changed)

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Stores and removes the pause of a queue's jobs with one name, tag or group.
+ */
+#ifndef JOBQ_API_LIMITS_CHANGE_H
+#define JOBQ_API_LIMITS_CHANGE_H
+
+#include <jobqueue/limits.h>
+
+/* jobq_queue_pause_jobs and jobq_queue_resume_jobs, for a selector that is not empty. */
+int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                    int64_t ttl_ms);
+int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs);
+
+#endif
