@@ -36,7 +36,15 @@ echo $queue->find($large)->lastError['message'], "\n";
 ?>
 --EXPECTF--
 error: the failure hook of job %s ("any") failed, attempt 1/3, retrying in 1 s: Allowed memory size of 67108864 bytes exhausted %s
+    at %s
+    #0 %s: JobQueue\Worker->run()
+    #1 %s: work()
+    #2 {main}
 error: the failure hook of job %s ("any") failed, attempt 2/3, retrying in 2 s: Allowed memory size of 67108864 bytes exhausted %s
+    at %s
+    #0 %s: JobQueue\Worker->run()
+    #1 %s: work()
+    #2 {main}
 exit code: 0
 string
 any dead crashed crashed failures=0 crashes=2 releases=0

@@ -15,7 +15,7 @@ show('coerced arguments', count($queue->jobs(7, State::Ready, '10')));
 show('skipped arguments', $queue->dead(limit: 1));
 print_exception(fn () => $queue->stats());
 print_exception(fn () => $queue->ping(1));
-print_exception(fn () => $queue->jobs('7', 'ready'));
+print_exception(fn () => $queue->jobs('7', []));
 print_exception(fn () => $queue->jobs('7', State::Ready, 'many'));
 print_exception(fn () => $queue->limits([]));
 print_exception(fn () => $queue->pause(ttl: 'long'));
@@ -29,7 +29,7 @@ coerced arguments: 1
 skipped arguments: []
 ArgumentCountError: JobQueue\Queue::stats() expects at least 1 argument, 0 given
 ArgumentCountError: JobQueue\Queue::ping() expects exactly 0 arguments, 1 given
-TypeError: JobQueue\Queue::jobs(): Argument #2 ($state) must be of type JobQueue\State, string given
+TypeError: JobQueue\Queue::jobs(): Argument #2 ($state) must be of type ?string, array given
 TypeError: JobQueue\Queue::jobs(): Argument #3 ($limit) must be of type int, string given
 TypeError: JobQueue\Queue::limits(): Argument #1 ($queue) must be of type ?string, array given
 TypeError: JobQueue\Queue::pause(): Argument #2 ($ttl) must be of type float, string given

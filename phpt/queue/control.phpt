@@ -77,12 +77,14 @@ print_exception(fn () => $queue->retry(all: 'no'));
 // prune() deletes more than one page of finished jobs whose retention has expired.
 $queue->pushMany(array_map(fn ($i) => ['k', $i, 'queue' => 'keep'], range(1, 1200)));
 (new Worker($queue, processes: 0, output: 'quiet', keepDone: 2))->handle('k', fn () => null)->run('keep', stopWhenEmpty: true);
-$kept = count($queue->jobs('keep', State::Done, 1000));
-for ($i = 0; $i < 600 && $queue->prune() === 0 && $queue->jobs('keep', State::Done, 1); $i++) {
+// The summaries of recent jobs are listed too, but have no payload.
+$retained = fn () => count(array_filter($queue->jobs('keep', State::Done, 1000), fn ($job) => $job->payload !== null));
+$kept = $retained();
+for ($i = 0; $i < 600 && $queue->prune() === 0 && $retained(); $i++) {
     usleep(50_000);
 }
 show('done jobs were retained', $kept > 0);
-show('done jobs left', count($queue->jobs('keep', State::Done, 1)));
+show('done jobs left', $retained());
 ?>
 --EXPECTF--
 open open open
@@ -121,6 +123,6 @@ TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, 
 TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, int given
 TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, null given
 TypeError: JobQueue\Queue::cancel(): Argument #2 ($hard) must be of type bool, int given
-TypeError: JobQueue\Queue::retry(): Argument #6 ($all) must be of type bool, string given
+TypeError: JobQueue\Queue::retry(): Argument #11 ($all) must be of type bool, string given
 done jobs were retained: true
 done jobs left: 0

@@ -105,6 +105,10 @@ echo in_array('begun by PHP, continued by a program', $printed, true) ? 'whole' 
 exit code 0
 [
     "\u0000\ufffd\u001b[1m",
+    "    #0 [internal function]: {closure%s",
+    "    #1 %swhole_lines.php(%d): JobQueue\\Worker->run()",
+    "    #2 {main}",
+    "    at %swhole_lines.php:%d",
     "Fatal error: Allowed memory size of %s in %swhole_lines.php on line %d",
     "a whole line from it",
     "begun by PHP, continued by a program",

@@ -181,7 +181,7 @@ check_metrics() {
     assert_stdout_contains '"per_minute":[{"at":"2' '"pushed":' '"done":' '"runs":[{"up_to":'
     run_jobqueue 0 stats "$QUEUE" --minutes=60
     assert_stdout_contains 'in the last 60 minutes' 'TIMED OUT' 'P95 TIME'
-    read -r _ pushed succeeded failed _ < <(tail -n 1 stdout.txt)
+    read -r _ pushed succeeded failed _ < <(grep -m 1 -A 1 PUSHED stdout.txt | tail -n 1)
     [ "$pushed $succeeded $failed" = '3 2 1' ]
 }
 

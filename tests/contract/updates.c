@@ -230,6 +230,7 @@ static void test_update_run_now_wakes_a_waiting_worker(void **state)
     const jobq_slice queue = TEXT("q");
 
     (void)state;
+    need_feature(JOBQ_FEATURE_SHARED, "access from other processes");
     store_in_state(job_item("a", "q"), JOB_DELAYED);
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
     expect_wake_up((jobq_wait){.queues = &queue, .queue_count = 1, .poll_ms = 20, .wake_fd = -1},
