@@ -110,6 +110,9 @@ def test_a_retained_job_is_listed_once_with_its_result(queue: Queue) -> None:
         ({"name": "laravel:App\\Mail"}, ["old"]),
         ({"name": "Mail"}, []),
         ({"search": "ADA@"}, ["old"]),
+        ({"search": "42"}, ["old"]),
+        ({"search": '"user":421'}, ["new"]),
+        ({"search": '"user":42'}, ["old"]),
         ({"older_than": 600}, ["old"]),
         ({"newer_than": 600}, ["new"]),
         ({"group": "shop"}, ["new"]),
@@ -118,9 +121,9 @@ def test_a_retained_job_is_listed_once_with_its_result(queue: Queue) -> None:
 )
 def test_lists_and_actions_select_the_same_jobs(filter: Any, expected: list[str]) -> None:
     queue = Queue("memory:")
-    queue.push("laravel:App\\Mail", {"to": "ada@example.com"}, id="old")
+    queue.push("laravel:App\\Mail", {"to": "ada@example.com", "user": 42}, id="old")
     queue._advance_time(3600)
-    queue.push("report", id="new", group="shop")
+    queue.push("report", {"user": 421, "hash": "a42f"}, id="new", group="shop")
     assert ids(queue.jobs(**filter)) == expected
     queue.cancel_all(**filter)
     assert ids(queue.dead(reason="cancelled")) == expected
