@@ -99,6 +99,29 @@ jobq_slice jobq__job_error_bytes(const jobq__buf *out)
     return out->n ? bytes : (jobq_slice){fallback_error, sizeof(fallback_error) - 1};
 }
 
+/* A PHP application's frames lie between those of its framework and its libraries. This keeps them,
+ * and the first few others. */
+static jobq_slice omit_vendor_frames(jobq_slice trace, jobq__buf *out)
+{
+    const char *line = trace.p, *const end = line + trace.n;
+    bool was_omitted = false;
+
+    while (line < end) {
+        const char *newline = memchr(line, '\n', (size_t)(end - line));
+        const size_t n = (size_t)((newline ? newline + 1 : end) - line);
+        const bool is_omitted = out->n > JOBQ__HISTORY_TRACE_MAX / 8 && *line == '#' &&
+                                memmem(line, n, "/vendor/", strlen("/vendor/"));
+
+        if (!is_omitted)
+            jobq__buf_add(out, line, n);
+        else if (!was_omitted)
+            jobq__buf_adds(out, "[...]\n");
+        was_omitted = is_omitted;
+        line += n;
+    }
+    return out->failed ? trace : (jobq_slice){out->p, out->n};
+}
+
 /* Keeps the lines at both ends of a long trace, because the innermost frame comes first in PHP and
  * last in Python. */
 static void put_short_trace(jobq__buf *out, jobq_slice trace)
@@ -106,10 +129,14 @@ static void put_short_trace(jobq__buf *out, jobq_slice trace)
     static const char gap[] = "\n[...]\n";
     char text[JOBQ__HISTORY_TRACE_MAX];
     const size_t gap_n = sizeof(gap) - 1, half = (sizeof(text) - gap_n) / 2;
-    const char *p = trace.p;
     size_t head = half, tail = half;
+    jobq__buf own_frames = {0};
 
+    if (trace.n > sizeof(text))
+        trace = omit_vendor_frames(trace, &own_frames);
     if (trace.n > sizeof(text)) {
+        const char *p = trace.p;
+
         while (head > 0 && p[head] != '\n')
             head--;
         while (tail > 0 && p[trace.n - tail - 1] != '\n')
@@ -120,6 +147,7 @@ static void put_short_trace(jobq__buf *out, jobq_slice trace)
         trace = (jobq_slice){text, head + gap_n + tail};
     }
     put_string(out, trace, sizeof(text));
+    jobq__buf_free(&own_frames);
 }
 
 void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)

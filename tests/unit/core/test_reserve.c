@@ -51,6 +51,27 @@ static void completes_job(void **state)
     jobq_job_free(NULL);
 }
 
+static void shortened_trace_keeps_the_frames_of_the_application(void **state)
+{
+    jobq_queue *queue = *state;
+    char id[JOBQ_ID_SIZE], trace[8000];
+    size_t n = 0;
+    jobq_info *info;
+    jobq_job *job;
+
+    for (int i = 0; i < 200; i++)
+        n += (size_t)snprintf(trace + n, sizeof(trace) - n, "#%d /srv/%s/a.php(1): f()\n", i,
+                              i == 100 ? "app" : "vendor");
+    push(queue, "n", "backoff", "0", id);
+    job = reserve(queue);
+    jobq_job_set_error(job, "Oops", 4, "no", 2, "a.php:7", 7, trace, n);
+    assert_ok(jobq_job_retry(job, /* delay_ms */ -1));
+    jobq_job_free(job);
+    assert_ok(jobq_queue_find(queue, id, strlen(id), &info));
+    assert_non_null(strstr(jobq_info_attempt_trace(info, 0), "f()\n[...]\n#100 /srv/app/"));
+    jobq_info_free(info);
+}
+
 static void fails_until_dead(void **state)
 {
     jobq_queue *queue = *state;
@@ -486,6 +507,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         on_both(completes_job),
         on_both(fails_until_dead),
+        on_both(shortened_trace_keeps_the_frames_of_the_application),
         on_both(releases_and_delays),
         on_both(skips_expired_jobs),
         on_both(skips_undecodable_jobs),
