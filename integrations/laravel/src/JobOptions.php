@@ -137,7 +137,7 @@ final class JobOptions
         };
     }
 
-    /** @return list<string> the batch, and the result of tags() or else the models of the subject or its event */
+    /** @return list<string> the batch, and the result of tags() or else the notifiable and the subject's or event's models */
     private function tags(): array
     {
         $events = array_filter($this->arguments, is_object(...));
@@ -147,10 +147,11 @@ final class JobOptions
         }
         // The dashboard links a batch and its jobs by this tag.
         $batchId = method_exists($this->job, 'withBatchId') ? $this->job->batchId ?? null : null;
+        $notifiableHolder = $this->job instanceof SendQueuedNotifications ? [$this->job] : [];
 
         return self::storableTags([
             $batchId ? "batch:$batchId" : '',
-            ...$tags ?: self::modelsOf([$this->subject, ...$events]),
+            ...$tags ?: self::modelsOf([...$notifiableHolder, $this->subject, ...$events]),
         ]);
     }
 

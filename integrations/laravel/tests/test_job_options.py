@@ -98,7 +98,8 @@ def test_listeners_mailables_and_notifications_are_unique_per_recipient(app):
         """
     )
     assert sorted(stored(app) + stored(app, "blocked")) == [
-        *[["Alert", 1, None, []]] * 4,
+        *[["Alert", 1, None, [r"App\Models\User:1"]]] * 2,
+        *[["Alert", 1, None, [r"App\Models\User:2"]]] * 2,
         *[["Letter", 2, "letters", ["letter"]]] * 2,
         ["Listener", 3, "user:1", [r"App\Models\User:1"]],
         ["Listener", 3, "user:2", [r"App\Models\User:2"]],
