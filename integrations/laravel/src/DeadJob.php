@@ -20,7 +20,7 @@ final class DeadJob extends Base implements JobContract
 
     public function __construct(
         Container $container,
-        private readonly JobInfo $info,
+        public readonly JobInfo $info,
         string $connection,
         ?\Throwable $cause,
     ) {

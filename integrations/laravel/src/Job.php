@@ -61,6 +61,7 @@ final class Job extends Base implements JobContract
 
     private readonly int $reservedAtNs;
     private readonly TransactionGuard $transactions;
+    private bool $fired = false;
     private bool $running = false;
     private bool $inStep = false;
     private bool $settled = false;
@@ -323,6 +324,9 @@ final class Job extends Base implements JobContract
         if ($this->isSuspended() || ($this->inStep && $e instanceof TimeoutExceededException)) {
             return;
         }
+        if ($e instanceof MaxAttemptsExceededException && !$this->fired) {
+            $this->native->log('The job did not run again. This delivery only let Laravel fail it.');
+        }
         if ($e instanceof TimeoutExceededException) {
             $this->endRun(); // The process is about to be killed, so the job will not end.
         } elseif ($this->isInTransaction()) {
@@ -470,7 +474,7 @@ final class Job extends Base implements JobContract
 
     private function fireGuarded(): void
     {
-        $this->running = true;
+        $this->fired = $this->running = true;
         try {
             $this->forgetEarlierFailure();
             $this->native->untilSuspended(fn() => parent::fire());

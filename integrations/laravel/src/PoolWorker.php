@@ -141,6 +141,18 @@ final class PoolWorker extends Worker
         }
     }
 
+    /** A cancellation is no error. Cancelling a flood would otherwise flood the error tracker. */
+    public function process($connectionName, $job, WorkerOptions $options)
+    {
+        try {
+            parent::process($connectionName, $job, $options);
+        } catch (\Throwable $e) {
+            if (!($job instanceof DeadJob && $job->info->reason === 'cancelled' && $e === $job->error)) {
+                throw $e;
+            }
+        }
+    }
+
     /**
      * Laravel calls this right after JobProcessing, in which packages restore a job's tenant and context. Failures that
      * happened outside the job's process are reported here, so that they have the same events as a job that has used up
