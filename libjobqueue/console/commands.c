@@ -291,7 +291,7 @@ static const jobq__command commands[] = {
     {
         .name = "workers",
         .arguments = "",
-        .summary = "list live workers",
+        .summary = "list live workers, and their jobs at the last heartbeat",
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .run = jobq__cmd_workers,
     },

@@ -43,3 +43,16 @@ load helpers
     assert_usage_error 'cannot be combined' cancel a --dry-run
     assert_job a '"state":"ready"'
 }
+
+@test "jobs shows the tags of waiting jobs" {
+    push a --tags=user:4,shop:7
+    run_jobqueue 0 jobs default
+    assert_stdout_contains user:4,shop:7
+}
+
+@test "workers lists the running jobs with their start" {
+    write_script handler <<<'sleep 600'
+    push a --id=hanging
+    start_jobqueue work --exec=./handler --lease=3 --drain=0.1
+    wait_until jobqueue_prints hanging workers
+}

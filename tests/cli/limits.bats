@@ -77,6 +77,16 @@ load helpers
     run_jobqueue 0 pause default --name=mial
     assert_stderr_contains 'name mial matches none'
     run_jobqueue 0 limit default --name=mail --concurrency=1
-    assert_stderr_contains 'jobs without a group'
+    assert_stderr_contains 'only the limit of group'
     assert_error 1 'no such pause' resume default --name=mail
+}
+
+@test "limit says when the selected jobs obey another limit (rule U8)" {
+    push a --tags=user:4 --group=shop
+    run_jobqueue 0 limit default --tag=user:4 --concurrency=1
+    assert_stderr_contains 'only the limit of group shop'
+    push b --tags=user:5
+    jobqueue limit default --name=b --concurrency=3
+    run_jobqueue 0 limit default --tag=user:5 --concurrency=1
+    assert_stderr_contains 'only the limit of name b'
 }

@@ -40,7 +40,7 @@ static void begin_table(jobq__table *t, jobq__cli *cli, int layout)
                           (char *)NULL);
     else
         jobq__table_begin(t, cli, "ID", "NAME", ">PRIORITY", ">ATTEMPT", "ENQUEUED",
-                          time_columns[layout].title,
+                          time_columns[layout].title, "TAGS",
                           layout == JOBQ_RESERVED ? "WORKER" : "LAST ERROR",
                           layout == JOBQ_BLOCKED ? "GROUP" : NULL, (char *)NULL);
 }
@@ -54,6 +54,19 @@ static const char *format_state(jobq__cli *cli, const jobq_info *info, int layou
         return state == JOBQ_DEAD ? jobq__cli_format(cli, "dead (%s)", reason)
                                   : jobq_state_name(state);
     return layout == JOBQ_DEAD ? reason : jobq__job_time(cli, info, time_columns[layout].field);
+}
+
+static const char *format_tags(jobq__cli *cli, const jobq_info *info)
+{
+    enum { TAGS_SHOWN = 3 };
+    const char *list = "-", *tag;
+    size_t n;
+
+    for (size_t i = 0; i <= TAGS_SHOWN && (tag = jobq_info_tag(info, i, &n)) != NULL; i++) {
+        tag = i < TAGS_SHOWN ? jobq__cli_sanitize_n(cli, tag, n) : "...";
+        list = i ? jobq__cli_format(cli, "%s,%s", list, tag) : tag;
+    }
+    return list;
 }
 
 static void add_row(jobq__table *t, jobq__cli *cli, const jobq_info *info, int layout)
@@ -71,6 +84,8 @@ static void add_row(jobq__table *t, jobq__cli *cli, const jobq_info *info, int l
     jobq__table_add_int(t, jobq_info_number(info, JOBQ_INFO_ATTEMPT));
     jobq__table_add(t, jobq__cli_time(cli, jobq_info_number(info, time)));
     jobq__table_add(t, format_state(cli, info, layout));
+    if (!has_queue)
+        jobq__table_add(t, format_tags(cli, info));
     jobq__table_add(t, layout == JOBQ_RESERVED ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY)
                                                : format_last_error(cli, info));
     if (layout == JOBQ_BLOCKED)

@@ -51,8 +51,29 @@ static const char *format_list(jobq__cli *cli, const char *const *items, const j
     return joined;
 }
 
+static void print_running_jobs(jobq__cli *cli, const jobq_workers *workers)
+{
+    jobq__table t;
+
+    putchar('\n');
+    jobq__table_begin(&t, cli, "RUNNING JOB", "QUEUE", "NAME", "STARTED", "WORKER", (char *)NULL);
+    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
+        const jobq_worker_info *w = jobq_workers_get(workers, i);
+
+        for (size_t k = 0; k < w->job_count; k++) {
+            jobq__table_add(&t, jobq__cli_sanitize(cli, w->jobs[k].id));
+            jobq__table_add(&t, jobq__cli_sanitize(cli, w->jobs[k].queue));
+            jobq__table_add(&t, jobq_display_name(jobq__cli_sanitize(cli, w->jobs[k].name)));
+            jobq__table_add(&t, jobq__cli_time(cli, w->jobs[k].started_at_ms));
+            jobq__table_add(&t, jobq__cli_sanitize(cli, w->id));
+        }
+    }
+    jobq__table_end(&t);
+}
+
 static void print_workers(jobq__cli *cli, const jobq_workers *workers, const jobq__pauses *pauses)
 {
+    size_t job_count = 0;
     jobq__table t;
 
     jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", ">RESERVED",
@@ -72,8 +93,11 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers, const job
         jobq__table_add(&t, jobq__cli_time(cli, w->started_at_ms));
         jobq__table_add(&t, format_list(cli, w->queues, pauses));
         jobq__table_add(&t, format_list(cli, w->handlers, NULL));
+        job_count += w->job_count;
     }
     jobq__table_end(&t);
+    if (job_count > 0)
+        print_running_jobs(cli, workers);
 }
 
 static int check_workers(jobq__cli *cli, const jobq_workers *workers)

@@ -210,14 +210,19 @@ static void print_counters(const jobq_info *info)
 
 static void print_options_and_context(jobq__cli *cli, const jobq_info *info)
 {
+    const char *name = jobq__job_string(cli, info, JOBQ_INFO_NAME);
+    const bool has_framework = jobq_display_name(name) != name;
     const char *key, *value;
     size_t key_n, value_n;
 
     for (size_t i = 0; (value = jobq_info_tag(info, i, &value_n)) != NULL; i++)
         print_field(i ? "" : "tags", jobq__cli_sanitize_n(cli, value, value_n));
-    for (size_t i = 0; jobq_info_option(info, i, &key, &value); i++)
+    for (size_t i = 0; jobq_info_option(info, i, &key, &value); i++) {
+        if (has_framework && strcmp(key, "tries") == 0 && strcmp(value, "0") == 0)
+            value = "counted by the framework";
         print_field(i ? "" : "options",
                     jobq__cli_format(cli, "%s = %s", key, jobq__cli_sanitize(cli, value)));
+    }
     for (size_t i = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++)
         print_field(i ? "" : "context",
                     jobq__cli_format(cli, "%s = %s", jobq__cli_sanitize_n(cli, key, key_n),
@@ -277,7 +282,7 @@ static void print_error(jobq__cli *cli, const jobq_info *info)
     title = has_class ? class_name : message ? message : "";
     printf("%-10s %s%s%s", "last error", jobq__terminal_style(color, JOBQ__STYLE_RED),
            jobq__cli_sanitize(cli, title), jobq__terminal_style(color, JOBQ__STYLE_OFF));
-    if (location && *location)
+    if (location && !strstr(title, location))
         printf(" at %s", jobq__cli_sanitize(cli, location));
     putchar('\n');
     if (has_class)
