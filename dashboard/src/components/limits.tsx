@@ -51,6 +51,9 @@ export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Parti
     return (
         <Dialog title={title} submitLabel="Save limit" onSubmit={save}>
             <p>This replaces any limit for the same jobs in {queues.join(", ")}.</p>
+            {(limit?.job || limit?.tag) && (
+                <p>It does not cover jobs that have a group{limit.tag && ", or whose name has a limit"}. A pause does.</p>
+            )}
             {!limit && (
                 <Field
                     label="Group"

@@ -94,6 +94,11 @@ export function BatchScreen({ id }: { id: string }) {
                                 queue:retry-batch.
                             </Notice>
                         )}
+                        {batch.state === "cancelled" && (
+                            <Notice tone="warning">
+                                A retry does not undo the cancellation. Jobs that check for it, as with SkipIfBatchCancelled, count as done without running. Dispatch a new batch for them.
+                            </Notice>
+                        )}
                         <Card title="Progress">
                             <div class="card-body">
                                 <FlowProgress flow={batch} of="Batch" />

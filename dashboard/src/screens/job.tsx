@@ -250,6 +250,11 @@ function MapCard({ title, map }: { title: string; map: object | null }) {
     );
 }
 
+function shownOptions({ name, display_name, options }: Job) {
+    const isDelegated = name !== display_name && String(options?.tries) === "0";
+    return isDelegated ? { ...options, tries: "counted by the framework" } : options;
+}
+
 function Body({ job, steps }: JobProps) {
     return (
         <>
@@ -290,7 +295,7 @@ function Body({ job, steps }: JobProps) {
                             </div>
                         </Card>
                     )}
-                    <MapCard title="Options" map={job.options} />
+                    <MapCard title="Options" map={shownOptions(job)} />
                     <MapCard title="Context" map={job.context} />
                 </div>
             </div>

@@ -19,11 +19,12 @@ const WORKERS_INTERVAL_MS = 5000;
 
 function currentStats({ totals }: Overview): Stat[] {
     const oldest = totals.oldest_ready_age;
+    const unready = totals.blocked > 0 ? `${compact(totals.blocked)} blocked by limits or pauses` : "no job is ready";
     return [
         {
             label: "Backlog",
             value: compact(totals.backlog),
-            note: oldest === null ? "no job is ready" : `oldest ${duration(oldest)}`,
+            note: oldest === null ? unready : `oldest ${duration(oldest)}`,
             href: link("queues"),
         },
         {
@@ -47,6 +48,7 @@ function LongestRunning() {
         <Card title="Longest running jobs" aside={<a href={link("workers")}>View workers</a>}>
             <div class="card-body">
                 <RunningJobs jobs={jobs.slice(0, JOBS_SHOWN)} />
+                <p class="muted">As of the workers' last heartbeat.</p>
             </div>
         </Card>
     );
