@@ -81,7 +81,7 @@ def test_a_hanging_job_is_stopped_and_shows_where_it_was(site):
     site.start_worker()
     wait_until((site.directory / "started").exists)
 
-    assert job_id in site.run(find)
+    wait_until(lambda: job_id in site.run(find))
     site.run(stop, job_id)
 
     details = site.run("show ID", site.wait(job_id, "dead"))
@@ -160,10 +160,10 @@ def test_the_job_of_a_customer_explains_itself(site):
 
 
 def test_the_jobs_of_one_person_are_erased(site):
-    count, erase = commands_of("Erase one person's jobs")
+    by_tag, by_address = commands_of("Erase one person's jobs")
     site.broken.touch()
     site.start_worker()
-    other = site.queue.push("other", tags=["customer:421"], delay=900)
+    other = site.queue.push("other", "nada@example.com", tags=["customer:421"], delay=900)
     site.queue.push("other", tags=CUSTOMER)
     site.wait(site.queue.push("other", tags=CUSTOMER, track=True), "done")
     site.wait(site.queue.push("invoice.send", tags=CUSTOMER, tries=1), "dead")
@@ -171,8 +171,9 @@ def test_the_jobs_of_one_person_are_erased(site):
     site.queue.cancel(site.queue.push("other", tags=CUSTOMER))
     site.queue.push("other", tags=CUSTOMER, delay=900)
     site.queue.push("other", tags=CUSTOMER, queue="mail")
+    site.queue.push("other", {"to": "ada@example.com"})
 
-    assert site.run(count).strip() == "6 would be forgotten"
-    assert site.run(erase).strip() == "6 forgotten"
+    assert site.run(by_tag).strip() == "6 forgotten"
+    assert site.run(by_address).strip() == "1 forgotten"
 
     assert [job.id for job in site.queue.jobs()] == [other]

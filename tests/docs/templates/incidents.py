@@ -29,7 +29,7 @@ def call(job, payload):
 
 
 logging.basicConfig()
-worker = Worker(Queue(), processes=2, max_memory=100, output="quiet", drain=0.1)
+worker = Worker(Queue(), processes=2, max_memory=100, output="quiet", drain=0.1, lease=9)
 worker.handle("hang", wait_for_supplier).handle("report", load_all_rows)
 worker.handle("supplier.sync", call).handle("invoice.send", call)
 worker.handle("other", lambda job, payload: None)
