@@ -137,7 +137,7 @@ final class JobOptions
         };
     }
 
-    /** @return list<string> the batch, and the result of tags() or else the notifiable and the subject's or event's models */
+    /** @return list<string> the batch, and the result of tags() or else the models, such as a notifiable */
     private function tags(): array
     {
         $events = array_filter($this->arguments, is_object(...));
