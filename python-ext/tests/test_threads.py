@@ -257,6 +257,7 @@ def fork_while_threads_push(queue: Queue) -> None:
     remaining = [
         (info.state.value, info.last_error)
         for state in State
+        if state != "done"  # lists the summaries of recent jobs
         for info in queue.jobs("default", state)
     ]
     assert (remaining, statuses) == ([], [0] * 20)
