@@ -296,7 +296,7 @@ static void restore_mask(void)
     struct sigaction old;
 
     sigpending(&pending);
-    for (int signal_number = 1; signal_number <= SIGRTMAX; signal_number++) {
+    for (int signal_number = 1; signal_number < NSIG; signal_number++) {
         if (sigismember(&pending, signal_number) != 1 ||
             sigismember(&baseline.mask, signal_number) || is_own_signal(signal_number))
             continue;
