@@ -36,13 +36,19 @@ static jobq__fd_identity inherited[JOBQ__LAUNCH_FD_LIMIT];
 
 static void copy_list(string_list *list, char *const *strings)
 {
+    const char *next = strings ? strings[0] : NULL;
+
     for (size_t i = 0; strings && strings[i]; i++) {
-        const size_t n = strlen(strings[i]) + 1;
+        /* PHP points its arguments at an empty string, to prepare for a process title. Their text
+         * is still where the kernel put it, after that of the previous argument. */
+        const char *string = list == &arguments && !strings[i][0] ? next : strings[i];
+        const size_t n = strlen(string) + 1;
 
         if (n >= sizeof(list->text) - list->size)
             return;
-        memcpy(list->text + list->size, strings[i], n);
+        memcpy(list->text + list->size, string, n);
         list->size += n;
+        next = string + n;
     }
     list->known = true;
 }
