@@ -78,6 +78,29 @@ def test_encrypted_job_stores_no_plain_values(app, database):
     assert b"secret" not in stored_bytes(app)
 
 
+def test_encrypted_job_continues_after_a_key_rotation(app):
+    app.configure({"app.key": "1" * 32})
+    app.php(
+        r"""
+        Bus::dispatch($job = new Fixtures\EncryptedStepsJob());
+        array_map(fn ($name) => Queue::signal($job->jobId(), $name, $name), ['early', 'late', 'plain']);
+        """
+    )
+    app.artisan("queue:work", "--once")  # stores a result and a cursor
+    assert "finished" not in app.notes()
+    app.configure({"app.key": "2" * 32, "app.previous_keys": ["1" * 32]})
+    app.start_worker()
+    app.wait_for("finished")
+    assert [
+        "secret object",
+        "secret cursor 2",
+        "secret child",
+        "early",
+        "late",
+        "plain",
+    ] in app.notes()
+
+
 @pytest.mark.parametrize("after_commit", [False, True])
 def test_keyed_signal_in_a_transaction_reports_an_ended_job(app, after_commit):
     if not after_commit:
