@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds $JOBQUEUE_DSN and its named variants where PHP applications keep their environment.
+ * Finds variables such as $JOBQUEUE_DSN where PHP applications keep their environment.
  */
 #include "php_jobqueue.h"
 
@@ -23,7 +23,7 @@ static char *find_in_array(zend_string *array_name, const char *name, const char
                                                                           : Z_STRVAL_P(value);
 }
 
-static char *get_variable(const char *name)
+char *php_jobq_environment_get(const char *name)
 {
     char *process_value = getenv(name), *value;
     /* The arrays keep the value from before a putenv() or "work CONNECTION". */
@@ -47,5 +47,5 @@ void php_jobq_environment_register(void)
     const bool is_command =
         strcmp(sapi, "cli") == 0 || strcmp(sapi, "phpdbg") == 0 || strcmp(sapi, "embed") == 0;
     jobq_environment_set(
-        (jobq_environment){.get_variable = get_variable, .is_web_server = !is_command});
+        (jobq_environment){.get_variable = php_jobq_environment_get, .is_web_server = !is_command});
 }

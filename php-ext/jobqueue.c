@@ -71,6 +71,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_environment_register();
     php_jobq_register_exceptions();
     php_jobq_register_value_types();
+    php_jobq_register_secret();
     php_jobq_register_state();
     php_jobq_register_as_job();
     php_jobq_register_as_job_types();

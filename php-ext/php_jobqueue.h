@@ -58,7 +58,7 @@ ZEND_EXTERN_MODULE_GLOBALS(jobqueue)
 
 extern zend_class_entry *php_jobq_ce_queue, *php_jobq_ce_worker, *php_jobq_ce_job,
     *php_jobq_ce_job_info, *php_jobq_ce_stats, *php_jobq_ce_bigint, *php_jobq_ce_bytes,
-    *php_jobq_ce_state, *php_jobq_ce_flow_info;
+    *php_jobq_ce_state, *php_jobq_ce_flow_info, *php_jobq_ce_secret;
 extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
     *php_jobq_ce_queue_exception, *php_jobq_ce_store_error, *php_jobq_ce_outcome_unknown,
     *php_jobq_ce_duplicate_job, *php_jobq_ce_lease_lost, *php_jobq_ce_payload_error,
@@ -66,7 +66,7 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
     *php_jobq_ce_retry_after, *php_jobq_ce_queue_full, *php_jobq_ce_guard_failed,
     *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout, *php_jobq_ce_uncommitted,
     *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed, *php_jobq_ce_child_failed,
-    *php_jobq_ce_invalid_step_value;
+    *php_jobq_ce_invalid_step_value, *php_jobq_ce_invalid_secret;
 
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);
@@ -81,6 +81,7 @@ void php_jobq_register_flow_info(void);
 void php_jobq_register_event(void);
 void php_jobq_register_console(void);
 void php_jobq_register_value_types(void);
+void php_jobq_register_secret(void);
 void php_jobq_register_as_job(void);
 void php_jobq_register_as_job_types(void);
 void php_jobq_register_state(void);
@@ -252,6 +253,7 @@ void php_jobq_state_make(zval *out, jobq_state state);
 /* ---- environment.c --------------------------------------------------------------------------- */
 
 void php_jobq_environment_register(void);
+char *php_jobq_environment_get(const char *name); /* borrowed; NULL if it is not set */
 
 /* ---- error.c --------------------------------------------------------------------------------- */
 
@@ -491,6 +493,7 @@ int php_jobq_decode_payload(const jobq_job *job, bool maps_as_objects, zval *out
 void php_jobq_time_from_ms(zval *out, int64_t ms);
 /* Creates a BigInt or Bytes object and takes ownership of `string`. */
 void php_jobq_value_type_make(zval *out, zend_class_entry *ce, zend_string *string);
+bool php_jobq_is_ciphertext(const zval *value); /* whether it is the stored form of a Secret */
 
 /* ---- codec/statement.c ----------------------------------------------------------------------- */
 

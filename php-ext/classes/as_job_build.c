@@ -44,7 +44,7 @@ static void to_built_in(zend_class_entry *ce, zval *value, zval *out)
     } else if (ce == zend_standard_class_def) {
         ZVAL_OBJ(out, zend_objects_new(ce));
         Z_OBJ_P(out)->properties = zend_symtable_to_proptable(Z_ARRVAL_P(value));
-    } else if (ce == php_jobq_ce_bigint || ce == php_jobq_ce_bytes) {
+    } else if (ce == php_jobq_ce_bigint || ce == php_jobq_ce_bytes || ce == php_jobq_ce_secret) {
         php_jobq_value_type_make(out, ce, zval_get_string(value));
     } else { /* a date class */
         zend_call_method_with_1_params(NULL, ce, NULL, "createfrominterface", out, value);

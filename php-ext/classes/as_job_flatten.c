@@ -108,7 +108,7 @@ static zend_result check_untyped(zval *value, bool is_declared, const php_jobq_p
     /* No declaration would help with an unsupported class, which the encoder rejects. */
     if (ce && !is_declared && php_jobq_class_kind_of(ce) != PHP_JOBQ_CLASS_UNSUPPORTED &&
         ce != php_date_get_immutable_ce() && ce != php_jobq_ce_bigint && ce != php_jobq_ce_bytes &&
-        !(is_map && untyped == PHP_JOBQ_EXACT_WITH_STDCLASS)) {
+        ce != php_jobq_ce_secret && !(is_map && untyped == PHP_JOBQ_EXACT_WITH_STDCLASS)) {
         return php_jobq_reject_value(
             location,
             "an object of class %s would lose its type; use a plain value or, for a result, "

@@ -73,7 +73,7 @@ php_jobq_class_kind php_jobq_class_kind_of(const zend_class_entry *ce)
         return PHP_JOBQ_CLASS_ENUM;
     }
     if (ce == zend_standard_class_def || ce == php_jobq_ce_bigint || ce == php_jobq_ce_bytes ||
-        is_date_class(ce)) {
+        ce == php_jobq_ce_secret || is_date_class(ce)) {
         return PHP_JOBQ_CLASS_BUILT_IN;
     }
     return is_value_object_class(ce) ? PHP_JOBQ_CLASS_VALUE_OBJECT : PHP_JOBQ_CLASS_UNSUPPORTED;
@@ -251,6 +251,9 @@ static bool has_stored_type_of_built_in(const zend_class_entry *ce, const zval *
     if (ce == php_jobq_ce_bytes) {
         return Z_TYPE_P(value) == IS_STRING;
     }
+    if (ce == php_jobq_ce_secret) {
+        return php_jobq_is_ciphertext(value);
+    }
     if (ce == php_jobq_ce_bigint) {
         return Z_TYPE_P(value) == IS_LONG ||
                (Z_TYPE_P(value) == IS_OBJECT && Z_OBJCE_P(value) == ce);
@@ -305,7 +308,8 @@ zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, co
 {
     zend_class_entry *closest = NULL;
     uint32_t fewest = UINT32_MAX;
-    if (php_jobq_accepts_unchanged(declared, value)) {
+    /* For Secret|string, a ciphertext must not pass for the plaintext. */
+    if (php_jobq_accepts_unchanged(declared, value) && !php_jobq_is_ciphertext(value)) {
         return NULL;
     }
     for (uint32_t i = 0; i < member_count(declared) && fewest > 0; i++) {

@@ -15,7 +15,7 @@ zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
     *php_jobq_ce_recorded_error, *php_jobq_ce_retry_after, *php_jobq_ce_queue_full,
     *php_jobq_ce_guard_failed, *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout,
     *php_jobq_ce_uncommitted, *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed,
-    *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value;
+    *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value, *php_jobq_ce_invalid_secret;
 
 ZEND_METHOD(JobQueue_QueueException, isRetryable)
 {
@@ -187,6 +187,8 @@ void php_jobq_register_exceptions(void)
         php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
     php_jobq_ce_invalid_step_value = register_class_JobQueue_InvalidStepValue(
         php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
+    php_jobq_ce_invalid_secret = register_class_JobQueue_InvalidSecret(php_jobq_ce_queue_exception,
+                                                                       php_jobq_ce_not_retryable);
     php_jobq_ce_step_failed =
         register_class_JobQueue_StepFailed(php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
     php_jobq_ce_child_failed =

@@ -51,12 +51,6 @@ ZEND_METHOD(JobQueue_BigInt, __construct)
     set_value(Z_OBJ_P(ZEND_THIS), string ? zend_string_copy(string) : zend_long_to_str(number));
 }
 
-ZEND_METHOD(JobQueue_BigInt, __toString)
-{
-    ZEND_PARSE_PARAMETERS_NONE();
-    RETURN_STR(zval_get_string(OBJ_PROP_NUM(Z_OBJ_P(ZEND_THIS), 0)));
-}
-
 ZEND_METHOD(JobQueue_Bytes, __construct)
 {
     zend_string *string;

@@ -229,6 +229,9 @@ static zend_result write_object(jobq_writer *w, zval *value, const php_jobq_path
         zend_string *bytes = Z_STR_P(OBJ_PROP_NUM(object, 0));
         return check(jobq_writer_bytes(w, ZSTR_VAL(bytes), ZSTR_LEN(bytes)), location);
     }
+    if (ce == php_jobq_ce_secret && php_jobq_is_ciphertext(OBJ_PROP_NUM(object, 0))) {
+        return write_value(w, OBJ_PROP_NUM(object, 0), location);
+    }
     if (ce->ce_flags & ZEND_ACC_ENUM) {
         return write_enum(w, object, location);
     }

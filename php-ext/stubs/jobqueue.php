@@ -309,6 +309,11 @@ final class InvalidStepValue extends QueueException implements NotRetryable
 {
 }
 
+/** The ciphertext of a Secret is malformed or was changed. */
+final class InvalidSecret extends QueueException implements NotRetryable
+{
+}
+
 /** No signal arrived within the timeout of Job::waitFor(). The timeout is stored, so a retry could not succeed. */
 final class SignalTimedOut extends QueueException implements NotRetryable
 {
@@ -945,7 +950,8 @@ final class Queue implements QueueInterface
      * version 1.
      *
      * @param string|object $job the job's name, or an object of a class with #[AsJob]
-     * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt, Bytes
+     * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt,
+     *     Bytes, Secret
      * @param \DateInterval|int|float|null $delay seconds until the job is ready
      * @param \DateTimeInterface|null $at the time at which the job is ready; cannot be combined with $delay
      * @param string|null $id a custom id; the default is a UUIDv7
@@ -1529,7 +1535,8 @@ interface QueueInterface
      * version 1.
      *
      * @param string|object $job the job's name, or an object of a class with #[AsJob]
-     * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt, Bytes
+     * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt,
+     *     Bytes, Secret
      * @param \DateInterval|int|float|null $delay seconds until the job is ready
      * @param \DateTimeInterface|null $at the time at which the job is ready; cannot be combined with $delay
      * @param string|null $id a custom id; the default is a UUIDv7
@@ -1711,6 +1718,44 @@ interface QueueInterface
      * @throws PayloadException the result could not be stored
      */
     public function flowResult(string $id, string|int|null $key = null): mixed;
+}
+
+/**
+ * An encrypted string for a payload, result or signal. It holds only the ciphertext. The keys are in $JOBQUEUE_KEYS,
+ * and PHP needs the openssl extension.
+ *
+ * @strict-properties
+ */
+final class Secret implements \Stringable
+{
+    public readonly string $ciphertext;
+
+    /**
+     * Restores a secret that has arrived as a string, because no type was declared. This needs no key.
+     *
+     * @throws InvalidSecret if the string is not a ciphertext
+     */
+    public function __construct(#[\SensitiveParameter] string $ciphertext) {}
+
+    /**
+     * Encrypts with the first key. The ciphertext differs each time.
+     *
+     * @throws QueueException if there is no valid key
+     */
+    public static function of(#[\SensitiveParameter] string $secret): Secret {}
+
+    /**
+     * Returns the plaintext.
+     *
+     * @throws QueueException if this process lacks the key
+     * @throws InvalidSecret if the ciphertext was changed
+     */
+    public function reveal(): string {}
+
+    /**
+     * Returns the ciphertext.
+     */
+    public function __toString(): string {}
 }
 
 /** The state of a job. */

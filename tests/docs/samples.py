@@ -133,6 +133,7 @@ class PageRun:
             PATH=f"{commands}:{directory}/.local/bin:{os.environ['PATH']}",
             JOBQ_DOCS=str(TEMPLATES),
             JOBQUEUE_DSN=f"sqlite:{directory}/queue.db",
+            JOBQUEUE_KEYS="A" * 43 + "=",
         )
         for store, variable in SERVERS.items():
             self.env[f"JOBQUEUE_DSN_{store.upper()}"] = os.environ.get(variable, "")

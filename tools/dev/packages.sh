@@ -9,7 +9,7 @@ declare -A PACKAGES=(
     [test]='bats curl libcmocka-dev locales sqlite3 psmisc php-sqlite3 php-pgsql php-mysql universal-ctags pmccabe
         python3-venv python3-pip python3-pytest python3-pytest-asyncio python3-mypy python3-msgpack python3-psycopg python3-pymysql
         python3-celery python3-redis python3-croniter prometheus python3-jsonschema tzdata python3-django python3-numpy python3-sentry-sdk php-fpm php-monolog php-redis phpunit
-        python3-alembic python3-asyncpg python3-greenlet python3-mysqldb python3-sqlalchemy python3-uvloop'
+        python3-alembic python3-asyncpg python3-cryptography python3-greenlet python3-mysqldb python3-sqlalchemy python3-uvloop'
     [servers]='redis-server redis-sentinel postgresql mariadb-server-core mariadb-client pgbouncer openssl'
     [cli]='zsh bash-completion mandoc supervisor systemd tmux python3-yaml'
     [docs]='mkdocs mkdocs-material python3-pymdownx'

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use JobQueue\Secret;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Stamp\StampInterface;
@@ -118,6 +119,9 @@ final class JobOptions implements StampInterface
                 $value = (new \ReflectionProperty($owner, $match[1]))->getValue($message);
 
                 return match (true) {
+                    $value instanceof Secret => throw new InvalidArgumentException(
+                        "JobOptions of $class: \"$text\" cannot use a Secret, whose ciphertext differs each time.",
+                    ),
                     $value instanceof \BackedEnum => (string) $value->value,
                     is_scalar($value), $value instanceof \Stringable => (string) $value,
                     default => throw new InvalidArgumentException(

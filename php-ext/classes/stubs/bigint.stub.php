@@ -17,5 +17,6 @@ final class BigInt implements \Stringable
     /** @throws \ValueError the string is not a decimal integer, or has spaces or leading zeros */
     public function __construct(int|string $value) {}
 
+    /** @implementation-alias JobQueue\Bytes::__toString */
     public function __toString(): string {}
 }

@@ -143,6 +143,11 @@ final class InvalidStepValue extends QueueException implements NotRetryable
 {
 }
 
+/** The ciphertext of a Secret is malformed or was changed. */
+final class InvalidSecret extends QueueException implements NotRetryable
+{
+}
+
 /** No signal arrived within the timeout of Job::waitFor(). The timeout is stored, so a retry could not succeed. */
 final class SignalTimedOut extends QueueException implements NotRetryable
 {

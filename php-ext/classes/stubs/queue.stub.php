@@ -38,7 +38,8 @@ final class Queue implements QueueInterface
      * version 1.
      *
      * @param string|object $job the job's name, or an object of a class with #[AsJob]
-     * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt, Bytes
+     * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt,
+     *     Bytes, Secret
      * @param \DateInterval|int|float|null $delay seconds until the job is ready
      * @param \DateTimeInterface|null $at the time at which the job is ready; cannot be combined with $delay
      * @param string|null $id a custom id; the default is a UUIDv7

@@ -12,11 +12,13 @@ from . import _client_libraries  # noqa: F401 - must precede every import of _co
 from . import console
 from ._arguments import register_type
 from ._core import Job, version as __version__
+from ._secret import Secret
 from .dashboard import Dashboard
 from .errors import (
     ChildFailed,
     DuplicateJob,
     GuardFailed,
+    InvalidSecret,
     InvalidStepValue,
     JobDead,
     JobStop,
@@ -52,6 +54,7 @@ __all__ = [
     "Event",
     "FlowInfo",
     "GuardFailed",
+    "InvalidSecret",
     "InvalidStepValue",
     "Job",
     "JobDead",
@@ -69,6 +72,7 @@ __all__ = [
     "QueueFull",
     "RecordedError",
     "RetryAfter",
+    "Secret",
     "SignalTimedOut",
     "State",
     "Stats",

@@ -24,6 +24,8 @@ from pathlib import Path, PurePath
 from typing import Any
 from uuid import UUID
 
+from ._secret import Secret
+
 NoneType: Any = type(None)
 
 
@@ -257,6 +259,7 @@ STANDARD: dict[type, Converter] = {
         *map(Native, (NoneType, bool, int, float, str, bytes)),
         DateTime(),
         FilePath(Path),
+        Functions(Secret, str, to_stored=str, from_stored=Secret),
         Functions(UUID, str, to_stored=str, from_stored=UUID),
         Functions(Decimal, (str, int), to_stored=_encode_decimal, from_stored=_decode_decimal),
         Functions(date, str, to_stored=_encode_date, from_stored=date.fromisoformat),

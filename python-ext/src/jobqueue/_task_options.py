@@ -9,6 +9,7 @@ from inspect import Parameter, Signature
 from typing import Any
 
 from . import _core
+from ._secret import CIPHERTEXT
 from .options import FIXED_OPTIONS
 
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
@@ -69,8 +70,16 @@ class DeclaredPush:
                 return arguments.get(name)
             return None if parameter.default is None else encode_default(name, parameter.default)
 
+        def plain(option: str, value: Any) -> Any:
+            if CIPHERTEXT.search(repr(value)):
+                raise ValueError(
+                    f'{option}: the task "{self._task}" cannot derive it from a Secret, whose '
+                    "ciphertext differs each time; name another parameter"
+                )
+            return value
+
         def key(option: str, name: str) -> Any:
-            value = value_of(name)
+            value = plain(option, value_of(name))
             if isinstance(value, bool) or not isinstance(value, (str, int)):
                 raise ValueError(
                     f'{option}: the argument "{name}" of the task "{self._task}" must be '
@@ -82,13 +91,15 @@ class DeclaredPush:
         if "at" in overrides and "delay" not in overrides:
             options.pop("delay", None)
         if self._unique and "unique" not in options:
-            value = _digest(arguments) if self._unique is True else key("unique", self._unique)
+            name = self._unique
+            value = _digest(plain("unique", arguments)) if name is True else key("unique", name)
             options["unique"] = f"{self._task}:{value}"
         if self._group is not None and "group" not in options:
             options["group"] = f"{self._group}:{key('group', self._group)}"
         if self._tags and "tags" not in options:
             options["tags"] = [
-                _PLACEHOLDER.sub(lambda match: str(value_of(match[1])), tag) for tag in self._tags
+                _PLACEHOLDER.sub(lambda match: str(plain("tags", value_of(match[1]))), tag)
+                for tag in self._tags
             ]
         return options
 

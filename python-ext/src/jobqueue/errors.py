@@ -158,6 +158,12 @@ class InvalidStepValue(PayloadError, NotRetryable):
     error_code = "invalid_step_value"
 
 
+class InvalidSecret(QueueError, ValueError, NotRetryable):
+    """The ciphertext of a Secret is malformed or was changed."""
+
+    error_code = "invalid_secret"
+
+
 class StepFailed(QueueError, NotRetryable):
     """The function of the step named `step` has failed permanently. It is the same in every run.
 

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Steps;
 
+use JobQueue\InvalidSecret;
 use JobQueue\NotRetryable;
 use JobQueue\Symfony\JobStamp;
 use Symfony\Component\Messenger\Envelope;
@@ -56,9 +57,10 @@ final class SuspensionBoundary implements MiddlewareInterface
             } catch (HandlerFailedException $e) {
                 $envelope = $e->getEnvelope();
                 foreach ($e->getWrappedExceptions() as $handler => $error) {
-                    // A retry would only replay the stored failure.
+                    // A retry would only replay the stored failure, or read the same ciphertext.
                     $errors[$handler] =
-                        $handler === $stamp->stepHandler && $error instanceof NotRetryable
+                        ($handler === $stamp->stepHandler && $error instanceof NotRetryable) ||
+                        $error instanceof InvalidSecret
                             ? new UnrecoverableMessageHandlingException(
                                 $error->getMessage(),
                                 (int) $error->getCode(),

@@ -26,6 +26,7 @@ doctrine_migrations:
 framework:
     secret: test
     scheduler: false
+    serializer: false
     cache:
         directory: '%env(TEST_DIRECTORY)%/cache'
     rate_limiter:

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: MIT
+"""Messages with a JobQueue\\Secret (rule P3)."""
+import pytest
+
+SERIALIZATION = "Symfony\\Component\\Messenger\\Transport\\Serialization"
+
+
+@pytest.fixture
+def app(pool):
+    pool.env["JOBQUEUE_KEYS"] = "A" * 43 + "="
+    return pool
+
+
+@pytest.mark.parametrize(
+    "serializer",
+    [f"new {SERIALIZATION}\\PhpSerializer()", f"{SERIALIZATION}\\Serializer::create()"],
+    ids=["php", "json"],
+)
+def test_a_serializer_stores_only_the_ciphertext(app, serializer):
+    body, revealed = app.run(
+        rf"""class SignIn {{ public function __construct(public JobQueue\Secret $token) {{}} }}
+        $message = new SignIn(JobQueue\Secret::of('swordfish'));
+        $stored = ({serializer})->encode(new Symfony\Component\Messenger\Envelope($message));
+        return [$stored['body'], ({serializer})->decode($stored)->getMessage()->token->reveal()]"""
+    )
+    assert revealed == "swordfish" and "jq1." in body and revealed not in body
+
+
+@pytest.mark.parametrize(
+    "key_id, attempts", [("66687aad", 1), ("00000000", 3)], ids=["changed", "unknown key"]
+)
+def test_only_an_unknown_key_is_retried(app, key_id, attempts):
+    app.send(rf"(new JobQueue\Secret('jq1.{key_id}.{'A' * 40}'))->reveal()")
+    app.work("async", stop_after=attempts).output()
+    assert app.count("failed") == 1
+
+
+def test_options_cannot_be_derived_from_a_secret(app):
+    command = app.console("app:run", r"$this->bus->dispatch(new Sync(JobQueue\Secret::of('a')))")
+    assert "cannot use a Secret" in command.output(1)

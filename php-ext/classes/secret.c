@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Secret: a string that PHP's openssl extension encrypts. doc/reference/payload.md specifies the
+ * format, which Python shares. No message may quote a key or a value.
+ */
+#include "php_jobqueue.h"
+
+#include <ext/hash/php_hash.h>
+#include <ext/hash/php_hash_sha.h>
+#include <ext/random/php_random.h>
+#include <ext/standard/base64.h>
+
+#include "arginfo/secret_arginfo.h"
+
+#define KEY_SEPARATORS ", \t\r\n"
+#define BASE64 "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="
+#define throw_configuration(...) \
+    php_jobq_throw_coded(php_jobq_ce_queue_exception, "configuration", __VA_ARGS__)
+#define throw_invalid(text) php_jobq_throw_coded(php_jobq_ce_invalid_secret, "invalid_secret", text)
+
+/* The prefix is "jq1.KEYID.". RAW_DATA is PHP's OPENSSL_RAW_DATA. */
+enum { PREFIX_SIZE = 13, KEY_SIZE = 32, NONCE_SIZE = 12, TAG_SIZE = 16, RAW_DATA = 1 };
+
+typedef struct {
+    char bytes[KEY_SIZE], prefix[PREFIX_SIZE + 1];
+} secret_key;
+
+zend_class_entry *php_jobq_ce_secret;
+
+bool php_jobq_is_ciphertext(const zval *value)
+{
+    const char *p = Z_TYPE_P(value) == IS_STRING ? Z_STRVAL_P(value) : "";
+    return strncmp(p, "jq1.", 4) == 0 && strspn(p + 4, "0123456789abcdef") == 8 &&
+           p[PREFIX_SIZE - 1] == '.' &&
+           PREFIX_SIZE + strspn(p + PREFIX_SIZE, BASE64) == Z_STRLEN_P(value);
+}
+
+/* Returns an empty string if the text is not Base64. */
+static zend_string *decode_base64(const char *p, size_t n)
+{
+    zend_string *bytes = n % 4 ? NULL : php_base64_decode_ex((const unsigned char *)p, n, true);
+    return bytes ? bytes : ZSTR_EMPTY_ALLOC();
+}
+
+static bool parse_key(const char *p, size_t n, secret_key *out)
+{
+    zend_string *bytes = decode_base64(p, n);
+    const bool is_valid = ZSTR_LEN(bytes) == KEY_SIZE;
+    if (is_valid) {
+        PHP_SHA256_CTX hash;
+        unsigned char id[32];
+        memcpy(out->bytes, ZSTR_VAL(bytes), KEY_SIZE);
+        PHP_SHA256Init(&hash);
+        PHP_SHA256Update(&hash, (const unsigned char *)out->bytes, KEY_SIZE);
+        PHP_SHA256Final(id, &hash);
+        snprintf(out->prefix, PREFIX_SIZE + 1, "jq1.%02x%02x%02x%02x.", id[0], id[1], id[2], id[3]);
+    }
+    zend_string_release(bytes);
+    return is_valid;
+}
+
+/* Finds the key of a ciphertext, or the first key for NULL. Returns false after throwing. It checks
+ * all keys, so that a mistake in a new one shows before anything is encrypted with it. */
+static bool find_key(const char *ciphertext, secret_key *out)
+{
+    const char *p = php_jobq_environment_get("JOBQUEUE_KEYS");
+    bool is_found = false;
+    p = p ? p + strspn(p, KEY_SEPARATORS) : "";
+    do {
+        secret_key key;
+        const size_t n = strcspn(p, KEY_SEPARATORS);
+        if (!parse_key(p, n, &key)) {
+            throw_configuration("Secret: JOBQUEUE_KEYS is missing or invalid; set it to "
+                                "comma-separated keys from `openssl rand -base64 32`");
+            return false;
+        }
+        if (!is_found && (!ciphertext || memcmp(ciphertext, key.prefix, PREFIX_SIZE) == 0)) {
+            *out = key;
+            is_found = true;
+        }
+        p += n + strspn(p + n, KEY_SEPARATORS);
+    } while (*p);
+    if (!is_found) {
+        throw_configuration("Secret: JOBQUEUE_KEYS lacks the key with the id %.8s", ciphertext + 4);
+    }
+    return is_found;
+}
+
+/* Calls openssl_encrypt() or openssl_decrypt(), which have the same parameters. */
+static void call_openssl(const char *name, const char *data, size_t n, const secret_key *key,
+                         const char *nonce, zval *tag, zval *out)
+{
+    zend_function *function = zend_hash_str_find_ptr(EG(function_table), name, strlen(name));
+    zval arguments;
+    if (!function) {
+        throw_configuration("Secret: %s() is missing; enable PHP's openssl extension", name);
+        return;
+    }
+    array_init(&arguments);
+    add_next_index_stringl(&arguments, data, n);
+    add_next_index_string(&arguments, "aes-256-gcm");
+    add_next_index_stringl(&arguments, key->bytes, KEY_SIZE);
+    add_next_index_long(&arguments, RAW_DATA);
+    add_next_index_stringl(&arguments, nonce, NONCE_SIZE);
+    Z_ADDREF_P(tag);
+    add_next_index_zval(&arguments, tag);
+    add_next_index_string(&arguments, key->prefix);
+    zend_call_known_function(function, NULL, NULL, out, 0, NULL, Z_ARRVAL(arguments));
+    zval_ptr_dtor(&arguments);
+}
+
+static bool check_ciphertext(const zval *value)
+{
+    if (!php_jobq_is_ciphertext(value)) {
+        throw_invalid("Secret: the value is not a ciphertext; encrypt it with Secret::of()");
+    }
+    return !EG(exception);
+}
+
+ZEND_METHOD(JobQueue_Secret, __construct)
+{
+    zval value;
+    zend_string *ciphertext;
+    if (zend_parse_parameters(ZEND_NUM_ARGS(), "S", &ciphertext) == FAILURE) {
+        RETURN_THROWS();
+    }
+    ZVAL_STR(&value, ciphertext);
+    if (check_ciphertext(&value)) {
+        zend_update_property(php_jobq_ce_secret, Z_OBJ(EX(This)), ZEND_STRL("ciphertext"), &value);
+    }
+}
+
+ZEND_METHOD(JobQueue_Secret, of)
+{
+    char *plaintext, nonce[NONCE_SIZE];
+    size_t n;
+    secret_key key;
+    zval tag, data = {0};
+    if (zend_parse_parameters(ZEND_NUM_ARGS(), "s", &plaintext, &n) == FAILURE ||
+        !find_key(NULL, &key) || php_random_bytes_throw(nonce, NONCE_SIZE) == FAILURE) {
+        RETURN_THROWS();
+    }
+    ZVAL_NEW_REF(&tag, &EG(uninitialized_zval));
+    call_openssl("openssl_encrypt", plaintext, n, &key, nonce, &tag, &data);
+    if (Z_TYPE(data) == IS_STRING) {
+        zend_string *bytes = zend_string_concat3(nonce, NONCE_SIZE, Z_STRVAL(data), Z_STRLEN(data),
+                                                 Z_STRVAL_P(Z_REFVAL(tag)), TAG_SIZE);
+        zend_string *text = php_base64_encode_str(bytes);
+        php_jobq_value_type_make(return_value, php_jobq_ce_secret,
+                                 zend_strpprintf(0, "%s%s", key.prefix, ZSTR_VAL(text)));
+        zend_string_release(text);
+        zend_string_release(bytes);
+    } else if (!EG(exception)) {
+        throw_configuration("Secret: OpenSSL cannot encrypt with AES-256-GCM");
+    }
+    zval_ptr_dtor(&data);
+    zval_ptr_dtor(&tag);
+}
+
+ZEND_METHOD(JobQueue_Secret, reveal)
+{
+    const zval *text = OBJ_PROP_NUM(Z_OBJ_P(ZEND_THIS), 0); /* unserialize() does not check it */
+    secret_key key;
+    ZEND_PARSE_PARAMETERS_NONE();
+    if (!check_ciphertext(text) || !find_key(Z_STRVAL_P(text), &key)) {
+        RETURN_THROWS();
+    }
+    zend_string *raw =
+        decode_base64(Z_STRVAL_P(text) + PREFIX_SIZE, Z_STRLEN_P(text) - PREFIX_SIZE);
+    if (ZSTR_LEN(raw) >= NONCE_SIZE + TAG_SIZE) {
+        const char *data = ZSTR_VAL(raw) + NONCE_SIZE;
+        const size_t n = ZSTR_LEN(raw) - NONCE_SIZE - TAG_SIZE;
+        zval tag;
+        ZVAL_STRINGL(&tag, data + n, TAG_SIZE);
+        call_openssl("openssl_decrypt", data, n, &key, ZSTR_VAL(raw), &tag, return_value);
+        zval_ptr_dtor(&tag);
+    }
+    zend_string_release(raw);
+    if (Z_TYPE_P(return_value) != IS_STRING && !EG(exception)) {
+        throw_invalid("Secret: authentication failed, because the ciphertext was changed");
+    }
+}
+
+void php_jobq_register_secret(void)
+{
+    php_jobq_ce_secret = register_class_JobQueue_Secret(zend_ce_stringable);
+}
