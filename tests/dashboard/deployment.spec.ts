@@ -44,6 +44,15 @@ test("hidden payloads are neither shown nor searched", async ({ ui, site }) => {
     await ui.expectLoaded("No jobs match");
 });
 
+test("a secret is shown as encrypted, also inside a serialized message", async ({ ui, site }) => {
+    const payload = { token: "jq1.0123abcd.a+/tail=", body: '["jq1.0123abcd.a+\\/tail="]' };
+    const [id] = site.push({ name: "send", payload });
+    await site.serve();
+    await ui.open(`jobs/${id}`);
+    await expect(ui.main).toContainText('"token": "(encrypted)"');
+    await expect(ui.main).not.toContainText("tail=");
+});
+
 test("hidden payloads include the log", async ({ ui, site }) => {
     const [id] = site.push({ name: "send", payload: { log: "swordfish", fail: "refused" } });
     site.startWorker("default");

@@ -5,6 +5,9 @@ import type { ComponentChildren } from "preact";
 const MAX_HIGHLIGHTED_LENGTH = 50_000;
 const MAX_INLINE_LENGTH = 200;
 const JSON_TOKEN = /("(?:[^"\\]|\\.)*":?|-?\d[\d.e+-]*|true|false|null)/;
+/** The ciphertext of a Secret. It can be inside a serialized message, where PHP escapes slashes. */
+const CIPHERTEXT = /jq1\.[0-9a-f]{8}\.(?:[A-Za-z0-9+=]|\\*\/)+/g;
+const mask = (text: string) => text.replace(CIPHERTEXT, "(encrypted)");
 
 export function Code({ label, children }: { label: string; children: ComponentChildren }) {
     // The block is focusable so that it can be scrolled with the keyboard.
@@ -26,13 +29,14 @@ function highlight(json: string): ComponentChildren {
 
 /** Shows a short value on one line, and a long one in a block that scrolls. */
 export function Value({ value }: { value: unknown }) {
-    const json = JSON.stringify(value, null, 2);
+    const json = mask(JSON.stringify(value, null, 2));
     if (json.length > MAX_INLINE_LENGTH) return <Json label="Value" value={value} />;
-    return <code>{value && typeof value === "string" ? value : json.replace(/\n */g, " ")}</code>;
+    const text = value && typeof value === "string" ? mask(value) : json.replace(/\n */g, " ");
+    return <code>{text}</code>;
 }
 
 export function Json({ label, value }: { label: string; value: unknown }) {
-    const json = JSON.stringify(value ?? null, null, 2);
+    const json = mask(JSON.stringify(value ?? null, null, 2));
     return (
         <Code label={label}>{json.length > MAX_HIGHLIGHTED_LENGTH ? json : highlight(json)}</Code>
     );
