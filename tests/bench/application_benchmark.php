@@ -60,7 +60,7 @@ abstract class ApplicationBenchmark extends Benchmark
             "BENCH_APP=$app",
             "BENCH_DIRECTORY=$directory",
             "BENCH_TRANSPORT=$transport",
-            ...$this->php(__DIR__ . '/applications/symfony_app.php'),
+            ...$this->php(__DIR__ . '/applications/symfony_app.php', opcache: true),
         ];
         return $this->scriptRate($command, workers: $transport === 'jobqueue' ? 1 : self::PROCESSES);
     }

@@ -138,6 +138,13 @@ final class Proc
         return $r['ru_utime.tv_sec'] + $r['ru_stime.tv_sec'] + ($r['ru_utime.tv_usec'] + $r['ru_stime.tv_usec']) / 1e6;
     }
 
+    /* Returns the proportional memory of the workers with all their processes, in megabytes. */
+    public static function totalMemory(array $workers): float
+    {
+        $pids = array_merge(...array_map(fn(Subprocess $worker) => $worker->pids(), $workers));
+        return array_sum(array_map(fn(int $pid) => self::memory($pid)['proportional'], $pids));
+    }
+
     /* Returns the private, anonymous and proportional (PSS) memory of a process, in megabytes. */
     public static function memory(int $pid): array
     {
@@ -237,9 +244,10 @@ abstract class Benchmark
     /* ---- processes ------------------------------------------------------------------------------ */
 
     /* Returns the command that runs a PHP script with the extension. */
-    protected function php(string $path): array
+    protected function php(string $path, bool $opcache = false): array
     {
-        return [PHP_BINARY, '-d', "extension=$this->binaries/jobqueue.so", $path];
+        $options = $opcache ? ['-dopcache.enable_cli=1', '-dopcache.file_update_protection=0'] : [];
+        return [PHP_BINARY, '-d', "extension=$this->binaries/jobqueue.so", ...$options, $path];
     }
 
     /* Returns the command that runs a Python script of this directory. Bytecode is cached outside the source tree. */

@@ -91,11 +91,7 @@ final class Laravel extends Benchmark
                 $this->awaitLedgerLines(count($workers), 60);
             }
             $this->awaitLedgerLines(self::PROCESSES, 60);
-            $pids = array_merge(...array_map(fn(Subprocess $worker) => $worker->pids(), $workers));
-            $this->record(
-                "laravel_{$connection}_memory",
-                array_sum(array_map(fn(int $pid) => Proc::memory($pid)['proportional'], $pids)),
-            );
+            $this->record("laravel_{$connection}_memory", Proc::totalMemory($workers));
         } finally {
             touch("$this->storage/gate");
             array_walk($workers, fn(Subprocess $worker) => $worker->stop());

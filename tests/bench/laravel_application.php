@@ -15,12 +15,14 @@ trait LaravelApplication
         $this->app = $this->execute([dirname(__DIR__, 2) . '/integrations/laravel/tests/install-app', $this->build]);
         $this->storage = "$this->build/bench/laravel";
         @mkdir("$this->storage/logs", recursive: true);
+        @mkdir("$this->storage/framework/views", recursive: true);
+        array_map(unlink(...), glob("$this->storage/app.db-*")); /* the log of an earlier run */
         copy("$this->app/database/database.sqlite", "$this->storage/app.db");
     }
 
     /* Creates the empty queue connections "stock" and "bridge". Two settings save queue:work round trips:
      * the cache, which it reads for each job, is in files, and statements are not prepared separately. */
-    private function configure(?Proxy $proxy = null): void
+    private function configure(?Proxy $proxy = null, array $settings = []): void
     {
         [$dsn, $bridge] = array_map(fn(string $dsn) => $proxy?->dsn($dsn) ?? $dsn, [
             $this->fresh('stock'),
@@ -60,19 +62,21 @@ trait LaravelApplication
                     'cache.default' => 'file',
                     'queue.connections.stock' => ['driver' => $driver, 'table' => 'jobs', 'queue' => 'default'],
                     'queue.connections.bridge' => ['driver' => 'jobqueue', 'dsn' => $bridge],
+                    ...$settings,
                 ],
             ),
         );
         $this->execute($this->artisan('migrate:fresh'));
     }
 
+    /* queue:work gets OPcache, because jobqueue:work has it by default. */
     private function artisan(string ...$arguments): array
     {
         return [
             'env',
             "LARAVEL_STORAGE_PATH=$this->storage",
             "DB_DATABASE=$this->storage/app.db",
-            ...$this->php("$this->app/artisan"),
+            ...$this->php("$this->app/artisan", opcache: $arguments[0] === 'queue:work'),
             ...$arguments,
         ];
     }

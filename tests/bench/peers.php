@@ -14,7 +14,7 @@ final class Peers extends ApplicationBenchmark
 
     public function run(): array
     {
-        $results = parent::run();
+        $results = parent::run() + (new Mail($this->build, $this->store, $this->quick))->run();
         return $this->store->name === 'redis'
             ? $results + (new Laravel($this->build, $this->store, $this->quick))->run()
             : $results;

@@ -21,6 +21,7 @@ require __DIR__ . '/laravel_application.php';
 require __DIR__ . '/laravel.php';
 require __DIR__ . '/application_benchmark.php';
 require __DIR__ . '/applications.php';
+require __DIR__ . '/mail.php';
 require __DIR__ . '/peers.php';
 require __DIR__ . '/features.php';
 require __DIR__ . '/capacity.php';
@@ -39,6 +40,7 @@ const GROUPS = [
     'throughput' => Throughput::class,
     'scheduling' => Scheduling::class,
     'laravel' => Laravel::class,
+    'mail' => Mail::class,
     'applications' => Applications::class,
     'features' => Features::class,
     'capacity' => Capacity::class,
@@ -66,6 +68,10 @@ const TARGETS = [
         '>= ratio',
         [null, 2.2, 4, 4],
     ],
+    'mail_rate' => ['Laravel, mail jobs, against queue:work', '/s', 'polling_mail_rate', null, null],
+    'mail_memory' => ['Laravel, mail jobs: memory of eight processes', 'MB', 'polling_mail_memory', null, null],
+    'mail_wait' => ['Laravel, p95 wait, against --sleep=0.1', 'ms', 'polling_mail_wait', null, null],
+    'mail_wait_against_blocking' => ['Laravel, p95 wait, against block_for', 'ms', 'blocking_mail_wait', null, null],
     'against_messenger' => ['Symfony, 5 ms jobs, against messenger:consume', '/s', 'peer_messenger', null, null],
     'against_celery' => ['Celery, 5 ms tasks, against solo workers', '/s', 'peer_celery', '>= ratio', 1.7],
     'against_bullmq' => ['empty jobs, against BullMQ', '/s', 'peer_bullmq', '>= ratio', 5],
