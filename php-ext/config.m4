@@ -91,8 +91,8 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/state.c classes/stats.c classes/value_types.c classes/worker.c \
     codec/fields.c codec/result.c codec/statement.c codec/value_read.c codec/value_write.c \
     worker/arguments.c worker/attempt.c worker/callback.c worker/events.c worker/failure_hook.c \
-    worker/handler.c worker/job_error.c worker/output.c worker/process.c worker/reload.c \
-    worker/run.c worker/signals.c worker/trace.c worker/transaction.c"
+    worker/handler.c worker/job_error.c worker/opcache.c worker/output.c worker/process.c \
+    worker/reload.c worker/run.c worker/signals.c worker/trace.c worker/transaction.c"
   jobqueue_cflags="-std=gnu11 -fvisibility=hidden -Wall -Wno-unused-parameter -Wno-maybe-uninitialized -DZEND_ENABLE_STATIC_TSRMLS_CACHE=1"
 
   if test "$PHP_LIBJOBQUEUE" != "no"; then

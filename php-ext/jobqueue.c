@@ -68,6 +68,9 @@ static PHP_MINIT_FUNCTION(jobqueue)
     if (jobq_worker_is_spawned()) {
         jobq_mask_process_title();
     }
+    if (type == MODULE_PERSISTENT) { /* not loaded by dl() */
+        php_jobq_opcache_enable();
+    }
     php_jobq_environment_register();
     php_jobq_register_exceptions();
     php_jobq_register_value_types();

@@ -728,6 +728,13 @@ zend_result php_jobq_install_hooks(jobq_worker *worker);
 /* Reports a fatal error to the library, then exits (in a child) or bails out. Does not return. */
 ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker);
 
+/* ---- worker/opcache.c ------------------------------------------------------------------------ */
+
+/* While PHP starts: turns OPcache on in a worker, unless the user has set opcache.enable_cli. */
+void php_jobq_opcache_enable(void);
+/* Before a job: lets OPcache store the files that were written at least two seconds ago. */
+void php_jobq_opcache_admit_new_files(void);
+
 /* ---- worker/reload.c ------------------------------------------------------------------------- */
 
 /* Report newly included files, or the file of the pending exception, to `work --reload`. */

@@ -177,6 +177,7 @@ static bool run_step(php_jobq_worker *worker, int step, jobq_job *job, jobq_even
         deliver_event(worker, event);
         return false;
     }
+    php_jobq_opcache_admit_new_files();
     const php_jobq_call_status call_status = step == JOBQ_STEP_JOB
                                                  ? php_jobq_attempt_run(worker, job)
                                                  : php_jobq_failure_hook_run(worker, job);

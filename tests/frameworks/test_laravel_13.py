@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Runs the transaction and failure tests of the Laravel suite on Laravel 13, which needs a newer PHP than Debian 12's.
 
-The PHP of conda-forge has no pdo_mysql, so the tests on MariaDB are left out.
+The PHP of conda-forge has no pdo_mysql, so the tests on MariaDB are left out. The OPcache tests run here too,
+because that PHP has OPcache built in.
 """
 import os
 import subprocess
@@ -26,6 +27,8 @@ def test_laravel_13():
     }
     subprocess.run([ROOT / "tools/build-php-ext", PHP], env=env, check=True)
     options = "-q", "-p", "no:cacheprovider", "-k", "not mariadb and not autocommit"
+    opcache = ROOT / "tests/interop/test_opcache.py"
+    subprocess.run([sys.executable, "-m", "pytest", *options, opcache], env=env, check=True)
     tests = ROOT / "integrations/laravel/tests"
     subprocess.run(
         [sys.executable, "-m", "pytest", *options, *FILES], cwd=tests, env=env, check=True

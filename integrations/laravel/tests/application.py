@@ -75,6 +75,11 @@ class Application:
         self.queue = f"q{uuid.uuid4().hex}"
         self.commands = []
         self.extension = os.environ["JOBQUEUE_EXTENSION"]
+        self.opcache = [
+            "opcache.enable_cli=1",
+            "opcache.file_cache_only=1",
+            f"opcache.file_cache={skeleton}/opcache",
+        ]
         for directory in "logs", "framework/cache", "framework/views":
             (storage / directory).mkdir(parents=True)
         (skeleton / "opcache").mkdir(exist_ok=True)
@@ -145,12 +150,8 @@ class Application:
         return self.start_php("artisan", *arguments, name=arguments[0])
 
     def start_php(self, *arguments, name):
-        settings = [
-            *([f"extension={self.extension}"] if self.extension else []),
-            f"opcache.enable_cli={int(bool(self.extension))}",  # the cache depends on the extensions
-            "opcache.file_cache_only=1",
-            f"opcache.file_cache={self.skeleton}/opcache",
-        ]
+        # The file cache depends on the extensions.
+        settings = [f"extension={self.extension}", *self.opcache] if self.extension else []
         php = [os.environ.get("TEST_PHP_EXECUTABLE", "php"), *(f"-d{s}" for s in settings)]
         env = {"LARAVEL_STORAGE_PATH": str(self.storage), "DB_DATABASE": f"{self.storage}/app.db"}
         log = self.storage / f"{len(self.commands)}-{name}.log"

@@ -248,6 +248,28 @@ def test_rolling_restart_takes_jobs_while_an_old_job_finishes(pool):
     assert worker.status() == 0
 
 
+# rule K12
+@pytest.mark.parametrize("options", [[], ["--rolling-restart"]], ids=["default", "rolling"])
+def test_queue_restart_replaces_the_code_in_opcache(pool, options):
+    def deploy(release):
+        pool.on_boot(f"define('RELEASE', '{release}');")
+        os.utime(pool.storage / "boot.php", (1, 1))  # OPcache does not store new files
+
+    job = "job('a', fn () => record([RELEASE, opcache_is_script_cached(storage_path('boot.php'))]))"
+    pool.opcache = ["opcache.validate_timestamps=0", f"opcache.file_cache={pool.storage}"]
+    deploy("old")
+    pool.php(f"dispatch({job});")
+    worker = pool.start_worker(*options)
+    pool.wait_for(["old", True])
+    deploy("new")
+    pool.artisan("queue:restart")
+    if not options:
+        assert worker.status() == 0
+        pool.start_worker()
+    pool.php(f"dispatch({job});")
+    pool.wait_for(["new", True])
+
+
 def test_queue_restart_leaves_the_pool_of_another_application_running(pool):
     pool.configure({"app.name": "Shop", "cache.prefix": "shop"})
     worker = pool.start_worker()

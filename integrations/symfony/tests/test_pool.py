@@ -89,6 +89,14 @@ def test_a_rolling_restart_starts_new_code_while_a_long_message_finishes(pool, p
     worker.output()
 
 
+# rule K12
+def test_the_worker_uses_opcache_by_default(pool):
+    pool.send("$this->note(opcache_get_status(false)['opcache_enabled'])")
+    pool.php_options = [option for option in pool.php_options if "-dopcache" not in option]
+    pool.work_until_empty("async")
+    assert pool.notes() == [True]
+
+
 def test_a_timeout_is_logged_even_if_the_message_is_retried(pool):
     [message] = pool.send("if ($this->first()) $this->await()")
     worker = pool.work("async", "--timeout=2")

@@ -8,7 +8,9 @@
 #include <string.h>
 
 #include "config/validate.h"
+#include "util/alloc.h"
 #include "util/error.h"
+#include "util/launch.h"
 #include "util/str.h"
 #include "worker/common/options.h"
 #include "worker/pools/supervisor.h"
@@ -132,4 +134,16 @@ int jobq__pools_start_unnamed(jobq_worker *worker, int *code_out)
     jobq_queue_disconnect(worker->queue);
     jobq__format(worker->stop_message, sizeof(worker->stop_message), "supervised worker exited");
     return supervise(JOBQ__UNNAMED_POOL, /* rolling */ true, code_out);
+}
+
+bool jobq_process_is_worker(void)
+{
+    char **words = jobq__launch_arguments();
+    bool found = getenv(JOBQ__CHANNEL_VARIABLE) || jobq_worker_is_spawned();
+
+    for (size_t i = 1; words && words[i] && !found; i++)
+        found = strcmp(words[i], "jobqueue:work") == 0 ||
+                (strcmp(words[i], "work") == 0 && strstr(words[i - 1], "jobqueue"));
+    jobq__free(words);
+    return found;
 }

@@ -29,5 +29,10 @@ JOBQ_API int jobq_pools_start(const char *const *names, size_t count, int *resul
  * @since 0.1 */
 JOBQ_API int jobq_worker_configure(jobq_worker *worker, const jobq_conf *conf);
 
+/* Whether this process is going to run a worker, as far as that is known before the application
+ * loads: the library has started it, or its command line contains "jobqueue work" or
+ * "jobqueue:work". A binding uses this to configure its interpreter. @since 0.1 */
+JOBQ_API bool jobq_process_is_worker(void);
+
 JOBQ_END_DECLS
 #endif
