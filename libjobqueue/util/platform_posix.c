@@ -134,6 +134,11 @@ int jobq__os_anonymous_file(void)
 
 int jobq__os_sync_data(int fd)
 {
+#ifdef F_FULLFSYNC
+    /* On macOS, fsync() leaves the data in the drive's cache. Some file systems offer no more. */
+    if (fcntl(fd, F_FULLFSYNC) == 0)
+        return 0;
+#endif
     return fsync(fd);
 }
 
