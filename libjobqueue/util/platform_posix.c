@@ -6,6 +6,7 @@
 
 #if !JOBQ__LINUX
 
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -289,6 +290,15 @@ static void *watch_parent(void *argument)
         sleep_us(PARENT_POLL_US);
     kill(getpgrp() == getpid() ? 0 : getpid(), SIGKILL);
     return NULL;
+}
+
+/* PHP unloads its extensions before it exits, which would crash the helper thread. */
+__attribute__((constructor)) static void prevent_unloading(void)
+{
+    Dl_info library;
+
+    if (dladdr(&watched_parent, &library))
+        dlopen(library.dli_fname, RTLD_LAZY | RTLD_LOCAL | RTLD_NOLOAD);
 }
 
 /* Without the helper, an orphan could run a job at the same time as its retry. The process

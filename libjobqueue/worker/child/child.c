@@ -560,6 +560,9 @@ int jobq__child_join(jobq_worker *worker)
 
     if (slot < 0)
         return slot;
+    jobq__os_kill_on_parent_exit(); /* the fallback does not survive exec */
+    if (getppid() != worker->master_pid)
+        _exit(1);
     jobq_queue_disconnect(worker->queue);
     fflush(stdout);
     initialize(worker, (uint32_t)slot);
