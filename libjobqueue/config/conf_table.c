@@ -211,7 +211,7 @@ const jobq__option jobq__options[] = {
     {"preload", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(preload), FORMAT("auto, or true or false"),
      "true", auto_keyword, NULL,
      "load the application once and fork it; auto, the default of the work commands, loads it in "
-     "each child if it has connected while loading"},
+     "each child if it has connected while loading; on macOS, each child loads it by default"},
     {"check_connections", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(check_connections),
      FORMAT("true or false"), "true", NULL, NULL,
      "refuse to fork while the application has a database connection open"},

@@ -6,6 +6,7 @@
 #include "util/launch.h"
 
 #include <fcntl.h>
+#include <jobqueue/sys/worker.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@
 #include "util/alloc.h"
 #include "util/fd.h"
 #include "util/platform.h"
+#include "util/process.h"
 
 #if JOBQ__LINUX
 #include <sys/auxv.h>
@@ -29,7 +31,7 @@ typedef struct {
 } string_list;
 
 static string_list arguments, environment;
-static char program[PATH_MAX], directory[PATH_MAX], pwd[PATH_MAX];
+static char program[PATH_MAX], directory[PATH_MAX], pwd[PATH_MAX], interpreter[PATH_MAX];
 static jobq__fd_identity inherited[JOBQ__LAUNCH_FD_LIMIT];
 
 /* ---- recording ------------------------------------------------------------------------------- */
@@ -102,6 +104,12 @@ __attribute__((constructor)) static void record_files(void)
             jobq__fd_identify(fd, &inherited[fd]);
 }
 
+void jobq_worker_set_interpreter(const char *path)
+{
+    if (!JOBQ__LINUX)
+        snprintf(interpreter, sizeof(interpreter), "%s", path);
+}
+
 /* ---- reading --------------------------------------------------------------------------------- */
 
 /* The array has room for one more string. */
@@ -120,7 +128,16 @@ static char **to_array(string_list *list)
 
 char **jobq__launch_arguments(void)
 {
-    return arguments.size ? to_array(&arguments) : NULL;
+    char **words = arguments.size ? to_array(&arguments) : NULL;
+
+    if (words && interpreter[0])
+        words[0] = interpreter;
+    return words;
+}
+
+const char *jobq__launch_executable(char *path, size_t size)
+{
+    return interpreter[0] ? interpreter : jobq__process_executable(path, size);
 }
 
 /* The kernel starts a script as "INTERPRETER [OPTION] SCRIPT ARGUMENT...". The #! line of the next

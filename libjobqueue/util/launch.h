@@ -8,9 +8,12 @@
 #define JOBQ_UTIL_LAUNCH_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 /* The arguments that the running executable received. */
 char **jobq__launch_arguments(void);
+/* The program to execute with those arguments. The result may be stored in `path`. */
+const char *jobq__launch_executable(char *path, size_t size);
 /* The command as the parent process gave it, with symbolic links unresolved. For a script with a #!
  * line, it is the script and not its interpreter. *program_out is the argument for execvp. */
 char **jobq__launch_command(const char **program_out);

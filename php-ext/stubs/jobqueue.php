@@ -1921,7 +1921,7 @@ final class Worker
      * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
      * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
-     * @param bool|string|null $preload load the application once and fork it; auto, the default of the work commands, loads it in each child if it has connected while loading (default true)
+     * @param bool|string|null $preload load the application once and fork it; auto, the default of the work commands, loads it in each child if it has connected while loading; on macOS, each child loads it by default (default true)
      * @phpstan-param bool|'auto'|null $preload
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children
@@ -2088,7 +2088,7 @@ final class Worker
      * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
      * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
-     * @param bool|string|null $preload load the application once and fork it; auto, the default of the work commands, loads it in each child if it has connected while loading (default true)
+     * @param bool|string|null $preload load the application once and fork it; auto, the default of the work commands, loads it in each child if it has connected while loading; on macOS, each child loads it by default (default true)
      * @phpstan-param bool|'auto'|null $preload
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children

@@ -99,6 +99,7 @@ static int prepare_item(jobq_queue *queue, jobq_message *m, jobq_push *item)
     char name[JOBQ__OPTION_NAME_SIZE];
     int rc = jobq__message_prepare(m, jobq_queue_default(queue), queue->conf->s.max_payload, item);
 
+    jobq__has_pushed = true;
     if (rc < 0 || !queue->in_transaction || !(item->unique.p || item->idempotent))
         return rc;
     if (item->on_duplicate == JOBQ_DUPLICATE_ERROR) {

@@ -94,6 +94,7 @@ int jobq__member_prepare(const jobq__store *store, jobq_message *m, const char *
 
     if (rc < 0)
         return rc;
+    jobq__has_pushed = true;
     m->flow = link;
     rc = jobq__message_prepare(m, default_queue, max_payload < max_body ? max_payload : max_body,
                                push);

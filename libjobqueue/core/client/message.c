@@ -16,6 +16,8 @@
 
 enum { PAYLOAD_HARD_LIMIT = 64 << 20 };
 
+_Atomic bool jobq__has_pushed;
+
 jobq_message *jobq_message_new(void)
 {
     jobq_message *m;

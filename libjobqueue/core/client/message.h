@@ -30,6 +30,9 @@ struct jobq_message {
     struct jobq_error error;
 };
 
+/* Whether this process has tried to push a job or a flow (rule K6). */
+extern _Atomic bool jobq__has_pushed;
+
 /* Validates and encodes the message. `item` borrows from it. `queue` is the default queue. */
 int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payload, jobq_push *item);
 

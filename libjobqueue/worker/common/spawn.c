@@ -23,7 +23,6 @@
 #include "util/error.h"
 #include "util/launch.h"
 #include "util/platform.h"
-#include "util/process.h"
 #include "worker/common/signals.h"
 
 /* ---- a new worker ---------------------------------------------------------------------------- */
@@ -227,7 +226,7 @@ void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot)
     set_pipe_flags(shared, slot, 0);
     errno = ENOENT;
     if (arguments && setenv(variable, value, 1) == 0 && chdir(jobq__launch_directory()) == 0)
-        execv(jobq__process_executable(path, sizeof(path)), arguments);
+        execv(jobq__launch_executable(path, sizeof(path)), arguments);
     jobq__free(arguments);
 }
 

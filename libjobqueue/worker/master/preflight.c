@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "core/client/message.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fork.h"
@@ -127,6 +128,16 @@ static bool describe_socket(const jobq_worker *worker, const char *client, jobq_
     return found;
 }
 
+/* On macOS, Objective-C and many system libraries crash in a forked process, and interpreters use
+ * them for things as common as an HTTP request. An application that has pushed jobs is still
+ * forked, because each child would push them again. */
+static bool should_avoid_fork(const jobq_worker *worker)
+{
+    return !JOBQ__LINUX && worker->hooks.prepare_pool && !jobq__has_pushed &&
+           (worker->run_conf->s.preload == JOBQ__PRELOAD_AUTO ||
+            !jobq__conf_is_set(worker->run_conf, preload));
+}
+
 int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reason_out, size_t size)
 {
     jobq__settings *settings = &worker->run_conf->s;
@@ -137,6 +148,12 @@ int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reaso
 
     if (worker->hooks.prepare_pool)
         worker->hooks.prepare_pool(worker->hooks.user_data, client, sizeof(client));
+    if (should_avoid_fork(worker)) {
+        settings->preload = false;
+        jobq__buf_adds(&found, "forking it is safe only on Linux");
+        jobq__logger_note(logger, "Loading the application in each child, because %s",
+                          jobq__buf_text(&found));
+    }
     is_connected = settings->preload && settings->check_connections &&
                    (describe_subprocess(&found) || describe_socket(worker, client, &found) ||
                     describe_sqlite_file(&found));

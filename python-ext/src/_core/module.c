@@ -183,12 +183,24 @@ static bool library_is_incompatible(void)
     return true;
 }
 
+/* On macOS, the `python` of a framework build is a launcher. It executes another program, which
+ * would not find the virtual environment if it were started directly. */
+static void set_interpreter(void)
+{
+    PyObject *executable = PySys_GetObject("executable");
+    PyObject *path = executable ? PyUnicode_EncodeFSDefault(executable) : NULL;
+    jobq_worker_set_interpreter(path ? PyBytes_AsString(path) : "");
+    Py_XDECREF(path);
+    PyErr_Clear(); /* sys.executable may be None */
+}
+
 static int module_exec(PyObject *module)
 {
     core_state *state = core_state_of(module);
     if (library_is_incompatible()) {
         return -1;
     }
+    set_interpreter();
     if (import_all(state) < 0 || !(state->queue_type = core_queue_type(module)) ||
         !(state->worker_type = core_worker_type(module)) ||
         !(state->job_type = core_job_type(module)) ||

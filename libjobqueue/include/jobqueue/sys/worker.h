@@ -102,7 +102,8 @@ typedef struct {
     void (*idle_leave)(void *user_data);
     /* Called once in the master before the first fork. If the application has a database connection
      * open whose client does not reconnect, write the client's name ("PDO pgsql") to `client`, a
-     * buffer of `size` bytes. The options preload and check_connections decide the result. */
+     * buffer of `size` bytes. The options preload and check_connections decide the result.
+     * Except on Linux, a worker with this callback does not preload by default (rule K6). */
     void (*prepare_pool)(void *user_data, char *client, size_t size);
     /* Fills a zeroed trace before a child is killed or crashes. It is called from a Unix signal
      * handler, and must not allocate, block or run application code. */
@@ -176,6 +177,9 @@ JOBQ_API bool jobq_worker_begin_exit(jobq_worker *worker);
 /* Returns true if a worker with preload=false started this process as its child. jobq_worker_start
  * then joins that worker and returns JOBQ_ROLE_CHILD without calling the fork hooks. @since 0.1 */
 JOBQ_API bool jobq_worker_is_spawned(void);
+/* Names the program that starts this interpreter again, for children and pools. `path` is copied.
+ * Does nothing on Linux, which knows the original command. Not thread-safe. @since 0.1 */
+JOBQ_API void jobq_worker_set_interpreter(const char *path);
 /* Starts an inline worker that runs at most one job and logs nothing. Continue with
  * jobq_worker_next and jobq_worker_finish. */
 JOBQ_API int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t count);

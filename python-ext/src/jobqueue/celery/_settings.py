@@ -104,7 +104,8 @@ def worker_options(conf: Any, queue_count: int) -> dict[str, Any]:
     }
     if queue_count > 1 and conf.broker_transport_options.get("queue_order_strategy") != "priority":
         options["weights"] = [1] * queue_count
-    if any(
+    # Django and Sentry receive these signals, which must not force an unsafe fork on macOS.
+    if sys.platform == "linux" and any(
         s.receivers
         for s in (signals.celeryd_init, signals.worker_init, signals.celeryd_after_setup)
     ):
