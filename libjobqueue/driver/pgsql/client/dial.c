@@ -11,6 +11,7 @@
 
 #include "driver/pgsql/pgsql.h"
 #include "util/clock.h"
+#include "util/platform.h"
 #include "util/str.h"
 
 enum { MIN_SERVER_VERSION = 120000, MAX_OPTIONS = 128, HOST_MAX = 256, FIRST_PASS_MS = 2000 };
@@ -122,6 +123,8 @@ static void add_all_options(option_list *list, const jobq_driver_config *config,
     add_option(list, "keepalives_idle", multiple_hosts ? "2" : "30");
     add_option(list, "keepalives_interval", multiple_hosts ? "1" : "10");
     add_option(list, "keepalives_count", "3");
+    /* On macOS, looking for Kerberos credentials crashes a forked process, like the dispatcher. */
+    add_option(list, "gssencmode", JOBQ__LINUX || getenv("PGGSSENCMODE") ? NULL : "disable");
     add_option(list, "user", config->user.n ? config->user.p : NULL);
     add_option(list, "password", config->password.p);
     if (path && path[0] == '/') /* postgresql:///name */
