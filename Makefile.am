@@ -192,7 +192,7 @@ EXTRA_DIST = autogen.sh dev .ci README.md CHANGELOG.md CONTRIBUTING.md SECURITY.
     MANIFEST.in pyproject.toml setup.py .clang-format .clang-tidy .npmrc package.json package-lock.json \
     libjobqueue/libjobqueue.sym libjobqueue/embed-sql.sh $(LIBRARY_SQL) libjobqueue/embed-lua.sh $(LIBRARY_LUA) \
     libjobqueue/embed-constants.sh libjobqueue/embed-assets.sh libjobqueue/hardening-flags.sh \
-    libjobqueue/server/openapi.json
+    libjobqueue/homebrew.sh libjobqueue/server/openapi.json
 
 # Copies whole directories. EXTRA_DIST would also include the build directories of the same names.
 dist-hook:

@@ -35,6 +35,10 @@ AC_ARG_WITH([sqlite], [AS_HELP_STRING([--without-sqlite], [omit the SQLite drive
     [], [with_sqlite=yes])
 
 # ---- dependencies ------------------------------------------------------------------------------
+PKG_CONFIG_PATH=`$SHELL $srcdir/libjobqueue/homebrew.sh pkg-config-path`
+export PKG_CONFIG_PATH
+CPPFLAGS="$CPPFLAGS `$SHELL $srcdir/libjobqueue/homebrew.sh cflags`"
+
 # Debian 12 calls the C library "msgpack", later releases "msgpack-c".
 PKG_CHECK_MODULES([MSGPACK], [msgpack-c], [JOBQ_REQUIRES_PRIVATE=msgpack-c],
     [PKG_CHECK_MODULES([MSGPACK], [msgpack >= 3], [JOBQ_REQUIRES_PRIVATE=msgpack],

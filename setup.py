@@ -102,6 +102,10 @@ def hardening_flags(stage: str, compiler: list[str]) -> list[str]:
     return subprocess.check_output(command, text=True).split()
 
 
+def ask_homebrew(setting: str) -> str:
+    return subprocess.check_output(["sh", LIBRARY / "homebrew.sh", setting], text=True).strip()
+
+
 def build_dashboard() -> None:
     """Builds the dashboard's pages in a clone. The source distribution already contains them.
 
@@ -147,6 +151,8 @@ class BuildExtension(build_ext):
         super().build_extension(ext)
 
     def bundle(self, ext: Extension) -> None:
+        os.environ["PKG_CONFIG_PATH"] = ask_homebrew("pkg-config-path")
+        ext.extra_compile_args += ask_homebrew("cflags").split()
         msgpack = "msgpack-c" if exists("msgpack-c") else "msgpack >= 3"
         absent = {"libmsgpack-dev": missing(msgpack)}
         if not any(exists(requirements) for requirements, _ in DRIVERS.values()):

@@ -124,7 +124,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     if test -n "$jobqueue_required" && test "$jobqueue_newer" != "$jobqueue_installed"; then
       AC_MSG_ERROR([the extension has version $jobqueue_required, but the libjobqueue in "$jobqueue_incdir" is older: $jobqueue_installed (Debian: libjobqueue-dev $jobqueue_required); omit --with-libjobqueue to compile the library in])
     fi
-    test -e "$jobqueue_libdir/libjobqueue.so" || AC_MSG_ERROR([libjobqueue: no libjobqueue.so in "$jobqueue_libdir" (Debian: apt-get install libjobqueue-dev)])
+    test -e "$jobqueue_libdir/libjobqueue.$SHLIB_SUFFIX_NAME" || AC_MSG_ERROR([libjobqueue: no libjobqueue.$SHLIB_SUFFIX_NAME in "$jobqueue_libdir" (Debian: apt-get install libjobqueue-dev)])
     PHP_ADD_INCLUDE([$jobqueue_incdir])
     PHP_ADD_LIBRARY_WITH_PATH([jobqueue], [$jobqueue_libdir], [JOBQUEUE_SHARED_LIBADD])
   else
@@ -133,6 +133,9 @@ if test "$PHP_JOBQUEUE" != "no"; then
       ln -s ../libjobqueue "$jobqueue_core"
     fi
     test -f "$jobqueue_core/include/jobqueue/jobqueue.h" || AC_MSG_ERROR([the core's sources are not in "$jobqueue_core"; use --with-libjobqueue])
+    PKG_CONFIG_PATH=`$SHELL "$jobqueue_core/homebrew.sh" pkg-config-path`
+    export PKG_CONFIG_PATH
+    jobqueue_cflags="$jobqueue_cflags `$SHELL "$jobqueue_core/homebrew.sh" cflags`"
     jobqueue_missing=
     jobqueue_packages=
     jobqueue_modules=msgpack-c

@@ -18,7 +18,10 @@ jobq__libevent jobq__ev;
 
 static const char *const file_names[] = {
 #ifdef __APPLE__
+    "@loader_path/_libevent/libevent-2.1.7.dylib", /* in the self-contained wheel */
     "libevent-2.1.7.dylib",
+    "/opt/homebrew/lib/libevent-2.1.7.dylib", /* the loader does not search Homebrew's prefixes */
+    "/usr/local/lib/libevent-2.1.7.dylib",
 #else
     "libevent-2.1.so.6", /* before libevent 2.1.11 */
     "libevent-2.1.so.7",
