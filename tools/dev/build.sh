@@ -9,6 +9,11 @@ export PHP_CONFIG=${PHP_CONFIG:-$(command -v php-config8.2 || command -v php-con
 export PHPIZE=${PHPIZE:-$(command -v phpize8.2 || command -v phpize || echo phpize8.2)}
 CONFIGURE_OPTIONS=(--enable-werror)
 EXTENSION_CFLAGS=${CFLAGS:--g -O2}   # an empty value would turn off optimization
+if [[ $OSTYPE = darwin* ]]; then
+    CONFIGURE_OPTIONS=()   # Apple's compiler may have warnings that nobody has seen
+    PYTHON=${PYTHON:-python3}   # /usr/bin/python3 is too old
+    export DYLD_LIBRARY_PATH=$BUILD/.libs
+fi
 export PYTHON=${PYTHON:-/usr/bin/python3}   # Debian's Python has the test dependencies; the first one on PATH may not
 
 library_path() { echo "$BUILD/.libs${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"; }

@@ -9,7 +9,7 @@
 # described in tools/dev/matrix_servers.sh.
 # "routes" is described in tools/dev/matrix_routes.sh.
 # "interpreters" and "symfony" are described in tools/dev/matrix_interpreters.sh.
-# "posix", "musl", "cross" and "arm64" are described in tools/dev/matrix_platforms.sh.
+# "posix", "musl", "cross", "macos" and "arm64" are described in tools/dev/matrix_platforms.sh.
 # shellcheck shell=bash disable=SC2034,SC1091
 
 . "$ROOT/tools/dev/matrix_servers.sh"
@@ -158,9 +158,12 @@ matrix() {
     mkdir -p "$BUILD/logs"
     [ $# -gt 0 ] || set -- "${MATRIX[@]}"
     for environment; do
-        [[ $environment = @(servers|interpreters|symfony|posix|musl|cross|arm64) || $environment = !(route)-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
+        if [[ $environment != @(servers|interpreters|symfony|posix|musl|cross|macos|arm64) && $environment != !(route)-* ]]; then
+            [ "$(id -u)" = 0 ] || die "matrix $environment needs root"
+            need_packages matrix
+        fi
         case $environment in
-            zts | spaces | servers | interpreters | symfony | posix | musl | cross | arm64) ("matrix_$environment") || failed=1 ;;
+            zts | spaces | servers | interpreters | symfony | posix | musl | cross | macos | arm64) ("matrix_$environment") || failed=1 ;;
             routes) (matrix_routes "${ROUTES[@]}") || failed=1 ;;
             route-*) (matrix_routes "$environment") || failed=1 ;;
             php-* | python-*) ("matrix_${environment%-*}" "$environment") || failed=1 ;;

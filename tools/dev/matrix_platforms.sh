@@ -4,12 +4,14 @@
 # the PHP extension compiles with musl's headers.
 # ./dev matrix cross: compiles the library and the program for other systems with `zig cc`, without linking or running
 # them. micromamba installs zig into build/zig, unless JOBQUEUE_ZIG names the program.
-# These three call the compiler directly, because configure needs the target's client libraries.
+# ./dev matrix macos: the part of `cross` for macOS. It also links the library and the program, and compiles both
+# extensions with the headers of this system's PHP and Python.
+# These four call the compiler directly, because configure needs the target's client libraries.
 # ./dev matrix arm64: cross-compiles with Debian's packages, and runs the unit and contract suites under qemu-user. The
 # database servers run natively.
 # shellcheck shell=bash
 
-CROSS_TARGETS=(aarch64-macos x86_64-freebsd x86_64-linux-musl)
+CROSS_TARGETS=(x86_64-freebsd x86_64-linux-musl)
 ARM64_LIBRARIES=(libc6-dev libcmocka-dev libevent-dev libhiredis-dev libmariadb-dev libmsgpack-dev libpq-dev libsqlite3-dev
     libssl-dev zlib1g-dev)
 # The integration programs that need nothing that the fallback lacks (libjobqueue/util/platform.h).
@@ -30,8 +32,9 @@ platform_prepare() {
     for file in $(listed_sources LIBRARY_SQL); do
         sh "$ROOT/libjobqueue/embed-sql.sh" embedded "${file#libjobqueue/}" || return
     done
+    EMBED_DRIVER=sqlite sh "$ROOT/libjobqueue/embed-sql.sh" embedded ../tests/audit/queries/sqlite.sql || return
     sh "$ROOT/libjobqueue/embed-lua.sh" embedded && sh "$ROOT/libjobqueue/embed-assets.sh" embedded &&
-        ln -sf /usr/include/{msgpack,msgpack.h,sqlite3.h,hiredis,zlib.h,zconf.h,postgresql,mariadb} include/ &&
+        ln -sf /usr/include/{msgpack,msgpack.h,sqlite3.h,hiredis,zlib.h,zconf.h,postgresql,mariadb,event2} include/ &&
         ln -sf /usr/include/openssl/* /usr/include/*-linux-*/openssl/* include/openssl/
 }
 
@@ -42,8 +45,8 @@ platform_compile() {
     mkdir -p "$directory"
     # shellcheck disable=SC2016 # expanded by the inner shell
     (cd "$ROOT" && xargs -P "$(nproc)" -I{} bash -c 'file=$1; shift; "$@" -c "$file" -o "$0/${file//\//-}.o"' \
-        "$directory" {} "$@" -std=c11 -O0 -g0 -Wall -Wextra -Werror -D_GNU_SOURCE -DJOBQ_LEFT_OUT=0 \
-        -Ilibjobqueue -Ilibjobqueue/include -Itests -I"$shared/embedded" \
+        "$directory" {} "$@" -std=c11 -O0 -g0 -Wall -Werror -D_GNU_SOURCE -DJOBQ_LEFT_OUT=0 \
+        -Ilibjobqueue -Ilibjobqueue/include -Itests -I"$shared" -I"$shared/embedded" \
         -isystem "$shared/include" -isystem "$shared/include/postgresql" -isystem "$shared/include/mariadb")
 }
 
@@ -53,8 +56,8 @@ platform_build() {
     shift
     rm -rf "$directory"
     (platform_prepare "$BUILD/platforms") &&
-        { listed_sources LIBRARY_C SQLITE_C HELPER_C && printf 'tests/integration/test_%s.c\n' "${WORKER_TESTS[@]}"; } |
-        platform_compile "$directory" "$@" -DJOBQ_WITH_SQLITE=1 -DJOBQ_WITH_{REDIS,PGSQL,MYSQL}=0 &&
+        { listed_sources LIBRARY_C SQLITE_C HELPER_C AUDIT_C && printf 'tests/integration/test_%s.c\n' "${WORKER_TESTS[@]}"; } |
+        platform_compile "$directory" "$@" -Wextra -DJOBQ_WITH_SQLITE=1 -DJOBQ_WITH_{REDIS,PGSQL,MYSQL}=0 &&
         find "$directory" -name '*.o' ! -name 'tests-integration-test_*' -exec ar rcs "$directory/all.a" {} +
 }
 
@@ -118,21 +121,56 @@ matrix_musl() {
         matrix_step "musl: the PHP extension compiles" "$BUILD/logs/matrix-musl.log" musl_check_php_extension
 }
 
-# cross_compile ZIG TARGET
+ZIG=${JOBQUEUE_ZIG:-$BUILD/zig/bin/zig}
+MACOS_CC=("$ZIG" cc -target aarch64-macos -fno-sanitize=undefined)
+
+# cross_compile DIRECTORY COMPILER...
 cross_compile() {
+    rm -rf "$1"
     listed_sources LIBRARY_C SQLITE_C REDIS_C PGSQL_C MYSQL_C CLI_C |
-        platform_compile "$BUILD/platforms/$2" "$1" cc -target "$2" -DJOBQ_WITH_{SQLITE,REDIS,PGSQL,MYSQL}=1
+        platform_compile "$@" -Wextra -DJOBQ_WITH_{SQLITE,REDIS,PGSQL,MYSQL}=1
+}
+
+# macos_link DIRECTORY: empty functions stand in for the client libraries, so that any other missing symbol is an error
+macos_link() (
+    cd "$1" || return
+    for name in $(pkg-config --libs-only-l sqlite3 hiredis openssl zlib libpq libmariadb); do
+        nm -D --defined-only --without-symbol-versions "$(cc -print-file-name="lib${name#-l}.so")"
+    done | awk '$2 ~ /[TDBR]/ && !seen[$3]++ { print "void " $3 "(void) {}" }' >clients.c
+    "${MACOS_CC[@]}" -shared -o libjobqueue.dylib libjobqueue-*.o clients.c &&
+        "${MACOS_CC[@]}" -o jobqueue cli-*.o libjobqueue.dylib
+)
+
+# macos_compile_extensions DIRECTORY: in the copies of the interpreters' headers, the features of Linux and x86 are removed
+macos_compile_extensions() (
+    cd "$ROOT" && cp -R "$("$PHP_CONFIG" --include-dir)" "$1/php" || return
+    sed -Ei '/define (HAVE_(MEMRCHR|MEMPCPY|_?FPU_|FUNC_ATTRIBUTE_(IFUNC|TARGET))|PHP_HAVE_(SS|AVX|PCLMUL))/d' "$1/php/main/php_config.h"
+    python=$("$PYTHON" -c 'import sysconfig; print(sysconfig.get_path("include"))')
+    cp -R "$python" "$1/python" && cp "/usr/include/$(cc -print-multiarch)/${python##*/}/pyconfig.h" "$1/python/" &&
+        find php-ext -name '*.c' | platform_compile "$1" "${MACOS_CC[@]}" -Iphp-ext -isystem"$1"/php{,/main,/Zend,/TSRM} \
+            -DHAVE_STRLC{PY,AT} &&
+        find python-ext/src -name '*.c' | platform_compile "$1" "${MACOS_CC[@]}" -Ipython-ext/src/_core -isystem"$1/python" \
+            -DPy_LIMITED_API=0x030b0000
+)
+
+matrix_macos() {
+    local directory=$BUILD/platforms/macos log=$BUILD/logs/matrix-macos.log
+    [ -n "${JOBQUEUE_ZIG:-}" ] || install_zig
+    export ZIG_{GLOBAL,LOCAL}_CACHE_DIR="$BUILD/platforms/zig-cache"
+    : >"$log"
+    (platform_prepare "$BUILD/platforms") &&
+        matrix_step "macos: the library and the program compile" "$log" cross_compile "$directory" "${MACOS_CC[@]}" &&
+        matrix_step "macos: they link" "$log" macos_link "$directory" &&
+        matrix_step "macos: the PHP and Python extensions compile" "$log" macos_compile_extensions "$directory"
 }
 
 matrix_cross() {
-    local prefix=$BUILD/zig target failed=0 log=$BUILD/logs/matrix-cross.log
-    need_packages test
-    [ -n "${JOBQUEUE_ZIG:-}" ] || conda_environment "$prefix" zig
+    local target failed=0 log=$BUILD/logs/matrix-cross.log
+    matrix_macos || failed=1
     : >"$log"
-    (platform_prepare "$BUILD/platforms") || return
     for target in "${CROSS_TARGETS[@]}"; do
         matrix_step "cross: the library and the program compile for $target" "$log" \
-            cross_compile "${JOBQUEUE_ZIG:-$prefix/bin/zig}" "$target" || failed=1
+            cross_compile "$BUILD/platforms/$target" "$ZIG" cc -target "$target" || failed=1
     done
     return $failed
 }

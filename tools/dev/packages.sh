@@ -70,13 +70,14 @@ install_packages() (
 # On a system without dpkg, lists the missing tools and libraries, which the user must install.
 check_build_tools() {
     local name missing=()
-    for name in cc make autoreconf automake pkg-config flock "$PHP" "$PHPIZE" "$PYTHON"; do
+    for name in cc make autoreconf automake pkg-config flock nproc "$PHP" "$PHPIZE" "$PYTHON"; do
         command -v "$name" >/dev/null || missing+=("${name##*/}")
     done
     command -v libtoolize >/dev/null || command -v glibtoolize >/dev/null || missing+=(libtool)
     pkg-config --exists msgpack-c 2>/dev/null || pkg-config --exists msgpack 2>/dev/null || missing+=(msgpack-c)
     pkg-config --exists sqlite3 2>/dev/null || missing+=(sqlite3)
-    [ ${#missing[@]} = 0 ] || die "install these tools and libraries first: ${missing[*]}"
+    "$PYTHON" -c 'import setuptools' 2>/dev/null || missing+=(setuptools)
+    [ ${#missing[@]} = 0 ] || die "install these tools and libraries first: ${missing[*]} (macOS: see doc/installation.md)"
     [[ " $* " != *' test '* ]] || note "the tests also need the equivalents of these Debian packages: $(xargs <<<"${PACKAGES[test]} ${PACKAGES[servers]}")"
 }
 
@@ -120,6 +121,7 @@ conda_environment() {
 }
 
 install_linters() { conda_environment "$BUILD/linters" actionlint ruff; }
+install_zig() { conda_environment "$BUILD/zig" zig; }
 install_frameworks() { conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"; }
 install_frameworks_php() { conda_environment "$BUILD/frameworks-php" php=8.5; }
 install_frameworks_django52() {
