@@ -72,7 +72,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [c, php, python]
+        part: [c, php, python, dev]
     env:
       JOBQUEUE_DSN: sqlite:/tmp/queue.db
     steps:
@@ -82,14 +82,7 @@ jobs:
           name: dist
           path: dist
       - name: Install the libraries
-        run: |
-          brew install pkgconf msgpack sqlite hiredis openssl@3 libpq mariadb-connector-c libevent
-          # Homebrew does not link all of these into its prefix, and the compiler does not search that prefix.
-          opt=$(brew --prefix)/opt
-          {
-            echo "PKG_CONFIG_PATH=$opt/sqlite/lib/pkgconfig:$opt/libpq/lib/pkgconfig:$opt/mariadb-connector-c/lib/pkgconfig"
-            echo "CPATH=$(brew --prefix)/include"
-          } >>"$GITHUB_ENV"
+        run: brew install pkgconf msgpack sqlite hiredis openssl@3 libpq mariadb-connector-c libevent
       - if: matrix.part == 'c'
         run: |
           mkdir build && cd build
@@ -99,10 +92,12 @@ jobs:
           id=$(./jobqueue push mail.send '{"to": "ada@example.com"}' --track)
           ./jobqueue work --exec=../examples/deploy/handle-job --stop-when-empty
           ./jobqueue wait "$id" --timeout=5
+          python3 ../tests/package/check-serve ./jobqueue serve
       - if: matrix.part == 'php'
         run: |
           brew install php
           MAKEFLAGS=-j3 pecl install dist/jobqueue-*.tgz </dev/null
+          php --ri jobqueue | grep postgresql
           cd examples/php
           id=$(php artisan push thumbnail.make '{"file": "cat.jpg", "width": 320}' --track)
           php artisan work --processes=2 --stop-when-empty
@@ -116,3 +111,11 @@ jobs:
           id=$(jobqueue push thumbnail.make '{"file": "cat.jpg", "width": 320}' --track)
           python -m jobqueue work --app=shop.jobs:worker --processes=2 --stop-when-empty
           jobqueue wait "$id" --timeout=5
+      - if: matrix.part == 'dev'
+        run: |
+          brew install bash coreutils flock autoconf autoconf-archive automake libtool node php
+          python3 -m venv "$RUNNER_TEMP/venv"
+          export PATH="$RUNNER_TEMP/venv/bin:$PATH"
+          pip install setuptools pytest
+          ./dev demo
+          JOBQUEUE_EXTENSION=$PWD/build/php-ext/modules/jobqueue.so ./dev python -m pytest tests/fallback

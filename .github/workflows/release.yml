@@ -93,6 +93,27 @@ jobs:
           name: release-wheels-${{ matrix.runner }}
           path: wheels/*.whl
 
+  macos:
+    name: Build and test the wheel for macOS
+    needs: sources
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: sdist
+          path: sdist
+      - run: tools/package-wheel-macos wheels sdist/*.tar.gz
+      - name: Run a job and serve the dashboard without the client libraries
+        run: |
+          brew uninstall --ignore-dependencies msgpack hiredis libpq mariadb-connector-c libevent
+          tests/package/check-wheel wheels
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-wheels-macos
+          path: wheels/*.whl
+
   debian:
     name: Build and test the packages for Debian ${{ matrix.debian }} on ${{ matrix.runner }}
     needs: sources
@@ -131,7 +152,7 @@ jobs:
 
   github:
     name: Publish the release on GitHub
-    needs: [ci, check, wheels, debian]
+    needs: [ci, check, wheels, macos, debian]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
