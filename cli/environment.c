@@ -34,21 +34,11 @@ enum {
 };
 
 /* Returns "JOBQUEUE_name=value", or NULL if out of memory. */
-static char *format_variable(const char *name, const char *value, size_t n)
+static char *format_variable(const char *name, const char *value)
 {
     char *entry;
 
-    return asprintf(&entry, "JOBQUEUE_%s=%.*s", name, (int)n, value) < 0 ? NULL : entry;
-}
-
-static char *format_number(const job_variable *variable, int64_t value, int64_t divisor)
-{
-    char string[48];
-    int n = divisor == 1 ? snprintf(string, sizeof(string), "%lld", (long long)value)
-                         : snprintf(string, sizeof(string), "%lld.%03lld",
-                                    (long long)(value / divisor), (long long)(value % divisor));
-
-    return format_variable(variable->name, string, (size_t)n);
+    return asprintf(&entry, "JOBQUEUE_%s=%s", name, value) < 0 ? NULL : entry;
 }
 
 /* Encodes the job's context (key-value pairs attached by the push) as a JSON object, using the
@@ -71,7 +61,7 @@ static char *format_context(const jobq_job *job)
     }
     if (w && jobq_writer_finish(w, &body, &n) == 0)
         (void)(jobq_payload_to_json(JOBQ_FORMAT_MSGPACK, body, n, &json, &n) == 0);
-    string = json ? format_variable("CONTEXT", json, n) : format_variable("CONTEXT", "{}", 2);
+    string = format_variable("CONTEXT", json ? json : "{}");
     jobq_text_free(json);
     jobq_writer_free(w);
     return string;
@@ -90,22 +80,21 @@ static bool is_overridden(const char *entry, char *const *env, size_t count)
 
 static size_t add_job_variables(char **env, const jobq_job *job)
 {
-    size_t n, count = 0;
-    const char *string;
+    size_t count = 0;
+    char text[48];
 
-    string = jobq_job_id(job);
-    env[count++] = format_variable("ID", string, strlen(string));
-    string = jobq_job_name(job, &n);
-    env[count++] = format_variable("NAME", string, n);
-    string = jobq_job_queue(job, &n);
-    env[count++] = format_variable("QUEUE", string, n);
+    env[count++] = format_variable("ID", jobq_job_id(job));
+    env[count++] = format_variable("NAME", jobq_job_name(job, NULL));
+    env[count++] = format_variable("QUEUE", jobq_job_queue(job, NULL));
     env[count++] = format_context(job);
-    for (size_t i = 0; i < NUMBER_COUNT; i++)
-        env[count++] =
-            format_number(&numbers[i], jobq_job_get(job, numbers[i].field), /* divisor */ 1);
-    for (size_t i = 0; i < TIME_COUNT; i++)
-        env[count++] =
-            format_number(&times[i], jobq_job_get(job, times[i].field), /* ms to s */ 1000);
+    for (size_t i = 0; i < NUMBER_COUNT; i++) {
+        snprintf(text, sizeof(text), "%lld", (long long)jobq_job_get(job, numbers[i].field));
+        env[count++] = format_variable(numbers[i].name, text);
+    }
+    for (size_t i = 0; i < TIME_COUNT; i++) {
+        snprintf(text, sizeof(text), "%.3f", (double)jobq_job_get(job, times[i].field) / 1000);
+        env[count++] = format_variable(times[i].name, text);
+    }
     return count;
 }
 

@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <jobqueue/sys/array.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
@@ -149,40 +150,27 @@ int program_run_wrapper(int argc, char **argv)
     return 127; /* as in a shell */
 }
 
-static char **build_wrapper_args(const char *path, char *const *args, char *parent, size_t size)
-{
-    enum { WRAPPER_ARGS = 4 };
-    size_t n = 0;
-    char **all;
-
-    while (args[n])
-        n++;
-    all = calloc(WRAPPER_ARGS + n + 1, sizeof(*all));
-    if (!all)
-        return NULL;
-    snprintf(parent, size, "%ld", (long)getpid());
-    all[0] = (char *)self_exe;
-    all[1] = (char *)wrapper_option;
-    all[2] = parent;
-    all[3] = (char *)path;
-    memcpy(all + WRAPPER_ARGS, args, n * sizeof(*all));
-    return all;
-}
-
 /* Without /proc the wrapper cannot be found, so the program is started directly. */
 static int spawn_wrapped(pid_t *pid_out, const char *path,
                          const posix_spawn_file_actions_t *actions, const posix_spawnattr_t *attr,
                          char *const *args, char *const *env)
 {
     char parent[24];
+    const char *const wrapper[] = {self_exe, wrapper_option, parent, path};
+    size_t n = 0;
     char **all;
     int rc;
 
     if (!os_can_kill_on_parent_exit || access(self_exe, X_OK) != 0)
         return posix_spawn(pid_out, path, actions, attr, args, env);
-    all = build_wrapper_args(path, args, parent, sizeof(parent));
+    while (args[n])
+        n++;
+    all = malloc(sizeof(wrapper) + (n + 1) * sizeof(*all));
     if (!all)
         return ENOMEM;
+    snprintf(parent, sizeof(parent), "%ld", (long)getpid());
+    memcpy(all, wrapper, sizeof(wrapper));
+    memcpy(all + JOBQ_ARRAY_LENGTH(wrapper), args, (n + 1) * sizeof(*all));
     rc = posix_spawn(pid_out, self_exe, actions, attr, all, env);
     free(all);
     return rc;
