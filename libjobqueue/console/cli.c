@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "console/commands.h"
 #include "console/format/print.h"
 #include "core/queue.h"
 #include "driver/store.h"
@@ -87,6 +88,15 @@ int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item)
     list->items = items;
     list->items[list->count++] = item;
     return 0;
+}
+
+int jobq__cli_split_arguments(jobq__cli *cli, jobq__arg_list *out)
+{
+    int code = 0;
+
+    for (size_t i = 0; i < cli->parsed.args.count && code == 0; i++)
+        code = jobq__arg_list_split(cli, out, cli->parsed.args.items[i], cli->command->name);
+    return code;
 }
 
 int jobq__arg_list_split(jobq__cli *cli, jobq__arg_list *list, const char *string,

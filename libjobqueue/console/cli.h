@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 #include "console/format/terminal.h"
+#include "payload/json_writer.h"
 #include "util/buf.h"
 
 enum { JOBQ__EXIT_OK = 0, JOBQ__EXIT_FAILED = 1, JOBQ__EXIT_USAGE = 2, JOBQ__EXIT_ALARM = 3 };
@@ -68,6 +69,9 @@ typedef struct {
     jobq__if_missing if_missing;
     bool store_missing; /* the store does not exist, and `queue` is an empty substitute */
     const char *display_dsn;
+    /* The command's result, which is discarded unless it prints JSON. The object ends when the
+     * command returns or prints a message. */
+    jobq__json *json;
     jobq__terminal terminal;
     jobq__arena arena; /* freed when the command returns */
 } jobq__cli;
@@ -82,5 +86,7 @@ int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item);
  * empty item. */
 int jobq__arg_list_split(jobq__cli *cli, jobq__arg_list *list, const char *string,
                          const char *origin);
+/* Splits all positional arguments, such as "high,default". Queue names cannot contain commas. */
+int jobq__cli_split_arguments(jobq__cli *cli, jobq__arg_list *out);
 
 #endif

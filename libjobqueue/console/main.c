@@ -55,7 +55,7 @@ static int flush_output(const jobq__cli *cli, int code)
 
 int jobq_console_main(const jobq_console *console, int argc, char *const *argv)
 {
-    jobq__cli cli = {0};
+    jobq__cli cli = {.json = &(jobq__json){0}};
     int code;
 
     jobq__error_clear();
@@ -71,7 +71,9 @@ int jobq_console_main(const jobq_console *console, int argc, char *const *argv)
     code = jobq__cli_parse(&cli, argc, argv);
     if (code == 0) {
         jobq__terminal_detect(&cli.terminal, cli.parsed.no_color);
+        cli.json->out = jobq__cli_prints_json(&cli) ? stdout : NULL;
         code = run_command(&cli);
+        jobq__json_end(cli.json);
     }
     code = flush_output(&cli, code);
     if (cli.owns_queue)

@@ -387,12 +387,6 @@ bool jobq__option_needs_value(const jobq__option_view *view)
     return *view->placeholder != '\0';
 }
 
-void jobq__option_syntax(const jobq__option_view *view, char *out, size_t size)
-{
-    snprintf(out, size, "--%s%s%s", view->name, jobq__option_needs_value(view) ? "=" : "",
-             view->placeholder);
-}
-
 const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *view)
 {
     if (!*view->placeholder && view->range && strstr(view->range, "auto"))

@@ -38,8 +38,6 @@ bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out);
 bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const char *name,
                        jobq__option_view *out);
 bool jobq__option_needs_value(const jobq__option_view *view);
-/* Formats the option's syntax, such as "--limit=N" or "--all". */
-void jobq__option_syntax(const jobq__option_view *view, char *out, size_t size);
 /* Returns "default X; RANGE", only the range, or NULL if the option has neither. For a flag that
  * is on by default, says how to turn it off. */
 const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *view);

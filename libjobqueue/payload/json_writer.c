@@ -30,8 +30,13 @@ static void put_string(FILE *out, const char *p, size_t n)
     fputc('"', out);
 }
 
-static void begin_value(jobq__json *j, const char *key)
+/* Returns false if the value is to be discarded. */
+static bool begin_value(jobq__json *j, const char *key)
 {
+    if (!j->out)
+        return false;
+    if (j->depth == 0 && key)
+        *j = jobq__json_begin(j->out);
     if (j->needs_comma[j->depth])
         fputc(',', j->out);
     j->needs_comma[j->depth] = true;
@@ -39,11 +44,13 @@ static void begin_value(jobq__json *j, const char *key)
         put_string(j->out, key, strlen(key));
         fputc(':', j->out);
     }
+    return true;
 }
 
 void jobq__json_open(jobq__json *j, const char *key, char bracket)
 {
-    begin_value(j, key);
+    if (!begin_value(j, key))
+        return;
     fputc(bracket, j->out);
     j->depth++;
     j->needs_comma[j->depth] = false;
@@ -51,18 +58,25 @@ void jobq__json_open(jobq__json *j, const char *key, char bracket)
 
 void jobq__json_close(jobq__json *j, char bracket)
 {
+    if (!j->out)
+        return;
     fputc(bracket, j->out);
     if (--j->depth == 0)
         fputc('\n', j->out);
 }
 
+void jobq__json_end(jobq__json *j)
+{
+    if (j->depth == 1)
+        jobq__json_close(j, '}');
+}
+
 void jobq__json_string_n(jobq__json *j, const char *key, const char *p, size_t n)
 {
-    begin_value(j, key);
-    if (p)
+    if (!p)
+        jobq__json_null(j, key);
+    else if (begin_value(j, key))
         put_string(j->out, p, n);
-    else
-        fputs("null", j->out);
 }
 
 void jobq__json_string(jobq__json *j, const char *key, const char *string)
@@ -72,8 +86,8 @@ void jobq__json_string(jobq__json *j, const char *key, const char *string)
 
 void jobq__json_int(jobq__json *j, const char *key, int64_t value)
 {
-    begin_value(j, key);
-    fprintf(j->out, "%lld", (long long)value);
+    if (begin_value(j, key))
+        fprintf(j->out, "%lld", (long long)value);
 }
 
 /* Writes 0 if the value is not finite. */
@@ -87,13 +101,13 @@ void jobq__json_real(jobq__json *j, const char *key, double value)
 
 void jobq__json_bool(jobq__json *j, const char *key, bool value)
 {
-    begin_value(j, key);
-    fputs(value ? "true" : "false", j->out);
+    if (begin_value(j, key))
+        fputs(value ? "true" : "false", j->out);
 }
 
 void jobq__json_null(jobq__json *j, const char *key)
 {
-    jobq__json_string_n(j, key, NULL, 0);
+    jobq__json_raw(j, key, "null", strlen("null"));
 }
 
 void jobq__json_limit(jobq__json *j, const char *key, int64_t value)
@@ -127,8 +141,8 @@ void jobq__json_time(jobq__json *j, const char *key, int64_t at_ms)
 
 void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n)
 {
-    begin_value(j, key);
-    fwrite(p, 1, n, j->out);
+    if (begin_value(j, key))
+        fwrite(p, 1, n, j->out);
 }
 
 static void put_value(jobq__json *j, const jobq_field *field)
@@ -137,7 +151,7 @@ static void put_value(jobq__json *j, const jobq_field *field)
     char *text = NULL;
     size_t n = 0;
 
-    if (field->string &&
+    if (j->out && field->string &&
         jobq_payload_to_json((int)field->integer, field->string, field->length, &text, &n) < 0)
         error = jobq_error_message(jobq_error_last());
     jobq__json_raw(j, field->name, text ? text : "null", text ? n : strlen("null"));

@@ -9,13 +9,16 @@
 #include <stdio.h>
 
 typedef struct {
-    FILE *out;
+    FILE *out; /* NULL discards the output */
     int depth;
     bool needs_comma[16]; /* for each depth */
 } jobq__json;
 
-/* Opens the outermost object. In the functions below, the key is NULL inside a list. */
+/* Opens the outermost object, which otherwise begins with its first member. In the functions below,
+ * the key is NULL inside a list. */
 jobq__json jobq__json_begin(FILE *out);
+/* Closes the outermost object if it is open and its last member is complete. */
+void jobq__json_end(jobq__json *j);
 void jobq__json_open(jobq__json *j, const char *key, char bracket); /* '{' or '[' */
 void jobq__json_close(jobq__json *j, char bracket); /* '}' or ']'; the root adds a newline */
 /* These two write null for a NULL string. */

@@ -10,7 +10,6 @@
 #include "console/format/print.h"
 #include "console/help/generate.h"
 #include "console/options.h"
-#include "payload/json_writer.h"
 
 /* ---- config ---------------------------------------------------------------------------------- */
 
@@ -27,28 +26,25 @@ static const struct {
               {JOBQ_SCOPE_FLOW, "flow"}};
 enum { SCOPE_COUNT = JOBQ_ARRAY_LENGTH(scopes) };
 
-static void print_config_json(void)
+static void print_config_json(jobq__cli *cli)
 {
     jobq_option_info option;
-    jobq__json j = jobq__json_begin(stdout);
-
-    jobq__json_open(&j, "options", '[');
+    jobq__json_open(cli->json, "options", '[');
     for (size_t i = 0; jobq_conf_describe(i, &option); i++) {
-        jobq__json_open(&j, NULL, '{');
-        jobq__json_string(&j, "name", option.name);
-        jobq__json_string(&j, "type", option.type);
-        jobq__json_string(&j, "range", option.range);
-        jobq__json_string(&j, "default", option.default_value);
-        jobq__json_open(&j, "scopes", '[');
+        jobq__json_open(cli->json, NULL, '{');
+        jobq__json_string(cli->json, "name", option.name);
+        jobq__json_string(cli->json, "type", option.type);
+        jobq__json_string(cli->json, "range", option.range);
+        jobq__json_string(cli->json, "default", option.default_value);
+        jobq__json_open(cli->json, "scopes", '[');
         for (size_t k = 0; k < SCOPE_COUNT; k++)
             if (option.scopes & scopes[k].scope)
-                jobq__json_string(&j, NULL, scopes[k].name);
-        jobq__json_close(&j, ']');
-        jobq__json_string(&j, "description", option.description);
-        jobq__json_close(&j, '}');
+                jobq__json_string(cli->json, NULL, scopes[k].name);
+        jobq__json_close(cli->json, ']');
+        jobq__json_string(cli->json, "description", option.description);
+        jobq__json_close(cli->json, '}');
     }
-    jobq__json_close(&j, ']');
-    jobq__json_close(&j, '}');
+    jobq__json_close(cli->json, ']');
 }
 
 static const char *format_scopes(jobq__cli *cli, int set)
@@ -81,8 +77,7 @@ static void print_config(jobq__cli *cli)
 
 int jobq__cmd_config(jobq__cli *cli)
 {
-    if (jobq__cli_prints_json(cli))
-        print_config_json();
+    print_config_json(cli);
     if (jobq__cli_prints_text(cli))
         print_config(cli);
     return JOBQ__EXIT_OK;
@@ -90,23 +85,14 @@ int jobq__cmd_config(jobq__cli *cli)
 
 /* ---- version --------------------------------------------------------------------------------- */
 
-static void print_version_json(const jobq__cli *cli)
-{
-    jobq__json j = jobq__json_begin(stdout);
-
-    jobq__json_string(&j, "version", jobq_version());
-    jobq__json_open(&j, "drivers", '[');
-    for (size_t i = 0; jobq_driver_name(i); i++)
-        jobq__json_string(&j, NULL, jobq_driver_name(i));
-    jobq__json_close(&j, ']');
-    jobq__json_string(&j, "runtime", cli->binding.runtime);
-    jobq__json_close(&j, '}');
-}
-
 int jobq__cmd_version(jobq__cli *cli)
 {
-    if (jobq__cli_prints_json(cli))
-        print_version_json(cli);
+    jobq__json_string(cli->json, "version", jobq_version());
+    jobq__json_open(cli->json, "drivers", '[');
+    for (size_t i = 0; jobq_driver_name(i); i++)
+        jobq__json_string(cli->json, NULL, jobq_driver_name(i));
+    jobq__json_close(cli->json, ']');
+    jobq__json_string(cli->json, "runtime", cli->binding.runtime);
     if (!jobq__cli_prints_text(cli))
         return JOBQ__EXIT_OK;
     printf("jobqueue %s\ndrivers: ", jobq_version());
@@ -137,7 +123,8 @@ static void print_options(jobq__cli *cli, const jobq__command *command,
         if (!printed_title)
             printf("\n%s:\n", titles[section]);
         printed_title = true;
-        jobq__option_syntax(&o, syntax, sizeof(syntax));
+        snprintf(syntax, sizeof(syntax), "--%s%s%s", o.name,
+                 jobq__option_needs_value(&o) ? "=" : "", o.placeholder);
         printf("  %-28s %s\n", syntax, o.description);
         if ((value_help = jobq__option_value_help(cli, &o)))
             printf("  %-28s   %s\n", "", value_help);

@@ -10,7 +10,6 @@
 
 #include "console/format/print.h"
 #include "console/options.h"
-#include "payload/json_writer.h"
 #include "util/str.h"
 
 typedef struct {
@@ -135,15 +134,10 @@ static int run_action(jobq__cli *cli, const verb *v)
         return code;
     if (jobq__cli_prints_text(cli))
         print_totals(v, &action, unknown);
-    if (jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_int(&j, v->done_label, action.affected);
-        jobq__json_int(&j, "skipped", action.skipped);
-        jobq__json_int(&j, "unknown", unknown.jobs + unknown.flows);
-        jobq__json_bool(&j, "dry_run", action.dry_run);
-        jobq__json_close(&j, '}');
-    }
+    jobq__json_int(cli->json, v->done_label, action.affected);
+    jobq__json_int(cli->json, "skipped", action.skipped);
+    jobq__json_int(cli->json, "unknown", unknown.jobs + unknown.flows);
+    jobq__json_bool(cli->json, "dry_run", action.dry_run);
     return action.affected && !action.skipped && !unknown.jobs && !unknown.flows
                ? JOBQ__EXIT_OK
                : JOBQ__EXIT_FAILED;
@@ -180,51 +174,35 @@ int jobq__cmd_prune(jobq__cli *cli)
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-typedef struct {
-    int64_t cancelled, requested, unknown;
-} cancel_totals;
-
-static int cancel_one(jobq__cli *cli, const char *id, cancel_totals *totals)
-{
-    const char *label = jobq__cli_sanitize(cli, id);
-    int rc = jobq_queue_cancel(cli->queue, id, strlen(id), cli->parsed.hard);
-
-    if (rc == JOBQ_ENOTFOUND) {
-        totals->unknown++;
-        jobq__cli_error(cli, "no waiting or running job with id \"%s\"", label);
-        return 0;
-    }
-    if (rc < 0)
-        return jobq__cli_fail(cli);
-    totals->cancelled += rc == JOBQ_CANCELLED;
-    totals->requested += rc == JOBQ_CANCEL_PENDING;
-    if (jobq__cli_prints_text(cli))
-        printf("%s: %s\n", label,
-               rc == JOBQ_CANCELLED ? "cancelled"
-               : cli->parsed.hard   ? "running, interruption requested"
-                                    : "running, cancellation requested");
-    return 0;
-}
-
 static int cancel_by_id(jobq__cli *cli)
 {
     const jobq__arg_list *args = &cli->parsed.args;
-    cancel_totals totals = {0};
-    int code = jobq__cli_open(cli);
+    int64_t cancelled = 0, requested = 0, unknown = 0;
+    const int code = jobq__cli_open(cli);
 
-    for (size_t i = 0; i < args->count && code == 0; i++)
-        code = cancel_one(cli, args->items[i], &totals);
     if (code)
         return code;
-    if (jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
+    for (size_t i = 0; i < args->count; i++) {
+        const char *id = args->items[i], *label = jobq__cli_sanitize(cli, id);
+        const int rc = jobq_queue_cancel(cli->queue, id, strlen(id), cli->parsed.hard);
 
-        jobq__json_int(&j, "cancelled", totals.cancelled);
-        jobq__json_int(&j, "requested", totals.requested);
-        jobq__json_int(&j, "unknown", totals.unknown);
-        jobq__json_close(&j, '}');
+        if (rc == JOBQ_ENOTFOUND)
+            jobq__cli_error(cli, "no waiting or running job with id \"%s\"", label);
+        else if (rc < 0)
+            return jobq__cli_fail(cli);
+        else if (jobq__cli_prints_text(cli))
+            printf("%s: %s\n", label,
+                   rc == JOBQ_CANCELLED ? "cancelled"
+                   : cli->parsed.hard   ? "running, interruption requested"
+                                        : "running, cancellation requested");
+        cancelled += rc == JOBQ_CANCELLED;
+        requested += rc == JOBQ_CANCEL_PENDING;
+        unknown += rc == JOBQ_ENOTFOUND;
     }
-    return totals.unknown ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
+    jobq__json_int(cli->json, "cancelled", cancelled);
+    jobq__json_int(cli->json, "requested", requested);
+    jobq__json_int(cli->json, "unknown", unknown);
+    return unknown ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
 }
 
 int jobq__cmd_cancel(jobq__cli *cli)

@@ -6,29 +6,9 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "payload/json_writer.h"
 #include "util/str.h"
 
 #define CAPACITY_MAX INT64_C(1000000000000)
-
-static void print_capacity(jobq__cli *cli, const char *queue, int64_t capacity)
-{
-    if (cli->parsed.quiet)
-        return;
-    if (cli->parsed.json) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_string(&j, "queue", queue);
-        jobq__json_limit(&j, "capacity", capacity);
-        jobq__json_close(&j, '}');
-        return;
-    }
-    if (capacity)
-        printf("%s: at most %lld job%s\n", jobq__cli_sanitize(cli, queue), (long long)capacity,
-               jobq__plural(capacity));
-    else
-        printf("%s: no limit\n", jobq__cli_sanitize(cli, queue));
-}
 
 int jobq__cmd_capacity(jobq__cli *cli)
 {
@@ -50,6 +30,13 @@ int jobq__cmd_capacity(jobq__cli *cli)
     if ((limit ? jobq_queue_set_capacity(cli->queue, queue, strlen(queue), capacity)
                : jobq_queue_stats(cli->queue, queue, strlen(queue), stats)) < 0)
         return jobq__cli_fail(cli);
-    print_capacity(cli, queue, limit ? capacity : stats[JOBQ_STAT_CAPACITY]);
+    capacity = limit ? capacity : stats[JOBQ_STAT_CAPACITY];
+    jobq__json_string(cli->json, "queue", queue);
+    jobq__json_limit(cli->json, "capacity", capacity);
+    if (jobq__cli_prints_text(cli) && capacity)
+        printf("%s: at most %lld job%s\n", jobq__cli_sanitize(cli, queue), (long long)capacity,
+               jobq__plural(capacity));
+    else if (jobq__cli_prints_text(cli))
+        printf("%s: no limit\n", jobq__cli_sanitize(cli, queue));
     return JOBQ__EXIT_OK;
 }

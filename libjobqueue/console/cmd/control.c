@@ -12,21 +12,9 @@
 #include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "payload/json_writer.h"
 #include "util/str.h"
 
 /* ---- pause, resume --------------------------------------------------------------------------- */
-
-/* Splits arguments such as "high,default". Queue names cannot contain commas. */
-static int split_queue_names(jobq__cli *cli, jobq__arg_list *out)
-{
-    const jobq__arg_list *args = &cli->parsed.args;
-    int code = 0;
-
-    for (size_t i = 0; i < args->count && code == 0; i++)
-        code = jobq__arg_list_split(cli, out, args->items[i], cli->command->name);
-    return code;
-}
 
 static void print_notice(void *cli, const char *message)
 {
@@ -55,22 +43,7 @@ static int parse_queues(jobq__cli *cli, jobq__arg_list *queues)
         return jobq__cli_usage(cli, "%s needs QUEUE... or --all", cli->command->name);
     if (parsed->all)
         return jobq__arg_list_add(cli, queues, NULL);
-    return split_queue_names(cli, queues);
-}
-
-static void print_pause_json(const jobq__cli *cli, const jobq__arg_list *queues, bool pause)
-{
-    jobq__json j = jobq__json_begin(stdout);
-
-    jobq__json_open(&j, "queues", '[');
-    for (size_t i = 0; i < queues->count && queues->items[i]; i++)
-        jobq__json_string(&j, NULL, queues->items[i]);
-    jobq__json_close(&j, ']');
-    jobq__json_bool(&j, "all", cli->parsed.all);
-    jobq__json_bool(&j, "paused", pause);
-    if (pause)
-        jobq__json_seconds(&j, "ttl", cli->parsed.ttl_ms ? cli->parsed.ttl_ms : -1);
-    jobq__json_close(&j, '}');
+    return jobq__cli_split_arguments(cli, queues);
 }
 
 static const char *queue_label(jobq__cli *cli, const char *queue)
@@ -130,9 +103,17 @@ static int change_pauses(jobq__cli *cli, bool pause)
         code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)
         code = change_pause(cli, queues.items[i], pause);
-    if (code == 0 && jobq__cli_prints_json(cli))
-        print_pause_json(cli, &queues, pause);
-    return code;
+    if (code)
+        return code;
+    jobq__json_open(cli->json, "queues", '[');
+    for (size_t i = 0; i < queues.count && queues.items[i]; i++)
+        jobq__json_string(cli->json, NULL, queues.items[i]);
+    jobq__json_close(cli->json, ']');
+    jobq__json_bool(cli->json, "all", cli->parsed.all);
+    jobq__json_bool(cli->json, "paused", pause);
+    if (pause)
+        jobq__json_seconds(cli->json, "ttl", cli->parsed.ttl_ms ? cli->parsed.ttl_ms : -1);
+    return JOBQ__EXIT_OK;
 }
 
 int jobq__cmd_pause(jobq__cli *cli)
@@ -169,12 +150,7 @@ int jobq__cmd_restart(jobq__cli *cli)
         rc = restart_selected(cli, cli->parsed.queues.items[i]);
     if (rc < 0 || (generation = jobq_queue_restart_mark(cli->queue).generation) < 0)
         return jobq__cli_fail(cli);
-    if (jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_int(&j, "generation", generation);
-        jobq__json_close(&j, '}');
-    }
+    jobq__json_int(cli->json, "generation", generation);
     if (jobq__cli_prints_text(cli))
         puts("restart requested: workers will finish their jobs; without --rolling-restart, their "
              "process manager must start them again");
@@ -183,7 +159,7 @@ int jobq__cmd_restart(jobq__cli *cli)
 
 /* ---- signal ---------------------------------------------------------------------------------- */
 
-static int send_signal(jobq__cli *cli, jobq_writer *writer, bool *has_ended_out)
+static int send_signal(jobq__cli *cli, jobq_writer *writer)
 {
     const jobq__arg_list *args = &cli->parsed.args;
     const char *json = args->count > 2 ? args->items[2] : "null";
@@ -198,31 +174,25 @@ static int send_signal(jobq__cli *cli, jobq_writer *writer, bool *has_ended_out)
         return code;
     code = jobq_queue_signal(cli->queue, args->items[0], args->items[1], value,
                              cli->parsed.signal_key);
-    *has_ended_out = code == JOBQ_SIGNAL_JOB_ENDED;
-    return code < 0 ? jobq__cli_fail(cli) : JOBQ__EXIT_OK;
+    if (code < 0)
+        return jobq__cli_fail(cli);
+    if (jobq__cli_prints_text(cli))
+        printf("%s: signal \"%s\" %s\n", jobq__cli_sanitize(cli, args->items[0]),
+               jobq__cli_sanitize(cli, args->items[1]),
+               code == JOBQ_SIGNAL_JOB_ENDED ? "came after the job had ended" : "sent");
+    jobq__json_string(cli->json, "id", args->items[0]);
+    jobq__json_string(cli->json, "signal", args->items[1]);
+    jobq__json_bool(cli->json, "ok", code != JOBQ_SIGNAL_JOB_ENDED);
+    return JOBQ__EXIT_OK;
 }
 
 int jobq__cmd_signal(jobq__cli *cli)
 {
     enum { MAX_BYTES = 64 << 20 }; /* the library rejects oversized values */
-    const char *const *args = cli->parsed.args.items;
     jobq_writer *writer = jobq_writer_new(MAX_BYTES);
-    bool has_ended = false;
-    const int code = writer ? send_signal(cli, writer, &has_ended) : jobq__cli_out_of_memory(cli);
+    const int code = writer ? send_signal(cli, writer) : jobq__cli_out_of_memory(cli);
 
     jobq_writer_free(writer);
-    if (code == 0 && jobq__cli_prints_text(cli))
-        printf("%s: signal \"%s\" %s\n", jobq__cli_sanitize(cli, args[0]),
-               jobq__cli_sanitize(cli, args[1]),
-               has_ended ? "came after the job had ended" : "sent");
-    if (code == 0 && jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_string(&j, "id", args[0]);
-        jobq__json_string(&j, "signal", args[1]);
-        jobq__json_bool(&j, "ok", !has_ended);
-        jobq__json_close(&j, '}');
-    }
     return code;
 }
 
@@ -258,7 +228,7 @@ int jobq__cmd_clear(jobq__cli *cli)
 {
     jobq__arg_list queues = {0};
     int64_t cleared = 0;
-    int code = split_queue_names(cli, &queues);
+    int code = jobq__cli_split_arguments(cli, &queues);
 
     if (code == 0)
         code = jobq__cli_require_force_or_terminal(cli, "clear deletes jobs");
@@ -266,11 +236,7 @@ int jobq__cmd_clear(jobq__cli *cli)
         code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)
         code = clear_one(cli, queues.items[i], &cleared);
-    if (code == 0 && jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_int(&j, "cleared", cleared);
-        jobq__json_close(&j, '}');
-    }
+    if (code == 0)
+        jobq__json_int(cli->json, "cleared", cleared);
     return code;
 }

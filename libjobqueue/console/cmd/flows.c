@@ -12,7 +12,6 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "payload/json_writer.h"
 #include "util/str.h"
 
 /* ---- flows ----------------------------------------------------------------------------------- */
@@ -38,21 +37,6 @@ static void print_table(jobq__cli *cli, const jobq_flow_status *list, size_t cou
     jobq__table_end(&t);
 }
 
-static void print_list_json(const jobq_flow_status *list, size_t count, const char *next)
-{
-    jobq__json j = jobq__json_begin(stdout);
-
-    jobq__json_open(&j, "flows", '[');
-    for (size_t i = 0; i < count; i++) {
-        jobq__json_open(&j, NULL, '{');
-        jobq_flow_fields(&list[i], JOBQ__JSON_FIELDS(&j));
-        jobq__json_close(&j, '}');
-    }
-    jobq__json_close(&j, ']');
-    jobq__json_string(&j, "next", next);
-    jobq__json_close(&j, '}');
-}
-
 int jobq__cmd_flows(jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;
@@ -69,8 +53,14 @@ int jobq__cmd_flows(jobq__cli *cli)
     if (count < 0)
         return jobq__cli_fail(cli);
     next = (size_t)count == limit ? list[count - 1].id : NULL;
-    if (jobq__cli_prints_json(cli))
-        print_list_json(list, (size_t)count, next);
+    jobq__json_open(cli->json, "flows", '[');
+    for (size_t i = 0; i < (size_t)count; i++) {
+        jobq__json_open(cli->json, NULL, '{');
+        jobq_flow_fields(&list[i], JOBQ__JSON_FIELDS(cli->json));
+        jobq__json_close(cli->json, '}');
+    }
+    jobq__json_close(cli->json, ']');
+    jobq__json_string(cli->json, "next", next);
     if (!jobq__cli_prints_text(cli))
         return JOBQ__EXIT_OK;
     if (count > 0)
@@ -100,34 +90,25 @@ static void print_members(jobq__cli *cli, const jobq_flow_members *members)
     jobq__table_end(&t);
 }
 
-static void print_members_json(const jobq_flow_members *members, const char *next)
-{
-    jobq__json j = jobq__json_begin(stdout);
-    const jobq_flow_member *member;
-
-    jobq__json_open(&j, "members", '[');
-    for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++) {
-        jobq__json_open(&j, NULL, '{');
-        jobq_flow_member_fields(member, JOBQ__JSON_FIELDS(&j));
-        jobq__json_close(&j, '}');
-    }
-    jobq__json_close(&j, ']');
-    jobq__json_string(&j, "next", next);
-    jobq__json_close(&j, '}');
-}
-
 /* Returns the exit code. */
 static int print_page(jobq__cli *cli, const jobq_flow_members *members)
 {
     const jobq__cli_args *parsed = &cli->parsed;
     const jobq_flow_member *last = jobq_flow_members_get(members, (size_t)parsed->limit - 1);
     const int code = jobq_flow_members_get(members, 0) ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
+    const jobq_flow_member *member;
     char next[24];
 
     jobq__format(next, sizeof(next), "%" PRId64, last ? last->position : 0);
-    if (jobq__cli_prints_json(cli))
-        print_members_json(members, last ? next : NULL);
-    else if (jobq__cli_prints_text(cli) && code == JOBQ__EXIT_OK)
+    jobq__json_open(cli->json, "members", '[');
+    for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++) {
+        jobq__json_open(cli->json, NULL, '{');
+        jobq_flow_member_fields(member, JOBQ__JSON_FIELDS(cli->json));
+        jobq__json_close(cli->json, '}');
+    }
+    jobq__json_close(cli->json, ']');
+    jobq__json_string(cli->json, "next", last ? next : NULL);
+    if (jobq__cli_prints_text(cli) && code == JOBQ__EXIT_OK)
         print_members(cli, members);
     else if (jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "no members%s",
@@ -177,12 +158,7 @@ static void print_failure(jobq__cli *cli, const jobq_flow_status *s)
 
 static void print_status(jobq__cli *cli, const jobq_flow_status *s)
 {
-    if (jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq_flow_fields(s, JOBQ__JSON_FIELDS(&j));
-        jobq__json_close(&j, '}');
-    }
+    jobq_flow_fields(s, JOBQ__JSON_FIELDS(cli->json));
     if (!jobq__cli_prints_text(cli))
         return;
     printf("%-10s %s\n", "id", jobq__cli_sanitize(cli, s->id));

@@ -92,45 +92,26 @@ static void add_row(jobq__table *t, jobq__cli *cli, const jobq_info *info, int l
         jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_GROUP));
 }
 
-/* These two print a page, beginning with `job`, and finish the scan. They read one job more than
- * they print, so that the last page has no cursor. */
-
-static int print_table(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
+/* Prints a page, beginning with `job`. Reads one job more than it prints, so that the last page has
+ * no cursor. */
+static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
 {
     const char *state_name = cli->parsed.filter.state;
     jobq_state state;
     const int layout =
         state_name && jobq_state_parse(state_name, &state) == 0 ? (int)state : SEVERAL_STATES;
-    jobq_scan_result result;
     jobq__table t;
-    int rc;
 
     begin_table(&t, cli, layout);
-    for (int64_t i = 0; job && i < cli->parsed.limit; i++, job = jobq_scan_next(scan))
-        add_row(&t, cli, job, layout);
-    jobq__table_end(&t);
-    if ((rc = jobq_scan_finish(scan, &result)) == 0 && *result.next)
-        jobq__cli_notice(cli, "for the next page, use --after=%s", result.next);
-    return rc;
-}
-
-static int print_json(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
-{
-    jobq__json j = jobq__json_begin(stdout);
-    jobq_scan_result result;
-    int rc;
-
-    jobq__json_open(&j, "jobs", '[');
+    jobq__json_open(cli->json, "jobs", '[');
     for (int64_t i = 0; job && i < cli->parsed.limit; i++, job = jobq_scan_next(scan)) {
-        jobq__json_open(&j, NULL, '{');
-        jobq__job_json(&j, job);
-        jobq__json_close(&j, '}');
+        add_row(&t, cli, job, layout);
+        jobq__json_open(cli->json, NULL, '{');
+        jobq__job_json(cli->json, job);
+        jobq__json_close(cli->json, '}');
     }
-    jobq__json_close(&j, ']');
-    rc = jobq_scan_finish(scan, &result);
-    jobq__json_string(&j, "next", *result.next ? result.next : NULL);
-    jobq__json_close(&j, '}');
-    return rc;
+    jobq__json_close(cli->json, ']');
+    jobq__table_end(&t);
 }
 
 /* If no job matches, prints `empty_notice` and returns `empty_code`. */
@@ -140,6 +121,7 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
     const jobq_scan_options options = {.after = parsed->after,
                                        .expected = (size_t)parsed->limit + 1};
     const jobq_info *job;
+    jobq_scan_result result;
     jobq_scan *scan;
     int rc = jobq__cli_open(cli);
 
@@ -148,12 +130,15 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
     if (jobq_scan_start(cli->queue, &parsed->filter, &options, &scan) < 0)
         return jobq__cli_fail(cli);
     job = jobq_scan_next(scan);
-    if (!job || parsed->quiet)
-        rc = jobq_scan_finish(scan, NULL);
-    else
-        rc = parsed->json ? print_json(cli, scan, job) : print_table(cli, scan, job);
+    if (job)
+        print_page(cli, scan, job);
+    rc = jobq_scan_finish(scan, &result);
+    if (job)
+        jobq__json_string(cli->json, "next", *result.next ? result.next : NULL);
     if (rc < 0)
         return jobq__cli_fail(cli);
+    if (*result.next && !parsed->json)
+        jobq__cli_notice(cli, "for the next page, use --after=%s", result.next);
     if (job)
         return JOBQ__EXIT_OK;
     if (jobq__cli_prints_json(cli))

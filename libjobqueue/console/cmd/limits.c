@@ -11,12 +11,6 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "payload/json_writer.h"
-
-static size_t length_of(const char *string)
-{
-    return string ? strlen(string) : 0;
-}
 
 /* ---- limit ----------------------------------------------------------------------------------- */
 
@@ -24,16 +18,12 @@ static void print_change(jobq__cli *cli, const char *queue, jobq_selector jobs, 
 {
     const char *label = jobq__selector_label(cli, jobs);
 
-    if (jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_string(&j, "queue", queue);
-        jobq__json_string(&j, "group", jobs.group);
-        jobq__json_string(&j, "job", jobs.job);
-        jobq__json_string(&j, "tag", jobs.tag);
-        jobq__json_string(&j, "result", result);
-        jobq__json_close(&j, '}');
-    } else if (jobq__cli_prints_text(cli)) {
+    jobq__json_string(cli->json, "queue", queue);
+    jobq__json_string(cli->json, "group", jobs.group);
+    jobq__json_string(cli->json, "job", jobs.job);
+    jobq__json_string(cli->json, "tag", jobs.tag);
+    jobq__json_string(cli->json, "result", result);
+    if (jobq__cli_prints_text(cli)) {
         printf("%s%s%s: limit %s\n", jobq__cli_sanitize(cli, queue), label ? " " : "",
                label ? label : "", result);
     }
@@ -83,21 +73,6 @@ int jobq__cmd_limit(jobq__cli *cli)
 
 /* ---- limits ---------------------------------------------------------------------------------- */
 
-static void print_limits_json(const jobq_limits *limits, const jobq_limits *pauses)
-{
-    jobq__json j = jobq__json_begin(stdout);
-
-    jobq__json_open(&j, "limits", '[');
-    for (size_t i = 0; i < jobq_limits_count(limits); i++) {
-        jobq__json_open(&j, NULL, '{');
-        jobq_limit_fields(jobq_limits_get(limits, i), JOBQ__JSON_FIELDS(&j));
-        jobq__json_close(&j, '}');
-    }
-    jobq__json_close(&j, ']');
-    jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(&j));
-    jobq__json_close(&j, '}');
-}
-
 /* Returns "3 of 10", "10" if the usage is unknown, or "-" if there is no limit. */
 static const char *format_usage(jobq__cli *cli, int64_t used, int64_t limit)
 {
@@ -106,13 +81,14 @@ static const char *format_usage(jobq__cli *cli, int64_t used, int64_t limit)
     return jobq__cli_format(cli, "%lld of %lld", (long long)used, (long long)limit);
 }
 
-static void print_limits(jobq__cli *cli, const jobq_limits *limits)
+static void print_limits(jobq__cli *cli, const jobq_limits *limits, const jobq_limits *pauses)
 {
     const jobq_limit *limit;
     jobq__table t;
 
     jobq__table_begin(&t, cli, "QUEUE", "JOBS", ">CONCURRENCY", ">RATE", ">PER", ">WEIGHT",
                       "ORDERED", (char *)NULL);
+    jobq__json_open(cli->json, "limits", '[');
     for (size_t i = 0; (limit = jobq_limits_get(limits, i)) != NULL; i++) {
         const char *jobs =
             jobq__selector_label(cli, (jobq_selector){limit->group, limit->job, limit->tag});
@@ -127,27 +103,31 @@ static void print_limits(jobq__cli *cli, const jobq_limits *limits)
             &t, limit->rate ? jobq__cli_format(cli, "%.12g s", (double)limit->per_ms / 1000) : "-");
         jobq__table_add(&t, jobq__cli_limit(cli, limit->weight));
         jobq__table_add(&t, limit->ordered < 0 ? "-" : limit->ordered ? "yes" : "no");
+        jobq__json_open(cli->json, NULL, '{');
+        jobq_limit_fields(limit, JOBQ__JSON_FIELDS(cli->json));
+        jobq__json_close(cli->json, '}');
     }
+    jobq__json_close(cli->json, ']');
+    jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
     jobq__table_end(&t);
 }
 
 int jobq__cmd_limits(jobq__cli *cli)
 {
     const char *queue = cli->parsed.args.count > 0 ? cli->parsed.args.items[0] : NULL;
+    const size_t n = queue ? strlen(queue) : 0;
     jobq_limits *limits = NULL, *pauses = NULL;
     int code = jobq__cli_open(cli);
 
     if (code)
         return code;
-    if (jobq_queue_limits(cli->queue, queue, length_of(queue), &limits) < 0 ||
-        jobq_queue_pauses(cli->queue, queue, length_of(queue), &pauses) < 0)
+    if (jobq_queue_limits(cli->queue, queue, n, &limits) < 0 ||
+        jobq_queue_pauses(cli->queue, queue, n, &pauses) < 0)
         code = jobq__cli_fail(cli);
-    else if (jobq__cli_prints_json(cli))
-        print_limits_json(limits, pauses);
-    else if (jobq_limits_count(limits) == 0)
+    else if (cli->parsed.json || jobq_limits_count(limits) > 0)
+        print_limits(cli, limits, pauses);
+    else
         jobq__cli_notice(cli, "no limits");
-    else if (jobq__cli_prints_text(cli))
-        print_limits(cli, limits);
     jobq__print_job_pauses(cli, pauses);
     jobq_limits_free(pauses);
     jobq_limits_free(limits);

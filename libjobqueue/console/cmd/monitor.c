@@ -7,7 +7,6 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "payload/json_writer.h"
 #include "util/str.h"
 
 typedef struct {
@@ -53,37 +52,28 @@ static int run_checks(jobq__cli *cli, queue_check *checks, size_t n)
     return 0;
 }
 
-static void print_monitor_json(const jobq__cli *cli, const queue_check *checks, size_t n,
-                               int64_t over)
+static void print_check_json(const jobq__cli *cli, const queue_check *check)
 {
-    jobq__json j = jobq__json_begin(stdout);
+    const int64_t *stats = check->stats;
 
-    jobq__json_open(&j, "queues", '[');
-    for (size_t i = 0; i < n; i++) {
-        const int64_t *stats = checks[i].stats;
-
-        jobq__json_open(&j, NULL, '{');
-        jobq__json_string(&j, "queue", checks[i].queue);
-        jobq__json_int(&j, "backlog", stats[JOBQ_STAT_BACKLOG]);
-        jobq__json_int(&j, "ready", stats[JOBQ_STAT_READY]);
-        jobq__json_int(&j, "delayed", stats[JOBQ_STAT_DELAYED]);
-        jobq__json_int(&j, "blocked", stats[JOBQ_STAT_BLOCKED]);
-        jobq__json_int(&j, "reserved", stats[JOBQ_STAT_RESERVED]);
-        if (checks[i].max >= 0)
-            jobq__json_int(&j, "max", checks[i].max);
-        else
-            jobq__json_null(&j, "max");
-        jobq__json_seconds(&j, "oldest_ready_age", stats[JOBQ_STAT_OLDEST_READY_AGE_MS]);
-        jobq__json_seconds(&j, "max_age", cli->parsed.max_age_ms);
-        jobq__json_bool(&j, "over_max", checks[i].over_max);
-        jobq__json_bool(&j, "over_age", checks[i].over_age);
-        jobq__json_bool(&j, "paused", stats[JOBQ_STAT_PAUSED]);
-        jobq__json_limit(&j, "capacity", stats[JOBQ_STAT_CAPACITY]);
-        jobq__json_close(&j, '}');
-    }
-    jobq__json_close(&j, ']');
-    jobq__json_int(&j, "over", over);
-    jobq__json_close(&j, '}');
+    jobq__json_open(cli->json, NULL, '{');
+    jobq__json_string(cli->json, "queue", check->queue);
+    jobq__json_int(cli->json, "backlog", stats[JOBQ_STAT_BACKLOG]);
+    jobq__json_int(cli->json, "ready", stats[JOBQ_STAT_READY]);
+    jobq__json_int(cli->json, "delayed", stats[JOBQ_STAT_DELAYED]);
+    jobq__json_int(cli->json, "blocked", stats[JOBQ_STAT_BLOCKED]);
+    jobq__json_int(cli->json, "reserved", stats[JOBQ_STAT_RESERVED]);
+    if (check->max >= 0)
+        jobq__json_int(cli->json, "max", check->max);
+    else
+        jobq__json_null(cli->json, "max");
+    jobq__json_seconds(cli->json, "oldest_ready_age", stats[JOBQ_STAT_OLDEST_READY_AGE_MS]);
+    jobq__json_seconds(cli->json, "max_age", cli->parsed.max_age_ms);
+    jobq__json_bool(cli->json, "over_max", check->over_max);
+    jobq__json_bool(cli->json, "over_age", check->over_age);
+    jobq__json_bool(cli->json, "paused", stats[JOBQ_STAT_PAUSED]);
+    jobq__json_limit(cli->json, "capacity", stats[JOBQ_STAT_CAPACITY]);
+    jobq__json_close(cli->json, '}');
 }
 
 /* Prints a line such as "mail: backlog 12 (3 ready, 4 delayed, 0 blocked, 5 reserved), max 10:
@@ -111,30 +101,18 @@ static void print_check(jobq__cli *cli, const queue_check *check)
            jobq__terminal_style(color, JOBQ__STYLE_OFF));
 }
 
-static int parse_checks(jobq__cli *cli, queue_check **checks_out, size_t *count_out)
-{
-    jobq__arg_list specs = {0};
-    int code = 0;
-
-    for (size_t i = 0; i < cli->parsed.args.count && code == 0; i++)
-        code = jobq__arg_list_split(cli, &specs, cli->parsed.args.items[i], "monitor");
-    if (code)
-        return code;
-    *count_out = specs.count;
-    *checks_out = jobq__arena_alloc(&cli->arena, specs.count * sizeof(**checks_out));
-    if (!*checks_out)
-        return jobq__cli_out_of_memory(cli);
-    for (size_t i = 0; i < specs.count && code == 0; i++)
-        code = parse_check(cli, specs.items[i], &(*checks_out)[i]);
-    return code;
-}
-
 int jobq__cmd_monitor(jobq__cli *cli)
 {
-    queue_check *checks = NULL;
+    jobq__arg_list specs = {0};
+    int code = jobq__cli_split_arguments(cli, &specs);
+    const size_t n = specs.count;
+    queue_check *checks = jobq__arena_alloc(&cli->arena, n * sizeof(*checks));
     int64_t over = 0;
-    size_t n = 0;
-    int code = parse_checks(cli, &checks, &n);
+
+    if (!checks)
+        return jobq__cli_out_of_memory(cli);
+    for (size_t i = 0; i < n && code == 0; i++)
+        code = parse_check(cli, specs.items[i], &checks[i]);
 
     if (code == 0)
         code = jobq__cli_open(cli);
@@ -142,11 +120,14 @@ int jobq__cmd_monitor(jobq__cli *cli)
         code = run_checks(cli, checks, n);
     if (code)
         return code;
-    for (size_t i = 0; i < n; i++)
+    jobq__json_open(cli->json, "queues", '[');
+    for (size_t i = 0; i < n; i++) {
         over += checks[i].over_max || checks[i].over_age;
-    if (jobq__cli_prints_json(cli))
-        print_monitor_json(cli, checks, n, over);
-    for (size_t i = 0; i < n && jobq__cli_prints_text(cli); i++)
-        print_check(cli, &checks[i]);
+        print_check_json(cli, &checks[i]);
+        if (jobq__cli_prints_text(cli))
+            print_check(cli, &checks[i]);
+    }
+    jobq__json_close(cli->json, ']');
+    jobq__json_int(cli->json, "over", over);
     return over ? JOBQ__EXIT_ALARM : JOBQ__EXIT_OK;
 }

@@ -10,28 +10,20 @@
 #include "config/settings.h"
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "payload/json_writer.h"
 #include "util/error.h"
-
-static int add_contexts(jobq__cli *cli, jobq_message *m)
-{
-    const jobq__arg_list *contexts = &cli->parsed.contexts;
-
-    for (size_t i = 0; i < contexts->count; i++) {
-        const char *pair = contexts->items[i], *equals = strchr(pair, '=');
-
-        if (jobq_message_add_context(m, pair, (size_t)(equals - pair), equals + 1,
-                                     strlen(equals + 1)) < 0)
-            return -1;
-    }
-    return 0;
-}
 
 int jobq__cli_fill_message(jobq__cli *cli, jobq_message *m, const char *name, const char *json)
 {
-    if (jobq_message_set_name(m, name, strlen(name)) < 0 || add_contexts(cli, m) < 0)
-        return jobq__error_code();
-    return json ? jobq_payload_from_json(jobq_message_payload(m), json, strlen(json)) : 0;
+    const jobq__arg_list *contexts = &cli->parsed.contexts;
+    int rc = jobq_message_set_name(m, name, strlen(name));
+
+    for (size_t i = 0; i < contexts->count && rc == 0; i++) {
+        const char *pair = contexts->items[i], *value = strchr(pair, '=') + 1;
+
+        rc = jobq_message_add_context(m, pair, strcspn(pair, "="), value, strlen(value));
+    }
+    return rc == 0 && json ? jobq_payload_from_json(jobq_message_payload(m), json, strlen(json))
+                           : rc;
 }
 
 /* Reads an encoded body from standard input, as written by "show --raw". */
@@ -80,17 +72,11 @@ static const char *explain_result(const jobq__cli *cli, int result)
 
 static void print_result(jobq__cli *cli, const jobq_message *m, int result)
 {
-    if (cli->parsed.quiet)
+    jobq__json_string(cli->json, "id", jobq_message_id(m));
+    jobq__json_bool(cli->json, "stored", result != JOBQ_PUSH_CONFLICT);
+    jobq__json_bool(cli->json, "replaced", result == JOBQ_PUSH_REPLACED);
+    if (!jobq__cli_prints_text(cli))
         return;
-    if (cli->parsed.json) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_string(&j, "id", jobq_message_id(m));
-        jobq__json_bool(&j, "stored", result != JOBQ_PUSH_CONFLICT);
-        jobq__json_bool(&j, "replaced", result == JOBQ_PUSH_REPLACED);
-        jobq__json_close(&j, '}');
-        return;
-    }
     puts(jobq__cli_sanitize(cli, jobq_message_id(m)));
     if (result)
         jobq__cli_notice(cli, "%s", explain_result(cli, result));

@@ -6,14 +6,13 @@
  */
 #include <errno.h>
 #include <jobqueue/sys/bulk.h>
-#include <poll.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "console/cmd/ndjson.h"
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "payload/json_writer.h"
+#include "util/fd.h"
 
 enum { READ_SIZE = 65536 };
 #define LINE_MAX_BYTES ((size_t)512 << 20) /* fits a fully escaped 64 MiB body */
@@ -24,7 +23,6 @@ typedef struct {
     int64_t first_line, last_line; /* of the chunk; first_line is 0 if it is empty */
     int64_t line_number, pushed, replaced, duplicates, rejected;
     int exit_code; /* set by a fatal error */
-    jobq__json json;
     jobq__progress progress;
     jobq__buf partial_line;
     bool overlong;
@@ -41,16 +39,14 @@ static void report_stored(bulk_push *bulk, int64_t line_number, const jobq_messa
     bulk->pushed += result == JOBQ_PUSH_STORED;
     bulk->duplicates += result == JOBQ_PUSH_CONFLICT;
     bulk->replaced += result == JOBQ_PUSH_REPLACED;
-    if (jobq__cli_prints_json(bulk->cli)) {
-        jobq__json_open(&bulk->json, NULL, '{');
-        jobq__json_int(&bulk->json, "line", line_number);
-        jobq__json_string(&bulk->json, "id", id);
-        jobq__json_bool(&bulk->json, "stored", result != JOBQ_PUSH_CONFLICT);
-        jobq__json_bool(&bulk->json, "replaced", result == JOBQ_PUSH_REPLACED);
-        jobq__json_close(&bulk->json, '}');
-    } else if (!bulk->cli->parsed.quiet) {
+    jobq__json_open(bulk->cli->json, NULL, '{');
+    jobq__json_int(bulk->cli->json, "line", line_number);
+    jobq__json_string(bulk->cli->json, "id", id);
+    jobq__json_bool(bulk->cli->json, "stored", result != JOBQ_PUSH_CONFLICT);
+    jobq__json_bool(bulk->cli->json, "replaced", result == JOBQ_PUSH_REPLACED);
+    jobq__json_close(bulk->cli->json, '}');
+    if (jobq__cli_prints_text(bulk->cli))
         puts(id ? id : "");
-    }
 }
 
 static void report_rejected(bulk_push *bulk, int64_t line_number, const jobq_error *err)
@@ -58,13 +54,11 @@ static void report_rejected(bulk_push *bulk, int64_t line_number, const jobq_err
     const char *message = jobq_error_message(err);
 
     bulk->rejected++;
-    if (jobq__cli_prints_json(bulk->cli)) {
-        jobq__json_open(&bulk->json, NULL, '{');
-        jobq__json_int(&bulk->json, "line", line_number);
-        jobq__json_string(&bulk->json, "code", jobq_error_name(jobq_error_code(err)));
-        jobq__json_string(&bulk->json, "error", message);
-        jobq__json_close(&bulk->json, '}');
-    }
+    jobq__json_open(bulk->cli->json, NULL, '{');
+    jobq__json_int(bulk->cli->json, "line", line_number);
+    jobq__json_string(bulk->cli->json, "code", jobq_error_name(jobq_error_code(err)));
+    jobq__json_string(bulk->cli->json, "error", message);
+    jobq__json_close(bulk->cli->json, '}');
     jobq__progress_end(&bulk->progress);
     jobq__cli_error(bulk->cli, "line %lld: %s", (long long)line_number, message);
 }
@@ -100,14 +94,6 @@ static void send_chunk(bulk_push *bulk)
 
 /* ---- lines ----------------------------------------------------------------------------------- */
 
-static bool is_blank(const char *p, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (!strchr(" \t\r", p[i]) || p[i] == '\0')
-            return false;
-    return true;
-}
-
 static void add_message(bulk_push *bulk, const char *p, size_t n)
 {
     jobq_message *m = jobq_bulk_next(bulk->chunk);
@@ -134,7 +120,7 @@ static void end_line(bulk_push *bulk)
         bulk->rejected++;
         jobq__cli_error(bulk->cli, "line %lld: %s", (long long)bulk->line_number,
                         bulk->overlong ? "longer than 512 MiB" : "out of memory");
-    } else if (!is_blank(bulk->partial_line.p, bulk->partial_line.n)) {
+    } else if (strspn(jobq__buf_text(&bulk->partial_line), " \t\r") < bulk->partial_line.n) {
         add_message(bulk, bulk->partial_line.p, bulk->partial_line.n);
     }
     if (bulk->partial_line.cap > READ_SIZE)
@@ -161,19 +147,12 @@ static void split_lines(bulk_push *bulk, const char *p, size_t n)
     }
 }
 
-static bool input_available(void)
-{
-    struct pollfd in = {STDIN_FILENO, POLLIN, 0};
-
-    return poll(&in, 1, 0) != 0;
-}
-
 static void read_all(bulk_push *bulk)
 {
     ssize_t n = 0;
 
     while (bulk->exit_code == 0) {
-        if (bulk->first_line && !input_available())
+        if (bulk->first_line && jobq__fd_wait(STDIN_FILENO, 0) == 0)
             send_chunk(bulk);
         n = read(STDIN_FILENO, bulk->input, sizeof(bulk->input));
         if (n < 0 && errno == EINTR)
@@ -196,14 +175,11 @@ static int print_summary(bulk_push *bulk)
 {
     jobq__cli *cli = bulk->cli;
 
-    if (jobq__cli_prints_json(bulk->cli)) {
-        jobq__json_close(&bulk->json, ']');
-        jobq__json_int(&bulk->json, "pushed", bulk->pushed);
-        jobq__json_int(&bulk->json, "replaced", bulk->replaced);
-        jobq__json_int(&bulk->json, "conflict", bulk->duplicates);
-        jobq__json_int(&bulk->json, "rejected", bulk->rejected);
-        jobq__json_close(&bulk->json, '}');
-    }
+    jobq__json_close(bulk->cli->json, ']');
+    jobq__json_int(bulk->cli->json, "pushed", bulk->pushed);
+    jobq__json_int(bulk->cli->json, "replaced", bulk->replaced);
+    jobq__json_int(bulk->cli->json, "conflict", bulk->duplicates);
+    jobq__json_int(bulk->cli->json, "rejected", bulk->rejected);
     if (bulk->duplicates && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "%lld not stored: duplicate unique key or idempotent id",
                          (long long)bulk->duplicates);
@@ -242,10 +218,7 @@ int jobq__cmd_push_stdin(jobq__cli *cli)
     if (!bulk || !(bulk->chunk = jobq_bulk_new()))
         return jobq__cli_out_of_memory(cli);
     bulk->cli = cli;
-    if (jobq__cli_prints_json(bulk->cli)) {
-        bulk->json = jobq__json_begin(stdout);
-        jobq__json_open(&bulk->json, "results", '[');
-    }
+    jobq__json_open(cli->json, "results", '[');
     bulk->progress = jobq__cli_progress(cli, "pushed", 0);
     if (cli->terminal.tty_out)
         bulk->progress.enabled = false; /* the printed ids already show the progress */

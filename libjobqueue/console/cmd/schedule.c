@@ -12,7 +12,6 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "payload/json_writer.h"
 #include "util/clock.h"
 
 enum { DEFAULT_RUNS = 5 };
@@ -21,13 +20,8 @@ enum { DEFAULT_RUNS = 5 };
 
 static int print_outcome(jobq__cli *cli, const char *name, const char *outcome)
 {
-    if (jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_string(&j, "name", name);
-        jobq__json_string(&j, "result", outcome);
-        jobq__json_close(&j, '}');
-    }
+    jobq__json_string(cli->json, "name", name);
+    jobq__json_string(cli->json, "result", outcome);
     if (jobq__cli_prints_text(cli))
         printf("%s: %s\n", jobq__cli_sanitize(cli, name), outcome);
     return JOBQ__EXIT_OK;
@@ -59,13 +53,8 @@ static int run_now(jobq__cli *cli, const char *name)
 
     if (rc < 0)
         return jobq__cli_fail(cli);
-    if (jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_string(&j, "id", id);
-        jobq__json_bool(&j, "stored", rc == JOBQ_PUSH_STORED);
-        jobq__json_close(&j, '}');
-    }
+    jobq__json_string(cli->json, "id", id);
+    jobq__json_bool(cli->json, "stored", rc == JOBQ_PUSH_STORED);
     if (jobq__cli_prints_text(cli))
         puts(jobq__cli_sanitize(cli, id));
     if (jobq__cli_prints_text(cli) && rc != JOBQ_PUSH_STORED)
@@ -83,15 +72,10 @@ static int print_runs(jobq__cli *cli, const char *name)
 
     if (count < 0)
         return jobq__cli_fail(cli);
-    if (jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__json_open(&j, "runs", '[');
-        for (int i = 0; i < count; i++)
-            jobq__json_time(&j, NULL, runs[i]);
-        jobq__json_close(&j, ']');
-        jobq__json_close(&j, '}');
-    }
+    jobq__json_open(cli->json, "runs", '[');
+    for (int i = 0; i < count; i++)
+        jobq__json_time(cli->json, NULL, runs[i]);
+    jobq__json_close(cli->json, ']');
     for (int i = 0; i < count && jobq__cli_prints_text(cli); i++)
         puts(jobq__cli_time(cli, runs[i]));
     if (count == 0 && jobq__cli_prints_text(cli))
@@ -162,13 +146,14 @@ static const char *format_status(jobq__cli *cli, const jobq_schedule_info *sched
     return schedule->held ? jobq__cli_format(cli, "held: %s", schedule->held) : "active";
 }
 
-static void print_table(jobq__cli *cli, const jobq_schedules *schedules)
+static void print_schedules(jobq__cli *cli, const jobq_schedules *schedules)
 {
     const jobq_schedule_info *schedule;
     jobq__table t;
 
     jobq__table_begin(&t, cli, "NAME", "JOB", "QUEUE", "TIMING", "LAST RUN", "NEXT RUN", "SKIPPED",
                       "STATUS", (char *)NULL);
+    jobq__json_open(cli->json, "schedules", '[');
     for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++) {
         const int64_t last_ms = schedule->last_run_at_ms, next_ms = schedule->next_run_at_ms;
 
@@ -180,23 +165,12 @@ static void print_table(jobq__cli *cli, const jobq_schedules *schedules)
         jobq__table_add(&t, next_ms ? jobq__cli_time(cli, next_ms) : "-");
         jobq__table_add(&t, jobq__cli_format(cli, "%lld", (long long)schedule->skipped_runs));
         jobq__table_add(&t, format_status(cli, schedule));
+        jobq__json_open(cli->json, NULL, '{');
+        jobq_schedule_fields(schedule, JOBQ__JSON_FIELDS(cli->json));
+        jobq__json_close(cli->json, '}');
     }
+    jobq__json_close(cli->json, ']');
     jobq__table_end(&t);
-}
-
-static void print_json(const jobq_schedules *schedules)
-{
-    const jobq_schedule_info *schedule;
-    jobq__json j = jobq__json_begin(stdout);
-
-    jobq__json_open(&j, "schedules", '[');
-    for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++) {
-        jobq__json_open(&j, NULL, '{');
-        jobq_schedule_fields(schedule, JOBQ__JSON_FIELDS(&j));
-        jobq__json_close(&j, '}');
-    }
-    jobq__json_close(&j, ']');
-    jobq__json_close(&j, '}');
 }
 
 int jobq__cmd_schedules(jobq__cli *cli)
@@ -209,10 +183,8 @@ int jobq__cmd_schedules(jobq__cli *cli)
         return code;
     if (jobq_queue_schedules(cli->queue, queue, queue ? strlen(queue) : 0, &schedules) < 0)
         return jobq__cli_fail(cli);
-    if (jobq__cli_prints_json(cli))
-        print_json(schedules);
-    else if (jobq__cli_prints_text(cli) && jobq_schedules_at(schedules, 0))
-        print_table(cli, schedules);
+    if (cli->parsed.json || jobq_schedules_at(schedules, 0))
+        print_schedules(cli, schedules);
     else
         jobq__cli_notice(cli, "no schedules");
     jobq_schedules_free(schedules);

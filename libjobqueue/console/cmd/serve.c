@@ -6,7 +6,6 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "payload/json_writer.h"
 #include "util/clock.h"
 
 static void print_json_event(jobq_server_event event, const char *text)

@@ -10,7 +10,7 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
-#include "payload/json_writer.h"
+#include "server/snapshot.h"
 
 typedef struct {
     const char *queue;
@@ -48,22 +48,20 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
 
 static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
 {
-    jobq__json j = jobq__json_begin(stdout);
-
-    jobq__json_open(&j, "queues", '[');
+    jobq__json_open(cli->json, "queues", '[');
     for (size_t i = 0; i < n; i++) {
         const stats_row *row = &rows[i];
 
-        jobq__json_open(&j, NULL, '{');
-        jobq_stats_fields(row->queue, strlen(row->queue), row->values, JOBQ__JSON_FIELDS(&j));
-        jobq__json_time(&j, "paused_until", row->paused_until_ms);
-        jobq_pauses_fields(row->pauses, "pauses", JOBQ__JSON_FIELDS(&j));
+        jobq__json_open(cli->json, NULL, '{');
+        jobq_stats_fields(row->queue, strlen(row->queue), row->values,
+                          JOBQ__JSON_FIELDS(cli->json));
+        jobq__json_time(cli->json, "paused_until", row->paused_until_ms);
+        jobq_pauses_fields(row->pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
         if (cli->parsed.minutes)
-            jobq_metrics_fields(row->metrics, row->minutes, JOBQ__JSON_FIELDS(&j));
-        jobq__json_close(&j, '}');
+            jobq_metrics_fields(row->metrics, row->minutes, JOBQ__JSON_FIELDS(cli->json));
+        jobq__json_close(cli->json, '}');
     }
-    jobq__json_close(&j, ']');
-    jobq__json_close(&j, '}');
+    jobq__json_close(cli->json, ']');
 }
 
 /* The end of a pause comes from the store's clock and is shown in the local time zone. */
@@ -76,18 +74,13 @@ static const char *format_paused(jobq__cli *cli, const stats_row *row)
     return jobq__cli_format(cli, "until %s", jobq__cli_time(cli, row->paused_until_ms));
 }
 
-static bool any_capacity(const stats_row *rows, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (rows[i].values[JOBQ_STAT_CAPACITY])
-            return true;
-    return false;
-}
-
 static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
 {
-    const bool limited = any_capacity(rows, n);
+    bool limited = false;
     jobq__table t;
+
+    for (size_t i = 0; i < n; i++)
+        limited |= rows[i].values[JOBQ_STAT_CAPACITY] != 0;
 
     if (limited)
         jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RESERVED", ">DEAD",
@@ -105,19 +98,6 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
         jobq__table_add(&t, format_paused(cli, &rows[i]));
     }
     jobq__table_end(&t);
-}
-
-static jobq_metrics sum_metrics(const stats_row *row)
-{
-    jobq_metrics sum = {0};
-
-    for (size_t i = 0; i < row->minutes; i++) {
-        for (int k = 0; k < JOBQ_METRICS; k++)
-            sum.counts[k] += row->metrics[i].counts[k];
-        for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
-            sum.runs[k] += row->metrics[i].runs[k];
-    }
-    return sum;
 }
 
 /* Bucket i of the run-time histogram ends at 2^i ms. Formats the bucket that contains the quantile,
@@ -153,7 +133,10 @@ static void print_metrics(jobq__cli *cli, const stats_row *rows, size_t n)
     jobq__table_begin(&t, cli, "QUEUE", ">PUSHED", ">DONE", ">FAILED", ">RETRIED", ">CRASHED",
                       ">RELEASED", ">TIMED OUT", ">P50 TIME", ">P95 TIME", (char *)NULL);
     for (size_t i = 0; i < n; i++) {
-        const jobq_metrics sum = sum_metrics(&rows[i]);
+        jobq_metrics sum = {0};
+
+        for (size_t k = 0; k < rows[i].minutes; k++)
+            jobq__metrics_sum(&sum, &rows[i].metrics[k]);
 
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
         for (int k = 0; k < JOBQ_METRICS; k++)

@@ -10,7 +10,6 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -18,6 +17,8 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
+#include "core/pauses.h"
+#include "core/queue.h"
 #include "util/clock.h"
 #include "util/platform.h"
 #include "util/str.h"
@@ -60,14 +61,6 @@ static void restore_terminal(const struct termios *saved)
     tcsetattr(STDIN_FILENO, TCSADRAIN, saved);
 }
 
-static int measure_height(void)
-{
-    struct winsize size;
-
-    return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > MIN_ROWS ? size.ws_row
-                                                                                  : MIN_ROWS;
-}
-
 JOBQ_PRINTF(2, 3)
 static void set_status(top_view *t, const char *fmt, ...)
 {
@@ -92,10 +85,8 @@ static bool fetch_queue_names(top_view *t)
     char **names;
     size_t count;
 
-    if (jobq_queue_names(t->cli->queue, &names, &count) < 0) {
-        set_error_status(t);
+    if (jobq_queue_names(t->cli->queue, &names, &count) < 0)
         return false;
-    }
     jobq_names_free(t->names, t->count);
     t->names = names;
     t->count = count;
@@ -110,7 +101,7 @@ static size_t first_visible(const top_view *t, size_t rows)
     return t->selected >= rows ? t->selected - rows + 1 : 0;
 }
 
-static bool draw_queues(top_view *t, const jobq__pauses *pauses, size_t rows)
+static bool draw_queues(top_view *t, size_t rows)
 {
     static const jobq_stat stats[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
                                       JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD};
@@ -132,10 +123,8 @@ static bool draw_queues(top_view *t, const jobq__pauses *pauses, size_t rows)
             jobq__table_add_int(&table, values[stats[k]]);
         jobq__table_add(&table, jobq__cli_limit(t->cli, values[JOBQ_STAT_CAPACITY]));
         jobq__table_add(&table, jobq__cli_duration(t->cli, values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
-        jobq__table_add(&table, jobq__pauses_is_paused(pauses, t->names[i]) ? "yes" : "no");
+        jobq__table_add(&table, values[JOBQ_STAT_PAUSED] ? "yes" : "no");
     }
-    if (!ok)
-        set_error_status(t);
     jobq__table_end(&table);
     return ok;
 }
@@ -145,10 +134,8 @@ static bool draw_workers(top_view *t, size_t rows)
     jobq_workers *w;
     jobq__table table;
 
-    if (jobq_queue_workers(t->cli->queue, &w) < 0) {
-        set_error_status(t);
+    if (jobq_queue_workers(t->cli->queue, &w) < 0)
         return false;
-    }
     jobq__table_begin(&table, t->cli, ">PROCESSES", ">RUNNING", ">RESERVED", "STARTED", "WORKER",
                       (char *)NULL);
     for (size_t i = 0; i < jobq_workers_count(w) && i < rows; i++) {
@@ -170,19 +157,11 @@ static void draw_tables(top_view *t)
 {
     const size_t available = (size_t)t->height - HEADER_ROWS - FRAME_ROWS,
                  max_queues = available * 2 / 3;
-    jobq__pauses pauses;
-    size_t shown;
+    const bool has_names = fetch_queue_names(t);
+    const size_t shown = t->count < max_queues ? t->count : max_queues;
 
-    if (!fetch_queue_names(t))
-        return;
-    if (jobq__pauses_fetch(t->cli, &pauses) == 0) {
-        shown = t->count < max_queues ? t->count : max_queues;
-        if (draw_queues(t, &pauses, shown ? shown : 1))
-            draw_workers(t, available - shown);
-    } else {
+    if (!has_names || !draw_queues(t, shown ? shown : 1) || !draw_workers(t, available - shown))
         set_error_status(t);
-    }
-    jobq__pauses_free(&pauses);
 }
 
 static void draw(top_view *t)
@@ -191,7 +170,7 @@ static void draw(top_view *t)
 
     t->cli->arena = (jobq__arena){0};
     jobq__terminal_detect(&t->cli->terminal, t->cli->parsed.no_color);
-    t->height = measure_height();
+    t->height = t->cli->terminal.height > MIN_ROWS ? t->cli->terminal.height : MIN_ROWS;
     printf("\033[H\033[J%s  %s\n", jobq__cli_time(t->cli, jobq__clock_wall_ms()),
            jobq__cli_sanitize(t->cli, t->cli->display_dsn));
     puts("up, down: select   p: pause or resume   a: all queues   r: retry dead jobs   q: quit\n");
@@ -208,12 +187,14 @@ static void draw(top_view *t)
 static void toggle_pause(top_view *t, const char *queue)
 {
     const size_t n = queue ? strlen(queue) : 0;
-    jobq__pauses pauses;
-    bool paused;
-    int rc = jobq__pauses_fetch(t->cli, &pauses);
+    jobq_batch memory = {0};
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &memory};
+    int rc = jobq__store_control(t->cli->queue->store, &control);
+    const bool paused =
+        rc == 0 && jobq__pause_until(control.pauses, jobq__slice(queue, n),
+                                     /* ignore_global */ queue != NULL) != JOBQ__NOT_PAUSED;
 
-    paused = rc == 0 && jobq__pauses_has_entry(&pauses, queue);
-    jobq__pauses_free(&pauses);
+    jobq__batch_free(&memory);
     if (rc == 0)
         rc = paused ? jobq_queue_resume(t->cli->queue, queue, n)
                     : jobq_queue_pause(t->cli->queue, queue, n, /* no ttl */ 0);

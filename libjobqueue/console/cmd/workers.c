@@ -10,42 +10,32 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
+#include "core/pauses.h"
 #include "core/workers.h"
-#include "payload/json_writer.h"
 
-static void put_worker(jobq__json *j, const jobq_worker_info *worker, const jobq__pauses *pauses)
+static void put_worker(jobq__json *j, const jobq_worker_info *worker, const jobq_queue *store)
 {
     jobq__json_open(j, NULL, '{');
     jobq_worker_fields(worker, JOBQ__JSON_FIELDS(j));
     jobq__json_open(j, "paused", '[');
     for (const char *const *queue = worker->queues; *queue; queue++)
-        if (jobq__pauses_is_paused(pauses, *queue))
+        if (jobq__pauses_apply_to(store, jobq__slice_text(*queue)))
             jobq__json_string(j, NULL, *queue);
     jobq__json_close(j, ']');
     jobq__json_close(j, '}');
 }
 
-static void print_workers_json(const jobq_workers *workers, const jobq__pauses *pauses)
-{
-    jobq__json j = jobq__json_begin(stdout);
-
-    jobq__json_open(&j, "workers", '[');
-    for (size_t i = 0; i < jobq_workers_count(workers); i++)
-        put_worker(&j, jobq_workers_get(workers, i), pauses);
-    jobq__json_close(&j, ']');
-    jobq__json_close(&j, '}');
-}
-
-/* Formats a list such as "high, default (paused)", or "-" if it is empty. `pauses` is NULL if the
+/* Formats a list such as "high, default (paused)", or "-" if it is empty. `store` is NULL if the
  * items are not queues. */
-static const char *format_list(jobq__cli *cli, const char *const *items, const jobq__pauses *pauses)
+static const char *format_list(jobq__cli *cli, const char *const *items, const jobq_queue *store)
 {
     jobq__buf list = {0};
     const char *item, *joined;
 
     for (size_t k = 0; (item = items[k]) != NULL; k++)
         jobq__buf_addf(&list, "%s%s%s", k ? ", " : "", jobq__cli_sanitize(cli, item),
-                       pauses && jobq__pauses_is_paused(pauses, item) ? " (paused)" : "");
+                       store && jobq__pauses_apply_to(store, jobq__slice_text(item)) ? " (paused)"
+                                                                                     : "");
     joined = jobq__cli_format(cli, "%s", list.n ? jobq__buf_text(&list) : "-");
     jobq__buf_free(&list);
     return joined;
@@ -71,13 +61,14 @@ static void print_running_jobs(jobq__cli *cli, const jobq_workers *workers)
     jobq__table_end(&t);
 }
 
-static void print_workers(jobq__cli *cli, const jobq_workers *workers, const jobq__pauses *pauses)
+static void print_workers(jobq__cli *cli, const jobq_workers *workers)
 {
     size_t job_count = 0;
     jobq__table t;
 
     jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", ">RESERVED",
                       "STARTED", "QUEUES", "HANDLERS", (char *)NULL);
+    jobq__json_open(cli->json, "workers", '[');
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
         const jobq_worker_info *w = jobq_workers_get(workers, i);
         const char *host = w->host && *w->host ? w->host : "-";
@@ -91,12 +82,14 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers, const job
         jobq__table_add_int(&t, w->running);
         jobq__table_add_int(&t, w->reserved);
         jobq__table_add(&t, jobq__cli_time(cli, w->started_at_ms));
-        jobq__table_add(&t, format_list(cli, w->queues, pauses));
+        jobq__table_add(&t, format_list(cli, w->queues, cli->queue));
         jobq__table_add(&t, format_list(cli, w->handlers, NULL));
+        put_worker(cli->json, w, cli->queue);
         job_count += w->job_count;
     }
+    jobq__json_close(cli->json, ']');
     jobq__table_end(&t);
-    if (job_count > 0)
+    if (job_count > 0 && jobq__cli_prints_text(cli))
         print_running_jobs(cli, workers);
 }
 
@@ -115,7 +108,6 @@ static int check_workers(jobq__cli *cli, const jobq_workers *workers)
 
 int jobq__cmd_workers(jobq__cli *cli)
 {
-    jobq__pauses pauses = {.first = NULL};
     jobq_workers *workers;
     int code = jobq__cli_open(cli);
 
@@ -123,17 +115,15 @@ int jobq__cmd_workers(jobq__cli *cli)
         return code;
     if (jobq_queue_workers(cli->queue, &workers) < 0)
         return jobq__cli_fail(cli);
-    if (jobq_workers_count(workers) && jobq__pauses_fetch(cli, &pauses) < 0)
+    if (jobq_workers_count(workers) &&
+        jobq__pauses_refresh(cli->queue, /* control_version */ -1) < 0)
         code = jobq__cli_fail(cli);
-    if (code == 0 && jobq__cli_prints_json(cli))
-        print_workers_json(workers, &pauses);
-    if (code == 0 && jobq__cli_prints_text(cli) && jobq_workers_count(workers))
-        print_workers(cli, workers, &pauses);
-    if (code == 0 && jobq__cli_prints_text(cli) && !jobq_workers_count(workers))
+    else if (cli->parsed.json || jobq_workers_count(workers))
+        print_workers(cli, workers);
+    else
         jobq__cli_notice(cli, "no live workers");
     if (code == 0 && strcmp(cli->command->name, "status") == 0)
         code = check_workers(cli, workers);
     jobq_workers_free(workers);
-    jobq__pauses_free(&pauses);
     return code;
 }

@@ -89,14 +89,13 @@ static void put_raw_body(jobq__cli *cli, jobq__json *j, const jobq_info *info)
     int format;
     const void *body = jobq_info_body(info, &n, &format);
 
-    jobq__buf_adds(&encoded, "{\"$bytes\":\"");
     jobq__base64_add(&encoded, body, n);
-    jobq__buf_adds(&encoded, "\"}");
     jobq__json_string(j, "format", format == JOBQ_FORMAT_JSON ? "json" : "msgpack");
     if (encoded.failed)
         jobq__cli_error(cli, "out of memory");
-    jobq__json_raw(j, "raw", encoded.failed ? "null" : encoded.p,
-                   encoded.failed ? strlen("null") : encoded.n);
+    jobq__json_open(j, "raw", '{');
+    jobq__json_string_n(j, "$bytes", encoded.p, encoded.n);
+    jobq__json_close(j, '}');
     jobq__buf_free(&encoded);
 }
 
@@ -373,11 +372,8 @@ static void print_details(jobq__cli *cli, const jobq_info *info)
 void jobq__job_print(jobq__cli *cli, const jobq_info *info)
 {
     if (jobq__cli_prints_json(cli)) {
-        jobq__json j = jobq__json_begin(stdout);
-
-        jobq__job_json(&j, info);
-        jobq__steps_json(cli, &j, info);
-        jobq__json_close(&j, '}');
+        jobq__job_json(cli->json, info);
+        jobq__steps_json(cli, info);
     } else if (jobq__cli_prints_text(cli)) {
         print_details(cli, info);
     }

@@ -6,7 +6,6 @@
 #define JOBQ_CONSOLE_FORMAT_JOB_H
 
 #include "console/cli.h"
-#include "payload/json_writer.h"
 
 /* A payload or result, converted to JSON. Both pointers are NULL if the job has no result. */
 typedef struct {

@@ -32,6 +32,7 @@ static void print_message(const jobq__cli *cli, const char *prefix, bool color, 
     char raw[LINE_SIZE], line[LINE_SIZE];
     int n = jobq__vformat(raw, sizeof(raw), fmt, args);
 
+    jobq__json_end(cli->json);
     fflush(stdout); /* keep stdout and stderr in order */
     if (n < 0)
         return;

@@ -8,12 +8,12 @@
 
 #include "console/format/print.h"
 #include "console/format/table.h"
+#include "util/str.h"
 
 enum { MAX_VALUE_BYTES = 200 }; /* in the table; --json has the whole value */
 
 typedef struct {
     jobq__cli *cli;
-    jobq__json *json;
     jobq__table table;
     size_t count;
     jobq_step_info waiting; /* only a name, kind, due time and flow; no name if there is none */
@@ -58,7 +58,7 @@ static int64_t duration_ms(const jobq_step_info *info)
 static void put_step(const jobq_step_info *info, void *user_data)
 {
     printer *p = user_data;
-    jobq__json *j = p->json;
+    jobq__json *j = p->cli->json;
 
     jobq__json_open(j, NULL, '{');
     jobq_step_fields(info, "value_error", JOBQ__JSON_FIELDS(j));
@@ -67,9 +67,10 @@ static void put_step(const jobq_step_info *info, void *user_data)
     note_waiting(p, info);
 }
 
-void jobq__steps_json(jobq__cli *cli, jobq__json *j, const jobq_info *job)
+void jobq__steps_json(jobq__cli *cli, const jobq_info *job)
 {
-    printer p = {.cli = cli, .json = j};
+    printer p = {.cli = cli};
+    jobq__json *j = cli->json;
 
     jobq__json_open(j, "steps", '[');
     visit_steps(&p, job, put_step);
@@ -104,9 +105,7 @@ static const char *format_result(jobq__cli *cli, const jobq_step_info *info)
     if (jobq_payload_to_json(value.format, value.body, value.n, &json, &n) < 0)
         return jobq__cli_format(cli, "unavailable: %s",
                                 jobq__cli_sanitize(cli, jobq_error_message(jobq_error_last())));
-    shown = n < MAX_VALUE_BYTES ? n : MAX_VALUE_BYTES;
-    while (shown > 0 && (json[shown] & 0xc0) == 0x80) /* inside a UTF-8 sequence */
-        shown--;
+    shown = jobq__utf8_truncate(json, n, MAX_VALUE_BYTES);
     text = jobq__cli_format(
         cli, "%s%s%s",
         step->state == JOBQ_STEP_RUNNING && info->kind == JOBQ_STEP_KIND_FUNCTION ? "cursor " : "",

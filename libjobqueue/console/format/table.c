@@ -117,7 +117,7 @@ static size_t last_column_width(const jobq__table *t)
 
 void jobq__table_end(jobq__table *t)
 {
-    const char *p = t->cells.p, *end = p + t->cells.n;
+    const char *p = t->cells.p, *end = jobq__cli_prints_text(t->cli) ? p + t->cells.n : p;
     size_t max_width = last_column_width(t);
     bool color = t->cli->terminal.color_out;
 

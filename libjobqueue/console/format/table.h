@@ -24,7 +24,8 @@ void jobq__table_begin(jobq__table *t, const jobq__cli *cli, ...);
 /* Appends the next cell. The caller must sanitize the string. */
 void jobq__table_add(jobq__table *t, const char *cell);
 void jobq__table_add_int(jobq__table *t, int64_t value);
-/* Prints and frees the table. On a terminal, the last column is truncated to fit. */
+/* Prints the table, if the command prints text, and frees it. On a terminal, the last column is
+ * truncated to fit. */
 void jobq__table_end(jobq__table *t);
 
 #endif

@@ -20,22 +20,18 @@ static bool color_is_enabled(void)
     return !(no_color && *no_color) && term && *term && strcmp(term, "dumb") != 0;
 }
 
-static int measure_width(int fd)
-{
-    struct winsize size;
-
-    return ioctl(fd, TIOCGWINSZ, &size) == 0 ? size.ws_col : 0;
-}
-
 void jobq__terminal_detect(jobq__terminal *t, bool no_color)
 {
     bool color = !no_color && color_is_enabled();
+    struct winsize size = {0};
 
     t->tty_out = isatty(STDOUT_FILENO) == 1;
     t->tty_err = isatty(STDERR_FILENO) == 1;
     t->color_out = t->tty_out && color;
     t->color_err = t->tty_err && color;
-    t->width = t->tty_out ? measure_width(STDOUT_FILENO) : 0;
+    ioctl(STDOUT_FILENO, TIOCGWINSZ, &size); /* fails unless it is a terminal */
+    t->width = size.ws_col;
+    t->height = size.ws_row;
 }
 
 const char *jobq__terminal_style(bool color, jobq__style style)

@@ -10,7 +10,7 @@
 typedef struct {
     bool tty_out, tty_err;     /* whether stdout and stderr are terminals */
     bool color_out, color_err; /* whether colour is enabled on each */
-    int width;                 /* columns of stdout, or 0 if unknown */
+    int width, height;         /* columns and rows of stdout, or 0 if unknown */
 } jobq__terminal;
 
 typedef enum { JOBQ__STYLE_BOLD, JOBQ__STYLE_RED, JOBQ__STYLE_OFF } jobq__style;

@@ -74,15 +74,6 @@ static const char bash_tail[] =
     "\n"
     "complete -o default -F _jobqueue jobqueue\n";
 
-/* Prints a list such as " --limit= --json". */
-static void print_bash_options(jobq__cli *cli, const jobq__command *c)
-{
-    jobq__option_view o;
-
-    for (size_t i = 0; jobq__option_at(&cli->binding, c, i, &o); i++)
-        printf(" --%s%s", o.name, jobq__option_needs_value(&o) ? "=" : "");
-}
-
 static void print_bash_values(jobq__cli *cli, const jobq__command *c)
 {
     jobq__option_view o;
@@ -98,11 +89,14 @@ static void print_bash_values(jobq__cli *cli, const jobq__command *c)
 
 static void print_bash_case(jobq__cli *cli, const jobq__command *c)
 {
-    fputs("        ", stdout);
+    jobq__option_view o;
+
+    fputs("    ", stdout);
     if (c)
         print_case_pattern(c);
     printf("%s)\n            options='", c ? "" : "*");
-    print_bash_options(cli, c);
+    for (size_t i = 0; jobq__option_at(&cli->binding, c, i, &o); i++)
+        printf(" --%s%s", o.name, jobq__option_needs_value(&o) ? "=" : "");
     printf("'\n            values='");
     print_bash_values(cli, c);
     puts("'\n            ;;");
