@@ -21,17 +21,15 @@ static void write_completion(jobq__json *json, const jobq_info *job)
 {
     const int64_t ready_at_ms = jobq_info_number(job, JOBQ_INFO_AVAILABLE_AT_MS);
     const bool is_done = jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DONE;
-    int64_t started_ms = 0, ended_ms = 0;
-    const char *outcome = NULL;
-    size_t i = 0;
+    jobq_attempt last = {0};
+    int64_t ended_ms = 0;
 
-    while (is_done && jobq_info_attempt(job, i, &started_ms, &ended_ms, NULL, &outcome, NULL, NULL))
-        i++;
-    if (!outcome || strcmp(outcome, "done") != 0)
-        ended_ms = 0;
+    for (size_t i = 0; is_done && jobq_info_attempt(job, i, &last); i++)
+        ended_ms = last.outcome && strcmp(last.outcome, "done") == 0 ? last.ended_at_ms : 0;
     jobq__json_time(json, "finished_at", ended_ms);
-    jobq__json_seconds(json, "run_time", ended_ms ? ended_ms - started_ms : -1);
-    jobq__json_seconds(json, "wait_time", ended_ms && ready_at_ms ? started_ms - ready_at_ms : -1);
+    jobq__json_seconds(json, "run_time", ended_ms ? ended_ms - last.started_at_ms : -1);
+    jobq__json_seconds(json, "wait_time",
+                       ended_ms && ready_at_ms ? last.started_at_ms - ready_at_ms : -1);
 }
 
 /* ---- summaries ------------------------------------------------------------------------------- */

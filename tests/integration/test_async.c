@@ -150,13 +150,12 @@ static int set_up(void **state)
 static const char *attempt_outcome(pool *p, const char *id, size_t i)
 {
     static char text[64];
-    const char *outcome = "none";
+    jobq_attempt attempt = {.outcome = "none"};
     jobq_info *info = NULL;
 
     assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
-    jobq_info_attempt(info, i, NULL, NULL, NULL, &outcome, NULL, NULL);
-    snprintf(text, sizeof(text), "%s%s", outcome,
-             jobq_info_attempt_shared(info, i) ? " shared" : "");
+    jobq_info_attempt(info, i, &attempt);
+    snprintf(text, sizeof(text), "%s%s", attempt.outcome, attempt.shared ? " shared" : "");
     jobq_info_free(info);
     return text;
 }

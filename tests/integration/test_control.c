@@ -124,13 +124,13 @@ static bool is_cancelled(pool *p, const char *id)
 static const char *last_outcome(pool *p, const char *id)
 {
     static char text[64];
-    const char *name = "";
+    jobq_attempt attempt = {.outcome = ""};
     jobq_info *info = NULL;
 
     assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
-    for (size_t i = 0; jobq_info_attempt(info, i, NULL, NULL, NULL, &name, NULL, NULL); i++)
+    for (size_t i = 0; jobq_info_attempt(info, i, &attempt); i++)
         ;
-    snprintf(text, sizeof(text), "%s", name);
+    snprintf(text, sizeof(text), "%s", attempt.outcome);
     jobq_info_free(info);
     return text;
 }

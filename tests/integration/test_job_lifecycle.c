@@ -27,7 +27,8 @@ static int64_t job_field(pool *p, const char *id, jobq_info_number_field which)
 static const char *summarize_job(pool *p, const char *id)
 {
     static char text[512];
-    const char *reason, *outcome;
+    const char *reason;
+    jobq_attempt attempt;
     jobq_info *info;
     size_t n;
 
@@ -39,8 +40,8 @@ static const char *summarize_job(pool *p, const char *id)
                          reason ? reason : "-", (int)jobq_info_number(info, JOBQ_INFO_FAILURES),
                          (int)jobq_info_number(info, JOBQ_INFO_CRASHES),
                          (int)jobq_info_number(info, JOBQ_INFO_RELEASES));
-    for (size_t i = 0; jobq_info_attempt(info, i, NULL, NULL, NULL, &outcome, NULL, NULL); i++)
-        n += (size_t)snprintf(text + n, sizeof(text) - n, " %s", outcome);
+    for (size_t i = 0; jobq_info_attempt(info, i, &attempt); i++)
+        n += (size_t)snprintf(text + n, sizeof(text) - n, " %s", attempt.outcome);
     jobq_info_free(info);
     return text;
 }
@@ -168,7 +169,7 @@ static void test_retries_follow_backoff_list(void **state)
 {
     static const int64_t backoff_ms[] = {200, 400, 400};
     pool *p = *state;
-    int64_t started, ended, before = 0;
+    int64_t before = 0;
     jobq_info *info;
     char id[JOBQ_ID_SIZE];
 
@@ -178,10 +179,12 @@ static void test_retries_follow_backoff_list(void **state)
     pool_stop(p);
     assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
     for (size_t i = 0; i < 4; i++) {
-        assert_true(jobq_info_attempt(info, i, &started, &ended, NULL, NULL, NULL, NULL));
+        jobq_attempt attempt;
+
+        assert_true(jobq_info_attempt(info, i, &attempt));
         if (i > 0) /* both timestamps are rounded to milliseconds */
-            assert_true(started - before >= backoff_ms[i - 1] - 2);
-        before = ended;
+            assert_true(attempt.started_at_ms - before >= backoff_ms[i - 1] - 2);
+        before = attempt.ended_at_ms;
     }
     jobq_info_free(info);
 }
@@ -221,8 +224,8 @@ static void test_retry_dead_job(void **state)
         assert_int_equal(job_field(p, id, JOBQ_INFO_FAILURES), 12);
         assert_int_equal(job_field(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
         assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
-        assert_true(jobq_info_attempt(info, 9, NULL, NULL, NULL, NULL, NULL, NULL));
-        assert_false(jobq_info_attempt(info, 10, NULL, NULL, NULL, NULL, NULL, NULL));
+        assert_true(jobq_info_attempt(info, 9, &(jobq_attempt){0}));
+        assert_false(jobq_info_attempt(info, 10, &(jobq_attempt){0}));
         assert_true(jobq_info_error(info, &class_name, &message, NULL, NULL));
         assert_string_equal(class_name, "TestError");
         assert_string_equal(message, "it went wrong");
@@ -242,6 +245,7 @@ static void test_errors_class_omits_message(void **state)
     const char *class_name, *message;
     jobq_info *info;
     char id[JOBQ_ID_SIZE];
+    jobq_attempt attempt;
 
     strcpy(id, pool_push(p, "fail", 0, "tries=1"));
     assert_int_equal(pool_run(p, "errors=class stop_when_empty=1"), 0);
@@ -249,9 +253,9 @@ static void test_errors_class_omits_message(void **state)
     assert_true(jobq_info_error(info, &class_name, &message, NULL, NULL));
     assert_string_equal(class_name, "TestError");
     assert_true(!message || !message[0]);
-    assert_true(jobq_info_attempt(info, 0, NULL, NULL, NULL, NULL, &class_name, &message));
-    assert_string_equal(class_name, "TestError");
-    assert_true(!message || !message[0]);
+    assert_true(jobq_info_attempt(info, 0, &attempt));
+    assert_string_equal(attempt.class_name, "TestError");
+    assert_true(!attempt.message || !attempt.message[0]);
     jobq_info_free(info);
 }
 

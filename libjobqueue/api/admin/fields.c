@@ -38,6 +38,12 @@ void jobq__emit_time(const jobq_field_visitor *v, const char *name, int64_t at_m
                .integer = at_ms);
 }
 
+static void emit_int_from(const jobq_field_visitor *v, const char *name, int64_t value, int64_t min)
+{
+    JOBQ__EMIT(v, .name = name, .type = value >= min ? JOBQ_FIELD_INT : JOBQ_FIELD_NULL,
+               .integer = value);
+}
+
 static void emit_seconds(const jobq_field_visitor *v, const char *name, int64_t ms)
 {
     JOBQ__EMIT(v, .name = name, .type = ms >= 0 ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
@@ -134,35 +140,27 @@ static void emit_last_error(const jobq_field_visitor *v, const jobq_info *info)
 
 static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
 {
-    const char *worker, *outcome, *class_name, *message;
-    int64_t started, ended, dropped;
+    jobq_attempt a;
 
     jobq__emit_marker(v, "history", JOBQ_FIELD_LIST);
-    for (size_t i = 0;
-         jobq_info_attempt(info, i, &started, &ended, &worker, &outcome, &class_name, &message);
-         i++) {
-        const char *trace = jobq_info_attempt_trace(info, i);
-        const jobq_usage usage = jobq_info_attempt_usage(info, i);
-
+    for (size_t i = 0; jobq_info_attempt(info, i, &a); i++) {
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP);
-        jobq__emit_time(v, "started", started);
-        jobq__emit_time(v, "ended", ended);
-        jobq__emit_string(v, "worker", worker);
-        jobq__emit_string(v, "outcome", outcome);
-        jobq__emit_string(v, "class", class_name);
-        jobq__emit_string(v, "message", message);
-        JOBQ__EMIT(v, .name = "cpu_time", .type = usage.cpu_us ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
-                   .real = (double)usage.cpu_us / 1e6);
-        JOBQ__EMIT(v, .name = "peak_memory",
-                   .type = usage.peak_kb ? JOBQ_FIELD_INT : JOBQ_FIELD_NULL,
-                   .integer = usage.peak_kb * 1024);
-        jobq__emit_string(v, "log", jobq_info_attempt_log(info, i, &dropped));
-        jobq__emit_int(v, "log_dropped", dropped);
-        if (trace)
-            jobq__emit_string(v, "trace", trace);
-        if (jobq_info_attempt_shared(info, i))
-            jobq__emit_bool(v, "shared",
-                            true); /* other jobs were running in the process that crashed */
+        jobq__emit_time(v, "started", a.started_at_ms);
+        jobq__emit_time(v, "ended", a.ended_at_ms);
+        jobq__emit_string(v, "worker", a.worker);
+        jobq__emit_string(v, "outcome", a.outcome);
+        jobq__emit_string(v, "class", a.class_name);
+        jobq__emit_string(v, "message", a.message);
+        JOBQ__EMIT(v, .name = "cpu_time",
+                   .type = a.usage.cpu_us ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
+                   .real = (double)a.usage.cpu_us / 1e6);
+        emit_int_from(v, "peak_memory", a.usage.peak_kb * 1024, 1);
+        jobq__emit_string(v, "log", a.log);
+        jobq__emit_int(v, "log_dropped", a.log_dropped);
+        if (a.trace)
+            jobq__emit_string(v, "trace", a.trace);
+        if (a.shared)
+            jobq__emit_bool(v, "shared", true);
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
     }
     jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
@@ -321,12 +319,6 @@ void jobq_metrics_fields(const jobq_metrics *list, size_t count, const jobq_fiel
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
-
-static void emit_int_from(const jobq_field_visitor *v, const char *name, int64_t value, int64_t min)
-{
-    JOBQ__EMIT(v, .name = name, .type = value >= min ? JOBQ_FIELD_INT : JOBQ_FIELD_NULL,
-               .integer = value);
-}
 
 static void emit_selector(const jobq_limit *limit, const jobq_field_visitor *v)
 {

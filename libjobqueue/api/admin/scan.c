@@ -139,10 +139,9 @@ static const char *id_of(const jobq_info *job)
 
 static long long finished_at_ms(const jobq_info *summary)
 {
-    int64_t at_ms = 0;
+    jobq_attempt attempt;
 
-    jobq_info_attempt(summary, 0, NULL, &at_ms, NULL, NULL, NULL, NULL);
-    return at_ms;
+    return jobq_info_attempt(summary, 0, &attempt) ? attempt.ended_at_ms : 0;
 }
 
 /* The summaries are one page, and the cursor is "TIME.ID" of the last one that was visited. If that

@@ -291,49 +291,43 @@ static void print_error(jobq__cli *cli, const jobq_info *info)
 
 static void print_history(jobq__cli *cli, const jobq_info *info)
 {
-    const char *worker, *outcome, *class_name, *message;
-    int64_t started, ended;
+    jobq_attempt a;
     jobq__table t;
 
-    for (size_t i = 0;
-         jobq_info_attempt(info, i, &started, &ended, &worker, &outcome, &class_name, &message);
-         i++) {
-        const jobq_usage usage = jobq_info_attempt_usage(info, i);
+    if (!jobq_info_attempt(info, 0, &a))
+        return;
+    puts("history");
+    jobq__table_begin(&t, cli, "STARTED", ">DURATION", ">CPU", ">MEMORY", "OUTCOME", "WORKER",
+                      "ERROR", (char *)NULL);
+    for (size_t i = 0; jobq_info_attempt(info, i, &a); i++) {
+        const bool has_run = a.started_at_ms && a.ended_at_ms >= a.started_at_ms;
 
-        if (i == 0) {
-            puts("history");
-            jobq__table_begin(&t, cli, "STARTED", ">DURATION", ">CPU", ">MEMORY", "OUTCOME",
-                              "WORKER", "ERROR", (char *)NULL);
-        }
-        jobq__table_add(&t, jobq__cli_time(cli, started));
-        jobq__table_add(&t, started && ended >= started ? jobq__cli_duration(cli, ended - started)
-                                                        : "");
-        jobq__table_add(&t, jobq__cli_duration(cli, usage.cpu_us ? usage.cpu_us / 1000 : -1));
-        jobq__table_add(&t, jobq__cli_memory(cli, usage.peak_kb));
-        jobq__table_add(&t, jobq_info_attempt_shared(info, i) ? "crashed (shared process)"
-                                                              : jobq__cli_sanitize(cli, outcome));
-        jobq__table_add(&t, jobq__cli_sanitize(cli, worker));
-        jobq__table_add(&t, format_error(cli, class_name, message));
+        jobq__table_add(&t, jobq__cli_time(cli, a.started_at_ms));
+        jobq__table_add(&t,
+                        has_run ? jobq__cli_duration(cli, a.ended_at_ms - a.started_at_ms) : "");
+        jobq__table_add(&t, jobq__cli_duration(cli, a.usage.cpu_us ? a.usage.cpu_us / 1000 : -1));
+        jobq__table_add(&t, jobq__cli_memory(cli, a.usage.peak_kb));
+        jobq__table_add(&t,
+                        a.shared ? "crashed (shared process)" : jobq__cli_sanitize(cli, a.outcome));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, a.worker));
+        jobq__table_add(&t, format_error(cli, a.class_name, a.message));
     }
-    if (jobq_info_attempt(info, 0, NULL, NULL, NULL, NULL, NULL, NULL))
-        jobq__table_end(&t);
+    jobq__table_end(&t);
 }
 
 static void print_logs(jobq__cli *cli, const jobq_info *info)
 {
-    const char *outcome, *log;
-    int64_t started, dropped;
+    jobq_attempt a;
 
-    for (size_t i = 0; jobq_info_attempt(info, i, &started, NULL, NULL, &outcome, NULL, NULL);
-         i++) {
-        if (!(log = jobq_info_attempt_log(info, i, &dropped)))
+    for (size_t i = 0; jobq_info_attempt(info, i, &a); i++) {
+        if (!a.log)
             continue;
-        printf("%-10s attempt of %s (%s)\n", "log", jobq__cli_time(cli, started),
-               jobq__cli_sanitize(cli, outcome));
-        if (dropped > 0)
-            print_block(cli,
-                        jobq__cli_format(cli, "[earlier lines dropped: %lld]", (long long)dropped));
-        print_block(cli, log);
+        printf("%-10s attempt of %s (%s)\n", "log", jobq__cli_time(cli, a.started_at_ms),
+               jobq__cli_sanitize(cli, a.outcome));
+        if (a.log_dropped > 0)
+            print_block(cli, jobq__cli_format(cli, "[earlier lines dropped: %lld]",
+                                              (long long)a.log_dropped));
+        print_block(cli, a.log);
     }
     print_field("log", jobq_info_log(info) ? "unfinished attempt" : "");
     print_block(cli, jobq_info_log(info));

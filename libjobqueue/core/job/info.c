@@ -404,42 +404,7 @@ bool jobq_info_error(const jobq_info *info, const char **class_name, const char 
     return true;
 }
 
-/* The entry is empty if it is missing or unreadable. */
-static jobq__history_entry read_entry(const jobq_info *info, size_t i)
-{
-    jobq__history_entry entry = {0};
-
-    if (i < info->record->history_count)
-        jobq__history_entry_read(info->record->history[i], &((jobq_info *)info)->arena, &entry);
-    return entry;
-}
-
-bool jobq_info_attempt_shared(const jobq_info *info, size_t i)
-{
-    return read_entry(info, i).had_concurrent_jobs;
-}
-
-const char *jobq_info_attempt_trace(const jobq_info *info, size_t i)
-{
-    return read_entry(info, i).trace.p;
-}
-
-jobq_usage jobq_info_attempt_usage(const jobq_info *info, size_t i)
-{
-    return read_entry(info, i).usage;
-}
-
-const char *jobq_info_attempt_log(const jobq_info *info, size_t i, int64_t *dropped_out)
-{
-    const jobq__job_log log = read_entry(info, i).log;
-
-    *dropped_out = log.dropped;
-    return log.text.p;
-}
-
-bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,
-                       int64_t *ended_at_ms, const char **worker, const char **outcome,
-                       const char **class_name, const char **message)
+bool jobq_info_attempt(const jobq_info *info, size_t i, jobq_attempt *attempt_out)
 {
     jobq_info *mutable_info = (jobq_info *)info;
     jobq__history_entry entry;
@@ -448,13 +413,16 @@ bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,
         return false;
     if (!jobq__history_entry_read(info->record->history[i], &mutable_info->arena, &entry))
         entry = (jobq__history_entry){.outcome = jobq__slice_text("unreadable")};
-    if (started_at_ms)
-        *started_at_ms = entry.started_at_ms;
-    if (ended_at_ms)
-        *ended_at_ms = entry.ended_at_ms;
-    set_output(worker, entry.worker);
-    set_output(outcome, entry.outcome);
-    set_output(class_name, entry.class_name);
-    set_output(message, entry.message);
+    *attempt_out = (jobq_attempt){.started_at_ms = entry.started_at_ms,
+                                  .ended_at_ms = entry.ended_at_ms,
+                                  .worker = entry.worker.p,
+                                  .outcome = entry.outcome.p,
+                                  .class_name = entry.class_name.p,
+                                  .message = entry.message.p,
+                                  .trace = entry.trace.p,
+                                  .log = entry.log.text.p,
+                                  .log_dropped = entry.log.dropped,
+                                  .usage = entry.usage,
+                                  .shared = entry.had_concurrent_jobs};
     return true;
 }

@@ -95,27 +95,26 @@ JOBQ_API bool jobq_info_option(const jobq_info *info, size_t i, const char **nam
  * if the job has no error. */
 JOBQ_API bool jobq_info_error(const jobq_info *info, const char **class_name, const char **message,
                               const char **where, const char **trace);
-/* Reads the i-th entry of the history, which keeps up to 10 attempts, oldest first. Any output
- * pointer may be NULL. Returns false if `i` is out of range. */
-JOBQ_API bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,
-                                int64_t *ended_at_ms, const char **worker, const char **outcome,
-                                const char **class_name, const char **message);
-/* Returns true if other jobs were running in the same process when the i-th attempt crashed, so
- * that one of them may have caused the crash. @since 0.1 */
-JOBQ_API bool jobq_info_attempt_shared(const jobq_info *info, size_t i);
-/* Returns the stack trace of the i-th attempt, shortened to 2 KiB, or NULL if it has none. The
- * trace of an attempt after which the job became dead is only in jobq_info_error. @since 0.1 */
-JOBQ_API const char *jobq_info_attempt_trace(const jobq_info *info, size_t i);
 /* What an attempt used. A value is 0 if it is unknown (rule N10). */
 typedef struct {
     int64_t cpu_us;  /* user and system time, including the subprocesses that it waited for */
     int64_t peak_kb; /* the greatest resident size of its process */
 } jobq_usage;
-/* Returns what the i-th attempt used. @since 0.1 */
-JOBQ_API jobq_usage jobq_info_attempt_usage(const jobq_info *info, size_t i);
-/* Returns the last lines that the i-th attempt logged, or NULL. *dropped_out is the number of
- * earlier lines. @since 0.1 */
-JOBQ_API const char *jobq_info_attempt_log(const jobq_info *info, size_t i, int64_t *dropped_out);
+/* An entry of a job's history. Its strings belong to the jobq_info, and may be NULL. */
+typedef struct {
+    int64_t started_at_ms, ended_at_ms;
+    const char *worker, *outcome, *class_name, *message;
+    /* Shortened to 2 KiB. The trace of an attempt after which the job became dead is only in
+ * jobq_info_error. */
+    const char *trace;
+    const char *log;     /* the last lines that the attempt logged */
+    int64_t log_dropped; /* the number of earlier lines */
+    jobq_usage usage;
+    bool shared; /* it crashed while other jobs ran in the process, which may be the cause */
+} jobq_attempt;
+/* Reads the i-th entry of the history, which keeps up to 10 attempts, oldest first. Returns false
+ * if `i` is out of range. */
+JOBQ_API bool jobq_info_attempt(const jobq_info *info, size_t i, jobq_attempt *attempt_out);
 /* Returns the last lines of a run that is in progress, was suspended or was lost with its worker,
  * or NULL. @since 0.1 */
 JOBQ_API const char *jobq_info_log(const jobq_info *info);

@@ -127,7 +127,7 @@ JOBQ_API void jobq_job_reset_timeout(jobq_job *job);
  * @since 0.1 */
 JOBQ_API int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n);
 /* Appends a message of up to 1024 bytes to the job's log. The last 4096 bytes are stored with the
- * attempt (jobq_info_attempt_log). It never blocks, and does nothing once the job is settled. Calls
+ * attempt (jobq_info_attempt). It never blocks, and does nothing once the job is settled. Calls
  * for one job must not overlap. @since 0.1 */
 JOBQ_API void jobq_job_log(jobq_job *job, const char *message, size_t n);
 /* Returns true if the job's result will be retained, because of the options track and keep_done or

@@ -250,7 +250,7 @@ static void completed_job_is_listed_without_its_data(void **state)
     jobq_queue *queue = *state;
     jobq_message *m = message("mail", "id", "mine");
     const char *key, *value;
-    int64_t started, ended;
+    jobq_attempt attempt;
     size_t key_n, value_n;
     jobq_info *info;
     jobq_job *job;
@@ -275,8 +275,8 @@ static void completed_job_is_listed_without_its_data(void **state)
     assert_memory_equal(jobq_info_tag(info, 0, &key_n), "user:7", 6);
     assert_false(jobq_info_context(info, 0, &key, &key_n, &value, &value_n));
     assert_null(jobq_info_body(info, NULL, NULL));
-    assert_true(jobq_info_attempt(info, 0, &started, &ended, NULL, NULL, NULL, NULL));
-    assert_in_range(ended - started, 3000, 60000);
+    assert_true(jobq_info_attempt(info, 0, &attempt));
+    assert_in_range(attempt.ended_at_ms - attempt.started_at_ms, 3000, 60000);
     jobq_info_free(info);
 
     jobq__clock_shift(INT64_C(25) * 3600000, INT64_C(25) * 3600000);

@@ -179,7 +179,7 @@ static int64_t inspect_jobs(fixture *f)
     rc = rc ? rc : jobq_info_check(info);
     if (rc == 0) {
         jobq_info_error(info, NULL, NULL, NULL, NULL);
-        jobq_info_attempt(info, 0, NULL, NULL, NULL, NULL, NULL, NULL);
+        jobq_info_attempt(info, 0, &(jobq_attempt){0});
         jobq_info_option(info, 0, &name, &value);
     }
     rc = rc ? rc : jobq_scan_start(f->queue, NULL, &(jobq_scan_options){0}, &scan);

@@ -58,6 +58,7 @@ static void shortened_trace_keeps_the_frames_of_the_application(void **state)
     size_t n = 0;
     jobq_info *info;
     jobq_job *job;
+    jobq_attempt attempt;
 
     for (int i = 0; i < 200; i++)
         n += (size_t)snprintf(trace + n, sizeof(trace) - n, "#%d /srv/%s/a.php(1): f()\n", i,
@@ -68,15 +69,16 @@ static void shortened_trace_keeps_the_frames_of_the_application(void **state)
     assert_ok(jobq_job_retry(job, /* delay_ms */ -1));
     jobq_job_free(job);
     assert_ok(jobq_queue_find(queue, id, strlen(id), &info));
-    assert_non_null(strstr(jobq_info_attempt_trace(info, 0), "f()\n[...]\n#100 /srv/app/"));
+    assert_true(jobq_info_attempt(info, 0, &attempt));
+    assert_non_null(strstr(attempt.trace, "f()\n[...]\n#100 /srv/app/"));
     jobq_info_free(info);
 }
 
 static void fails_until_dead(void **state)
 {
     jobq_queue *queue = *state;
-    const char *class_name, *message, *outcome, *where, *worker;
-    int64_t started, ended;
+    const char *class_name, *message, *where;
+    jobq_attempt history[3];
     jobq_info *info;
     char id[JOBQ_ID_SIZE], trace[6000];
     const int trace_n = snprintf(trace, sizeof(trace), "first\nsecond\n%5000s\nlast", "long");
@@ -103,15 +105,16 @@ static void fails_until_dead(void **state)
     assert_string_equal(message, "no\\x00good");
     assert_string_equal(where, "a.php:7");
     for (size_t i = 0; i < 3; i++) {
-        assert_true(
-            jobq_info_attempt(info, i, &started, &ended, &worker, &outcome, &class_name, &message));
-        assert_string_equal(outcome, "failed");
-        assert_true(started > 0 && ended >= started && strlen(worker) > 3);
+        jobq_attempt *a = &history[i];
+
+        assert_true(jobq_info_attempt(info, i, a));
+        assert_string_equal(a->outcome, "failed");
+        assert_true(a->started_at_ms > 0 && a->ended_at_ms >= a->started_at_ms &&
+                    strlen(a->worker) > 3);
     }
-    assert_string_equal(jobq_info_attempt_trace(info, 1), "first\nsecond\n[...]\nlast");
-    assert_null(jobq_info_attempt_trace(info, 2));
-    assert_null(jobq_info_attempt_trace(info, 3));
-    assert_false(jobq_info_attempt(info, 3, NULL, NULL, NULL, NULL, NULL, NULL));
+    assert_string_equal(history[1].trace, "first\nsecond\n[...]\nlast");
+    assert_null(history[2].trace);
+    assert_false(jobq_info_attempt(info, 3, history));
     jobq_info_free(info);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1);
 }
