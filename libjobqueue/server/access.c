@@ -12,29 +12,18 @@
 #include <strings.h>
 #include <sys/socket.h>
 
-enum { TOKEN_MIN = 16, GENERATED_TOKEN_BYTES = 24 };
-
-/* Reads up to `size` bytes. Returns 0 or an errno value. */
-static int read_file(const char *path, void *buffer, size_t size, size_t *n_out)
-{
-    FILE *file = fopen(path, "rb");
-    int error;
-
-    if (!file)
-        return errno;
-    *n_out = fread(buffer, 1, size, file);
-    error = ferror(file) ? errno : 0;
-    fclose(file);
-    return error;
-}
+enum { TOKEN_MIN = 16 };
 
 int jobq__access_read_token(jobq__server *server)
 {
     const char *path = server->options.token_file;
     char text[JOBQ__TOKEN_MAX + sizeof("\r\n")] = "";
-    size_t n = 0, printable = 0;
-    int error = read_file(path, text, sizeof(text), &n);
+    FILE *file = fopen(path, "rb");
+    size_t n = file ? fread(text, 1, sizeof(text), file) : 0, printable = 0;
+    const int error = !file || ferror(file) ? errno : 0;
 
+    if (file)
+        fclose(file);
     if (error)
         return jobq__server_fail(server, JOBQ_ECONF, "cannot read the token file \"%s\": %s", path,
                                  strerror(error));
@@ -48,19 +37,6 @@ int jobq__access_read_token(jobq__server *server)
                                  "characters without spaces; create it with: openssl rand -hex 24",
                                  path, TOKEN_MIN, JOBQ__TOKEN_MAX);
     memcpy(server->token, text, n);
-    return 0;
-}
-
-int jobq__access_generate_token(jobq__server *server)
-{
-    unsigned char bytes[GENERATED_TOKEN_BYTES] = {0};
-    size_t n = 0;
-
-    if (read_file("/dev/urandom", bytes, sizeof(bytes), &n) != 0 || n != sizeof(bytes))
-        return jobq__server_fail(server, JOBQ_EIO,
-                                 "cannot read /dev/urandom to generate a token; use --token-file");
-    for (size_t i = 0; i < n; i++)
-        snprintf(server->token + 2 * i, sizeof("ff"), "%02x", bytes[i]);
     return 0;
 }
 

@@ -14,7 +14,6 @@ bool jobq__address_split(const char *address, char host_out[JOBQ__HOST_MAX + 1],
 
 /* These two set server->token. They return 0, or report an error and return its code. */
 int jobq__access_read_token(jobq__server *server);
-int jobq__access_generate_token(jobq__server *server);
 
 /* The header arguments are NULL for a missing header. */
 bool jobq__access_has_token(const jobq__server *server, const char *authorization);

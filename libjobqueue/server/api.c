@@ -4,6 +4,7 @@
  */
 #include "server/api.h"
 #include "util/clock.h"
+#include "util/str.h"
 
 #include <jobqueue/control.h>
 
@@ -58,10 +59,5 @@ int jobq__api_cancel(jobq__request *request)
 
 size_t jobq__api_message_length(const char *message)
 {
-    size_t n = message ? strnlen(message, JOBQ__API_MAX_MESSAGE) : 0;
-
-    /* A character has at most three continuation bytes. */
-    while (n > JOBQ__API_MAX_MESSAGE - 3 && ((unsigned char)message[n] & 0xc0) == 0x80)
-        n--;
-    return n;
+    return message ? jobq__utf8_truncate(message, strlen(message), JOBQ__API_MAX_MESSAGE) : 0;
 }

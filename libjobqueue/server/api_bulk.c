@@ -49,9 +49,8 @@ static int delete_jobs(jobq__request *request)
 }
 
 const jobq__route jobq__api_bulk_routes[] = {
-    {"POST", "/api/bulk/cancel", .handle = cancel_jobs, .changes = true,
-     .parameters = PARAMETERS ", hard"},
-    {"POST", "/api/bulk/retry", .handle = retry_jobs, .changes = true, .parameters = PARAMETERS},
-    {"POST", "/api/bulk/delete", .handle = delete_jobs, .changes = true, .parameters = PARAMETERS},
+    {"POST", "/api/bulk/cancel", .handle = cancel_jobs, .parameters = PARAMETERS ", hard"},
+    {"POST", "/api/bulk/retry", .handle = retry_jobs, .parameters = PARAMETERS},
+    {"POST", "/api/bulk/delete", .handle = delete_jobs, .parameters = PARAMETERS},
     {0},
 };

@@ -25,17 +25,25 @@ static void write_finding(void *user_data, const jobq_finding *finding)
     jobq__json_close(r->json, '}');
 }
 
-int jobq__api_write_findings(jobq__request *request)
+/* Runs the checks, unless there is a finding to write instead. */
+static int write_report(jobq__request *request, const jobq_finding *instead)
 {
     report r = {.json = request->json};
 
     jobq__json_open(r.json, "findings", '[');
-    /* An unusable store is not an error here, because the findings explain it. */
-    jobq_queue_doctor(request->queue, write_finding, &r);
+    if (instead)
+        write_finding(&r, instead);
+    else /* An unusable store is not an error here, because the findings explain it. */
+        jobq_queue_doctor(request->queue, write_finding, &r);
     jobq__json_close(r.json, ']');
     jobq__json_int(r.json, "problems", r.problems);
     jobq__json_bool(r.json, "complete", true);
     return 0;
+}
+
+int jobq__api_write_findings(jobq__request *request)
+{
+    return write_report(request, NULL);
 }
 
 /* The checks take about as long as the sampler's pass over all queues. */
@@ -52,15 +60,8 @@ static int write_findings_inline(jobq__request *request)
     const bool is_slow = snapshot->is_store_up && snapshot->pass_ms >= MAX_INLINE_PASS_MS;
 
     jobq__sampler_unlock(sampler);
-    jobq__json_time(request->json, "sampled_at", jobq__sampler_now_ms());
-    if (!is_slow)
-        return jobq__api_write_findings(request);
-    jobq__json_open(request->json, "findings", '[');
-    write_finding(&(report){.json = request->json}, &too_large);
-    jobq__json_close(request->json, ']');
-    jobq__json_int(request->json, "problems", 0);
-    jobq__json_bool(request->json, "complete", true);
-    return 0;
+    jobq__json_time(request->json, "sampled_at", jobq__clock_wall_ms());
+    return write_report(request, is_slow ? &too_large : NULL);
 }
 
 static int get_doctor(jobq__request *request)

@@ -181,7 +181,7 @@ static int retry_flow(jobq__request *request)
 const jobq__route jobq__api_flow_routes[] = {
     {"GET", "/api/flows", .handle = list_flows},
     {"GET", "/api/flows/{id}", .handle = get_flow},
-    {"POST", "/api/flows/{id}/cancel", .handle = cancel_flow, .changes = true},
-    {"POST", "/api/flows/{id}/retry", .handle = retry_flow, .changes = true},
+    {"POST", "/api/flows/{id}/cancel", .handle = cancel_flow},
+    {"POST", "/api/flows/{id}/retry", .handle = retry_flow},
     {0},
 };

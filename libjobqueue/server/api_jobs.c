@@ -4,17 +4,11 @@
  */
 #include <jobqueue/flow.h>
 #include <jobqueue/steps.h>
-#include <jobqueue/sys/array.h>
 
 #include <string.h>
 
 #include "server/scan.h"
-
-static void write_display_name(jobq__json *json, const jobq_info *job)
-{
-    jobq__json_string(json, "display_name",
-                      jobq_display_name(jobq_info_text(job, JOBQ_INFO_NAME, NULL)));
-}
+#include "util/str.h"
 
 /* Writes the times of the attempt that completed the job, or nulls. */
 static void write_completion(jobq__json *json, const jobq_info *job)
@@ -34,11 +28,16 @@ static void write_completion(jobq__json *json, const jobq_info *job)
 
 /* ---- summaries ------------------------------------------------------------------------------- */
 
-static void write_tags(jobq__json *json, const jobq_info *job)
+/* Writes what both a summary and a whole job have besides the library's fields. */
+static void write_derived_fields(jobq__json *json, const jobq_info *job)
 {
     const char *tag;
     size_t n;
 
+    jobq__json_string(json, "display_name",
+                      jobq_display_name(jobq_info_text(job, JOBQ_INFO_NAME, NULL)));
+    write_completion(json, job);
+    jobq__json_int(json, "suspensions", jobq_info_number(job, JOBQ_INFO_SUSPENSIONS));
     jobq__json_open(json, "tags", '[');
     for (size_t i = 0; (tag = jobq_info_tag(job, i, &n)) != NULL; i++)
         jobq__json_string_n(json, NULL, tag, n);
@@ -52,25 +51,14 @@ typedef struct {
     bool is_wanted; /* applies to the current top-level field and everything in it */
 } summary_filter;
 
-static bool is_summary_field(const char *name)
-{
-    static const char *const names[] = {"id",      "name",        "queue",        "state",
-                                        "attempt", "priority",    "group",        "blocked_by",
-                                        "flow_id", "enqueued_at", "available_at", "died_at",
-                                        "reason",  "reserved_by", "progress"};
-
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(names); i++)
-        if (strcmp(names[i], name) == 0)
-            return true;
-    return false;
-}
-
 static void visit_summary_field(void *user_data, const jobq_field *field)
 {
+    static const char names[] = "id name queue state attempt priority group blocked_by flow_id "
+                                "enqueued_at available_at died_at reason reserved_by progress";
     summary_filter *filter = user_data;
 
     if (filter->depth == 0)
-        filter->is_wanted = is_summary_field(field->name);
+        filter->is_wanted = jobq__str_list_contains(names, field->name, strlen(field->name));
     if (filter->is_wanted)
         jobq__json_field(filter->json, field);
     filter->depth += field->type == JOBQ_FIELD_LIST || field->type == JOBQ_FIELD_MAP;
@@ -84,9 +72,7 @@ void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
 
     jobq__json_open(json, NULL, '{');
     jobq_info_fields(job, &(jobq_field_visitor){visit_summary_field, &filter});
-    write_display_name(json, job);
-    write_completion(json, job);
-    jobq__json_int(json, "suspensions", jobq_info_number(job, JOBQ_INFO_SUSPENSIONS));
+    write_derived_fields(json, job);
     if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
         jobq__json_open(json, "last_error", '{');
         jobq__json_string(json, "class", class_name);
@@ -95,7 +81,6 @@ void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
     } else {
         jobq__json_null(json, "last_error");
     }
-    write_tags(json, job);
     jobq__json_close(json, '}');
 }
 
@@ -253,10 +238,7 @@ static int get_job(jobq__request *request)
         return rc;
     jobq_info_fields(
         job, &(jobq_field_visitor){is_hidden ? write_field_without_log : jobq__json_field, json});
-    write_display_name(json, job);
-    write_completion(json, job);
-    jobq__json_int(json, "suspensions", jobq_info_number(job, JOBQ_INFO_SUSPENSIONS));
-    write_tags(json, job);
+    write_derived_fields(json, job);
     jobq__json_bool(json, "cancel_requested", jobq_info_number(job, JOBQ_INFO_CANCEL) != 0);
     jobq_info_body(job, &size, NULL);
     jobq__json_int(json, "payload_size", (int64_t)size);
@@ -343,9 +325,8 @@ const jobq__route jobq__api_job_routes[] = {
     {"GET", "/api/jobs", .handle = list_jobs},
     {"GET", "/api/newest", .handle = jobq__api_list_newest},
     {"GET", "/api/jobs/{id}", .handle = get_job},
-    {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .changes = true,
-     .parameters = "fresh, step"},
-    {"POST", "/api/jobs/{id}/delete", .handle = delete_job, .changes = true},
-    {"POST", "/api/jobs/{id}/cancel", .handle = cancel_job, .changes = true, .parameters = "hard"},
+    {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .parameters = "fresh, step"},
+    {"POST", "/api/jobs/{id}/delete", .handle = delete_job},
+    {"POST", "/api/jobs/{id}/cancel", .handle = cancel_job, .parameters = "hard"},
     {0},
 };

@@ -19,15 +19,6 @@ static int64_t mean_cpu_us(const jobq_name_metrics *metrics)
     return metrics->measured ? metrics->usage.cpu_us / metrics->measured : -1;
 }
 
-typedef enum {
-    BY_RUN_MEAN,
-    BY_RUN_MAX,
-    BY_RUN_TOTAL,
-    BY_DONE,
-    BY_FAILED,
-    BY_CPU,
-    BY_PEAK
-} sort_order;
 static const char *const sort_names[] = {"run_mean", "run_max",  "run_total",  "done",
                                          "failed",   "cpu_time", "peak_memory"};
 
@@ -36,12 +27,11 @@ typedef struct {
     const jobq_name_metrics *metrics;
 } row;
 
-static int64_t sort_key(const jobq_name_metrics *m, sort_order order)
+/* `order` is an index of sort_names. */
+static int64_t sort_key(const jobq_name_metrics *m, int order)
 {
-    const int64_t keys[] = {[BY_RUN_MEAN] = mean_run_us(m), [BY_RUN_MAX] = m->run_max_us,
-                            [BY_RUN_TOTAL] = m->run_sum_us, [BY_DONE] = m->done,
-                            [BY_FAILED] = m->failed,        [BY_CPU] = mean_cpu_us(m),
-                            [BY_PEAK] = m->usage.peak_kb};
+    const int64_t keys[] = {mean_run_us(m), m->run_max_us,  m->run_sum_us,   m->done,
+                            m->failed,      mean_cpu_us(m), m->usage.peak_kb};
 
     return keys[order];
 }
@@ -56,7 +46,7 @@ static int compare_rows(const void *left, const void *right)
     return (a->metrics > b->metrics) - (a->metrics < b->metrics);
 }
 
-/* Returns a sort_order or a negative value. */
+/* Returns an index of sort_names, or a negative value. */
 static int parse_order(jobq__request *request)
 {
     const char *name = jobq__request_string(request, "sort");
@@ -91,15 +81,11 @@ static void write_name(jobq__json *json, const jobq_name_metrics *metrics)
     write_time(json, "run_max", metrics->runs, metrics->run_max_us);
     write_time(json, "run_total", metrics->runs, metrics->run_sum_us);
     write_time(json, "cpu_time", metrics->measured, mean_cpu_us(metrics));
-    if (metrics->usage.peak_kb > 0)
-        jobq__json_int(json, "peak_memory", metrics->usage.peak_kb * 1024);
-    else
-        jobq__json_null(json, "peak_memory");
+    jobq__json_limit(json, "peak_memory", metrics->usage.peak_kb * 1024);
     jobq__json_close(json, '}');
 }
 
-static int write_names(jobq__json *json, const jobq_name_metrics *list, size_t count,
-                       sort_order order)
+static int write_names(jobq__json *json, const jobq_name_metrics *list, size_t count, int order)
 {
     row *rows = calloc(count + 1, sizeof(*rows));
 
@@ -131,7 +117,7 @@ static int list_names(jobq__request *request)
     if (rc != 0)
         return rc;
     jobq__json_seconds(request->json, "span", span_ms);
-    rc = write_names(request->json, list, count, (sort_order)order);
+    rc = write_names(request->json, list, count, order);
     jobq_name_metrics_free(list);
     return rc;
 }

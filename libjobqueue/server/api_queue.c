@@ -134,10 +134,10 @@ static int clear_queue(jobq__request *request)
 
 static int set_capacity(jobq__request *request)
 {
-    const char *name = request->segment, *text;
+    const char *name = request->segment;
     int64_t capacity = 0;
 
-    if (jobq__request_required(request, "value", &text) < 0 ||
+    if (jobq__request_required(request, "value") < 0 ||
         jobq__request_int(request, "value", 0, INT64_MAX, &capacity) < 0)
         return JOBQ_EINVAL;
     return jobq__api_reply_ok(
@@ -173,16 +173,15 @@ static int remove_limit(jobq__request *request)
 
 const jobq__route jobq__api_queue_routes[] = {
     {"GET", "/api/queues/{name}", .handle = get_queue},
-    {"POST", "/api/queues/{name}/pause", .handle = pause_queue, .changes = true,
+    {"POST", "/api/queues/{name}/pause", .handle = pause_queue,
      .parameters = "group, job, tag, ttl"},
-    {"POST", "/api/queues/{name}/resume", .handle = resume_queue, .changes = true,
+    {"POST", "/api/queues/{name}/resume", .handle = resume_queue,
      .parameters = "group, job, tag, all"},
-    {"POST", "/api/queues/{name}/clear", .handle = clear_queue, .changes = true},
-    {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .changes = true,
-     .parameters = "value"},
-    {"POST", "/api/queues/{name}/limit", .handle = set_limit, .changes = true,
+    {"POST", "/api/queues/{name}/clear", .handle = clear_queue},
+    {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .parameters = "value"},
+    {"POST", "/api/queues/{name}/limit", .handle = set_limit,
      .parameters = "group, job, tag, concurrency, rate, per, weight, ordered"},
-    {"POST", "/api/queues/{name}/remove-limit", .handle = remove_limit, .changes = true,
+    {"POST", "/api/queues/{name}/remove-limit", .handle = remove_limit,
      .parameters = "group, job, tag"},
     {0},
 };

@@ -161,8 +161,8 @@ static int run_schedule(jobq__request *request)
 
 const jobq__route jobq__api_schedule_routes[] = {
     {"GET", "/api/schedules", .handle = list_schedules},
-    {"POST", "/api/schedules/{name}/pause", .handle = pause_schedule, .changes = true},
-    {"POST", "/api/schedules/{name}/resume", .handle = resume_schedule, .changes = true},
-    {"POST", "/api/schedules/{name}/run", .handle = run_schedule, .changes = true},
+    {"POST", "/api/schedules/{name}/pause", .handle = pause_schedule},
+    {"POST", "/api/schedules/{name}/resume", .handle = resume_schedule},
+    {"POST", "/api/schedules/{name}/run", .handle = run_schedule},
     {0},
 };

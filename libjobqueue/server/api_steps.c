@@ -93,12 +93,12 @@ static int list_steps(jobq__request *request)
 static int send_signal(jobq__request *request)
 {
     jobq_step_value value = {"null", strlen("null"), JOBQ_FORMAT_JSON};
-    const char *name;
+    const char *name = jobq__request_string(request, "name");
     int rc;
 
     if (request->body_length > 0)
         value = (jobq_step_value){request->body, request->body_length, JOBQ_FORMAT_JSON};
-    if (jobq__request_required(request, "name", &name) < 0)
+    if (jobq__request_required(request, "name") < 0)
         return JOBQ_EINVAL;
     rc = jobq_queue_signal(request->queue, request->segment, name, value,
                            jobq__request_string(request, "key"));
@@ -113,7 +113,6 @@ static int send_signal(jobq__request *request)
 
 const jobq__route jobq__api_step_routes[] = {
     {"GET", "/api/jobs/{id}/steps", .handle = list_steps},
-    {"POST", "/api/jobs/{id}/signal", .handle = send_signal, .changes = true,
-     .parameters = "name, key"},
+    {"POST", "/api/jobs/{id}/signal", .handle = send_signal, .parameters = "name, key"},
     {0},
 };

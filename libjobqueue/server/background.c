@@ -48,7 +48,7 @@ static void *run_handler(void *argument)
     run->has_failed |= json.out && fclose(json.out) != 0;
     run->request.json = NULL;
     jobq_queue_free(run->request.queue);
-    run->ended_at_ms = jobq__sampler_now_ms();
+    run->ended_at_ms = jobq__clock_wall_ms();
     atomic_store(&run->is_finished, true);
     return NULL;
 }
@@ -60,7 +60,7 @@ static int start_run(jobq__server *server, jobq__background_kind kind)
 
     if (!run)
         return JOBQ_ENOMEM;
-    run->started_at_ms = jobq__sampler_now_ms();
+    run->started_at_ms = jobq__clock_wall_ms();
     run->handle = kinds[kind].handle;
     rc = jobq_queue_clone(server->queue, &run->request.queue);
     if (rc == 0 && jobq__thread_start(&run->thread, run_handler, run) != 0) {
@@ -98,7 +98,7 @@ static bool collect_run(jobq__background_task *task)
 /* A run seems to end in the future if the clock has been set back. */
 static bool is_younger_than(const jobq__background_run *run, int64_t limit_ms)
 {
-    const int64_t age_ms = run ? jobq__sampler_now_ms() - run->ended_at_ms : -1;
+    const int64_t age_ms = run ? jobq__clock_wall_ms() - run->ended_at_ms : -1;
 
     return age_ms >= 0 && age_ms < limit_ms;
 }

@@ -36,17 +36,6 @@ static void add_header(jobq_dashboard_reply *reply, const char *name, const char
     snprintf(reply->headers[i].value, sizeof(reply->headers[i].value), "%s", value);
 }
 
-static void convert_reply(const jobq__http_reply *from, jobq_dashboard_reply *to)
-{
-    *to =
-        (jobq_dashboard_reply){.status = from->status, .body = from->body, .length = from->length};
-    add_header(to, "Content-Type", from->content_type);
-    for (const jobq__http_header *header = jobq__security_headers; header->name; header++)
-        add_header(to, header->name, header->value);
-    if (from->header_name)
-        add_header(to, from->header_name, from->header_value);
-}
-
 int jobq_dashboard_handle(jobq_queue *queue, const jobq_dashboard_request *request,
                           jobq_dashboard_reply *reply_out)
 {
@@ -76,7 +65,13 @@ int jobq_dashboard_handle(jobq_queue *queue, const jobq_dashboard_request *reque
         free(reply.body);
         return jobq__error_nomem();
     }
-    convert_reply(&reply, reply_out);
+    *reply_out =
+        (jobq_dashboard_reply){.status = reply.status, .body = reply.body, .length = reply.length};
+    add_header(reply_out, "Content-Type", reply.content_type);
+    for (const jobq__http_header *header = jobq__security_headers; header->name; header++)
+        add_header(reply_out, header->name, header->value);
+    if (reply.header_name)
+        add_header(reply_out, reply.header_name, reply.header_value);
     return 0;
 }
 

@@ -31,7 +31,7 @@ static void write_sample_time(jobq__json *json, const jobq__snapshot *snapshot)
     const int64_t at_ms = snapshot->sampled_at_ms;
 
     jobq__json_time(json, "sampled_at", at_ms);
-    jobq__json_seconds(json, "sample_age", at_ms ? jobq__sampler_now_ms() - at_ms : -1);
+    jobq__json_seconds(json, "sample_age", at_ms ? jobq__clock_wall_ms() - at_ms : -1);
 }
 
 /* ---- the overview ---------------------------------------------------------------------------- */
@@ -44,7 +44,7 @@ typedef struct {
 /* Intervals start at multiples of the step, so that past points do not change between requests. */
 static period choose_period(int64_t minutes)
 {
-    period p = {.current_minute = jobq__sampler_now_ms() / JOBQ__MINUTE_MS,
+    period p = {.current_minute = jobq__clock_wall_ms() / JOBQ__MINUTE_MS,
                 .step = (minutes + MAX_POINTS - 1) / MAX_POINTS};
 
     p.points = minutes / p.step;
@@ -215,11 +215,7 @@ static int get_overview(jobq__request *request)
     p = choose_period(minutes);
     rc = rc < 0 ? rc : read_backlogs(request, name, p, &backlogs);
     rc = rc < 0 ? rc : jobq_queue_pauses(request->queue, name, name ? strlen(name) : 0, &pauses);
-    if (rc < 0) {
-        jobq_metrics_free(list);
-        return rc;
-    }
-    snapshot = lock_snapshot(request);
+    snapshot = rc < 0 ? NULL : lock_snapshot(request);
     if (snapshot) {
         const series_source all = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
         const series_source one = {list, count, &backlogs};
@@ -231,16 +227,16 @@ static int get_overview(jobq__request *request)
     jobq_metrics_free(list);
     jobq_limits_free(pauses);
     /* The dashboard opens with the overview, so the other pages are ready when they are needed. */
-    for (int kind = 0; kind < JOBQ__BACKGROUND_KINDS; kind++)
+    for (int kind = 0; rc >= 0 && kind < JOBQ__BACKGROUND_KINDS; kind++)
         jobq__background_prepare(request->server, (jobq__background_kind)kind);
-    return snapshot ? 0 : JOBQ_ECONNECT;
+    return rc < 0 ? rc : snapshot ? 0 : JOBQ_ECONNECT;
 }
 
 /* ---- the list of queues ---------------------------------------------------------------------- */
 
 static void write_queue(jobq__json *json, const jobq__queue_sample *queue)
 {
-    const int64_t hour_ago = jobq__sampler_now_ms() / JOBQ__MINUTE_MS - JOBQ__HOUR_MINUTES;
+    const int64_t hour_ago = jobq__clock_wall_ms() / JOBQ__MINUTE_MS - JOBQ__HOUR_MINUTES;
     int64_t done = 0, failed = 0;
 
     for (size_t i = 0; i < JOBQ__HOUR_MINUTES; i++)
@@ -306,12 +302,8 @@ static int get_health(jobq__request *request)
 }
 
 const jobq__route jobq__overview_routes[] = {
-    {.method = "GET", .path = "/api/overview", .handle = get_overview},
-    {.method = "GET", .path = "/api/queues", .handle = list_queues, .never_blocks = true},
-    {.method = "GET",
-     .path = "/health",
-     .handle = get_health,
-     .never_blocks = true,
-     .no_token = true},
+    {"GET", "/api/overview", .handle = get_overview},
+    {"GET", "/api/queues", .handle = list_queues, .never_blocks = true},
+    {"GET", "/health", .handle = get_health, .never_blocks = true, .no_token = true},
     {0},
 };

@@ -173,7 +173,7 @@ static void print_store(FILE *out, const jobq__snapshot *snapshot)
     if (snapshot->sampled_at_ms == 0)
         return;
     print_duration(out, "sample_age_seconds", "Time since the last complete sample began.",
-                   jobq__sampler_now_ms() - snapshot->sampled_at_ms);
+                   jobq__clock_wall_ms() - snapshot->sampled_at_ms);
     print_duration(out, "sample_duration_seconds", "How long the last complete sample took.",
                    snapshot->pass_ms);
     print_value(out, "workers", "gauge", "Live workers.", snapshot->workers);
@@ -199,10 +199,7 @@ static int get_metrics(jobq__request *request)
 }
 
 const jobq__route jobq__prometheus_routes[] = {
-    {.method = "GET",
-     .path = "/metrics",
-     .handle = get_metrics,
-     .never_blocks = true,
+    {"GET", "/metrics", .handle = get_metrics, .never_blocks = true,
      .content_type = "text/plain; version=0.0.4; charset=utf-8"},
     {0},
 };

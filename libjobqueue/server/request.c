@@ -117,16 +117,12 @@ const char *jobq__request_string(const jobq__request *request, const char *name)
     return value && *value ? value : NULL;
 }
 
-int jobq__request_required(jobq__request *request, const char *name, const char **value_out)
+int jobq__request_required(jobq__request *request, const char *name)
 {
-    const char *value = jobq__request_string(request, name);
-
-    if (!value) {
-        jobq__request_fail(request, 400, "invalid_argument", "parameter \"%s\" is required", name);
-        return JOBQ_EINVAL;
-    }
-    *value_out = value;
-    return 0;
+    if (jobq__request_string(request, name))
+        return 0;
+    return jobq__request_fail(request, 400, "invalid_argument", "parameter \"%s\" is required",
+                              name);
 }
 
 int jobq__request_int(jobq__request *request, const char *name, int64_t min, int64_t max,

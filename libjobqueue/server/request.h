@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * The interface between the router and the handlers. A module exports a table of routes, which
- * routes.c lists. The router has checked the token, the origin and read-only mode before it calls a
- * handler, and it logs every change. Parameters are in the query string, also for POST. An
- * application's data belongs in the body, because URLs are logged.
+ * router.c lists. The router has checked the token, the origin and read-only mode before it calls a
+ * handler, and it logs every change, which is a POST. Parameters are always in the query string.
+ * An application's data belongs in the body, because URLs are logged.
  */
 #ifndef JOBQ_SERVER_REQUEST_H
 #define JOBQ_SERVER_REQUEST_H
@@ -44,16 +44,12 @@ typedef struct {
      * sends the error from jobq__request_fail, or else translates the library's last error: 400 for
      * an invalid argument, 404 for JOBQ_ENOTFOUND, 409 for a conflict, 503 for a store error. */
     int (*handle)(jobq__request *request);
-    bool changes;             /* refused in read-only mode, and logged */
     bool no_token;            /* anyone may call it */
     bool never_blocks;        /* the handler does not use the event loop's store connection */
     const char *content_type; /* NULL for JSON */
     /* The parameters that a change accepts, separated by ", "; NULL if it has none. */
     const char *parameters;
 } jobq__route;
-
-/* Returns the i-th table of routes, or NULL past the end. */
-const jobq__route *jobq__routes_at(size_t i);
 
 /* Records an error reply and returns JOBQ_EINVAL. `code` is a static string, such as "not_found".
  * If a request fails several times, the first error is sent. */
@@ -69,7 +65,7 @@ const char *jobq__request_string(const jobq__request *request, const char *name)
 /* These functions return 0, or record a 400 reply and return a negative value. */
 
 /* Fails if the parameter is missing or empty. */
-int jobq__request_required(jobq__request *request, const char *name, const char **value_out);
+int jobq__request_required(jobq__request *request, const char *name);
 /* These two leave *value unchanged if the parameter is missing or empty. */
 int jobq__request_int(jobq__request *request, const char *name, int64_t min, int64_t max,
                       int64_t *value);

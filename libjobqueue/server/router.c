@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "server/access.h"
+#include "server/api.h"
 #include "server/assets.h"
 #include "server/request.h"
 #include "server/sampler.h"
@@ -29,6 +30,21 @@ const jobq__http_header jobq__security_headers[] = {
     {"Cache-Control", "no-store"},
     {0},
 };
+
+/* The route table of every module. assets.c serves the dashboard and /api/openapi.json. */
+static const jobq__route *const tables[] = {jobq__api_status_routes,
+                                            jobq__api_queue_routes,
+                                            jobq__api_job_routes,
+                                            jobq__api_name_routes,
+                                            jobq__api_dead_routes,
+                                            jobq__api_schedule_routes,
+                                            jobq__api_flow_routes,
+                                            jobq__api_doctor_routes,
+                                            jobq__overview_routes,
+                                            jobq__prometheus_routes,
+                                            jobq__api_step_routes,
+                                            jobq__api_bulk_routes,
+                                            NULL};
 
 /* One request and its reply. */
 typedef struct {
@@ -86,8 +102,8 @@ static const jobq__route *find_route(const char *method, const char *path)
 {
     const jobq__route *other = NULL;
 
-    for (size_t i = 0; jobq__routes_at(i); i++)
-        for (const jobq__route *route = jobq__routes_at(i); route->method; route++) {
+    for (size_t i = 0; tables[i]; i++)
+        for (const jobq__route *route = tables[i]; route->method; route++) {
             if (!matches(route->path, path))
                 continue;
             if (strcmp(route->method, method) == 0)
@@ -150,15 +166,15 @@ static int check_request(exchange *x, const jobq__route *route)
 
     if ((!route->no_token && require_token(x) < 0) || require_method(x, route->method) < 0)
         return JOBQ_EINVAL;
-    x->is_change = route->changes;
-    if (route->changes && request->server->options.read_only)
+    x->is_change = strcmp(route->method, "POST") == 0;
+    if (x->is_change && request->server->options.read_only)
         return jobq__request_fail(request, 403, "read_only",
                                   request->server->embedded
                                       ? "your access is read-only"
                                       : "the server was started with --read-only");
     if (decode_segment(x, route) < 0 || jobq__request_parse_query(request, x->query) < 0)
         return JOBQ_EINVAL;
-    if (route->changes && jobq__request_check_change(request, route) < 0)
+    if (x->is_change && jobq__request_check_change(request, route) < 0)
         return JOBQ_EINVAL;
     if (!route->never_blocks && jobq__sampler_check_timeout(request->server->sampler, request) < 0)
         return JOBQ_EINVAL;
@@ -177,8 +193,8 @@ static int run_route(exchange *x, const jobq__route *route)
         *request->json = jobq__json_begin(request->out);
     rc = route->handle(request);
     /* A request that fails may still have made a part of its change. */
-    if (route->changes) {
-        request->server->changed_at_ms = jobq__sampler_now_ms();
+    if (x->is_change) {
+        request->server->changed_at_ms = jobq__clock_wall_ms();
         jobq__sampler_note_change(request->server->sampler, find_queue_name(request, route));
     }
     if (rc < 0)

@@ -64,16 +64,11 @@ struct jobq__sampler {
     int64_t pass_forced_ms;  /* when the next pass is due even if idle or over budget */
 };
 
-int64_t jobq__sampler_now_ms(void)
-{
-    return jobq__clock_wall_ms();
-}
-
 /* Waits for the condition or a time on the monotonic clock. Not every system lets a condition
  * variable use that clock, so the time is converted. */
 static void wait_until(jobq__sampler *sampler, int64_t mono_ms)
 {
-    const int64_t at_ms = jobq__sampler_now_ms() + mono_ms - jobq__clock_mono_ms() + 1;
+    const int64_t at_ms = jobq__clock_wall_ms() + mono_ms - jobq__clock_mono_ms() + 1;
     const struct timespec until = {(time_t)(at_ms / 1000), (long)(at_ms % 1000) * 1000000};
 
     pthread_cond_timedwait(&sampler->condition, &sampler->lock, &until);
@@ -110,7 +105,7 @@ static bool note_failure(jobq__sampler *sampler)
 
 static int read_names(jobq__sampler *sampler)
 {
-    const int64_t now_ms = jobq__sampler_now_ms();
+    const int64_t now_ms = jobq__clock_wall_ms();
     char **names;
     size_t count;
     int rc = jobq_queue_names(sampler->queue, &names, &count);
@@ -181,41 +176,30 @@ static int read_flows(jobq__sampler *sampler)
     return 0;
 }
 
-/* Returns 1, 0 or an error code. The store does not count done jobs. */
-static int has_done_jobs(jobq__sampler *sampler, const char *name)
-{
-    jobq_list *list;
-    int rc = jobq_queue_jobs(sampler->queue, name, strlen(name), JOBQ_DONE, /* limit */ 1,
-                             /* after */ NULL, &list);
-
-    if (rc < 0)
-        return rc;
-    rc = jobq_list_count(list) > 0;
-    jobq_list_free(list);
-    return rc;
-}
-
 static int read_stats(jobq__sampler *sampler, jobq__queue_sample *queue)
 {
+    jobq_list *done = NULL; /* the store does not count these jobs */
     int64_t stats[JOBQ_STATS];
     int rc = jobq_queue_stats(sampler->queue, queue->name, strlen(queue->name), stats);
 
-    if (rc == 0)
-        rc = sampler->snapshot.count > JOBQ__MANY_QUEUES ? has_done_jobs(sampler, queue->name) : 1;
+    if (rc == 0 && sampler->snapshot.count > JOBQ__MANY_QUEUES)
+        rc = jobq_queue_jobs(sampler->queue, queue->name, strlen(queue->name), JOBQ_DONE,
+                             /* limit */ 1, /* after */ NULL, &done);
     if (rc < 0)
         return rc;
     pthread_mutex_lock(&sampler->lock);
     memcpy(queue->stats, stats, sizeof(stats));
     queue->has_stats = true;
-    queue->has_done_jobs = rc > 0;
+    queue->has_done_jobs = !done || jobq_list_count(done) > 0;
     pthread_mutex_unlock(&sampler->lock);
+    jobq_list_free(done);
     return 0;
 }
 
 /* Reads the minutes since the previous read, which is the whole day the first time. */
 static int read_metrics(jobq__sampler *sampler, jobq__queue_sample *queue)
 {
-    const int64_t now_ms = jobq__sampler_now_ms();
+    const int64_t now_ms = jobq__clock_wall_ms();
     const int64_t elapsed_ms =
         now_ms > queue->metrics_read_at_ms ? now_ms - queue->metrics_read_at_ms : 0;
     const int64_t minutes = elapsed_ms / JOBQ__MINUTE_MS + JOBQ__OPEN_MINUTES;
@@ -295,7 +279,7 @@ static void run_pass(jobq__sampler *sampler)
 {
     jobq__snapshot *snapshot = &sampler->snapshot;
     const bool is_resumed = sampler->next_queue > 0;
-    const int64_t started_at_ms = is_resumed ? sampler->pass_started_at_ms : jobq__sampler_now_ms();
+    const int64_t started_at_ms = is_resumed ? sampler->pass_started_at_ms : jobq__clock_wall_ms();
     const int64_t start_ms = jobq__clock_mono_ms();
     const bool is_complete =
         read_all_queues(sampler, sampler->is_inline ? start_ms + REQUEST_WAIT_MS : INT64_MAX);

@@ -9,6 +9,7 @@
 
 #include "server/request.h"
 #include "server/snapshot.h"
+#include "util/clock.h"
 
 /* Starts the thread and sets server->sampler. It succeeds even if the store is down. Returns 0, or
  * reports the error and returns its code. */
@@ -44,9 +45,6 @@ void jobq__sampler_unlock(jobq__sampler *sampler);
 
 /* Returns true if the store is up and has more than JOBQ__MANY_QUEUES or JOBQ__MANY_JOBS. */
 bool jobq__sampler_is_store_large(jobq__sampler *sampler);
-
-/* Returns the time on the clock of the snapshot's timestamps: milliseconds since the Unix epoch. */
-int64_t jobq__sampler_now_ms(void);
 
 /* The routes that are served from the snapshot. */
 extern const jobq__route jobq__overview_routes[], jobq__prometheus_routes[];

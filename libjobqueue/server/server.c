@@ -19,6 +19,8 @@
 #include "server/http.h"
 #include "server/libevent.h"
 #include "server/sampler.h"
+#include "util/rng.h"
+#include "util/str.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._"
 
@@ -91,13 +93,17 @@ static bool is_loopback(const struct addrinfo *address)
 
 static int set_token(jobq__server *server, const struct addrinfo *address)
 {
+    unsigned char bytes[24];
+
     if (server->options.token_file)
         return jobq__access_read_token(server);
     if (!is_loopback(address))
         return jobq__server_fail(server, JOBQ_ECONF,
                                  "--token-file is required, because %s is not a loopback address",
                                  server->listen_host);
-    return jobq__access_generate_token(server);
+    jobq__rng_bytes(bytes, sizeof(bytes));
+    jobq__put_hex(server->token, bytes, sizeof(bytes));
+    return 0;
 }
 
 /* Returns the socket or an error code. Stores the port that the system has chosen in `address`. */
