@@ -80,22 +80,14 @@ static void to_snake(const char *name, char out[NAME_SIZE])
 const jobq__option *jobq__conf_find_option(const char *snake)
 {
     for (size_t i = 0; i < jobq__option_count; i++)
-        if (strcmp(jobq__options[i].name, snake) == 0)
-            return &jobq__options[i];
-    return NULL;
-}
-
-static const jobq__option *find_any_case(const char *name)
-{
-    for (size_t i = 0; i < jobq__option_count; i++)
-        if (strcasecmp(jobq__options[i].name, name) == 0)
+        if (strcasecmp(jobq__options[i].name, snake) == 0)
             return &jobq__options[i];
     return NULL;
 }
 
 bool jobq__conf_is_option(const char *snake)
 {
-    return find_any_case(snake) != NULL;
+    return jobq__conf_find_option(snake) != NULL;
 }
 
 const char *jobq__conf_next_name(void *user_data, size_t i)
@@ -180,7 +172,7 @@ static const char *next_binding_option(void *user_data, size_t i)
 static int fail_unknown_option(jobq_conf *conf, const char *name, const char *snake)
 {
     char styled_name[NAME_SIZE];
-    const jobq__option *elsewhere = find_any_case(name);
+    const jobq__option *elsewhere = jobq__conf_find_option(name);
     const char *suggestion = jobq__str_nearest(snake, jobq__conf_next_name, conf);
 
     if (!suggestion)
@@ -518,9 +510,4 @@ jobq_conf *jobq__conf_copy(const jobq_conf *conf)
         return NULL;
     }
     return copy;
-}
-
-bool jobq__conf_is_set_at(const jobq_conf *conf, size_t offset)
-{
-    return conf->is_set[offset];
 }

@@ -145,19 +145,18 @@ static int read_enum(const target *t, const char *p, size_t n)
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* Consumes the next element of a comma-separated list. Returns false at the end. */
-static bool next_element(const char **p, size_t *n, const char **element, size_t *element_n)
+/* Appends the elements of a comma-separated list to a copy of the settings. */
+static int append_all(const target *t, jobq__settings *copy, const char *p, size_t n)
 {
-    const char *comma;
+    for (const char *end = p + n;;) {
+        const char *comma = memchr(p, ',', (size_t)(end - p));
+        const int rc =
+            jobq__option_append(t->o, copy, t->strings, p, (size_t)((comma ? comma : end) - p));
 
-    if (!*p)
-        return false;
-    comma = *n ? memchr(*p, ',', *n) : NULL;
-    *element = *p;
-    *element_n = comma ? (size_t)(comma - *p) : *n;
-    *n -= comma ? *element_n + 1 : *n;
-    *p = comma ? comma + 1 : NULL;
-    return true;
+        if (rc < 0 || !comma)
+            return rc;
+        p = comma + 1;
+    }
 }
 
 static int add_backoff(jobq__backoff *b, const char *p, size_t n)
@@ -174,23 +173,17 @@ static int add_backoff(jobq__backoff *b, const char *p, size_t n)
 static int read_backoff(const target *t, const char *p, size_t n)
 {
     static const char prefix[] = "exponential:";
-    jobq__backoff b = {0};
-    const char *element;
-    size_t element_n;
+    const bool exponential = n > strlen(prefix) && memcmp(p, prefix, strlen(prefix)) == 0;
+    const size_t skipped = exponential ? strlen(prefix) : 0;
+    jobq__settings copy = {0};
+    jobq__backoff *b = field_of(t->o, &copy);
 
-    if (n > sizeof(prefix) - 1 && memcmp(p, prefix, sizeof(prefix) - 1) == 0) {
-        b.exponential = true;
-        p += sizeof(prefix) - 1;
-        n -= sizeof(prefix) - 1;
-    }
-    while (next_element(&p, &n, &element, &element_n))
-        if (add_backoff(&b, element, element_n) < 0)
-            return JOBQ_EINVAL;
-    if (b.exponential && (b.count != 2 || b.list_ms[0] == 0 || b.list_ms[1] < b.list_ms[0]))
+    if (append_all(t, &copy, p + skipped, n - skipped) < 0 ||
+        (exponential && (b->count != 2 || b->list_ms[0] == 0 || b->list_ms[1] < b->list_ms[0])))
         return JOBQ_EINVAL;
-    if (b.exponential)
-        b.count = 0;
-    *(jobq__backoff *)t->field = b;
+    b->exponential = exponential;
+    b->count = exponential ? 0 : b->count;
+    *(jobq__backoff *)t->field = *b;
     return 0;
 }
 
@@ -234,13 +227,10 @@ static int add_weight(jobq__weight_list *list, const char *p, size_t n)
 static int read_list(const target *t, const char *p, size_t n)
 {
     jobq__settings copy = {0};
-    const char *element;
-    size_t element_n;
-    int rc;
+    const int rc = append_all(t, &copy, p, n);
 
-    while (next_element(&p, &n, &element, &element_n))
-        if ((rc = jobq__option_append(t->o, &copy, t->strings, element, element_n)) < 0)
-            return rc;
+    if (rc < 0)
+        return rc;
     memcpy(t->field, field_of(t->o, &copy),
            t->o->type == JOBQ__TYPE_NAMES ? sizeof(jobq__names) : sizeof(jobq__weight_list));
     return 0;

@@ -123,9 +123,7 @@ struct jobq_conf {
     jobq__settings s; /* unset options have their default values */
 };
 
-/* Returns true if the option was set explicitly. `field` is a member of jobq__settings. */
-bool jobq__conf_is_set_at(const jobq_conf *conf, size_t offset);
-#define jobq__conf_is_set(conf, field) jobq__conf_is_set_at((conf), offsetof(jobq__settings, field))
+#define jobq__conf_is_set(conf, field) ((conf)->is_set[offsetof(jobq__settings, field)] != 0)
 
 jobq_conf *jobq__conf_copy(const jobq_conf *conf);
 /* Like jobq_conf_merge for sets of different scopes. It skips the options that `conf` lacks. */

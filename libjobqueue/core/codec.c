@@ -69,11 +69,8 @@ uint8_t jobq__decode_byte(jobq__decoder *in)
 int64_t jobq__decode_int(jobq__decoder *in)
 {
     const unsigned char *bytes = consume(in, INT_SIZE);
-    uint64_t value = 0;
 
-    for (int i = 0; bytes && i < INT_SIZE; i++)
-        value = value << 8 | bytes[i];
-    return (int64_t)value;
+    return bytes ? jobq__read_int_be(bytes, INT_SIZE) : 0;
 }
 
 int64_t jobq__decode_int_in(jobq__decoder *in, int64_t min, int64_t max)

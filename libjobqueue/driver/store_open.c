@@ -212,7 +212,7 @@ static int read_dsn(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_c
 static int check_options(const jobq_driver *driver, const jobq_conf *conf)
 {
     for (size_t i = 0; i < DRIVER_OPTION_COUNT; i++)
-        if (jobq__conf_is_set_at(conf, driver_options[i].setting_offset) &&
+        if (conf->is_set[driver_options[i].setting_offset] &&
             !supports_option(driver, driver_options[i].name))
             return jobq__error_config(
                 "the %s driver has no option \"%s\" (driver-specific options: %s)", driver->name,

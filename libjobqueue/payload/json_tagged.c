@@ -141,17 +141,6 @@ void jobq__rfc3339_add(jobq__buf *out, const jobq_timestamp *time)
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-static int sextet(unsigned char c)
-{
-    if (c >= 'A' && c <= 'Z')
-        return c - 'A';
-    if (c >= 'a' && c <= 'z')
-        return c - 'a' + 26;
-    if (c >= '0' && c <= '9')
-        return c - '0' + 52;
-    return c == '+' ? 62 : c == '/' ? 63 : -1;
-}
-
 bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out)
 {
     size_t padding = n && p[n - 1] == '=' ? 1 + (n > 1 && p[n - 2] == '=') : 0, used = 0;
@@ -160,11 +149,11 @@ bool jobq__base64_decode(char *out, const char *p, size_t n, size_t *n_out)
     if (n % 4)
         return false;
     for (size_t i = 0; i < n - padding; i++) {
-        int six = sextet((unsigned char)p[i]);
+        const char *digit = memchr(alphabet, p[i], sizeof(alphabet) - 1);
 
-        if (six < 0)
+        if (!digit)
             return false;
-        bits = bits << 6 | (uint32_t)six;
+        bits = bits << 6 | (uint32_t)(digit - alphabet);
         if (i % 4)
             out[used++] = (char)(bits >> (6 - 2 * (i % 4)));
     }

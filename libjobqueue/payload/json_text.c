@@ -161,24 +161,12 @@ static long hex4(const char *p, size_t n)
 
 static void add_utf8(jobq__buf *out, long c)
 {
-    char text[4];
-    size_t n = 0;
+    static const unsigned char leads[] = {0, 0xc0, 0xe0, 0xf0};
+    int following = (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
 
-    if (c < 0x80) {
-        text[n++] = (char)c;
-    } else if (c < 0x800) {
-        text[n++] = (char)(0xc0 | c >> 6);
-    } else if (c < 0x10000) {
-        text[n++] = (char)(0xe0 | c >> 12);
-        text[n++] = (char)(0x80 | (c >> 6 & 0x3f));
-    } else {
-        text[n++] = (char)(0xf0 | c >> 18);
-        text[n++] = (char)(0x80 | (c >> 12 & 0x3f));
-        text[n++] = (char)(0x80 | (c >> 6 & 0x3f));
-    }
-    if (c >= 0x80)
-        text[n++] = (char)(0x80 | (c & 0x3f));
-    jobq__buf_add(out, text, n);
+    jobq__buf_addc(out, (char)(leads[following] | c >> 6 * following));
+    while (following-- > 0)
+        jobq__buf_addc(out, (char)(0x80 | (c >> 6 * following & 0x3f)));
 }
 
 size_t jobq__json_unescape(jobq__buf *out, const char *p, size_t n)

@@ -12,16 +12,12 @@ static _Thread_local int fail_sticky;
 
 static int should_fail(void)
 {
+    const int is_due = fail_at == 1;
+
     allocation_count++;
-    if (fail_at == 0)
-        return 0;
-    if (fail_at > 1) {
+    if (fail_at > 0 && !(is_due && fail_sticky))
         fail_at--;
-        return 0;
-    }
-    if (!fail_sticky)
-        fail_at = 0;
-    return 1;
+    return is_due;
 }
 
 void *jobq__alloc(size_t n)

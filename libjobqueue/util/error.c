@@ -69,16 +69,13 @@ const char *jobq_error_subject(const jobq_error *err)
 }
 
 /* Formats into the record through a copy, since an argument may be the old message itself. */
-static void format_message(const char *fmt, va_list ap)
+static int set_error(int code, int flags, const char *driver, int64_t native, const char *fmt,
+                     va_list ap)
 {
     char text[sizeof(record.message)];
 
     jobq__vformat(text, sizeof(text), fmt, ap);
     jobq__str_one_line(record.message, sizeof(record.message), text, strlen(text));
-}
-
-static int set_fields(int code, int flags, const char *driver, int64_t native)
-{
     record.code = code;
     record.flags = flags;
     record.driver = driver;
@@ -92,9 +89,9 @@ int jobq__error_set(int code, const char *fmt, ...)
     va_list ap;
 
     va_start(ap, fmt);
-    format_message(fmt, ap);
+    set_error(code, 0, NULL, 0, fmt, ap);
     va_end(ap);
-    return set_fields(code, 0, NULL, 0);
+    return code;
 }
 
 int jobq__error_set_subject(int code, const char *subject, size_t n, const char *fmt, ...)
@@ -104,9 +101,8 @@ int jobq__error_set_subject(int code, const char *subject, size_t n, const char 
 
     jobq__str_one_line(copy, sizeof(copy), subject, n);
     va_start(ap, fmt);
-    format_message(fmt, ap);
+    set_error(code, 0, NULL, 0, fmt, ap);
     va_end(ap);
-    set_fields(code, 0, NULL, 0);
     memcpy(record.subject, copy, sizeof(copy));
     return code;
 }
@@ -117,9 +113,9 @@ int jobq__error_set_driver(int code, int flags, const char *driver, int64_t nati
     va_list ap;
 
     va_start(ap, fmt);
-    format_message(fmt, ap);
+    set_error(code, flags, driver, native, fmt, ap);
     va_end(ap);
-    return set_fields(code, flags, driver, native);
+    return code;
 }
 
 int jobq__error_invalid(const char *subject, const char *fmt, ...)
@@ -127,9 +123,8 @@ int jobq__error_invalid(const char *subject, const char *fmt, ...)
     va_list ap;
 
     va_start(ap, fmt);
-    format_message(fmt, ap);
+    set_error(JOBQ_EINVAL, 0, NULL, 0, fmt, ap);
     va_end(ap);
-    set_fields(JOBQ_EINVAL, 0, NULL, 0);
     jobq__str_one_line(record.subject, sizeof(record.subject), subject, strlen(subject));
     return JOBQ_EINVAL;
 }

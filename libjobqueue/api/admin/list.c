@@ -273,25 +273,19 @@ int jobq__list_from_batch(jobq_batch *batch, jobq_list **list_out)
 int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
 {
     jobq_list_params l = *params;
-    jobq_list *list;
-    int rc;
+    jobq_batch batch = {0};
+    jobq_list *list = NULL;
+    int rc = 0;
 
     if (l.limit < 1 || l.limit > 1000)
         return jobq__error_invalid("limit", "limit must be 1 to 1000, got %lld",
                                    (long long)l.limit);
-    list = jobq__zalloc(sizeof(*list));
-    if (!list)
-        return jobq__error_nomem();
-    list->page = jobq__page_new();
-    rc = list->page ? 0 : JOBQ_ENOMEM;
-    if (rc == 0 && l.state != JOBQ_DEAD && !l.after.p)
-        rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, l.queue));
-    if (rc == 0) {
-        l.out = &list->page->batch;
-        rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &l));
-    }
-    if (rc == 0)
-        rc = fill_list(list);
+    l.out = &batch;
+    if (l.state != JOBQ_DEAD && !l.after.p)
+        rc = jobq__deferred_apply(queue->store, l.queue);
+    rc = jobq__count_if_failed(queue, rc < 0 ? rc : jobq__store_list(queue->store, &l));
+    rc = rc < 0 ? rc : jobq__list_from_batch(&batch, &list);
+    jobq__batch_free(&batch);
     if (rc == 0)
         rc = jobq__explain_blocked_jobs(queue, list->infos, list->count);
     if (rc == 0 && l.next.p &&

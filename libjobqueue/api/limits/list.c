@@ -30,13 +30,6 @@ static const char *copy_name(jobq_limits *list, jobq__txn *txn, jobq_slice name,
     return copy;
 }
 
-static void append(jobq_limits *list, jobq__txn *txn, const jobq_limit *limit)
-{
-    jobq__buf_add(&list->items, limit, sizeof(*limit));
-    if (list->items.failed)
-        jobq__txn_fail(txn, jobq__error_nomem());
-}
-
 static void add_unreadable(jobq_limits *list, jobq__txn *txn, const char *group)
 {
     const jobq_limit limit = {.queue = copy_name(list, txn, txn->queue, ""),
@@ -46,7 +39,7 @@ static void add_unreadable(jobq_limits *list, jobq__txn *txn, const char *group)
                               .rate_used = -1,
                               .unreadable = 1};
 
-    append(list, txn, &limit);
+    jobq__buf_add(&list->items, &limit, sizeof(limit));
 }
 
 /* `usage` is NULL for a prefix or a pause. */
@@ -70,7 +63,7 @@ static void add_limit(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule
         .concurrency_used = usage ? usage->admitted + usage->retrying : -1,
         .rate_used = usage ? usage->unstarted + usage->started : -1};
 
-    append(list, txn, &limit);
+    jobq__buf_add(&list->items, &limit, sizeof(limit));
 }
 
 static void add_shared_rules(jobq_limits *list, jobq__txn *txn, const jobq__queue_state *state)
@@ -147,7 +140,7 @@ static int add_queue(jobq_limits *list, jobq__store *store, jobq_slice name)
             add_pauses(list, &txn);
         else
             add_page(list, &txn, &after);
-        rc = txn.error;
+        rc = list->items.failed ? jobq__error_nomem() : txn.error;
         jobq__txn_free(&txn);
     } while (rc == 0 && after);
     return rc;

@@ -15,14 +15,13 @@ enum { KEYS_PER_PAGE = 200, OVERDUE_AFTER_MS = 60000 };
 struct jobq_schedules {
     jobq__buf items; /* an array of jobq_schedule_info */
     jobq__arena strings;
-    bool is_out_of_memory;
 };
 
 static const char *copy_string(jobq_schedules *list, jobq_slice string)
 {
     const char *copy = string.p ? jobq__arena_copy(&list->strings, string.p, string.n) : NULL;
 
-    list->is_out_of_memory |= string.p && !copy;
+    list->items.failed |= string.p && !copy;
     return copy;
 }
 
@@ -112,7 +111,7 @@ int jobq_queue_schedules(jobq_queue *queue, const char *name, size_t n,
         return jobq__error_nomem();
     rc = jobq__count_if_failed(queue, name ? add_queue(list, queue->store, jobq__slice(name, n))
                                            : add_all_queues(list, queue->store));
-    if (rc == 0 && (list->is_out_of_memory || list->items.failed))
+    if (rc == 0 && list->items.failed)
         rc = jobq__error_nomem();
     if (rc < 0)
         jobq_schedules_free(list);

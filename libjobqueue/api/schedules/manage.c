@@ -145,19 +145,13 @@ int jobq__schedule_prepare(const jobq_queue *queue, jobq_slice name, jobq_messag
 
 /* ---- changes --------------------------------------------------------------------------------- */
 
-/* A schedule that does not exist is not a failure of the store. */
-static int count_failure(jobq_queue *queue, int rc)
-{
-    return rc == JOBQ_ENOTFOUND ? rc : jobq__count_if_failed(queue, rc);
-}
-
 int jobq_queue_schedule(jobq_queue *queue, const char *name, size_t n, jobq_message *message,
                         const jobq_conf *conf)
 {
     jobq__schedule schedule;
     const int rc = jobq__schedule_prepare(queue, jobq__slice(name, n), message, conf, &schedule);
 
-    return rc ? rc : count_failure(queue, jobq__schedule_store(queue->store, &schedule));
+    return rc ? rc : jobq__count_if_failed(queue, jobq__schedule_store(queue->store, &schedule));
 }
 
 static int set_paused(jobq_queue *queue, const char *name, size_t n, bool paused)
@@ -166,8 +160,8 @@ static int set_paused(jobq_queue *queue, const char *name, size_t n, bool paused
 
     if (rc < 0)
         return rc;
-    return count_failure(queue,
-                         jobq__schedule_set_paused(queue->store, jobq__slice(name, n), paused));
+    return jobq__count_if_failed(
+        queue, jobq__schedule_set_paused(queue->store, jobq__slice(name, n), paused));
 }
 
 int jobq_queue_pause_schedule(jobq_queue *queue, const char *name, size_t n)
@@ -185,7 +179,8 @@ int jobq_queue_remove_schedule(jobq_queue *queue, const char *name, size_t n)
     const int rc = check_name(queue, name, n);
 
     return rc ? rc
-              : count_failure(queue, jobq__schedule_remove(queue->store, jobq__slice(name, n)));
+              : jobq__count_if_failed(queue,
+                                      jobq__schedule_remove(queue->store, jobq__slice(name, n)));
 }
 
 /* The strings in *schedule_out point into queue->batch, which the next call on `queue` reuses. */
@@ -197,14 +192,14 @@ static int find_schedule(jobq_queue *queue, const char *name, size_t n,
     if (rc < 0)
         return rc;
     jobq__batch_reset(&queue->batch);
-    return count_failure(queue, jobq__schedule_find(queue->store, jobq__slice(name, n),
-                                                    &queue->batch, schedule_out));
+    return jobq__count_if_failed(queue, jobq__schedule_find(queue->store, jobq__slice(name, n),
+                                                            &queue->batch, schedule_out));
 }
 
 static int push_now(jobq_queue *queue, jobq_push *job, char *id_out)
 {
     jobq__full_queue full = {0};
-    const int rc = count_failure(queue, jobq__store_push(queue->store, job, 1));
+    const int rc = jobq__count_if_failed(queue, jobq__store_push(queue->store, job, 1));
 
     if (rc < 0)
         return rc;
@@ -227,7 +222,7 @@ int jobq_queue_run_schedule(jobq_queue *queue, const char *name, size_t n, char 
     int64_t now_ms = 0;
     int rc = find_schedule(queue, name, n, &schedule);
 
-    rc = rc ? rc : count_failure(queue, jobq__store_now(queue->store, &now_ms));
+    rc = rc ? rc : jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
     if (rc < 0)
         return rc;
     jobq__txn_init(&memory, queue->store, schedule.job.queue);

@@ -61,7 +61,7 @@ static bool set_key(jobq__store *store, const jobq_conf *conf)
     add_string(&key, store->file); /* a relative path depends on the working directory */
     add_string(&key, store->connection);
     for (size_t i = 0; i < jobq__option_count; i++)
-        if (jobq__conf_is_set_at(conf, jobq__options[i].offset))
+        if (conf->is_set[jobq__options[i].offset])
             add_option(&key, &jobq__options[i], &conf->s);
     /* libpq completes the DSN from PGHOST, PGDATABASE and others, which a request can set. */
     if (strcmp(store->driver->name, "postgresql") == 0)

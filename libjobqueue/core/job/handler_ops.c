@@ -296,7 +296,6 @@ const char *jobq_job_fingerprint(jobq_job *job)
     jobq__sha256_add(&h, version, strlen(version) + 1);
     jobq__sha256_add(&h, job->body.p, job->body.n);
     jobq__sha256_end(&h, sum);
-    for (int i = 0; i < JOBQ__SHA256_SIZE; i++)
-        snprintf(job->fingerprint + 2 * (size_t)i, 3, "%02x", sum[i]);
+    jobq__put_hex(job->fingerprint, sum, sizeof(sum));
     return job->fingerprint;
 }

@@ -292,12 +292,11 @@ static void build_options(jobq_info *info)
 {
     const jobq__header *h = &decode_header(info)->header;
 
-    if (info->options_built)
+    if (info->options)
         return;
     info->options = jobq__arena_alloc(&info->arena, OPTIONS_MAX * sizeof(*info->options));
     if (!info->options)
         return;
-    info->options_built = true;
 #define ADD(key, option, member) \
     if (h->has_##option)         \
         add_integer_option(info, #option, h->member);
@@ -325,13 +324,11 @@ static void build_options(jobq_info *info)
 
 bool jobq_info_option(const jobq_info *info, size_t i, const char **name, const char **value)
 {
-    jobq_info *mutable_info = (jobq_info *)info;
-
-    build_options(mutable_info);
-    if (i >= mutable_info->option_count)
+    build_options((jobq_info *)info);
+    if (i >= info->option_count)
         return false;
-    *name = mutable_info->options[i].name;
-    *value = mutable_info->options[i].value;
+    *name = info->options[i].name;
+    *value = info->options[i].value;
     return true;
 }
 

@@ -23,7 +23,7 @@ struct jobq_info {
     jobq__page *page;
     const jobq_record *record;
     jobq__arena arena; /* owns the decoded fields */
-    bool header_read, options_built, result_read;
+    bool header_read, result_read;
     bool deleted;           /* the job was deleted and is reconstructed from its failure hook */
     const char *blocked_by; /* static, or NULL */
     const char *cursor;     /* of the scan that returned the job, or NULL */

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "payload/reader.h"
 #include "util/str.h"
 
 enum { WORKER_MAX = 64, OUTCOME_MAX = 32, SUFFIX_MAX = 64 }; /* in bytes */
@@ -193,40 +194,34 @@ void jobq__crash_entry_init(jobq__crash_entry *out, int64_t rescued_at_ms)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static bool read_ints(jobq_reader *r, int64_t *out, size_t n)
+static bool read_int(jobq_reader *r, int64_t *out)
 {
     jobq_token token;
 
-    for (size_t i = 0; i < n; i++) {
-        if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_INT)
-            return false;
-        out[i] = token.as.integer;
-    }
+    if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_INT)
+        return false;
+    *out = token.as.integer;
     return true;
 }
 
-static bool read_strings(jobq_reader *r, jobq__arena *arena, jobq_slice *out, size_t n)
+/* Leaves *out unchanged for nil. */
+static bool read_string(jobq_reader *r, jobq__arena *arena, jobq_slice *out)
 {
     jobq_token token;
 
-    for (size_t i = 0; i < n; i++) {
-        if (jobq_reader_next(r, &token) != 1 || (token.kind != JOBQ_STR && token.kind != JOBQ_NIL))
-            return false;
-        out[i] = (jobq_slice){0};
-        if (token.kind == JOBQ_NIL)
-            continue;
-        out[i] = jobq__arena_slice(arena, token.as.text.p, token.as.text.n);
-        if (!out[i].p)
-            return false;
-    }
-    return true;
+    if (jobq_reader_next(r, &token) != 1)
+        return false;
+    if (token.kind != JOBQ_STR)
+        return token.kind == JOBQ_NIL;
+    *out = jobq__arena_slice(arena, token.as.text.p, token.as.text.n);
+    return out->p != NULL;
 }
 
-static int64_t quantity_of(const jobq_token *token)
+static int64_t read_quantity(jobq_reader *r)
 {
-    return token->kind == JOBQ_INT && token->as.integer > 0 && token->as.integer < INT64_MAX / 1024
-               ? token->as.integer
-               : 0;
+    int64_t value;
+
+    return read_int(r, &value) && value > 0 && value < INT64_MAX / 1024 ? value : 0;
 }
 
 /* Reads the values after the message. One that is missing or has another type is unknown. */
@@ -234,79 +229,64 @@ static bool read_details(jobq_reader *r, jobq__arena *arena, jobq__history_entry
 {
     jobq_token token;
 
-    if (!read_strings(r, arena, &entry->trace, 1))
+    if (!read_string(r, arena, &entry->trace))
         return false;
     if (jobq_reader_next(r, &token) == 1)
         entry->had_concurrent_jobs = token.kind == JOBQ_BOOL && token.as.boolean;
-    if (jobq_reader_next(r, &token) == 1)
-        entry->usage.cpu_us = quantity_of(&token);
-    if (jobq_reader_next(r, &token) == 1)
-        entry->usage.peak_kb = quantity_of(&token);
-    if (read_strings(r, arena, &entry->log.text, 1))
-        read_ints(r, &entry->log.dropped, 1);
+    entry->usage.cpu_us = read_quantity(r);
+    entry->usage.peak_kb = read_quantity(r);
+    if (read_string(r, arena, &entry->log.text))
+        read_int(r, &entry->log.dropped);
     return true;
 }
 
-/* Reads a list of `int_count` integers and `string_count` strings or nils. If `entry` is not NULL,
- * the details of a history entry may follow. Further values belong to a later version. */
-static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int64_t *ints,
-                      size_t int_count, jobq_slice *strings, size_t string_count,
-                      jobq__history_entry *entry)
+/* Initializes the reader. Returns the length of the list, or 0 if the bytes are not a list. */
+static size_t open_list(jobq_reader *r, jobq_slice bytes)
 {
     jobq_token token;
-    bool has_details;
-    int rc;
 
+    jobq__reader_init(r);
     jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
-    if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_LIST)
-        return false;
-    has_details = entry && token.as.count > int_count + string_count;
-    if (token.as.count < int_count + string_count || !read_ints(r, ints, int_count) ||
-        !read_strings(r, arena, strings, string_count))
-        return false;
-    if (has_details && !read_details(r, arena, entry))
-        return false;
-    while ((rc = jobq_reader_next(r, &token)) == 1)
-        continue;
-    return rc == 0;
+    return bytes.p && jobq_reader_next(r, &token) == 1 && token.kind == JOBQ_LIST ? token.as.count
+                                                                                  : 0;
 }
 
-static bool read_record(jobq_slice bytes, jobq__arena *arena, int64_t *ints, size_t int_count,
-                        jobq_slice *strings, size_t string_count, jobq__history_entry *entry)
+/* Skips the values of a later version. Returns whether the whole list was valid. */
+static bool close_list(jobq_reader *r, bool is_valid)
 {
-    jobq_reader *r = bytes.p ? jobq_reader_new() : NULL;
-    bool ok = r && read_list(r, bytes, arena, ints, int_count, strings, string_count, entry);
+    int rc = 1;
 
-    jobq_reader_free(r);
-    return ok;
+    while (is_valid && rc == 1)
+        rc = jobq_reader_next(r, &(jobq_token){0});
+    jobq__reader_fini(r);
+    return rc == 0;
 }
 
 bool jobq__job_error_read(jobq_slice bytes, jobq__arena *arena, jobq__job_error *out)
 {
-    jobq_slice strings[4];
+    jobq__job_error error = {0};
+    jobq_reader r;
+    bool ok = open_list(&r, bytes) > 0 && read_string(&r, arena, &error.class_name) &&
+              read_string(&r, arena, &error.message) && read_string(&r, arena, &error.where) &&
+              read_string(&r, arena, &error.trace);
 
-    memset(out, 0, sizeof(*out));
-    if (!read_record(bytes, arena, NULL, 0, strings, 4, NULL))
-        return false;
-    *out = (jobq__job_error){strings[0], strings[1], strings[2], strings[3]};
-    return true;
+    ok = close_list(&r, ok);
+    *out = ok ? error : (jobq__job_error){0};
+    return ok;
 }
 
 bool jobq__history_entry_read(jobq_slice bytes, jobq__arena *arena, jobq__history_entry *out)
 {
-    jobq_slice strings[4];
-    int64_t times[2];
+    enum { REQUIRED_VALUES = 6 };
     jobq__history_entry entry = {0};
+    jobq_reader r;
+    const size_t count = open_list(&r, bytes);
+    bool ok = count > 0 && read_int(&r, &entry.started_at_ms) && read_int(&r, &entry.ended_at_ms) &&
+              read_string(&r, arena, &entry.worker) && read_string(&r, arena, &entry.outcome) &&
+              read_string(&r, arena, &entry.class_name) && read_string(&r, arena, &entry.message) &&
+              (count == REQUIRED_VALUES || read_details(&r, arena, &entry));
 
-    memset(out, 0, sizeof(*out));
-    if (!read_record(bytes, arena, times, 2, strings, 4, &entry))
-        return false;
-    entry.started_at_ms = times[0];
-    entry.ended_at_ms = times[1];
-    entry.worker = strings[0];
-    entry.outcome = strings[1];
-    entry.class_name = strings[2];
-    entry.message = strings[3];
-    *out = entry;
-    return true;
+    ok = close_list(&r, ok);
+    *out = ok ? entry : (jobq__history_entry){0};
+    return ok;
 }

@@ -64,7 +64,7 @@ bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *sett
 static const jobq_conf *select_conf(const jobq_conf *worker, const jobq_conf *handler,
                                     size_t offset)
 {
-    return handler && jobq__conf_is_set_at(handler, offset) ? handler : worker;
+    return handler && handler->is_set[offset] ? handler : worker;
 }
 
 /* Uses the handler's value if it was set explicitly, and otherwise the worker's. */

@@ -75,8 +75,7 @@ static void format_start(jobq__logger *logger)
     const jobq_worker *worker = logger->worker;
 
     begin_object(logger, &logger->line, "starting");
-    if (worker->run_conf->s.name)
-        add_field_text(&logger->line, "name", worker->run_conf->s.name);
+    add_field_text(&logger->line, "name", worker->run_conf->s.name);
     jobq__buf_adds(&logger->line, ",\"queues\":[");
     for (size_t i = 0; i < worker->queue_count; i++) {
         jobq__buf_adds(&logger->line, i ? "," : "");

@@ -177,25 +177,16 @@ typedef struct {
 
 static const label outcomes[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_DONE] = {"Processed", "processed", false},
-    [JOBQ_OUTCOME_FAILED] = {"Failed", "failed", true},
-    [JOBQ_OUTCOME_EXITED] = {"Failed", "failed", true},
     [JOBQ_OUTCOME_TIMED_OUT] = {"Timed out", "timed_out", true},
     [JOBQ_OUTCOME_CRASHED] = {"Crashed", "crashed", true},
     [JOBQ_OUTCOME_LEASE_LOST] = {"Lease lost", "lease_lost", true},
     [JOBQ_OUTCOME_RELEASED] = {"Released", "released", false},
-    [JOBQ_OUTCOME_CLEANUP_FAILED] = {"Failed", "failed", true},
     [JOBQ_OUTCOME_STOPPED] = {"Requeued", "requeued", true},
-    [JOBQ_OUTCOME_FAILED_BY_HANDLER] = {"Failed", "failed", true},
-    [JOBQ_OUTCOME_NOT_RETRYABLE] = {"Failed", "failed", true},
-    [JOBQ_OUTCOME_UNDECODABLE] = {"Failed", "failed", true},
-    [JOBQ_OUTCOME_UNKNOWN_NAME] = {"Failed", "failed", true},
-    [JOBQ_OUTCOME_UNSUPPORTED_VERSION] = {"Failed", "failed", true},
-    [JOBQ_OUTCOME_UNSTARTED] = {"Failed", "failed", true},
     [JOBQ_OUTCOME_SUSPENDED] = {"Suspended", "suspended", false},
 };
 
+static const label failed = {"Failed", "failed", true}; /* all other outcomes */
 static const label cancelled = {"Cancelled", "cancelled", true};
-static const label lease_lost = {"Lease lost", "lease_lost", true};
 static const label outcome_unknown = {"Outcome unknown", "outcome_unknown", true};
 static const label result_lost = {"Result lost", "result_lost", true};
 
@@ -206,8 +197,10 @@ static const label *label_of(jobq_outcome outcome, const jobq__disposition *disp
     if (outcome == JOBQ_OUTCOME_THROTTLED)
         outcome = JOBQ_OUTCOME_RELEASED;
     if (status == 0)
-        return disposition->reason == JOBQ__REASON_CANCELLED ? &cancelled : &outcomes[outcome];
-    return status == JOBQ_ELEASE     ? &lease_lost
+        return disposition->reason == JOBQ__REASON_CANCELLED ? &cancelled
+               : outcomes[outcome].verb                      ? &outcomes[outcome]
+                                                             : &failed;
+    return status == JOBQ_ELEASE     ? &outcomes[JOBQ_OUTCOME_LEASE_LOST]
            : status == JOBQ_EUNKNOWN ? &outcome_unknown
                                      : &result_lost;
 }
@@ -325,11 +318,7 @@ void jobq__logger_free(jobq__logger *logger)
 
 static void log_unknown_queue(void *user_data, const char *message)
 {
-    jobq__logger *logger = user_data;
-
-    jobq__buf_adds(&logger->line, "note: ");
-    jobq__text_append_sanitized(&logger->line, message, strlen(message), JOBQ__LOG_MESSAGE_MAX);
-    write_line(logger, logger->err_writer);
+    jobq__logger_note(user_data, "%s", message);
 }
 
 void jobq__logger_check_queues(jobq__logger *logger)

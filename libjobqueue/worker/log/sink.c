@@ -38,32 +38,20 @@ bool jobq__sink_is_active(const jobq_worker *worker)
     return worker->sink.kind != JOBQ__SINK_NONE && !worker->sink_overridden;
 }
 
-/* Duplicates the descriptor above the standard streams, so the caller may close the original. */
-static int copy_fd(int fd, int *copy_out)
-{
-    const int flags = fcntl(fd, F_GETFL);
-    int copy = -1;
-
-    if (flags >= 0 && (flags & O_ACCMODE) == O_RDONLY)
-        return jobq__error_set_subject(JOBQ_EINVAL, "output", 6,
-                                       "output: descriptor %d is not open for writing", fd);
-    if (flags >= 0)
-        copy = fcntl(fd, F_DUPFD_CLOEXEC, 3);
-    if (copy < 0)
-        return jobq__error_set_subject(JOBQ_EINVAL, "output", 6,
-                                       "output: descriptor %d cannot be used: %s", fd,
-                                       strerror(errno));
-    *copy_out = copy;
-    return 0;
-}
-
 int jobq_worker_set_output_fd(jobq_worker *worker, int fd)
 {
-    int rc, copy = -1;
+    const int flags = fd < 0 ? -1 : fcntl(fd, F_GETFL);
+    int copy = -1;
 
     jobq__error_clear();
-    if ((rc = check_not_running(worker)) < 0 || (fd >= 0 && (rc = copy_fd(fd, &copy)) < 0))
-        return rc;
+    if (check_not_running(worker) < 0)
+        return JOBQ_EINVAL;
+    if (flags >= 0 && (flags & O_ACCMODE) == O_RDONLY)
+        return jobq__error_invalid("output", "output: descriptor %d is not open for writing", fd);
+    /* The duplicate is above the standard streams, and lets the caller close the original. */
+    if (fd >= 0 && (copy = fcntl(fd, F_DUPFD_CLOEXEC, 3)) < 0)
+        return jobq__error_invalid("output", "output: descriptor %d cannot be used: %s", fd,
+                                   strerror(errno));
     jobq__sink_clear(worker);
     if (fd >= 0)
         worker->sink = (jobq__sink){.kind = JOBQ__SINK_FD, .fd = copy};
@@ -78,8 +66,7 @@ int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line, vo
     jobq__error_clear();
     rc = check_not_running(worker);
     if (rc == 0 && !line)
-        rc = jobq__error_set_subject(JOBQ_EINVAL, "output", 6,
-                                     "output: the line callback must not be NULL");
+        rc = jobq__error_invalid("output", "output: the line callback must not be NULL");
     if (rc < 0) {
         if (destroy)
             destroy(user_data);

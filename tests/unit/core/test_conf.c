@@ -71,7 +71,7 @@ static void parses_valid_values(void **state)
         if (actual != valid_cases[i].expected)
             fail_msg("%s=%s gives %lld, expected %lld", valid_cases[i].name, valid_cases[i].value,
                      (long long)actual, (long long)valid_cases[i].expected);
-        assert_true(jobq__conf_is_set_at(conf, valid_cases[i].offset));
+        assert_true(conf->is_set[valid_cases[i].offset]);
         jobq_conf_free(conf);
     }
 }
