@@ -142,9 +142,7 @@ zend_result php_jobq_throw(zend_class_entry *ce, const char *fmt, ...)
 void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
 {
     THROW(php_jobq_ce_payload_error, jobq_error_name(JOBQ_EPAYLOAD));
-    zval value;
-    ZVAL_STR(&value, path);
-    zend_update_property(php_jobq_ce_payload_error, EG(exception), ZEND_STRL("path"), &value);
+    zend_update_property_str(php_jobq_ce_payload_error, EG(exception), ZEND_STRL("path"), path);
 }
 
 zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, const char *fmt, ...)

@@ -10,7 +10,15 @@
 #include <dlfcn.h>
 #include <ext/standard/info.h>
 #include <jobqueue/sys/console.h>
+#include <zend_enum.h>
 #include <zend_observer.h>
+
+#include "classes/arginfo/console_arginfo.h"
+#include "classes/arginfo/dashboard_arginfo.h"
+#include "classes/arginfo/flow_info_arginfo.h"
+#include "classes/arginfo/job_info_arginfo.h"
+#include "classes/arginfo/pools_arginfo.h"
+#include "classes/arginfo/state_arginfo.h"
 
 ZEND_DECLARE_MODULE_GLOBALS(jobqueue)
 
@@ -75,21 +83,21 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_exceptions();
     php_jobq_register_value_types();
     php_jobq_register_secret();
-    php_jobq_register_state();
+    php_jobq_ce_state = register_class_JobQueue_State();
     php_jobq_register_as_job();
     php_jobq_register_as_job_types();
     php_jobq_register_job();
     php_jobq_register_step();
-    php_jobq_register_job_info();
+    php_jobq_ce_job_info = register_class_JobQueue_JobInfo();
     php_jobq_register_stats();
-    php_jobq_register_flow_info();
+    php_jobq_ce_flow_info = register_class_JobQueue_FlowInfo();
     php_jobq_register_event();
     php_jobq_register_queue();
     php_jobq_register_next();
     php_jobq_register_worker();
-    php_jobq_register_pools();
-    php_jobq_register_console();
-    php_jobq_register_dashboard();
+    register_class_JobQueue_Pools();
+    register_class_JobQueue_Console();
+    register_class_JobQueue_Dashboard();
     zend_observer_error_register(php_jobq_trace_on_error);
     previous_interrupt = zend_interrupt_function;
     zend_interrupt_function = interrupt_vm;

@@ -139,6 +139,18 @@ jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except)
     return conf;
 }
 
+jobq_conf *php_jobq_conf_of_arguments(int scope, const char *const *names, zval *const *values)
+{
+    jobq_conf *conf = php_jobq_conf_new(scope, NULL, NULL);
+    for (size_t i = 0; conf && names[i]; i++) {
+        if (values[i] && php_jobq_conf_set(conf, names[i], values[i]) == FAILURE) {
+            jobq_conf_free(conf);
+            return NULL;
+        }
+    }
+    return conf;
+}
+
 /* A positive duration is never rounded to zero, which would mean "off" or "forever". */
 zend_result php_jobq_seconds(double seconds, const char *name, int64_t *ms_out)
 {

@@ -71,21 +71,15 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);
 void php_jobq_register_worker(void);
-void php_jobq_register_pools(void);
 void php_jobq_register_next(void);
 void php_jobq_register_job(void);
 void php_jobq_register_step(void);
-void php_jobq_register_job_info(void);
 void php_jobq_register_stats(void);
-void php_jobq_register_flow_info(void);
 void php_jobq_register_event(void);
-void php_jobq_register_console(void);
 void php_jobq_register_value_types(void);
 void php_jobq_register_secret(void);
 void php_jobq_register_as_job(void);
 void php_jobq_register_as_job_types(void);
-void php_jobq_register_state(void);
-void php_jobq_register_dashboard(void);
 /* Initializes a StepFailed from a FAILED step and its decoded error code. */
 void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,
                                zval *code);
@@ -119,7 +113,7 @@ typedef struct {
     jobq_worker *worker;
     zval queue;                 /* the Queue object: outlives the worker */
     php_jobq_handler *handlers; /* same indexes as in the library */
-    uint32_t handler_count, handler_capacity;
+    uint32_t handler_count;
     zval resolver, middleware, listeners;
     zval pools;           /* from php_jobq_pools_read, or undefined */
     zval output;          /* the constructor's `output` option, if it is a stream or callable */
@@ -298,6 +292,9 @@ const char *php_jobq_option_name(const zend_string *name);
 /* Builds an option set from camelCase options, omitting `except` (may be NULL), which the caller
  * handles itself. Returns NULL after throwing. */
 jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except);
+/* The same for a method's parameters. `values` has an argument or NULL for each of the `names`,
+ * which end with NULL. */
+jobq_conf *php_jobq_conf_of_arguments(int scope, const char *const *names, zval *const *values);
 /* Converts seconds to milliseconds. Rejects negative values and NaN. */
 zend_result php_jobq_seconds(double seconds, const char *name, int64_t *ms_out);
 /* Replaces the argument at `position` (from 1) by its seconds if it is a DateInterval. Call it
@@ -351,8 +348,6 @@ void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow);
 
 /* Converts a string or int to the key of a flow's member, which the caller must release. */
 zend_result php_jobq_member_key(zval *value, const char *argument, zend_string **key_out);
-/* Decodes the result, or throws the library's error if `rc` is negative. */
-void php_jobq_return_flow_result(int rc, const jobq_flow_result *result, zval *return_value);
 /* Returns a NULL-terminated array with a message for each item, or NULL after throwing. */
 jobq_message **php_jobq_messages_new(HashTable *items);
 void php_jobq_messages_free(jobq_message **messages);

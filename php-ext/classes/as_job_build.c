@@ -159,20 +159,6 @@ static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
     return SUCCESS;
 }
 
-/* Adds the argument for the i-th parameter to `arguments`, unless the map omits it. */
-static zend_result build_argument(const zend_class_entry *ce, uint32_t i, HashTable *map,
-                                  const php_jobq_path *parent, zval *arguments, builder *b)
-{
-    php_jobq_declared declared = php_jobq_parameter(ce, i);
-    php_jobq_path location = {parent, declared.parameter, 0, parent->depth + 1};
-    zval *value = zend_hash_find(map, declared.parameter);
-    if (!value) {
-        return SUCCESS;
-    }
-    zval *out = php_jobq_add_null(arguments, declared.parameter, 0);
-    return build_declared(&declared, value, &location, out, b);
-}
-
 zend_result php_jobq_construct(zend_class_entry *ce, HashTable *arguments, zval *out)
 {
     if (object_init_ex(out, ce) == FAILURE) {
@@ -199,7 +185,13 @@ static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_
     zend_result result = SUCCESS;
     array_init(&arguments);
     for (uint32_t i = 0; i < php_jobq_parameter_count(ce) && result == SUCCESS; i++) {
-        result = build_argument(ce, i, map, location, &arguments, b);
+        php_jobq_declared declared = php_jobq_parameter(ce, i);
+        php_jobq_path inner = {location, declared.parameter, 0, location->depth + 1};
+        zval *value = zend_hash_find(map, declared.parameter);
+        if (value) { /* otherwise the parameter has its default */
+            zval *argument = php_jobq_add_null(&arguments, declared.parameter, 0);
+            result = build_declared(&declared, value, &inner, argument, b);
+        }
     }
     if (result == SUCCESS) {
         result = php_jobq_construct(ce, Z_ARRVAL(arguments), out);

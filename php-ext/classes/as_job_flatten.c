@@ -230,16 +230,6 @@ static zval *property_of(zend_object *object, const php_jobq_declared *declared,
     return value;
 }
 
-static zend_result flatten_parameter(zend_object *object, uint32_t i, const php_jobq_path *parent,
-                                     zval *map, php_jobq_untyped untyped)
-{
-    php_jobq_declared declared = php_jobq_parameter(object->ce, i);
-    php_jobq_path location = {parent, declared.parameter, 0, parent->depth + 1};
-    zval *property = property_of(object, &declared, &location);
-    zval *out = php_jobq_add_null(map, declared.parameter, 0);
-    return property ? php_jobq_flatten(&declared, property, &location, out, untyped) : FAILURE;
-}
-
 static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location, zval *out,
                                       php_jobq_untyped untyped)
 {
@@ -254,7 +244,12 @@ static zend_result flatten_parameters(zend_object *object, const php_jobq_path *
     }
     array_init(out);
     for (uint32_t i = 0; i < php_jobq_parameter_count(ce); i++) {
-        if (flatten_parameter(object, i, location, out, untyped) == FAILURE) {
+        php_jobq_declared declared = php_jobq_parameter(ce, i);
+        php_jobq_path inner = {location, declared.parameter, 0, location->depth + 1};
+        zval *property = property_of(object, &declared, &inner);
+        zval *element = php_jobq_add_null(out, declared.parameter, 0);
+        if (!property ||
+            php_jobq_flatten(&declared, property, &inner, element, untyped) == FAILURE) {
             return FAILURE;
         }
     }

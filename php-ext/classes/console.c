@@ -11,8 +11,6 @@
 
 #include <unistd.h>
 
-#include "arginfo/console_arginfo.h"
-
 /* Prints a usage error to stderr and returns its exit code. */
 static int usage_error(const char *fmt, const char *argument)
 {
@@ -173,9 +171,4 @@ ZEND_METHOD(JobQueue_Console, run)
                        : jobq_console_main(&console, (int)argv.count, (char *const *)argv.names));
     zval_ptr_dtor(&loaded_worker);
     php_jobq_names_free(&argv);
-}
-
-void php_jobq_register_console(void)
-{
-    register_class_JobQueue_Console();
 }

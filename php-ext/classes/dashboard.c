@@ -6,10 +6,6 @@
 
 #include <jobqueue/sys/dashboard.h>
 
-#include "arginfo/dashboard_arginfo.h"
-
-static zend_class_entry *dashboard_class;
-
 ZEND_METHOD(JobQueue_Dashboard, __construct)
 {
     zval *queue;
@@ -21,12 +17,12 @@ ZEND_METHOD(JobQueue_Dashboard, __construct)
         PHP_JOBQ_PARAM_FLAG(hide_payloads)
     ZEND_PARSE_PARAMETERS_END();
     zend_object *self = Z_OBJ_P(ZEND_THIS);
-    zend_update_property(dashboard_class, self, ZEND_STRL("queue"), queue);
+    zend_update_property(self->ce, self, ZEND_STRL("queue"), queue);
     if (EG(exception)) {
         RETURN_THROWS();
     }
-    zend_update_property_bool(dashboard_class, self, ZEND_STRL("readOnly"), read_only);
-    zend_update_property_bool(dashboard_class, self, ZEND_STRL("hidePayloads"), hide_payloads);
+    zend_update_property_bool(self->ce, self, ZEND_STRL("readOnly"), read_only);
+    zend_update_property_bool(self->ce, self, ZEND_STRL("hidePayloads"), hide_payloads);
 }
 
 static void convert_reply(const jobq_dashboard_reply *reply, zval *out)
@@ -88,9 +84,4 @@ ZEND_METHOD(JobQueue_Dashboard, handle)
     }
     zend_end_try();
     jobq_dashboard_reply_free(&reply);
-}
-
-void php_jobq_register_dashboard(void)
-{
-    dashboard_class = register_class_JobQueue_Dashboard();
 }

@@ -1,18 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * FlowInfo, the status of a flow (a chain, batch or graph of jobs), and the keys and results of
- * its members.
+ * FlowInfo, the status of a flow (a chain, batch or graph of jobs), and the keys of its members.
  */
 #include "php_jobqueue.h"
 
-#include "arginfo/flow_info_arginfo.h"
-
 zend_class_entry *php_jobq_ce_flow_info;
-
-void php_jobq_register_flow_info(void)
-{
-    php_jobq_ce_flow_info = register_class_JobQueue_FlowInfo();
-}
 
 zend_result php_jobq_member_key(zval *value, const char *argument, zend_string **key_out)
 {
@@ -27,11 +19,4 @@ zend_result php_jobq_member_key(zval *value, const char *argument, zend_string *
     }
     *key_out = zval_get_string(value);
     return SUCCESS;
-}
-
-void php_jobq_return_flow_result(int rc, const jobq_flow_result *result, zval *return_value)
-{
-    php_jobq_check(rc < 0 ? rc
-                          : php_jobq_decode(result->format, result->body, result->n,
-                                            /* maps_as_objects */ false, return_value));
 }

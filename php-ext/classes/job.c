@@ -230,14 +230,10 @@ ZEND_METHOD(JobQueue_Job, throttle)
         Z_PARAM_DOUBLE(delay)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_undecided(ZEND_THIS);
-    if (!job || php_jobq_seconds(delay, "delay", &ms) == FAILURE) {
-        return;
+    if (job && php_jobq_seconds(delay, "delay", &ms) == SUCCESS &&
+        php_jobq_check(jobq_job_throttle(job->job, ms)) == SUCCESS) {
+        set_outcome(job, JOBQ_OUTCOME_RELEASED, ms, NULL);
     }
-    if (jobq_job_throttle(job->job, ms) < 0) {
-        php_jobq_throw_last();
-        return;
-    }
-    set_outcome(job, JOBQ_OUTCOME_RELEASED, ms, NULL);
 }
 
 ZEND_METHOD(JobQueue_Job, fail)
@@ -509,8 +505,11 @@ ZEND_METHOD(JobQueue_Job, resultOf)
     if (!job || (key_value && php_jobq_member_key(key_value, "key", &key) == FAILURE)) {
         RETURN_THROWS();
     }
-    int rc = jobq_job_result_of(job->job, key ? ZSTR_VAL(key) : NULL, &result);
-    php_jobq_return_flow_result(rc, &result, return_value);
+    if (php_jobq_check(jobq_job_result_of(job->job, key ? ZSTR_VAL(key) : NULL, &result)) ==
+        SUCCESS) {
+        php_jobq_check(php_jobq_decode(result.format, result.body, result.n,
+                                       /* maps_as_objects */ false, return_value));
+    }
     zend_tmp_string_release(key);
 }
 

@@ -4,8 +4,6 @@
  */
 #include "php_jobqueue.h"
 
-#include "arginfo/job_info_arginfo.h"
-
 zend_class_entry *php_jobq_ce_job_info;
 
 void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload)
@@ -16,9 +14,4 @@ void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload)
         zend_error_noreturn(E_ERROR, "jobqueue: out of memory");
     }
     php_jobq_document_read(out, document);
-}
-
-void php_jobq_register_job_info(void)
-{
-    php_jobq_ce_job_info = register_class_JobQueue_JobInfo();
 }

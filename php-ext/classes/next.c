@@ -80,9 +80,7 @@ ZEND_METHOD(JobQueue_Next, __invoke)
     php_jobq_chain_run(next->attempt, next->position, payload ? payload : &next->payload,
                        return_value);
     if (!EG(exception)) {
-        zval previous = next->result;
-        ZVAL_COPY(&next->result, return_value);
-        zval_ptr_dtor(&previous);
+        php_jobq_assign(&next->result, return_value);
     }
 }
 

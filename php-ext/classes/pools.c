@@ -7,8 +7,6 @@
 
 #include <jobqueue/sys/pools.h>
 
-#include "arginfo/pools_arginfo.h"
-
 enum { POOL_NAME, POOL_QUEUES, POOL_OPTIONS };
 
 static zval *part_of(zval *pool, zend_ulong part)
@@ -193,9 +191,4 @@ ZEND_METHOD(JobQueue_Pools, check)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_pools_read(pools, &checked);
     zval_ptr_dtor(&checked);
-}
-
-void php_jobq_register_pools(void)
-{
-    register_class_JobQueue_Pools();
 }

@@ -11,7 +11,7 @@ typedef struct {
     const jobq_operation *operation;
     jobq_queue *queue;
     jobq_argument arguments[JOBQ_MAX_ARGUMENTS];
-    const char **ids;   /* owned */
+    php_jobq_names ids; /* owned */
     jobq_conf *options; /* owned */
 } call;
 
@@ -24,25 +24,6 @@ static zend_result read_string(const jobq_parameter *p, uint32_t position, zval 
 {
     const char *format = p->type == JOBQ_ARGUMENT_ANY_ID ? "s" : p->is_nullable ? "p!" : "p";
     return zend_parse_parameter(0, position, value, format, &out->string, &out->length);
-}
-
-static zend_result read_ids(call *c, HashTable *list, jobq_argument *out)
-{
-    zval *id;
-    out->ids = c->ids = safe_emalloc(zend_hash_num_elements(list), sizeof(*c->ids), 0);
-    ZEND_HASH_FOREACH_VAL (list, id) {
-        ZVAL_DEREF(id);
-        if (Z_TYPE_P(id) != IS_STRING) {
-            return php_jobq_throw_type("ids: expected a list of strings, got an element of type %s",
-                                       zend_zval_type_name(id));
-        }
-        if (strlen(Z_STRVAL_P(id)) != Z_STRLEN_P(id)) {
-            return php_jobq_throw_usage("ids: an id must not contain a NUL byte");
-        }
-        c->ids[out->id_count++] = Z_STRVAL_P(id);
-    }
-    ZEND_HASH_FOREACH_END();
-    return SUCCESS;
 }
 
 static zend_result read_int(const jobq_parameter *p, uint32_t position, zval *value,
@@ -96,7 +77,10 @@ static zend_result read_argument(call *c, const jobq_parameter *p, uint32_t posi
                                             : reject_type(position, "string|int|null", value);
     case JOBQ_ARGUMENT_IDS:
         if (Z_TYPE_P(value) == IS_ARRAY) {
-            return read_ids(c, Z_ARRVAL_P(value), out);
+            const zend_result result = php_jobq_strings_read(&c->ids, Z_ARRVAL_P(value), "ids");
+            out->ids = c->ids.names;
+            out->id_count = c->ids.count;
+            return result;
         }
         out->ids = &out->string;
         out->id_count = 1;
@@ -148,9 +132,7 @@ static zend_result begin_call(call *c, zend_execute_data *execute_data)
 
 static void end_call(call *c)
 {
-    if (c->ids) {
-        efree(c->ids);
-    }
+    php_jobq_names_free(&c->ids);
     jobq_conf_free(c->options);
 }
 

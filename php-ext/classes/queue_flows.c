@@ -75,26 +75,15 @@ static void add_member(void *state, zval *key, zval *item)
 /* ---- the methods ----------------------------------------------------------------------------- */
 
 /* In the order of the parameters. */
-static const char *const option_names[] = {"onFailure", "keepFor", "id", "idempotent"};
+static const char *const option_names[] = {"onFailure", "keepFor", "id", "idempotent", NULL};
 enum { OPTION_COUNT = JOBQ_ARRAY_LENGTH(option_names) };
-
-static zend_result set_options(jobq_conf *conf, zval *const *options)
-{
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        if (options[i] && php_jobq_conf_set(conf, option_names[i], options[i]) == FAILURE) {
-            return FAILURE;
-        }
-    }
-    return SUCCESS;
-}
 
 static zend_result begin_flow(builder *b, zval *const *options)
 {
-    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_FLOW, JOBQ_STYLE_CAMEL);
-    if (!conf || !(b->message = jobq_message_new())) {
+    jobq_conf *conf = php_jobq_conf_of_arguments(JOBQ_SCOPE_FLOW, option_names, options);
+    if (conf && (!(b->message = jobq_message_new()) ||
+                 jobq_flow_new(b->queue->queue, b->kind, conf, &b->flow) < 0)) {
         php_jobq_throw_last();
-    } else if (set_options(conf, options) == SUCCESS) {
-        php_jobq_check(jobq_flow_new(b->queue->queue, b->kind, conf, &b->flow));
     }
     jobq_conf_free(conf);
     if (Z_TYPE(php_jobq_queue_root(b->queue)->listeners) == IS_ARRAY) {

@@ -33,12 +33,6 @@ static void reset_chunk(bulk *b)
 
 static void report_results(bulk *b)
 {
-    zval chunk;
-    zval *list = &b->results;
-    if (b->on_chunk) {
-        array_init_size(&chunk, b->item_count);
-        list = &chunk;
-    }
     const jobq_message *m;
     int64_t at;
     while (!EG(exception) && (m = jobq_bulk_result(b->chunk, &at))) {
@@ -52,15 +46,16 @@ static void report_results(bulk *b)
         }
     }
     for (uint32_t i = 0; i < b->item_count && !EG(exception); i++) {
-        add_next_index_zval(list, &b->outcomes[i]);
+        add_next_index_zval(&b->results, &b->outcomes[i]);
         ZVAL_UNDEF(&b->outcomes[i]);
     }
     reset_chunk(b);
     if (b->on_chunk) {
         if (!EG(exception)) {
-            php_jobq_call(b->on_chunk, 1, &chunk, NULL);
+            php_jobq_call(b->on_chunk, 1, &b->results, NULL);
         }
-        zval_ptr_dtor(&chunk);
+        zval_ptr_dtor(&b->results);
+        array_init(&b->results);
     }
 }
 

@@ -6,8 +6,6 @@
 
 #include <zend_enum.h>
 
-#include "arginfo/state_arginfo.h"
-
 zend_class_entry *php_jobq_ce_state;
 
 static const char *const case_names[JOBQ_STATES] = {"Ready", "Delayed", "Reserved",
@@ -18,9 +16,4 @@ void php_jobq_state_make(zval *out, jobq_state state)
     zend_object *enum_case = zend_enum_get_case_cstr(
         php_jobq_ce_state, case_names[state < JOBQ_STATES ? state : JOBQ_DEAD]);
     ZVAL_OBJ_COPY(out, enum_case);
-}
-
-void php_jobq_register_state(void)
-{
-    php_jobq_ce_state = register_class_JobQueue_State();
 }

@@ -360,20 +360,7 @@ static void run_function(php_jobq_job *job, jobq_step *step, zval *function, boo
     zval_ptr_dtor(&object);
 }
 
-static const char *const option_names[] = {"tries", "backoff", "timeout", "failOnTimeout"};
-
-/* `values` has an argument or NULL for each of option_names. Returns NULL after throwing. */
-static jobq_conf *read_options(zval *const *values)
-{
-    jobq_conf *options = php_jobq_conf_new(JOBQ_SCOPE_HANDLER, NULL, NULL);
-    for (size_t i = 0; options && i < JOBQ_ARRAY_LENGTH(option_names); i++) {
-        if (values[i] && php_jobq_conf_set(options, option_names[i], values[i]) == FAILURE) {
-            jobq_conf_free(options);
-            return NULL;
-        }
-    }
-    return options;
-}
+static const char *const option_names[] = {"tries", "backoff", "timeout", "failOnTimeout", NULL};
 
 ZEND_METHOD(JobQueue_Job, step)
 {
@@ -381,23 +368,23 @@ ZEND_METHOD(JobQueue_Job, step)
     size_t n;
     zend_fcall_info fci;
     zend_fcall_info_cache fcc;
-    zval *tries = NULL, *backoff = NULL, *timeout = NULL, *fail_on_timeout = NULL;
+    zval *values[JOBQ_ARRAY_LENGTH(option_names)] = {NULL};
     jobq_step step;
     ZEND_PARSE_PARAMETERS_START(2, 6)
         Z_PARAM_PATH(name, n)
         Z_PARAM_FUNC(fci, fcc)
         Z_PARAM_OPTIONAL
-        Z_PARAM_ZVAL_OR_NULL(tries)
-        Z_PARAM_ZVAL_OR_NULL(backoff)
-        Z_PARAM_ZVAL_OR_NULL(timeout)
-        Z_PARAM_ZVAL_OR_NULL(fail_on_timeout)
+        Z_PARAM_ZVAL_OR_NULL(values[0])
+        Z_PARAM_ZVAL_OR_NULL(values[1])
+        Z_PARAM_ZVAL_OR_NULL(values[2])
+        Z_PARAM_ZVAL_OR_NULL(values[3])
     ZEND_PARSE_PARAMETERS_END();
     const php_jobq_declared type = php_jobq_return_type(fcc.function_handler, fcc.called_scope);
     php_jobq_job *job = php_jobq_check_return_type(&type, name) == SUCCESS
                             ? require_can_begin(ZEND_THIS, name)
                             : NULL;
     jobq_conf *options =
-        job ? read_options((zval *[]){tries, backoff, timeout, fail_on_timeout}) : NULL;
+        job ? php_jobq_conf_of_arguments(JOBQ_SCOPE_HANDLER, option_names, values) : NULL;
     if (!options ||
         check(job, name, jobq_job_step_begin(job->job, name, options, &step), &step) == FAILURE) {
         jobq_conf_free(options);

@@ -9,19 +9,12 @@
 
 zend_class_entry *php_jobq_ce_bigint, *php_jobq_ce_bytes;
 
-/* Whether the string matches -?(0|[1-9][0-9]*) */
+/* Whether the terminated string matches -?(0|[1-9][0-9]*) */
 bool php_jobq_is_decimal(const char *p, size_t n)
 {
-    const char *digits = n && *p == '-' ? p + 1 : p, *end = p + n;
-    if (digits == end || (*digits == '0' && digits + 1 != end)) {
-        return false;
-    }
-    for (; digits < end; digits++) {
-        if (*digits < '0' || *digits > '9') {
-            return false;
-        }
-    }
-    return true;
+    const size_t sign = n && *p == '-';
+    return n > sign && sign + strspn(p + sign, "0123456789") == n &&
+           (p[sign] != '0' || n == sign + 1);
 }
 
 /* Like any readonly property, it can be set only once. Takes ownership of `string`. */

@@ -121,11 +121,6 @@ ZEND_METHOD(JobQueue_Worker, __construct)
 
 /* ---- handlers -------------------------------------------------------------------------------- */
 
-static bool has_method(zend_class_entry *ce, const char *name, size_t n)
-{
-    return zend_hash_str_exists(&ce->function_table, name, n);
-}
-
 /* Returns the method that handles jobs, or NULL. */
 static const zend_function *handler_method(const zend_class_entry *ce)
 {
@@ -184,11 +179,8 @@ static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_
     if (EG(exception)) {
         return FAILURE;
     }
-    if (worker->handler_count == worker->handler_capacity) {
-        worker->handler_capacity = worker->handler_capacity ? worker->handler_capacity * 2 : 8;
-        worker->handlers =
-            safe_erealloc(worker->handlers, worker->handler_capacity, sizeof(*worker->handlers), 0);
-    }
+    worker->handlers =
+        safe_erealloc(worker->handlers, worker->handler_count + 1, sizeof(*worker->handlers), 0);
     php_jobq_handler *handler = &worker->handlers[worker->handler_count++];
     handler->name = zend_string_copy(name);
     ZVAL_COPY(&handler->callable, callable);
@@ -303,7 +295,7 @@ static zend_result register_class(php_jobq_worker *worker, zend_string *class_na
     if (!php_jobq_as_job_of(ce) || !check_methods(ce)) {
         return FAILURE;
     }
-    if (!has_method(ce, ZEND_STRL("handle"))) {
+    if (!zend_hash_str_exists(&ce->function_table, ZEND_STRL("handle"))) {
         return php_jobq_throw_usage("job class %s has no method handle()", ZSTR_VAL(ce->name));
     }
     zval name;
@@ -353,8 +345,8 @@ ZEND_METHOD(JobQueue_Worker, resolver)
         RETURN_THROWS();
     }
     bool container = Z_TYPE_P(resolver) == IS_OBJECT &&
-                     has_method(Z_OBJCE_P(resolver), ZEND_STRL("has")) &&
-                     has_method(Z_OBJCE_P(resolver), ZEND_STRL("get"));
+                     zend_hash_str_exists(&Z_OBJCE_P(resolver)->function_table, ZEND_STRL("has")) &&
+                     zend_hash_str_exists(&Z_OBJCE_P(resolver)->function_table, ZEND_STRL("get"));
     if (!container && !zend_is_callable(resolver, 0, NULL)) {
         zend_argument_type_error(1,
                                  "must be a callable or a container with has() and get(), %s given",

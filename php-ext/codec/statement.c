@@ -27,9 +27,7 @@ void php_jobq_statement_make(zval *out, const jobq_statement *statement)
     zval params;
     array_init_size(&params, (uint32_t)statement->param_count);
     for (size_t i = 0; i < statement->param_count; i++) {
-        zval value;
-        php_jobq_param_make(&value, &statement->params[i]);
-        add_next_index_zval(&params, &value);
+        php_jobq_param_make(php_jobq_add_null(&params, NULL, i), &statement->params[i]);
     }
     array_init_size(out, 2);
     add_next_index_stringl(out, statement->text.p, statement->text.n);

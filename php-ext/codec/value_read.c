@@ -15,7 +15,7 @@ typedef struct {
     bool objects; /* maps become stdClass */
 } decoder;
 
-static int read_value(decoder *d, const jobq_token *token, zval *out);
+static int read_value(decoder *d, zval *out);
 
 /* ---- dates ----------------------------------------------------------------------------------- */
 
@@ -121,35 +121,26 @@ static uint32_t initial_capacity(const decoder *d, size_t count)
 
 static int read_list(decoder *d, size_t count, zval *out)
 {
+    int rc = 0;
     array_init_size(out, initial_capacity(d, count));
     zend_hash_real_init_packed(Z_ARRVAL_P(out));
-    for (size_t i = 0; i < count; i++) {
-        jobq_token token;
-        zval value;
-        int rc = next_token(d, &token);
-        if (rc < 0) {
-            return rc;
-        }
-        ZVAL_NULL(&value);
-        rc = read_value(d, &token, &value);
-        zend_hash_next_index_insert_new(Z_ARRVAL_P(out), &value);
-        if (rc < 0) {
-            return rc;
-        }
+    for (size_t i = 0; i < count && rc >= 0; i++) {
+        rc = read_value(d,
+                        zend_hash_next_index_insert_new(Z_ARRVAL_P(out), &EG(uninitialized_zval)));
     }
-    return 0;
+    return rc;
 }
 
-static void add_entry(decoder *d, HashTable *table, const jobq_token *key, zval *value)
+/* Adds null under the key, which reading the value would invalidate. Returns the new element. */
+static zval *add_entry(decoder *d, HashTable *table, const jobq_token *key)
 {
+    zval *value = &EG(uninitialized_zval);
     zend_string *name;
     if (key->kind == JOBQ_STR && !d->objects) {
-        zend_symtable_str_update(table, key->as.text.p, key->as.text.n, value);
-        return;
+        return zend_symtable_str_update(table, key->as.text.p, key->as.text.n, value);
     }
     if (key->kind == JOBQ_INT && !d->objects) {
-        zend_hash_index_update(table, (zend_ulong)key->as.integer, value);
-        return;
+        return zend_hash_index_update(table, (zend_ulong)key->as.integer, value);
     }
     if (key->kind == JOBQ_STR) {
         name = zend_string_init(key->as.text.p, key->as.text.n, 0);
@@ -157,8 +148,9 @@ static void add_entry(decoder *d, HashTable *table, const jobq_token *key, zval 
         name = key->kind == JOBQ_INT ? zend_long_to_str((zend_long)key->as.integer)
                                      : zend_u64_to_str(key->as.unsigned_integer);
     }
-    zend_hash_update(table, name, value);
+    value = zend_hash_update(table, name, value);
     zend_string_release(name);
+    return value;
 }
 
 static HashTable *make_table(decoder *d, size_t count, zval *out)
@@ -174,68 +166,49 @@ static HashTable *make_table(decoder *d, size_t count, zval *out)
 static int read_map(decoder *d, size_t count, zval *out)
 {
     HashTable *table = make_table(d, count, out);
-    for (size_t i = 0; i < count; i++) {
-        jobq_token key, token;
-        zval value;
-        int rc = next_token(d, &key);
-        char key_buffer[256];
-        if (rc < 0) {
-            return rc;
-        }
-        /* Copy the key, because the next read invalidates it. Short keys use the stack. */
-        zend_string *long_key = NULL;
-        if (key.kind == JOBQ_STR && key.as.text.n > sizeof(key_buffer)) {
-            long_key = zend_string_init(key.as.text.p, key.as.text.n, 0);
-            key.as.text.p = ZSTR_VAL(long_key);
-        } else if (key.kind == JOBQ_STR && key.as.text.n > 0) {
-            key.as.text.p = memcpy(key_buffer, key.as.text.p, key.as.text.n);
-        }
-        ZVAL_NULL(&value);
-        rc = next_token(d, &token);
-        if (rc >= 0) {
-            rc = read_value(d, &token, &value);
-        }
-        add_entry(d, table, &key, &value);
-        if (long_key) {
-            zend_string_release(long_key);
-        }
-        if (rc < 0) {
-            return rc;
-        }
+    jobq_token key;
+    int rc = 0;
+    for (size_t i = 0; i < count && rc >= 0 && (rc = next_token(d, &key)) >= 0; i++) {
+        rc = read_value(d, add_entry(d, table, &key));
     }
-    return 0;
+    return rc;
 }
 
-static int read_value(decoder *d, const jobq_token *token, zval *out)
+static int read_value(decoder *d, zval *out)
 {
-    switch (token->kind) {
+    jobq_token token;
+    const int rc = next_token(d, &token);
+    if (rc < 0) {
+        return rc;
+    }
+    switch (token.kind) {
     case JOBQ_NIL:
         ZVAL_NULL(out);
         return 0;
     case JOBQ_BOOL:
-        ZVAL_BOOL(out, token->as.boolean);
+        ZVAL_BOOL(out, token.as.boolean);
         return 0;
     case JOBQ_INT:
-        ZVAL_LONG(out, (zend_long)token->as.integer);
+        ZVAL_LONG(out, (zend_long)token.as.integer);
         return 0;
     case JOBQ_UINT:
         php_jobq_value_type_make(out, php_jobq_ce_bigint,
-                                 zend_u64_to_str(token->as.unsigned_integer));
+                                 zend_u64_to_str(token.as.unsigned_integer));
         return 0;
     case JOBQ_DOUBLE:
-        ZVAL_DOUBLE(out, token->as.number);
+        ZVAL_DOUBLE(out, token.as.number);
         return 0;
     case JOBQ_STR:
     case JOBQ_BYTES:
-        ZVAL_STRINGL_FAST(out, token->as.text.n ? token->as.text.p : "", token->as.text.n);
+        ZVAL_STRINGL_FAST(out, token.as.text.n ? token.as.text.p : "", token.as.text.n);
         return 0;
     case JOBQ_TIME:
-        read_time(&token->as.time, out);
+        read_time(&token.as.time, out);
         return 0;
     case JOBQ_LIST:
-        return read_list(d, token->as.count, out);
+        return read_list(d, token.as.count, out);
     case JOBQ_MAP:
-        return read_map(d, token->as.count, out);
+        return read_map(d, token.as.count, out);
     }
     return JOBQ_EPAYLOAD;
 }
@@ -249,10 +222,7 @@ int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, z
     decoder d = {JQG(reader), n, maps_as_objects};
     ZVAL_NULL(out);
     jobq_reader_open(d.reader, format, p, n);
-    int rc = next_token(&d, &token);
-    if (rc >= 0) {
-        rc = read_value(&d, &token, out);
-    }
+    int rc = read_value(&d, out);
     if (rc >= 0) {
         rc = jobq_reader_next(d.reader, &token); /* rejects trailing data */
     }

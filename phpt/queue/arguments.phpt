@@ -34,5 +34,5 @@ TypeError: JobQueue\Queue::jobs(): Argument #3 ($limit) must be of type int, str
 TypeError: JobQueue\Queue::limits(): Argument #1 ($queue) must be of type ?string, array given
 TypeError: JobQueue\Queue::pause(): Argument #2 ($ttl) must be of type float, string given
 TypeError: JobQueue\Queue::flowResult(): Argument #2 ($key) must be of type string|int|null, array given
-TypeError: ids: expected a list of strings, got an element of type int
+TypeError: ids: expected a list of strings without NUL bytes, got an element of type int
 ValueError: JobQueue\Queue::dead(): Argument #1 ($queue) must not contain any null bytes
