@@ -64,6 +64,8 @@ typedef struct {
     PyObject *cancel;         /* if set, called to cancel an asyncio task instead of raising */
 } core_state;
 
+extern PyType_Spec core_queue_spec, core_worker_spec, core_job_spec;
+
 core_state *core_state_of(PyObject *module);
 core_state *core_state_of_type(PyTypeObject *type);
 #define core_imported(state, which) ((state)->imports[which])

@@ -194,6 +194,12 @@ static void set_interpreter(void)
     PyErr_Clear(); /* sys.executable may be None */
 }
 
+static bool add_type(PyObject *module, PyType_Spec *spec, PyTypeObject **type)
+{
+    *type = (PyTypeObject *)PyType_FromModuleAndSpec(module, spec, NULL);
+    return *type && PyModule_AddType(module, *type) == 0;
+}
+
 static int module_exec(PyObject *module)
 {
     core_state *state = core_state_of(module);
@@ -201,12 +207,9 @@ static int module_exec(PyObject *module)
         return -1;
     }
     set_interpreter();
-    if (import_all(state) < 0 || !(state->queue_type = core_queue_type(module)) ||
-        !(state->worker_type = core_worker_type(module)) ||
-        !(state->job_type = core_job_type(module)) ||
-        PyModule_AddType(module, state->queue_type) < 0 ||
-        PyModule_AddType(module, state->worker_type) < 0 ||
-        PyModule_AddType(module, state->job_type) < 0) {
+    if (import_all(state) < 0 || !add_type(module, &core_queue_spec, &state->queue_type) ||
+        !add_type(module, &core_worker_spec, &state->worker_type) ||
+        !add_type(module, &core_job_spec, &state->job_type)) {
         return -1;
     }
     return add_constants(module);

@@ -36,7 +36,6 @@ typedef struct {
     core_lock *lock, own_lock;
 } core_job;
 
-PyTypeObject *core_job_type(PyObject *module);
 /* Creates a Job, which owns `job` only if `kind` is CORE_JOB_RESERVED. If the payload cannot be
  * decoded, it is None and *error_out is the exception. Otherwise *error_out is None. If error_out
  * is NULL, the payload is not decoded. */

@@ -210,11 +210,8 @@ static PyObject *job_done_statement(core_job *self, PyObject *args)
 
 static PyObject *job_fingerprint(core_job *self, PyObject *Py_UNUSED(args))
 {
-    if (!core_job_check_not_ended(self)) {
-        return NULL;
-    }
-    const char *digest = jobq_job_fingerprint(self->job);
-    return digest ? PyUnicode_FromString(digest) : core_raise_last(self->state);
+    return core_job_check_not_ended(self) ? core_str_or_none(jobq_job_fingerprint(self->job))
+                                          : NULL;
 }
 
 /* ---- flows ----------------------------------------------------------------------------------- */

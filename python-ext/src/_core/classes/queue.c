@@ -276,30 +276,18 @@ static PyObject *queue_counters(core_queue *self, PyObject *Py_UNUSED(args))
 
 /* ---- the type -------------------------------------------------------------------------------- */
 
-static PyObject *get_string(core_queue *self, const char *(*get)(const jobq_queue *))
+static PyObject *get_string(core_queue *self, void *closure)
 {
+    const char *(*get)(const jobq_queue *) = closure;
     return core_queue_check_initialized(self) ? PyUnicode_FromString(get(self->queue)) : NULL;
 }
 
-static PyObject *queue_dsn(core_queue *self, void *Py_UNUSED(closure))
-{
-    return get_string(self, jobq_queue_dsn);
-}
-
-static PyObject *queue_connection(core_queue *self, void *Py_UNUSED(closure))
-{
-    return get_string(self, jobq_queue_connection);
-}
-
-static PyObject *queue_driver(core_queue *self, void *Py_UNUSED(closure))
-{
-    return get_string(self, jobq_queue_driver);
-}
-
 static PyGetSetDef getters[] = {
-    {"dsn", (getter)queue_dsn, NULL, "The DSN, with its password masked.", NULL},
-    {"connection", (getter)queue_connection, NULL, "The connection's name, or 'default'.", NULL},
-    {"driver", (getter)queue_driver, NULL, "The driver's name, such as 'sqlite' or 'redis'.", NULL},
+    {"dsn", (getter)get_string, NULL, "The DSN, with its password masked.", jobq_queue_dsn},
+    {"connection", (getter)get_string, NULL, "The connection's name, or 'default'.",
+     jobq_queue_connection},
+    {"driver", (getter)get_string, NULL, "The driver's name, such as 'sqlite' or 'redis'.",
+     jobq_queue_driver},
     {NULL, NULL, NULL, NULL, NULL},
 };
 
@@ -330,14 +318,9 @@ static PyType_Slot slots[] = {
     {Py_tp_getset, getters},    {0, NULL},
 };
 
-static PyType_Spec spec = {
+PyType_Spec core_queue_spec = {
     .name = "jobqueue._core.Queue",
     .basicsize = sizeof(core_queue),
     .flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC | Py_TPFLAGS_BASETYPE,
     .slots = slots,
 };
-
-PyTypeObject *core_queue_type(PyObject *module)
-{
-    return (PyTypeObject *)PyType_FromModuleAndSpec(module, &spec, NULL);
-}

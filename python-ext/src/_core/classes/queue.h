@@ -36,7 +36,6 @@ struct core_queue {
     PyObject *execute;
 };
 
-PyTypeObject *core_queue_type(PyObject *module);
 /* Raises and returns false if the constructor was not called. */
 bool core_queue_check_initialized(core_queue *self);
 /* Also raises if a JobTester is active and the store is not in memory. */

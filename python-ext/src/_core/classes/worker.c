@@ -370,14 +370,9 @@ static PyType_Slot slots[] = {
     {0, NULL},
 };
 
-static PyType_Spec spec = {
+PyType_Spec core_worker_spec = {
     .name = "jobqueue._core.Worker",
     .basicsize = sizeof(core_worker),
     .flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC,
     .slots = slots,
 };
-
-PyTypeObject *core_worker_type(PyObject *module)
-{
-    return (PyTypeObject *)PyType_FromModuleAndSpec(module, &spec, NULL);
-}

@@ -27,8 +27,6 @@ typedef struct {
     bool finishing;              /* the state that stop() uses is being freed */
 } core_worker;
 
-PyTypeObject *core_worker_type(PyObject *module);
-
 /* worker/run.c */
 bool core_worker_install_hooks(core_worker *self);
 PyObject *core_worker_set_output(core_worker *self, PyObject *value);
