@@ -107,6 +107,13 @@ zval *php_jobq_exception_property(zend_object *exception, zend_known_string_id n
                                  true, rv);
 }
 
+const char *php_jobq_exception_text(zend_object *exception, zend_known_string_id name)
+{
+    zval rv;
+    const zval *text = php_jobq_exception_property(exception, name, &rv);
+    return Z_TYPE_P(text) == IS_STRING ? Z_STRVAL_P(text) : "";
+}
+
 zend_object *php_jobq_exception_previous(zend_object *exception)
 {
     zval rv;
@@ -137,12 +144,6 @@ zend_result php_jobq_throw(zend_class_entry *ce, const char *fmt, ...)
 {
     THROW(ce, NULL);
     return FAILURE;
-}
-
-void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
-{
-    THROW(php_jobq_ce_payload_error, jobq_error_name(JOBQ_EPAYLOAD));
-    zend_update_property_str(php_jobq_ce_payload_error, EG(exception), ZEND_STRL("path"), path);
 }
 
 zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, const char *fmt, ...)

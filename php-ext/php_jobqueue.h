@@ -270,8 +270,6 @@ zend_result php_jobq_throw(zend_class_entry *ce, const char *fmt, ...)
 /* These throw a QueueException or one of its subclasses. */
 zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, const char *fmt, ...)
     ZEND_ATTRIBUTE_FORMAT(printf, 3, 4);
-void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
-    ZEND_ATTRIBUTE_FORMAT(printf, 2, 3);
 void php_jobq_throw_interrupt(int kind, jobq_job *job);
 void php_jobq_throw_lease_lost(void);
 /* Puts `prefix` and `subject` before the message of the pending exception. Returns FAILURE. */
@@ -281,6 +279,7 @@ void php_jobq_error_take(zval *out);
 void php_jobq_set_error_code(zend_object *exception, const char *error_code);
 /* Reads a built-in property, such as ZEND_STR_MESSAGE, of any Throwable. Runs no user code. */
 zval *php_jobq_exception_property(zend_object *exception, zend_known_string_id name, zval *rv);
+const char *php_jobq_exception_text(zend_object *exception, zend_known_string_id name); /* or "" */
 zend_object *php_jobq_exception_previous(zend_object *exception); /* or NULL */
 
 /* ---- options.c ------------------------------------------------------------------------------- */
@@ -591,12 +590,12 @@ struct php_jobq_attempt {
 zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, bool required,
                                      zval *out);
 /* Finds the handler. If none may run now, a->has_handler is false and a->outcome gives the reason.
- * Returns FAILURE after throwing. */
-zend_result php_jobq_handler_find(php_jobq_attempt *a);
+ * May throw. */
+void php_jobq_handler_find(void *attempt);
 /* Builds a->handler from a->spec, instantiating a handler class or job class if necessary. */
 zend_result php_jobq_handler_build(php_jobq_attempt *a);
 /* Calls the handler through the middleware chain and records its result. */
-zend_result php_jobq_handler_run(php_jobq_attempt *a);
+void php_jobq_handler_run(php_jobq_attempt *a);
 /* Calls the middleware at `position`, or the handler after the last middleware. */
 zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *payload, zval *result);
 /* The closure given to a middleware as its $next. */

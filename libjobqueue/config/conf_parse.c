@@ -4,7 +4,6 @@
  * default.
  */
 #include <math.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "config/conf_table.h"

@@ -43,8 +43,8 @@ static bool decode(jobq__arena *arena, const char *p, size_t n, jobq_slice *out)
 
 /* The parts of a DSN before decoding. */
 typedef struct {
-    const char *scheme, *user, *password, *host, *path, *query;
-    size_t scheme_n, user_n, password_n, host_n, path_n;
+    const char *user, *password, *host, *path, *query;
+    size_t user_n, password_n, host_n, path_n;
 } dsn_parts;
 
 static void split_user(dsn_parts *parts, const char *p, size_t n)
@@ -64,10 +64,7 @@ static void split(const char *dsn, size_t scheme_n, dsn_parts *parts)
     const char *rest = dsn + scheme_n + 1, *at;
     size_t n = strcspn(rest, "?");
 
-    memset(parts, 0, sizeof(*parts));
-    parts->scheme = dsn;
-    parts->scheme_n = scheme_n;
-    parts->query = rest[n] == '?' ? rest + n + 1 : NULL;
+    *parts = (dsn_parts){.query = rest[n] == '?' ? rest + n + 1 : NULL};
     if (n >= 2 && rest[0] == '/' && rest[1] == '/') {
         rest += 2;
         n -= 2;
@@ -234,8 +231,7 @@ static const char *copy_scheme(const char *dsn, size_t n, jobq__arena *arena)
     char *scheme = jobq__arena_copy(arena, dsn, n);
 
     for (size_t i = 0; scheme && i < n; i++)
-        if (scheme[i] >= 'A' && scheme[i] <= 'Z')
-            scheme[i] = (char)(scheme[i] - 'A' + 'a');
+        scheme[i] = (char)jobq__to_lower(scheme[i]);
     return scheme;
 }
 

@@ -11,18 +11,6 @@
 #include "util/error.h"
 #include "util/str.h"
 
-#ifndef JOBQ_WITH_SQLITE
-#define JOBQ_WITH_SQLITE 1
-#endif
-#ifndef JOBQ_WITH_REDIS
-#define JOBQ_WITH_REDIS 0
-#endif
-#ifndef JOBQ_WITH_PGSQL
-#define JOBQ_WITH_PGSQL 0
-#endif
-#ifndef JOBQ_WITH_MYSQL
-#define JOBQ_WITH_MYSQL 0
-#endif
 /* Declared here because the drivers' headers include those of their client libraries. */
 extern const jobq_driver jobq__sqlite_driver, jobq__sqlite_memory_driver, jobq__redis_driver,
     jobq__redis_cluster_driver, jobq__pgsql_driver, jobq__mysql_driver;

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -93,16 +94,12 @@ static const char *copy_string(jobq__store *store, const char *text)
 static int add_client_option(struct query *query, const char *name, const char *value)
 {
     jobq_driver_option *extra =
-        jobq__realloc(query->extra, (query->count + 1) * sizeof(*query->extra));
+        jobq__arena_grow(&query->store->arena, query->extra, query->count, sizeof(*extra));
 
     if (!extra)
         return jobq__error_nomem();
     query->extra = extra;
-    extra[query->count].name = copy_string(query->store, name);
-    extra[query->count].value = copy_string(query->store, value);
-    if (!extra[query->count].name || !extra[query->count].value)
-        return jobq__error_nomem();
-    query->count++;
+    extra[query->count++] = (jobq_driver_option){name, value}; /* already in the arena */
     return 0;
 }
 
@@ -196,12 +193,9 @@ static int read_dsn(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_c
     struct query query = {store, merged, NULL, 0};
     int rc = jobq__dsn_parse(dsn, &store->arena, &store->config, apply_option, &query);
 
-    store->config.extra = jobq__arena_copy(&store->arena, (const char *)query.extra,
-                                           query.count * sizeof(*query.extra));
+    store->config.extra = query.extra;
     store->config.extra_count = query.count;
-    jobq__free(query.extra);
-    if (rc == 0)
-        rc = store->config.extra ? jobq_conf_merge(merged, conf) : jobq__error_nomem();
+    rc = rc ? rc : jobq_conf_merge(merged, conf);
     if (rc < 0)
         return rc;
     jobq_conf_reset(conf);
@@ -278,21 +272,18 @@ static int resolve_file(jobq__store *store)
     }
     if (!getcwd(cwd, sizeof(cwd)))
         return file_dsn_error(driver, "cannot determine the working directory");
-    n = strlen(cwd);
-    full = jobq__arena_alloc(&store->arena, n + sizeof("/") + config->path.n);
-    if (full) {
-        memcpy(full, cwd, n);
-        full[n] = '/';
-        memcpy(full + n + 1, config->path.p, config->path.n);
-        config->path = jobq__slice(full, n + 1 + config->path.n);
-        store->file = full;
-    }
+    n = strlen(cwd) + sizeof("/") + config->path.n;
+    store->file = full = jobq__arena_alloc(&store->arena, n);
+    if (!full)
+        return jobq__error_nomem();
+    snprintf(full, n, "%s/%s", cwd, (const char *)config->path.p);
+    config->path = jobq__slice_text(full);
     if (host.is_web_server && jobq__store_file_is_missing(store))
         return jobq__error_config(
             "%s: a web request cannot create %s from a relative path; use an absolute path "
             "outside the document root",
             driver->name, full);
-    return full ? 0 : jobq__error_nomem();
+    return 0;
 }
 
 /* Requires "//" in a server DSN. Otherwise the password would be parsed as part of the database

@@ -12,7 +12,6 @@
  */
 #include "server/sampler.h"
 
-#include <jobqueue/control.h>
 #include <jobqueue/error.h>
 #include <jobqueue/flow.h>
 #include <jobqueue/schedule.h>

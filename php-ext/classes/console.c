@@ -83,7 +83,7 @@ static int load(void *user_data, const char *bootstrap_file, const char *dsn,
 static int work(void *user_data, const char *bootstrap_file, const char *dsn,
                 const char *const *queues, size_t count, const jobq_conf *overrides)
 {
-    zval output, rv;
+    zval output;
     ZVAL_UNDEF(&output);
     if (!bootstrap_file) {
         select_dsn(dsn); /* for queues that handlers create */
@@ -92,8 +92,7 @@ static int work(void *user_data, const char *bootstrap_file, const char *dsn,
     int code = php_jobq_run(php_jobq_worker_get(user_data), queues, count, overrides, &output);
     /* Options that contradict each other are found only when the worker starts. */
     if (EG(exception) && EG(exception)->ce == zend_ce_value_error) {
-        const zval *message = php_jobq_exception_property(EG(exception), ZEND_STR_MESSAGE, &rv);
-        code = usage_error("error: %s\n", Z_STRVAL_P(message));
+        code = usage_error("error: %s\n", php_jobq_exception_text(EG(exception), ZEND_STR_MESSAGE));
         zend_clear_exception();
     }
     return code < 0 ? JOBQ_ECALLBACK : code;

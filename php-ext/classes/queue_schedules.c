@@ -5,7 +5,6 @@
 #include "php_jobqueue.h"
 
 #include <ext/date/php_date.h>
-#include <jobqueue/sys/array.h>
 
 enum { DEFAULT_RUNS = 5 };
 

@@ -229,12 +229,10 @@ ZEND_METHOD(JobQueue_Job, guardSteps)
 /* Wraps an exception of the class `ce`, so that the job is not retried. Others pass. */
 static void reject_value(const char *name, const zend_class_entry *ce)
 {
-    zval rv;
     if (instanceof_function(EG(exception)->ce, ce)) {
-        const zval *cause = php_jobq_exception_property(EG(exception), ZEND_STR_MESSAGE, &rv);
         zend_throw_exception_ex(php_jobq_ce_invalid_step_value, 0,
                                 "step \"%s\" ran, but its value cannot be stored: %s", name,
-                                Z_TYPE_P(cause) == IS_STRING ? Z_STRVAL_P(cause) : "");
+                                php_jobq_exception_text(EG(exception), ZEND_STR_MESSAGE));
         php_jobq_set_error_code(EG(exception), "invalid_step_value");
     }
 }

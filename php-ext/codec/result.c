@@ -38,13 +38,11 @@ static zend_result set_converted(jobq_job *job, zend_class_entry *as_job, zval *
  * report the error. */
 void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *as_job, zval *result)
 {
-    zval rv;
     if (EG(exception) || !jobq_job_is_kept(job) || set_converted(job, as_job, result) == SUCCESS ||
         !instanceof_function(EG(exception)->ce, zend_ce_throwable)) {
         return;
     }
-    const char *error =
-        Z_STRVAL_P(php_jobq_exception_property(EG(exception), ZEND_STR_MESSAGE, &rv));
+    const char *error = php_jobq_exception_text(EG(exception), ZEND_STR_MESSAGE);
     if (strncmp(error, "result: ", strlen("result: ")) == 0) { /* the path of the whole result */
         error += strlen("result: ");
     }

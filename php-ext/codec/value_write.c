@@ -45,7 +45,9 @@ zend_result php_jobq_reject_value(const php_jobq_path *location, const char *fmt
     va_end(args);
     append_key(&name, location);
     smart_str_0(&name);
-    php_jobq_throw_payload(name.s, "%s: %s", ZSTR_VAL(name.s), ZSTR_VAL(reason));
+    php_jobq_throw_coded(php_jobq_ce_payload_error, jobq_error_name(JOBQ_EPAYLOAD), "%s: %s",
+                         ZSTR_VAL(name.s), ZSTR_VAL(reason));
+    zend_update_property_str(php_jobq_ce_payload_error, EG(exception), ZEND_STRL("path"), name.s);
     zend_string_release(reason);
     smart_str_free(&name);
     return FAILURE;
@@ -87,34 +89,19 @@ static zend_result write_key(jobq_writer *w, zend_string *key, zend_ulong index,
     return check(jobq_writer_str(w, ZSTR_VAL(key), ZSTR_LEN(key)), location);
 }
 
-static zend_result write_list(jobq_writer *w, HashTable *table, const php_jobq_path *location)
-{
-    zval *value;
-    php_jobq_path inner = {location, NULL, 0, location->depth + 1};
-    if (check(jobq_writer_list(w, zend_hash_num_elements(table)), location) == FAILURE) {
-        return FAILURE;
-    }
-    ZEND_HASH_FOREACH_VAL (table, value) {
-        if (write_value(w, value, &inner) == FAILURE) {
-            return FAILURE;
-        }
-        inner.index++;
-    }
-    ZEND_HASH_FOREACH_END();
-    return SUCCESS;
-}
-
-static zend_result write_map(jobq_writer *w, HashTable *table, const php_jobq_path *location)
+static zend_result write_items(jobq_writer *w, HashTable *table, bool is_list,
+                               const php_jobq_path *location)
 {
     zval *value;
     zend_string *key;
     zend_ulong index;
-    if (check(jobq_writer_map(w, zend_array_count(table)), location) == FAILURE) {
+    const uint32_t n = zend_array_count(table);
+    if (check(is_list ? jobq_writer_list(w, n) : jobq_writer_map(w, n), location) == FAILURE) {
         return FAILURE;
     }
     ZEND_HASH_FOREACH_KEY_VAL_IND (table, index, key, value) {
         php_jobq_path inner = {location, key, (zend_long)index, location->depth + 1};
-        if (write_key(w, key, index, &inner) == FAILURE ||
+        if ((!is_list && write_key(w, key, index, &inner) == FAILURE) ||
             write_value(w, value, &inner) == FAILURE) {
             return FAILURE;
         }
@@ -133,8 +120,7 @@ static zend_result write_array(jobq_writer *w, HashTable *table, bool is_object,
         return php_jobq_reject_value(location, "cannot serialize a recursive structure");
     }
     GC_TRY_PROTECT_RECURSION(table);
-    zend_result result = !is_object && zend_array_is_list(table) ? write_list(w, table, location)
-                                                                 : write_map(w, table, location);
+    zend_result result = write_items(w, table, !is_object && zend_array_is_list(table), location);
     GC_TRY_UNPROTECT_RECURSION(table);
     return result;
 }

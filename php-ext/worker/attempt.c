@@ -202,14 +202,9 @@ static bool decode(php_jobq_attempt *a)
     return false;
 }
 
-static void call_handler_find(void *argument)
-{
-    php_jobq_handler_find(argument);
-}
-
 bool php_jobq_attempt_find_handler(php_jobq_attempt *a)
 {
-    if (!php_jobq_attempt_call(a, call_handler_find, a) || !a->has_handler) {
+    if (!php_jobq_attempt_call(a, php_jobq_handler_find, a) || !a->has_handler) {
         return false;
     }
     if (!php_jobq_connections_ping(a->worker)) {
@@ -341,10 +336,7 @@ static void destroy_values(void *argument)
     }
     zval *values[] = {&a->handler, &a->spec, &a->payload, &a->exception};
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(values); i++) {
-        zval value;
-        ZVAL_COPY_VALUE(&value, values[i]);
-        ZVAL_UNDEF(values[i]);
-        zval_ptr_dtor(&value);
+        php_jobq_assign(values[i], &(zval){0});
     }
 }
 

@@ -196,14 +196,12 @@ void php_jobq_report(const char *fmt, ...)
 
 void php_jobq_report_exception(const char *source)
 {
-    zval rv;
     zend_object *exception = EG(exception);
     if (!exception) {
         return;
     }
-    zval *message = php_jobq_exception_property(exception, ZEND_STR_MESSAGE, &rv);
     php_jobq_report("jobqueue: %s threw %s: %s", source, ZSTR_VAL(exception->ce->name),
-                    Z_TYPE_P(message) == IS_STRING ? Z_STRVAL_P(message) : "");
+                    php_jobq_exception_text(exception, ZEND_STR_MESSAGE));
     zend_clear_exception();
 }
 

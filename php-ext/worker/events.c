@@ -38,11 +38,9 @@ static void call_listener(void *argument)
 
 bool php_jobq_back_off(php_jobq_worker *worker, zend_object *exception)
 {
-    zval rv;
     char cause[1024];
-    const zval *message = php_jobq_exception_property(exception, ZEND_STR_MESSAGE, &rv);
     snprintf(cause, sizeof(cause), "%s: %s", ZSTR_VAL(exception->ce->name),
-             Z_TYPE_P(message) == IS_STRING ? Z_STRVAL_P(message) : "");
+             php_jobq_exception_text(exception, ZEND_STR_MESSAGE));
     return jobq_worker_back_off(worker->worker, cause);
 }
 

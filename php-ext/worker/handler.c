@@ -117,7 +117,7 @@ static bool is_declared(zval *handler, zend_string *job_name)
 
 /* Passes the #[AsJob] options of the resolver's handler to the library, and sets a->has_handler if
  * the job may run now. */
-static zend_result use_resolved(php_jobq_attempt *a)
+static void use_resolved(php_jobq_attempt *a)
 {
     jobq_worker *worker = a->worker->worker;
     zend_class_entry *ce = class_of(&a->spec);
@@ -126,12 +126,12 @@ static zend_result use_resolved(php_jobq_attempt *a)
     if (entry && !is_failure_hook &&
         Z_LVAL_P(PHP_JOBQ_AS(entry, VERSION)) != jobq_job_get(a->job, JOBQ_JOB_VERSION)) {
         a->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
-        return SUCCESS;
+        return;
     }
     jobq_conf *conf = entry ? php_jobq_as_job_options(entry) : NULL;
     if (EG(exception)) {
         jobq_conf_free(conf);
-        return FAILURE;
+        return;
     }
     int rc = jobq_worker_set_resolved_options(worker, a->job, conf);
     if (rc < 0) {
@@ -144,18 +144,18 @@ static zend_result use_resolved(php_jobq_attempt *a)
     jobq_conf_free(conf);
     a->has_handler = rc == 0;
     a->as_job = entry && Z_TYPE(a->spec) == IS_STRING ? ce : NULL;
-    return rc < 0 ? FAILURE : SUCCESS;
 }
 
-zend_result php_jobq_handler_find(php_jobq_attempt *a)
+void php_jobq_handler_find(void *attempt)
 {
+    php_jobq_attempt *a = attempt;
     php_jobq_worker *worker = a->worker;
     int index = jobq_worker_handler_index(worker->worker, a->job);
     if (index >= 0) {
         ZVAL_COPY(&a->spec, &worker->handlers[index].callable);
         a->as_job = worker->handlers[index].as_job;
         a->has_handler = true;
-        return SUCCESS;
+        return;
     }
     size_t n;
     const char *name = jobq_job_name(a->job, &n);
@@ -168,14 +168,14 @@ zend_result php_jobq_handler_find(php_jobq_attempt *a)
     }
     zend_string_release(id);
     if (result == FAILURE || EG(exception)) {
-        return FAILURE;
+        return;
     }
     if (Z_TYPE(a->spec) != IS_NULL) {
-        return use_resolved(a);
+        use_resolved(a);
+        return;
     }
     a->outcome = is_registered_name(worker, a->job) ? JOBQ_OUTCOME_UNSUPPORTED_VERSION
                                                     : JOBQ_OUTCOME_UNKNOWN_NAME;
-    return SUCCESS;
 }
 
 /* ---- building -------------------------------------------------------------------------------- */
@@ -259,7 +259,7 @@ zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *pay
     return rc;
 }
 
-zend_result php_jobq_handler_run(php_jobq_attempt *a)
+void php_jobq_handler_run(php_jobq_attempt *a)
 {
     zval result;
     ZVAL_UNDEF(&result);
@@ -268,5 +268,4 @@ zend_result php_jobq_handler_run(php_jobq_attempt *a)
         php_jobq_result_set_or_report(a->job, a->as_job, &result);
     }
     zval_ptr_dtor(&result);
-    return rc;
 }

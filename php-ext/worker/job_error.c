@@ -86,30 +86,19 @@ static void append_trace(smart_str *out, zend_object *exception, zend_object *ou
 static void append_location(smart_str *out, zend_object *exception)
 {
     zval rv;
-    zval *file = php_jobq_exception_property(exception, ZEND_STR_FILE, &rv);
-    if (Z_TYPE_P(file) == IS_STRING) {
-        smart_str_append(out, Z_STR_P(file));
-    }
     zval *line = php_jobq_exception_property(exception, ZEND_STR_LINE, &rv);
-    smart_str_appendc(out, ':');
+    smart_str_append_printf(out, "%s:", php_jobq_exception_text(exception, ZEND_STR_FILE));
     smart_str_append_long(out, Z_TYPE_P(line) == IS_LONG ? Z_LVAL_P(line) : 0);
 }
 
 static void append_chain(smart_str *out, zend_object *exception)
 {
     zend_object *outer = exception;
-    zval rv;
     for (int i = 0; i < CHAIN_MAX && (exception = php_jobq_exception_previous(exception)) &&
                     smart_str_get_len(out) < TRACE_MAX;
          i++) {
-        zval *message = php_jobq_exception_property(exception, ZEND_STR_MESSAGE, &rv);
-        smart_str_appends(out, "\nPrevious: ");
-        smart_str_append(out, exception->ce->name);
-        smart_str_appends(out, ": ");
-        if (Z_TYPE_P(message) == IS_STRING) {
-            smart_str_appendl(out, Z_STRVAL_P(message), MIN(Z_STRLEN_P(message), 4096));
-        }
-        smart_str_appends(out, " in ");
+        smart_str_append_printf(out, "\nPrevious: %s: %.4096s in ", ZSTR_VAL(exception->ce->name),
+                                php_jobq_exception_text(exception, ZEND_STR_MESSAGE));
         append_location(out, exception);
         smart_str_appendc(out, '\n');
         append_trace(out, exception, outer);

@@ -153,9 +153,6 @@ void php_jobq_output_reopen(void)
 
 void php_jobq_output_release(php_jobq_worker *worker)
 {
-    zval callable;
     jobq_worker_set_output_fd(worker->worker, -1);
-    ZVAL_COPY_VALUE(&callable, &worker->output_callable);
-    ZVAL_UNDEF(&worker->output_callable);
-    zval_ptr_dtor(&callable);
+    php_jobq_assign(&worker->output_callable, &(zval){0});
 }

@@ -54,7 +54,7 @@ check_prose_width() {
 }
 
 lint_flags() {
-    echo "-std=c11 -D_GNU_SOURCE -DJOBQ_BUILDING -DJOBQ_WITH_REDIS=1 -DJOBQ_WITH_PGSQL=1 -DJOBQ_WITH_MYSQL=1" \
+    echo "-std=c11 -D_GNU_SOURCE -DJOBQ_BUILDING" -DJOBQ_WITH_{SQLITE,REDIS,PGSQL,MYSQL}=1 \
         "-I$ROOT/libjobqueue -I$ROOT/libjobqueue/include -I$BUILD/embedded" \
         "$(pkg-config --cflags msgpack sqlite3 hiredis openssl zlib libpq libmariadb)"
 }

@@ -15,7 +15,6 @@
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
 #include "util/error.h"
-#include "util/str.h"
 
 /* The results that a target has besides those of the store. */
 enum { IS_DUPLICATE = 1, IS_FLOW = 2 };

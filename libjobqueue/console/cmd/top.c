@@ -13,7 +13,6 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"

@@ -6,7 +6,6 @@
 
 #include <string.h>
 
-#include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/table.h"

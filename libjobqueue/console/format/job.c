@@ -9,12 +9,10 @@
 #include <string.h>
 
 #include "api/admin/fields.h"
-#include "config/conf_table.h"
 #include "console/format/print.h"
 #include "console/format/steps.h"
 #include "console/format/table.h"
 #include "payload/json_text.h"
-#include "util/str.h"
 
 const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_text_field field)
 {

@@ -3,11 +3,9 @@
  * Sets queue capacities (the maximum number of jobs in a queue) and reports full queues.
  */
 #include <stdio.h>
-#include <string.h>
 
 #include "core/client/capacity.h"
 #include "core/client/view.h"
-#include "util/alloc.h"
 #include "util/error.h"
 
 int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64_t capacity)

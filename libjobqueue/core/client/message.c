@@ -5,7 +5,6 @@
 #include "core/client/message.h"
 
 #include <jobqueue/sys/array.h>
-#include <jobqueue/sys/binding.h>
 #include <string.h>
 
 #include "core/job/statement.h"

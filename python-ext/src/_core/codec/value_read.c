@@ -50,36 +50,23 @@ typedef struct {
     bool invalid; /* the failure was an invalid payload, not a lack of memory */
 } decoder;
 
-static PyObject *read_value(decoder *d, const jobq_token *token);
-
-static bool next_token(decoder *d, jobq_token *token)
-{
-    const int rc = jobq_reader_next(d->reader, token);
-    if (rc > 0) {
-        return true;
-    }
-    d->invalid = rc != JOBQ_ENOMEM;
-    core_raise_last(d->state);
-    return false;
-}
+static PyObject *read_value(decoder *d);
 
 static PyObject *read_list(decoder *d, size_t count)
 {
-    jobq_token token;
     PyObject *list = PyList_New(0); /* not preallocated, because `count` is untrusted */
     for (size_t i = 0; list && i < count; i++) {
-        core_list_add(&list, next_token(d, &token) ? read_value(d, &token) : NULL);
+        core_list_add(&list, read_value(d));
     }
     return list;
 }
 
 static PyObject *read_map(decoder *d, size_t count)
 {
-    jobq_token token;
     PyObject *map = PyDict_New();
     for (size_t i = 0; map && i < count; i++) {
-        PyObject *key = next_token(d, &token) ? read_value(d, &token) : NULL;
-        PyObject *item = key && next_token(d, &token) ? read_value(d, &token) : NULL;
+        PyObject *key = read_value(d);
+        PyObject *item = key ? read_value(d) : NULL;
         if (!item || PyDict_SetItem(map, key, item) < 0) {
             Py_CLEAR(map);
         }
@@ -107,31 +94,37 @@ static PyObject *read_time(decoder *d, const jobq_timestamp *t)
     return time;
 }
 
-static PyObject *read_value(decoder *d, const jobq_token *token)
+static PyObject *read_value(decoder *d)
 {
-    switch (token->kind) {
+    jobq_token token;
+    const int rc = jobq_reader_next(d->reader, &token);
+    if (rc <= 0) {
+        d->invalid = rc != JOBQ_ENOMEM;
+        return core_raise_last(d->state);
+    }
+    switch (token.kind) {
     case JOBQ_NIL:
         Py_RETURN_NONE;
     case JOBQ_BOOL:
-        return PyBool_FromLong(token->as.boolean);
+        return PyBool_FromLong(token.as.boolean);
     case JOBQ_INT:
-        return PyLong_FromLongLong(token->as.integer);
+        return PyLong_FromLongLong(token.as.integer);
     case JOBQ_UINT:
-        return PyLong_FromUnsignedLongLong(token->as.unsigned_integer);
+        return PyLong_FromUnsignedLongLong(token.as.unsigned_integer);
     case JOBQ_DOUBLE:
-        return PyFloat_FromDouble(token->as.number);
+        return PyFloat_FromDouble(token.as.number);
     case JOBQ_STR:
-        return PyUnicode_DecodeUTF8(token->as.text.n ? token->as.text.p : "",
-                                    (Py_ssize_t)token->as.text.n, NULL);
+        return PyUnicode_DecodeUTF8(token.as.text.n ? token.as.text.p : "",
+                                    (Py_ssize_t)token.as.text.n, NULL);
     case JOBQ_BYTES:
-        return PyBytes_FromStringAndSize(token->as.text.n ? token->as.text.p : "",
-                                         (Py_ssize_t)token->as.text.n);
+        return PyBytes_FromStringAndSize(token.as.text.n ? token.as.text.p : "",
+                                         (Py_ssize_t)token.as.text.n);
     case JOBQ_TIME:
-        return read_time(d, &token->as.time);
+        return read_time(d, &token.as.time);
     case JOBQ_LIST:
-        return read_list(d, token->as.count);
+        return read_list(d, token.as.count);
     case JOBQ_MAP:
-        return read_map(d, token->as.count);
+        return read_map(d, token.as.count);
     }
     return PyErr_Format(PyExc_SystemError, "jobqueue: unknown payload token");
 }
@@ -145,7 +138,7 @@ PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bo
         return PyErr_NoMemory();
     }
     jobq_reader_open(d.reader, format, p, n);
-    PyObject *value = next_token(&d, &token) ? read_value(&d, &token) : NULL;
+    PyObject *value = read_value(&d);
     if (value && jobq_reader_next(d.reader, &token) != 0) { /* trailing data */
         Py_CLEAR(value);
         d.invalid = true;
