@@ -121,34 +121,19 @@ zend_object *php_jobq_exception_previous(zend_object *exception)
     return Z_TYPE_P(previous) == IS_OBJECT ? Z_OBJ_P(previous) : NULL;
 }
 
-static void throw_formatted(zend_class_entry *ce, const char *error_code, const char *fmt,
-                            va_list args)
+zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, const char *fmt, ...)
 {
     zval exception;
+    va_list args;
+    va_start(args, fmt);
     zend_string *message = zend_vstrpprintf(0, fmt, args);
+    va_end(args);
     make_exception(&exception, ce, ZSTR_VAL(message), ZSTR_LEN(message));
     zend_string_release(message);
     if (error_code) {
         php_jobq_set_error_code(Z_OBJ(exception), error_code);
     }
     zend_throw_exception_object(&exception);
-}
-
-#define THROW(ce, error_code)                   \
-    va_list args;                               \
-    va_start(args, fmt);                        \
-    throw_formatted(ce, error_code, fmt, args); \
-    va_end(args)
-
-zend_result php_jobq_throw(zend_class_entry *ce, const char *fmt, ...)
-{
-    THROW(ce, NULL);
-    return FAILURE;
-}
-
-zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, const char *fmt, ...)
-{
-    THROW(ce, error_code);
     return FAILURE;
 }
 

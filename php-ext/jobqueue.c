@@ -8,6 +8,7 @@
 #include "php_jobqueue.h"
 
 #include <dlfcn.h>
+#include <ext/json/php_json.h>
 #include <ext/standard/info.h>
 #include <jobqueue/sys/console.h>
 #include <zend_enum.h>
@@ -19,6 +20,7 @@
 #include "classes/arginfo/job_info_arginfo.h"
 #include "classes/arginfo/pools_arginfo.h"
 #include "classes/arginfo/state_arginfo.h"
+#include "classes/arginfo/stats_arginfo.h"
 
 ZEND_DECLARE_MODULE_GLOBALS(jobqueue)
 
@@ -89,7 +91,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_job();
     php_jobq_register_step();
     php_jobq_ce_job_info = register_class_JobQueue_JobInfo();
-    php_jobq_register_stats();
+    php_jobq_ce_stats = register_class_JobQueue_Stats(php_json_serializable_ce);
     php_jobq_ce_flow_info = register_class_JobQueue_FlowInfo();
     php_jobq_register_event();
     php_jobq_register_queue();

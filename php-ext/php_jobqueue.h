@@ -74,7 +74,6 @@ void php_jobq_register_worker(void);
 void php_jobq_register_next(void);
 void php_jobq_register_job(void);
 void php_jobq_register_step(void);
-void php_jobq_register_stats(void);
 void php_jobq_register_event(void);
 void php_jobq_register_value_types(void);
 void php_jobq_register_secret(void);
@@ -262,12 +261,11 @@ static inline zend_result php_jobq_check(int64_t rc)
     return UNEXPECTED(rc < 0) ? php_jobq_throw_last() : SUCCESS;
 }
 /* Throws an exception of class `ce` and returns FAILURE. */
-zend_result php_jobq_throw(zend_class_entry *ce, const char *fmt, ...)
-    ZEND_ATTRIBUTE_FORMAT(printf, 2, 3);
+#define php_jobq_throw(ce, ...) php_jobq_throw_coded(ce, NULL, __VA_ARGS__)
 #define php_jobq_throw_usage(...) php_jobq_throw(zend_ce_value_error, __VA_ARGS__)
 #define php_jobq_throw_type(...) php_jobq_throw(zend_ce_type_error, __VA_ARGS__)
 #define php_jobq_throw_logic(...) php_jobq_throw(spl_ce_LogicException, __VA_ARGS__)
-/* These throw a QueueException or one of its subclasses. */
+/* `error_code`, unless NULL, becomes the errorCode of a QueueException. */
 zend_result php_jobq_throw_coded(zend_class_entry *ce, const char *error_code, const char *fmt, ...)
     ZEND_ATTRIBUTE_FORMAT(printf, 3, 4);
 void php_jobq_throw_interrupt(int kind, jobq_job *job);
@@ -530,7 +528,6 @@ zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *res
 const zend_function *php_jobq_function_of(zval *callable);
 /* Throw a TypeError and return FAILURE if the function (may be NULL) or callable contains yield. */
 zend_result php_jobq_reject_generator(const zend_function *function);
-zend_result php_jobq_reject_generator_callable(zval *callable);
 /* Formats the last PHP error into a buffer without allocating memory. */
 size_t php_jobq_last_error(char *out, size_t size);
 /* Writes the pending exception to PHP's error log and clears it. */

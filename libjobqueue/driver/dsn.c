@@ -10,7 +10,6 @@
  * that follows is not part of the path. Parts are percent-decoded after splitting. Error messages
  * never quote the DSN, because it may contain a password.
  */
-#include <jobqueue/sys/array.h>
 #include <string.h>
 
 #include "driver/dsn.h"
@@ -123,22 +122,14 @@ static bool split_port(dsn_parts *parts, int *port_out)
 static int decode_parts(const dsn_parts *parts, const char *scheme, jobq__arena *arena,
                         jobq_driver_config *config)
 {
-    const struct {
-        const char *p;
-        size_t n;
-        jobq_slice *out;
-        const char *problem;
-    } rows[] = {
-        {parts->user, parts->user_n, &config->user, "has a malformed %XX in the user name"},
-        {parts->password, parts->password_n, &config->password,
-         "has a malformed %XX in the password"},
-        {parts->host, parts->host_n, &config->host, "has a malformed %XX in the host"},
-        {parts->path, parts->path_n, &config->path, "has a malformed %XX in the path"},
-    };
-
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(rows); i++)
-        if (rows[i].p && !decode(arena, rows[i].p, rows[i].n, rows[i].out))
-            return dsn_error(scheme, rows[i].problem);
+    if (parts->user && !decode(arena, parts->user, parts->user_n, &config->user))
+        return dsn_error(scheme, "has a malformed %XX in the user name");
+    if (parts->password && !decode(arena, parts->password, parts->password_n, &config->password))
+        return dsn_error(scheme, "has a malformed %XX in the password");
+    if (parts->host && !decode(arena, parts->host, parts->host_n, &config->host))
+        return dsn_error(scheme, "has a malformed %XX in the host");
+    if (!decode(arena, parts->path, parts->path_n, &config->path))
+        return dsn_error(scheme, "has a malformed %XX in the path");
     return 0;
 }
 

@@ -769,9 +769,9 @@ typedef struct jobq_driver {
     /* The supported driver-specific options, separated by spaces: "prefix ca cert". The store layer
      * rejects the others. */
     const char *options;
-    /* Returns whether the client library accepts this option. May be NULL. */
+    /* Returns whether the client library accepts an option that is not listed. May be NULL. */
     bool (*accepts_option)(const char *name);
-    /* NULL-terminated list of client library options for spelling suggestions. May be NULL. */
+    /* NULL-terminated list of client library options, also for suggestions. May be NULL. */
     const char *const *client_options;
 
     /* --- required --- */

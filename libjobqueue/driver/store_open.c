@@ -172,6 +172,14 @@ static int unknown_option_error(struct query *query, const char *name)
                                    suggestion);
 }
 
+static bool is_client_option(const jobq_driver *driver, const char *name)
+{
+    for (const char *const *known = driver->client_options; known && *known; known++)
+        if (strcmp(*known, name) == 0)
+            return true;
+    return driver->accepts_option && driver->accepts_option(name);
+}
+
 /* The library's option takes precedence if the client library uses the same name. */
 static int apply_option(void *user_data, const char *name, const char *value, size_t n)
 {
@@ -180,7 +188,7 @@ static int apply_option(void *user_data, const char *name, const char *value, si
 
     if (jobq_conf_check(query->conf, name) == 0)
         return jobq_conf_set(query->conf, name, value, n);
-    if (driver->accepts_option && driver->accepts_option(name)) {
+    if (is_client_option(driver, name)) {
         jobq__error_clear();
         return add_client_option(query, name, value);
     }

@@ -312,9 +312,8 @@ static int choose_mode(jobq_worker *worker, bool single_job)
             settings->weights.count = 0;
     }
     if (settings->processes && jobq__conf_is_set(worker->run_conf, processes))
-        return jobq__error_set_subject(
-            JOBQ_EINVAL, "processes", 9,
-            "%s must be 0 with \"%s\", because that store exists only in this process",
+        return jobq__error_invalid(
+            "processes", "%s must be 0 with \"%s\", because that store exists only in this process",
             jobq__conf_format_name(worker->run_conf, "processes", option, sizeof(option)),
             jobq_queue_dsn(worker->queue));
     settings->processes = 0;
@@ -380,9 +379,8 @@ static int check_inline(const jobq_conf *conf)
             jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
     if (!conf->s.rolling_restart)
         return 0;
-    return jobq__error_set_subject(
-        JOBQ_EINVAL, "rolling_restart", strlen("rolling_restart"),
-        "%s needs a pool: %s must be at least 1, on a store other than memory",
+    return jobq__error_invalid(
+        "rolling_restart", "%s needs a pool: %s must be at least 1, on a store other than memory",
         jobq__conf_format_merged_name(conf, "rolling_restart", rolling, sizeof(rolling)),
         jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
 }

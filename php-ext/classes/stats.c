@@ -5,9 +5,6 @@
 #include "php_jobqueue.h"
 
 #include <ext/date/php_date.h>
-#include <ext/json/php_json.h>
-
-#include "arginfo/stats_arginfo.h"
 
 zend_class_entry *php_jobq_ce_stats;
 
@@ -38,9 +35,4 @@ ZEND_METHOD(JobQueue_Stats, jsonSerialize)
 {
     ZEND_PARSE_PARAMETERS_NONE();
     value_to_json(return_value, ZEND_THIS);
-}
-
-void php_jobq_register_stats(void)
-{
-    php_jobq_ce_stats = register_class_JobQueue_Stats(php_json_serializable_ce);
 }

@@ -145,7 +145,7 @@ static bool check_methods(const zend_class_entry *ce)
 static bool check_handler(php_jobq_worker *worker, zval *handler)
 {
     if (zend_is_callable(handler, 0, NULL)) {
-        return php_jobq_reject_generator_callable(handler) == SUCCESS;
+        return php_jobq_reject_generator(php_jobq_function_of(handler)) == SUCCESS;
     }
     if (Z_TYPE_P(handler) != IS_STRING) {
         zend_argument_type_error(2, "must be of type callable|string, %s given",
@@ -203,7 +203,7 @@ static zend_result read_failure_hook(HashTable *options, zval *failed)
                                    zend_zval_type_name(given));
     }
     ZVAL_COPY_VALUE(failed, given);
-    return php_jobq_reject_generator_callable(given);
+    return php_jobq_reject_generator(php_jobq_function_of(given));
 }
 
 /* Returns the job class that `name` is, or that has this job name and is a parameter of the
@@ -371,7 +371,7 @@ ZEND_METHOD(JobQueue_Worker, middleware)
         if (!zend_is_callable(&list[i], 0, NULL)) {
             zend_argument_type_error(i + 1, "must be of type callable, %s given",
                                      zend_zval_type_name(&list[i]));
-        } else if (php_jobq_reject_generator_callable(&list[i]) == SUCCESS) {
+        } else if (php_jobq_reject_generator(php_jobq_function_of(&list[i])) == SUCCESS) {
             php_jobq_append(&worker->middleware, &list[i]);
         }
     }

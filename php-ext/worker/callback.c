@@ -106,11 +106,6 @@ const zend_function *php_jobq_function_of(zval *callable)
     return is_temporary ? NULL : function;
 }
 
-zend_result php_jobq_reject_generator_callable(zval *callable)
-{
-    return php_jobq_reject_generator(php_jobq_function_of(callable));
-}
-
 /* Registration cannot detect a generator function that is wrapped or looked up later, so the result
  * of each call is checked too. */
 static void reject_unfinished_generator(zval *result)

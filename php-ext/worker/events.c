@@ -7,7 +7,7 @@
 zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, bool producer)
 {
     if (php_jobq_check(jobq_event_check(ZSTR_VAL(name), producer)) == FAILURE ||
-        php_jobq_reject_generator_callable(callable) == FAILURE) {
+        php_jobq_reject_generator(php_jobq_function_of(callable)) == FAILURE) {
         return FAILURE;
     }
     if (Z_TYPE_P(listeners) != IS_ARRAY) {

@@ -492,9 +492,8 @@ static int check_lease(int64_t lease_ms)
 {
     if (lease_ms >= LEASE_MIN_MS && lease_ms <= LEASE_MAX_MS)
         return 0;
-    return jobq__error_set_subject(JOBQ_EINVAL, "lease", strlen("lease"),
-                                   "lease must be between 0.1 and 86400 seconds, got %lld ms",
-                                   (long long)lease_ms);
+    return jobq__error_invalid("lease", "lease must be between 0.1 and 86400 seconds, got %lld ms",
+                               (long long)lease_ms);
 }
 
 /* Validates the names and allocates both queue arrays in one block, which the caller frees. */

@@ -29,7 +29,6 @@ void jobq_console_loaded(const char *path, size_t n)
 static int supervise_with_reload(jobq__cli *cli)
 {
     jobq__watch_list files = {0};
-    const jobq__supervisor_params params = {.pools = JOBQ__UNNAMED_POOL, .files = &files};
     int code = 0, rc;
 
     if (cli->program_file)
@@ -37,7 +36,7 @@ static int supervise_with_reload(jobq__cli *cli)
     if (cli->parsed.source)
         jobq__watch_list_add(&files, cli->parsed.source);
     fflush(NULL);
-    rc = jobq__supervisor_run(&params, &code);
+    rc = jobq__supervisor_run(JOBQ__UNNAMED_POOL, /* rolling */ false, &files, &code);
     jobq__watch_list_free(&files);
     return rc < 0 ? jobq__cli_fail(cli) : code;
 }

@@ -49,7 +49,6 @@ const jobq_driver jobq__mysql_driver = {
     .max_batch = MYSQL_MAX_BATCH,
     .max_body = (size_t)64 << 20,
     .options = "connect_timeout ca cert key verify",
-    .accepts_option = jobq__mysql_accepts_option,
     .client_options = jobq__mysql_option_names,
     .open = open_store,
     .close = close_store,

@@ -14,13 +14,8 @@ static jobq_pause *read_pause(rds_iter *iter, jobq_batch *out)
     jobq_pause *pause = jobq_batch_alloc(out, sizeof(*pause));
     jobq_slice queue = jobq__redis_next_string(iter);
 
-    if (!pause)
+    if (!pause || (queue.n > 0 && !jobq__batch_copy_slice(out, &pause->queue, queue)))
         return NULL;
-    if (queue.n > 0) {
-        pause->queue = jobq_batch_copy(out, queue.p, queue.n);
-        if (!pause->queue.p)
-            return NULL;
-    }
     pause->until_ms = jobq__redis_next_int(iter);
     return pause;
 }

@@ -3,28 +3,11 @@
  * The Redis driver's two function tables: one for a single server (with or without Sentinel) and
  * one for a Cluster.
  */
-#include <string.h>
-
 #include "driver/redis/redis.h"
-#include "util/error.h"
 
 extern const jobq_driver jobq__redis_driver, jobq__redis_cluster_driver;
 
 static const char *const client_options[] = {"db", "wait_replicas", NULL};
-
-static bool accepts_option(const char *name)
-{
-    return strcmp(name, "db") == 0 || strcmp(name, "wait_replicas") == 0;
-}
-
-/* Never called, because the store layer checks the driver's feature flags first. */
-static int reject_tx_statement(void *handle, jobq_tx_params *params)
-{
-    (void)handle;
-    (void)params;
-    return jobq__error_set(JOBQ_EUNSUPPORTED,
-                           "redis: the store cannot join the application's transaction");
-}
 
 /* The tables differ in one feature: on a Cluster, a batch that spans queues is not atomic. */
 #define TABLE(driver_name, driver_schemes, extra_features)                                        \
@@ -32,10 +15,9 @@ static int reject_tx_statement(void *handle, jobq_tx_params *params)
         .name = (driver_name), .schemes = (driver_schemes),                                       \
         .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_USER_STATEMENT | (extra_features),         \
         .max_batch = RDS_BATCH, .max_body = (size_t)64 << 20,                                     \
-        .options = "prefix ca cert key verify connect_timeout", .accepts_option = accepts_option, \
-        .client_options = client_options, .open = jobq__redis_open, .close = jobq__redis_close,   \
-        .after_fork = jobq__redis_close, .diagnose = jobq__redis_diagnose,                        \
-        .execute_fenced = jobq__redis_execute_fenced, .tx_statement = reject_tx_statement,        \
+        .options = "prefix ca cert key verify connect_timeout", .client_options = client_options, \
+        .open = jobq__redis_open, .close = jobq__redis_close, .after_fork = jobq__redis_close,    \
+        .diagnose = jobq__redis_diagnose, .execute_fenced = jobq__redis_execute_fenced,           \
         JOBQ__OPERATION_LIST(JOBQ__OPERATION_MEMBER, redis)                                       \
     }
 

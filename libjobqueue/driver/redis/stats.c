@@ -44,9 +44,7 @@ int jobq__redis_queues(void *handle, jobq_batch *out)
     for (size_t i = 0; i < queues.count; i++) {
         jobq_record *r = jobq_batch_add(out);
 
-        if (r)
-            r->queue = jobq_batch_copy(out, queues.names[i].p, queues.names[i].n);
-        if (!r || !r->queue.p)
+        if (!r || !jobq__batch_copy_slice(out, &r->queue, queues.names[i]))
             return jobq__error_nomem();
     }
     return 0;

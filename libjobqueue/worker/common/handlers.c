@@ -119,10 +119,8 @@ void jobq__worker_list_handlers(const jobq_worker *worker, jobq__buf *out)
 
 void jobq__worker_list_queues(const jobq_worker *worker, jobq__buf *out)
 {
-    for (size_t i = 0; i < worker->queue_count; i++) {
-        jobq__buf_adds(out, worker->queues[i]);
-        jobq__buf_addc(out, '\n');
-    }
+    for (size_t i = 0; i < worker->queue_count; i++)
+        jobq__buf_addf(out, "%s\n", worker->queues[i]);
 }
 
 static bool has_subprocesses(void)

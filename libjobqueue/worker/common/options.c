@@ -16,8 +16,8 @@ static int check_weights(const jobq_conf *conf, size_t queue_count)
 
     if (count == 0 || count == queue_count)
         return 0;
-    return jobq__error_set_subject(
-        JOBQ_EINVAL, "weights", strlen("weights"),
+    return jobq__error_invalid(
+        "weights",
         "%s has %zu value%s, but the worker serves %zu queue%s: give one weight per queue",
         jobq__conf_format_merged_name(conf, "weights", option, sizeof(option)), count,
         jobq__plural((int64_t)count), queue_count, jobq__plural((int64_t)queue_count));
@@ -30,9 +30,8 @@ static int check_max_processes(const jobq_conf *conf)
 
     if (max == 0 || (min >= 1 && min <= max))
         return 0;
-    return jobq__error_set_subject(
-        JOBQ_EINVAL, "max_processes", strlen("max_processes"),
-        "%s is %lld, so %s must be from 1 to %lld, but it is %lld",
+    return jobq__error_invalid(
+        "max_processes", "%s is %lld, so %s must be from 1 to %lld, but it is %lld",
         jobq__conf_format_merged_name(conf, "max_processes", max_name, sizeof(max_name)), max,
         jobq__conf_format_merged_name(conf, "processes", min_name, sizeof(min_name)), max, min);
 }

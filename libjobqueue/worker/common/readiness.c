@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -19,17 +20,12 @@
 /* Makes the path absolute, because a handler in this process may change the working directory. */
 static char *absolute(const char *path)
 {
-    char directory[4096];
-    size_t size;
-    char *result;
+    char directory[PATH_MAX], full[2 * PATH_MAX];
 
     if (*path == '/' || !getcwd(directory, sizeof(directory)))
         return jobq__strdup(path);
-    size = strlen(directory) + strlen(path) + 2;
-    result = jobq__alloc(size);
-    if (result)
-        snprintf(result, size, "%s/%s", directory, path);
-    return result;
+    snprintf(full, sizeof(full), "%s/%s", directory, path);
+    return jobq__strdup(full);
 }
 
 static int create_file(const char *path)
@@ -46,20 +42,13 @@ static int create_file(const char *path)
  * removes a stale file left by a killed worker. */
 static int check_file(const char *path)
 {
-    const size_t size = strlen(path) + 32;
-    char *temporary = jobq__alloc(size);
-    int rc;
+    char temporary[PATH_MAX + 32];
 
-    if (!temporary) {
-        errno = ENOMEM;
+    snprintf(temporary, sizeof(temporary), "%s.%ld", path, (long)getpid());
+    if (create_file(temporary) < 0)
         return -1;
-    }
-    snprintf(temporary, size, "%s.%ld", path, (long)getpid());
-    rc = create_file(temporary);
-    if (rc == 0)
-        unlink(temporary);
-    jobq__free(temporary);
-    return rc == 0 && unlink(path) < 0 && errno != ENOENT ? -1 : rc;
+    unlink(temporary);
+    return unlink(path) < 0 && errno != ENOENT ? -1 : 0;
 }
 
 int jobq__ready_begin(jobq_worker *worker)
@@ -75,8 +64,8 @@ int jobq__ready_begin(jobq_worker *worker)
     if (!worker->ready_file)
         return jobq__error_nomem();
     if (check_file(worker->ready_file) < 0)
-        return jobq__error_set_subject(
-            JOBQ_EINVAL, "ready_file", 10, "cannot create %s \"%s\": %s",
+        return jobq__error_invalid(
+            "ready_file", "cannot create %s \"%s\": %s",
             jobq__conf_format_name(worker->run_conf, "ready_file", option, sizeof(option)), path,
             strerror(errno));
     return 0;

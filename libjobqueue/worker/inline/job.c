@@ -209,8 +209,7 @@ static int check_current(const jobq_job *job)
     struct jobq__inline *state = state_of(job);
 
     if (!state || !state->current)
-        return jobq__error_set_subject(JOBQ_EINVAL, job->id, strlen(job->id),
-                                       "job %s is already settled", job->id);
+        return jobq__error_invalid(job->id, "job %s is already settled", job->id);
     return 0;
 }
 

@@ -73,8 +73,7 @@ static int send_pools(const char *list, const char *pool, int *code_out)
 
 static int supervise(const char *list, bool rolling, int *code_out)
 {
-    const jobq__supervisor_params params = {.pools = list, .rolling = rolling};
-    const int rc = jobq__supervisor_run(&params, code_out);
+    const int rc = jobq__supervisor_run(list, rolling, /* files */ NULL, code_out);
 
     return rc < 0 ? rc : JOBQ_POOLS_ENDED;
 }

@@ -418,10 +418,9 @@ static void run_loop(supervisor *s)
     }
 }
 
-int jobq__supervisor_run(const jobq__supervisor_params *params, int *code_out)
+int jobq__supervisor_run(const char *pools, bool rolling, jobq__watch_list *files, int *code_out)
 {
-    supervisor s = {
-        .now_ms = jobq__clock_mono_ms(), .rolling = params->rolling, .files = params->files};
+    supervisor s = {.now_ms = jobq__clock_mono_ms(), .rolling = rolling, .files = files};
     int rc;
 
     if ((rc = jobq__logger_new(NULL, &s.logger)) < 0)
@@ -429,7 +428,7 @@ int jobq__supervisor_run(const jobq__supervisor_params *params, int *code_out)
     jobq__logger_share(s.logger);
     if ((rc = jobq__signals_install(/* pool */ true)) == 0) {
         jobq__notify_begin(&s.notifier, s.now_ms);
-        add_pools(&s, params->pools);
+        add_pools(&s, pools);
         run_loop(&s);
         jobq__signals_restore();
         *code_out = s.code;

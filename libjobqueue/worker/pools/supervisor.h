@@ -16,13 +16,9 @@
 #include "worker/pools/channel.h"
 #include "worker/pools/watch.h"
 
-typedef struct {
-    const char *pools;       /* the names to begin with, separated by spaces */
-    bool rolling;            /* they are known to have the option rolling_restart */
-    jobq__watch_list *files; /* with --reload, otherwise NULL */
-} jobq__supervisor_params;
-
-/* Runs the pools until all have ended. Returns 0 and the exit code, or an error code. */
-int jobq__supervisor_run(const jobq__supervisor_params *params, int *code_out);
+/* Runs `pools`, whose names are separated by spaces, until all have ended. `rolling` says that they
+ * are known to have the option rolling_restart. `files` is NULL without --reload. Returns 0 and the
+ * exit code, or an error code. */
+int jobq__supervisor_run(const char *pools, bool rolling, jobq__watch_list *files, int *code_out);
 
 #endif

@@ -17,7 +17,6 @@ typedef struct mysql_statement mysql_statement;
 /* ---- options.c ------------------------------------------------------------------------------- */
 
 extern const char *const jobq__mysql_option_names[];
-bool jobq__mysql_accepts_option(const char *name);
 int jobq__mysql_parse_options(mysql_store *store);
 int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db); /* before connecting */
 

@@ -11,14 +11,6 @@
 
 const char *const jobq__mysql_option_names[] = {"socket", "tls", NULL};
 
-bool jobq__mysql_accepts_option(const char *name)
-{
-    for (size_t i = 0; jobq__mysql_option_names[i]; i++)
-        if (strcmp(name, jobq__mysql_option_names[i]) == 0)
-            return true;
-    return false;
-}
-
 /* The error's driver field is NULL, because the mistake is in the DSN and not on the server. */
 static int config_error(const char *problem)
 {
