@@ -159,14 +159,11 @@ void php_jobq_throw_lease_lost(void)
 
 zend_result php_jobq_error_prefix(const char *prefix, const zend_string *subject)
 {
-    zval rv, message;
+    zval message;
     zend_object *thrown = EG(exception);
-    const zval *cause = instanceof_function(thrown->ce, zend_ce_throwable)
-                            ? php_jobq_exception_property(thrown, ZEND_STR_MESSAGE, &rv)
-                            : NULL; /* exit() in an autoloader */
-    if (cause && Z_TYPE_P(cause) == IS_STRING) {
-        ZVAL_STR(&message,
-                 strpprintf(0, "%s \"%s\": %s", prefix, ZSTR_VAL(subject), Z_STRVAL_P(cause)));
+    if (instanceof_function(thrown->ce, zend_ce_throwable)) { /* not exit() in an autoloader */
+        const char *cause = php_jobq_exception_text(thrown, ZEND_STR_MESSAGE);
+        ZVAL_STR(&message, strpprintf(0, "%s \"%s\": %s", prefix, ZSTR_VAL(subject), cause));
         zend_update_property_ex(zend_get_exception_base(thrown), thrown,
                                 ZSTR_KNOWN(ZEND_STR_MESSAGE), &message);
         zval_ptr_dtor(&message);

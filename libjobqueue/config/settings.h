@@ -123,15 +123,14 @@ struct jobq_conf {
     jobq__settings s; /* unset options have their default values */
 };
 
+/* Returns true if the option was set explicitly. `field` is a member of jobq__settings. */
 #define jobq__conf_is_set(conf, field) ((conf)->is_set[offsetof(jobq__settings, field)] != 0)
 
 jobq_conf *jobq__conf_copy(const jobq_conf *conf);
 /* Like jobq_conf_merge for sets of different scopes. It skips the options that `conf` lacks. */
 int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides);
 void jobq__settings_default(jobq__settings *s);
-/* Helpers for callers that have additional options. The first checks for an option of any scope.
- * The second iterates over the options of the conf's scope, for jobq__str_nearest. */
-bool jobq__conf_is_option(const char *snake);
+/* Iterates over the options of the conf's scope, for jobq__str_nearest. */
 const char *jobq__conf_next_name(void *conf, size_t i);
 /* Formats an option name in the conf's naming style ("maxTime", "--max-time"). */
 enum { JOBQ__OPTION_NAME_SIZE = 48 };

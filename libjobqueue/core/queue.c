@@ -7,6 +7,7 @@
 
 #include <jobqueue/sys/binding.h>
 
+#include "driver/store.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -222,12 +223,12 @@ const char *jobq_queue_driver(const jobq_queue *queue)
 
 const char *jobq_queue_connection(const jobq_queue *queue)
 {
-    return jobq__store_connection(queue->store);
+    return queue->store->connection;
 }
 
 const char *jobq_queue_dsn(const jobq_queue *queue)
 {
-    return jobq__store_masked_dsn(queue->store);
+    return queue->store->masked_dsn;
 }
 
 const char *jobq_queue_default(const jobq_queue *queue)

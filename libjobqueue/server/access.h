@@ -12,7 +12,7 @@
 bool jobq__address_split(const char *address, char host_out[JOBQ__HOST_MAX + 1],
                          const char **port_out);
 
-/* These two set server->token. They return 0, or report an error and return its code. */
+/* Sets server->token. Returns 0, or reports an error and returns its code. */
 int jobq__access_read_token(jobq__server *server);
 
 /* The header arguments are NULL for a missing header. */

@@ -215,7 +215,11 @@ static int get_overview(jobq__request *request)
     p = choose_period(minutes);
     rc = rc < 0 ? rc : read_backlogs(request, name, p, &backlogs);
     rc = rc < 0 ? rc : jobq_queue_pauses(request->queue, name, name ? strlen(name) : 0, &pauses);
-    snapshot = rc < 0 ? NULL : lock_snapshot(request);
+    if (rc < 0) {
+        jobq_metrics_free(list);
+        return rc;
+    }
+    snapshot = lock_snapshot(request);
     if (snapshot) {
         const series_source all = {snapshot->minutes, JOBQ__DAY_MINUTES, &backlogs};
         const series_source one = {list, count, &backlogs};
@@ -227,9 +231,9 @@ static int get_overview(jobq__request *request)
     jobq_metrics_free(list);
     jobq_limits_free(pauses);
     /* The dashboard opens with the overview, so the other pages are ready when they are needed. */
-    for (int kind = 0; rc >= 0 && kind < JOBQ__BACKGROUND_KINDS; kind++)
+    for (int kind = 0; kind < JOBQ__BACKGROUND_KINDS; kind++)
         jobq__background_prepare(request->server, (jobq__background_kind)kind);
-    return rc < 0 ? rc : snapshot ? 0 : JOBQ_ECONNECT;
+    return snapshot ? 0 : JOBQ_ECONNECT;
 }
 
 /* ---- the list of queues ---------------------------------------------------------------------- */

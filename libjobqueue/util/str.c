@@ -22,6 +22,12 @@ static bool is_continuation(unsigned char c)
     return (c & 0xc0) == 0x80;
 }
 
+static void second_byte_range(unsigned char lead, unsigned char *low, unsigned char *high)
+{
+    *low = lead == 0xe0 ? 0xa0 : lead == 0xf0 ? 0x90 : 0x80;
+    *high = lead == 0xed ? 0x9f : lead == 0xf4 ? 0x8f : 0xbf;
+}
+
 size_t jobq__utf8_step(const char *p, size_t n)
 {
     const unsigned char *s = (const unsigned char *)p;
@@ -38,8 +44,7 @@ size_t jobq__utf8_step(const char *p, size_t n)
                                          : 0;
     if (len == 0 || n < len)
         return 0;
-    low = s[0] == 0xe0 ? 0xa0 : s[0] == 0xf0 ? 0x90 : 0x80;
-    high = s[0] == 0xed ? 0x9f : s[0] == 0xf4 ? 0x8f : 0xbf;
+    second_byte_range(s[0], &low, &high);
     if (s[1] < low || s[1] > high)
         return 0;
     for (size_t i = 2; i < len; i++)

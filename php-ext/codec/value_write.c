@@ -251,10 +251,8 @@ static zend_result write_value(jobq_writer *w, zval *value, const php_jobq_path 
         return write_array(w, Z_ARRVAL_P(value), /* is_object */ false, location);
     case IS_OBJECT:
         return write_object(w, value, location);
-    case IS_RESOURCE:
-        return php_jobq_reject_value(location, "cannot serialize a resource");
     default:
-        return php_jobq_reject_value(location, "cannot serialize a value of this type");
+        return php_jobq_reject_value(location, "cannot serialize a resource");
     }
 }
 

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds out which queues are paused, for display by "jobqueue workers" and "jobqueue top". The
- * store has one entry per paused queue, and one without a queue name for the global pause.
- * Also displays the pauses of job names, tags and groups.
+ * Displays the pauses of job names, tags and groups.
  */
 #include "console/cmd/pauses.h"
 

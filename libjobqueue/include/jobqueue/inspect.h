@@ -105,7 +105,7 @@ typedef struct {
     int64_t started_at_ms, ended_at_ms;
     const char *worker, *outcome, *class_name, *message;
     /* Shortened to 2 KiB. The trace of an attempt after which the job became dead is only in
- * jobq_info_error. */
+     * jobq_info_error. */
     const char *trace;
     const char *log;     /* the last lines that the attempt logged */
     int64_t log_dropped; /* the number of earlier lines */
