@@ -252,9 +252,11 @@ final class Store
             $isCluster ? $all['clusters']['options'] ?? [] : [],
             $entry['options'] ?? [],
         );
+        // With Sentinel, the nodes are the sentinels, and Predis uses their login only for them.
+        $isSentinel = ($options['replication'] ?? null) === 'sentinel';
         $config = array_merge(
             $options['parameters'] ?? [],
-            Arr::whereNotNull($nodes[0]),
+            Arr::whereNotNull(Arr::except($nodes[0], $isSentinel ? ['username', 'password'] : [])),
             $options,
             Arr::only($nodes[0], 'prefix'),
         );
@@ -292,12 +294,15 @@ final class Store
         );
 
         return match (true) {
-            ($config['replication'] ?? null) === 'sentinel' => self::url(
+            $isSentinel => self::url(
                 'redis-sentinel',
                 $config,
                 $addresses,
                 [$config['service'] ?? 'mymaster', $config['database'] ?? 0],
-                $parameters,
+                $parameters + [
+                    'sentinel_user' => $nodes[0]['username'] ?? null,
+                    'sentinel_password' => $nodes[0]['password'] ?? null,
+                ],
             ),
             $isCluster => self::url('redis-cluster', $config, $addresses, [], $parameters),
             default => self::url('redis', $config, [$addresses[0]], [$config['database'] ?? 0], $parameters),
@@ -321,7 +326,7 @@ final class Store
         #[\SensitiveParameter] array $config,
         array $addresses,
         array $path,
-        array $parameters,
+        #[\SensitiveParameter] array $parameters,
     ): string {
         $encode = static fn($value) => rawurlencode((string) $value);
         [$user, $password] = [$encode($config['username'] ?? ''), $encode($config['password'] ?? '')];

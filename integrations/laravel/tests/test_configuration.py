@@ -88,6 +88,15 @@ REDIS = [
         },
         "redis-sentinel://:s@a:1,b:2/main/1?prefix=jobqueue",
     ),
+    (
+        {
+            "own": {
+                "0": "tcp://a:1?password=t",
+                "options": {"replication": "sentinel", "parameters": {"password": "s"}},
+            }
+        },
+        "redis-sentinel://:s@a:1/mymaster/0?prefix=jobqueue&sentinel_password=t",
+    ),
 ]
 
 

@@ -158,19 +158,23 @@ static int check_role(const rds_reply *reply)
 /* Positions of the handshake's replies, counted from the reply to SELECT. */
 enum { SELECT_REPLY, SETNAME_REPLY, INFO_REPLY, TIME_REPLY, SCHEMA_REPLY, MAX_REPLIES = 7 };
 
+/* A user without a password still authenticates, to avoid running as "default". */
+void jobq__redis_add_login(rds_conn *conn, jobq_slice user, jobq_slice password)
+{
+    if (!password.p && !user.n)
+        return;
+    jobq__redis_begin_command(conn, "AUTH", user.n ? 2 : 1);
+    if (user.n)
+        jobq__redis_add_slice(conn, user);
+    jobq__redis_add_slice(conn, password);
+}
+
 /* Pipelines the handshake and returns the index of SELECT in it. */
 static size_t add_handshake(rds_store *store, rds_conn *conn, bool check_server)
 {
-    const jobq_driver_config *config = store->config;
     size_t select_index;
 
-    /* A user without a password still authenticates, to avoid running as "default". */
-    if (config->password.p || config->user.n) {
-        jobq__redis_begin_command(conn, "AUTH", config->user.n ? 2 : 1);
-        if (config->user.n)
-            jobq__redis_add_slice(conn, config->user);
-        jobq__redis_add_slice(conn, config->password);
-    }
+    jobq__redis_add_login(conn, store->config->user, store->config->password);
     /* The sentinels can be out of date, so the server has to confirm that it is the master. */
     if (store->sentinel)
         jobq__redis_begin_command(conn, "ROLE", 0);

@@ -7,7 +7,8 @@
 
 extern const jobq_driver jobq__redis_driver, jobq__redis_cluster_driver;
 
-static const char *const client_options[] = {"db", "wait_replicas", NULL};
+static const char *const client_options[] = {"db", "wait_replicas", "sentinel_user",
+                                             "sentinel_password", NULL};
 
 /* The tables differ in one feature: on a Cluster, a batch that spans queues is not atomic. */
 #define TABLE(driver_name, driver_schemes, extra_features)                                        \

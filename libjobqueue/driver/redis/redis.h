@@ -132,6 +132,8 @@ int jobq__redis_connect(rds_store *store, rds_conn *conn, bool check_server, job
 int jobq__redis_connect_to(rds_store *store, rds_conn *conn, bool check_server,
                            const rds_address *address, int64_t deadline_ms);
 int64_t jobq__redis_connect_deadline(const rds_store *store);
+/* Pipelines AUTH, unless both the user and the password are absent. */
+void jobq__redis_add_login(rds_conn *conn, jobq_slice user, jobq_slice password);
 void jobq__redis_disconnect(rds_store *store); /* closes the command connections */
 bool jobq__redis_is_connected(const rds_store *store);
 

@@ -123,7 +123,7 @@ int jobq__redis_protocol_error(rds_store *store)
 /* The error has no driver name because it does not come from the server. */
 int jobq__redis_config_error(const char *fmt, ...)
 {
-    char message[200];
+    char message[400];
     va_list args;
 
     va_start(args, fmt);

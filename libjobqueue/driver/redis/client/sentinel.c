@@ -95,6 +95,40 @@ static void add_command(const rds_sentinels *sentinels, rds_conn *conn, const ch
     jobq__redis_add_slice(conn, sentinels->master_name);
 }
 
+/* Connects and logs in. A rejected login is ignored, because the sentinel may need none. If it
+ * needs one, the next command fails. */
+static int connect_sentinel(const rds_sentinels *sentinels, size_t index, rds_conn *conn,
+                            int64_t deadline_ms)
+{
+    const jobq_driver_config *config = sentinels->config;
+    const char *user = jobq__dsn_option(config, "sentinel_user");
+    const char *password = jobq__dsn_option(config, "sentinel_password");
+    rds_reply *reply;
+    int rc = jobq__redis_open_conn(config, &sentinels->addresses[index], conn, deadline_ms);
+
+    if (rc < 0)
+        return rc;
+    jobq__redis_add_login(conn, user || password ? jobq__slice_text(user) : config->user,
+                          password ? jobq__slice_text(password) : config->password);
+    rc = conn->commands ? jobq__redis_transact(conn, 1, &reply, deadline_ms) : 0;
+    jobq__redis_reset_pipeline(conn);
+    return rc;
+}
+
+static int check_access(const rds_address *address, const rds_reply *reply)
+{
+    if (reply->type == RDS_ERROR && strncmp(reply->p, "NOAUTH", 6) == 0)
+        return jobq__redis_config_error("cannot log in to the sentinel %s:%d: set "
+                                        "sentinel_password, and sentinel_user for an ACL user",
+                                        address->host, address->port);
+    if (reply->type == RDS_ERROR && strncmp(reply->p, "NOPERM", 6) == 0)
+        return jobq__redis_config_error("the sentinel %s:%d denied a command: its user needs "
+                                        "+sentinel|master +sentinel|get-master-addr-by-name "
+                                        "+subscribe allchannels",
+                                        address->host, address->port);
+    return 0;
+}
+
 /* The value of a field in the reply to SENTINEL MASTER, or "". */
 static const char *field_value(const rds_reply *reply, const char *name)
 {
@@ -118,8 +152,7 @@ static int query_one(rds_sentinels *sentinels, size_t index, master_view *out, i
                                                     "+switch-master"};
     rds_conn *conn = &sentinels->conns[index];
     rds_reply *replies[2 + EVENT_COUNT];
-    int rc =
-        jobq__redis_open_conn(sentinels->config, &sentinels->addresses[index], conn, deadline_ms);
+    int rc = connect_sentinel(sentinels, index, conn, deadline_ms);
 
     if (rc < 0)
         return rc;
@@ -131,6 +164,8 @@ static int query_one(rds_sentinels *sentinels, size_t index, master_view *out, i
         jobq__redis_add_string(conn, events[i]);
     }
     rc = jobq__redis_transact(conn, 2 + EVENT_COUNT, replies, deadline_ms);
+    for (size_t i = 0; i < 2 + EVENT_COUNT && rc == 0; i++)
+        rc = check_access(&sentinels->addresses[index], replies[i]);
     rc = rc ? rc : read_address(replies[1], sentinels->master_name, &out->master);
     if (rc != 0) {
         jobq__redis_close_conn(conn);
@@ -226,8 +261,7 @@ rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t dead
         const int64_t limit_ms = jobq__earliest(jobq__clock_mono_ms() + TIMEOUT_MS, deadline_ms);
         rds_conn conn = {.fd = -1};
         rds_reply *reply;
-        int rc =
-            jobq__redis_open_conn(sentinels->config, &sentinels->addresses[i], &conn, limit_ms);
+        int rc = connect_sentinel(sentinels, i, &conn, limit_ms);
 
         add_command(sentinels, &conn, "SENTINEL CKQUORUM");
         rc = rc ? rc : jobq__redis_transact(&conn, 1, &reply, limit_ms);

@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: MIT
+#
+# Servers as hosting providers and Helm charts set them up.
+
+load helpers
+
+# start_sentinel LINE...: starts Redis with the password "s3cret" and a sentinel with the given
+# configuration lines, and points JOBQUEUE_DSN to the sentinel.
+start_sentinel() {
+    local port
+    start_server redis --durable -- --requirepass s3cret
+    [[ $JOBQUEUE_DSN =~ :([0-9]+) ]]
+    port=$(python3 -c 'import socket; print(socket.create_server(("", 0)).getsockname()[1])')
+    printf '%s\n' "port $port" 'bind 127.0.0.1' "$@" \
+        "sentinel monitor jobs 127.0.0.1 ${BASH_REMATCH[1]} 1" 'sentinel auth-pass jobs s3cret' >conf
+    start_background "${REDIS_SERVER:-redis-server}" ./conf --sentinel
+    wait_for_log +monitor
+    JOBQUEUE_DSN=redis-sentinel://:s3cret@127.0.0.1:$port/jobs
+}
+
+# bats test_tags=redis
+@test "sentinel: the password of Redis is not required" {
+    start_sentinel
+    run_jobqueue 0 push a
+}
+
+# bats test_tags=redis
+@test "sentinel: the password of Redis is accepted" {
+    start_sentinel 'requirepass s3cret'
+    run_jobqueue 0 push a
+}
+
+# bats test_tags=redis
+@test "sentinel: its own password is checked and never printed (rule P2)" {
+    start_sentinel 'requirepass s3cret2'
+    assert_error 2 'set sentinel_password' ping
+    assert_error 2 'set sentinel_password' ping --dsn="$JOBQUEUE_DSN?sentinel_password=s3cret3"
+    refute_stderr_contains s3cret
+    run_jobqueue 0 doctor --json --dsn="$JOBQUEUE_DSN?sentinel_password=s3cret2"
+    refute_stdout_contains s3cret
+}
+
+# bats test_tags=redis
+@test "sentinel: an ACL user needs the documented privileges" {
+    local commands='+sentinel|master +sentinel|get-master-addr-by-name +sentinel|ckquorum'
+    start_sentinel 'user default off' "user app on >x $commands +subscribe allchannels" \
+        "user limited on >x $commands"
+    run_jobqueue 0 doctor --dsn="$JOBQUEUE_DSN?sentinel_user=app&sentinel_password=x"
+    assert_error 2 +subscribe ping --dsn="$JOBQUEUE_DSN?sentinel_user=limited&sentinel_password=x"
+}
