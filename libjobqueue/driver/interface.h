@@ -817,6 +817,8 @@ typedef struct jobq_driver {
     int (*execute_fenced)(void *store, jobq_fenced_params *e); /* JOBQ_FEATURE_USER_STATEMENT */
     int (*tx_statement)(void *store, jobq_tx_params *r);       /* JOBQ_FEATURE_TX_STATEMENT */
     const jobq_tx_dialect *tx_dialect; /* needs tx_statement; NULL if there can be no views */
+    /* The part of diagnose that tells whether the server may evict jobs, in one round trip. */
+    int (*diagnose_eviction)(void *store, jobq_diagnose_params *e);
     /* Returns whether the connection may stay open between web requests. NULL means always. */
     bool (*can_persist)(void *store);
     int (*advance_time)(void *store, int64_t ms); /* see jobq_queue_advance_time */

@@ -48,3 +48,19 @@ start_sentinel() {
     run_jobqueue 0 doctor --dsn="$JOBQUEUE_DSN?sentinel_user=app&sentinel_password=x"
     assert_error 2 +subscribe ping --dsn="$JOBQUEUE_DSN?sentinel_user=limited&sentinel_password=x"
 }
+
+# bats test_tags=redis
+@test "redis: a worker warns once that jobs can be evicted, even without CONFIG (rule N5)" {
+    start_server redis -- --maxmemory-policy allkeys-lru --rename-command CONFIG HIDDEN
+    run_worker true
+    [ "$(grep -c 'warning: maxmemory-policy is allkeys-lru.*noeviction' stderr.txt)" = 1 ]
+}
+
+# bats test_tags=redis
+@test "redis: a policy that evicts no jobs is only a note of doctor (rule N5)" {
+    start_server redis --durable -- --maxmemory-policy volatile-lru
+    run_worker true
+    refute_stderr_contains evict
+    run_jobqueue 0 doctor
+    assert_stdout_contains volatile-lru
+}

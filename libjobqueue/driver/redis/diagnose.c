@@ -51,11 +51,18 @@ static bool info_equals(const server_check *server, const char *name, const char
 static int check_eviction(server_check *server)
 {
     const char *policy = info_field(server, "maxmemory_policy");
+    const char *advice = "set maxmemory-policy noeviction, so that pushes fail when memory is full";
 
     if (strcmp(policy, "noeviction") == 0)
         return REPORT(server, OK, "eviction", NULL, "maxmemory-policy is noeviction");
-    return REPORT(server, PROBLEM, "eviction",
-                  "set maxmemory-policy noeviction, so that pushes fail when memory is full",
+    if (!*policy)
+        return REPORT(server, NOTE, "eviction", advice, "maxmemory-policy is not reported");
+    if (strncmp(policy, "volatile-", strlen("volatile-")) == 0)
+        return REPORT(
+            server, NOTE, "eviction", advice,
+            "maxmemory-policy is %s: the server may evict metrics and worker records, but no jobs",
+            policy);
+    return REPORT(server, PROBLEM, "eviction", advice,
                   "maxmemory-policy is %s: the server may evict jobs when memory is full", policy);
 }
 
@@ -302,4 +309,20 @@ int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params)
     if (rc == 0)
         check_keys(&server);
     return rc;
+}
+
+/* Hosting providers disable CONFIG, but not INFO. On a Cluster this asks only one master. */
+int jobq__redis_diagnose_eviction(void *handle, jobq_diagnose_params *params)
+{
+    rds_store *store = handle;
+    rds_reply *reply;
+    int rc = jobq__redis_ensure_connected(store);
+
+    if (rc < 0)
+        return rc;
+    jobq__redis_begin_command(&store->conn, "INFO", 0);
+    rc = jobq__redis_round_trip(store, &reply, 1, RDS_IDEMPOTENT);
+    if (rc != 0 || reply->type != RDS_STRING)
+        return rc;
+    return check_eviction(&(server_check){.store = store, .params = params, .info = reply->p});
 }
