@@ -64,3 +64,12 @@ start_sentinel() {
     run_jobqueue 0 doctor
     assert_stdout_contains volatile-lru
 }
+
+# bats test_tags=postgres
+@test "postgresql: a role that cannot create the schema is told to select another" {
+    start_server postgres
+    psql -q "$JOBQUEUE_DSN" -c 'CREATE ROLE app LOGIN' -c 'GRANT ALL ON SCHEMA public TO app'
+    JOBQUEUE_DSN=$(dsn_with "$JOBQUEUE_DSN" user=app)
+    assert_error 2 '?schema=public' push a
+    run_jobqueue 0 push a --dsn="$JOBQUEUE_DSN&schema=public"
+}

@@ -193,7 +193,7 @@ static void test_required_privileges(void **state)
     jobq__store_disconnect(store);
     snprintf(sql, sizeof(sql), "DROP TABLE %s.jobqueue_control", database);
     execute(sql);
-    expect_connect_error("limited_user:sesame", database, "", JOBQ_ECONF, "denied");
+    expect_connect_error("limited_user:sesame", database, "", JOBQ_ECONF, "also CREATE");
 }
 
 static void test_too_many_connections(void **state)

@@ -371,6 +371,7 @@ static void test_required_privileges(void **state)
     other = contract_open(url);
     assert_code(jobq__store_push(other, &item, 1), JOBQ_ECONF);
     assert_error_contains("permission denied");
+    assert_error_contains("grant the role USAGE");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
     for (size_t i = 0; i < sizeof(grants) / sizeof(grants[0]); i++) {
         snprintf(sql, sizeof(sql), "GRANT %s %s TO worker", grants[i], schema);

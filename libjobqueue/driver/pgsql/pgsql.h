@@ -116,6 +116,7 @@ typedef struct pgsql_store {
 
     /* The current call. */
     int64_t deadline_us;
+    bool migrating;    /* selects the remedy for a missing privilege */
     bool broken;       /* drop the connection when the call ends */
     bool sent;         /* the current request was completely written */
     bool unreplicated; /* the wait for synchronous standbys was cancelled */

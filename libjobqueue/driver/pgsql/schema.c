@@ -147,7 +147,9 @@ int jobq__pgsql_migrate(pgsql_store *store)
         jobq__pgsql_add_int(&args, (int64_t)lock_key);
         rc = jobq__pgsql_run_integers(store, SQL_LOCK_MIGRATION, &args, PG_SAFE_TO_RETRY, NULL, 0);
     }
+    store->migrating = true;
     rc = rc ? rc : migrate_locked(store);
+    store->migrating = false;
     rc = rc ? rc : jobq__pgsql_command(store, SQL_COMMIT);
     store->broken |= rc < 0; /* disconnecting rolls back */
     return rc;

@@ -22,16 +22,20 @@ typedef struct {
     const char *hint; /* appended to the server's message; may be NULL */
 } error_mapping;
 
+static const char grant_hint[] =
+    "grant the user SELECT, INSERT, UPDATE, DELETE, EXECUTE on the database, and for `jobqueue "
+    "migrate` also CREATE, ALTER, INDEX, DROP, CREATE/SHOW VIEW, CREATE/ALTER ROUTINE";
+
 static const error_mapping error_map[] = {
     /* configuration errors */
-    {1044, JOBQ_ECONF, 0, NULL},      /* database access denied */
-    {1045, JOBQ_ECONF, BROKEN, NULL}, /* access denied */
-    {1049, JOBQ_ECONF, BROKEN, NULL}, /* unknown database */
+    {1044, JOBQ_ECONF, 0, grant_hint}, /* database access denied */
+    {1045, JOBQ_ECONF, BROKEN, NULL},  /* access denied */
+    {1049, JOBQ_ECONF, BROKEN, NULL},  /* unknown database */
     {1054, JOBQ_ECONF, 0, "the tables do not match this library's schema"},
     {1064, JOBQ_ECONF, 0, "MariaDB 10.6 or MySQL 8 or newer is required"},
-    {1130, JOBQ_ECONF, BROKEN, NULL}, /* host not allowed */
-    {1142, JOBQ_ECONF, 0, NULL},      /* table access denied */
-    {1143, JOBQ_ECONF, 0, NULL},      /* column access denied */
+    {1130, JOBQ_ECONF, BROKEN, NULL},  /* host not allowed */
+    {1142, JOBQ_ECONF, 0, grant_hint}, /* table access denied */
+    {1143, JOBQ_ECONF, 0, grant_hint}, /* column access denied */
     {1146, JOBQ_ECONF, BROKEN, "run `jobqueue migrate`, or set migrate=true in the DSN"},
     {1227, JOBQ_ECONF, 0, NULL},      /* missing privilege */
     {1251, JOBQ_ECONF, BROKEN, NULL}, /* authentication protocol not supported */

@@ -79,19 +79,29 @@ bool jobq__pgsql_is_transient(const PGresult *res)
            jobq__pgsql_state_is(res, "40P01" /* deadlock */);
 }
 
+static const char migration_remedy[] =
+    ": grant the role CREATE, select a schema where it has CREATE (such as ?schema=public in the "
+    "DSN), or run `jobqueue migrate` as the owner";
+static const char access_remedy[] =
+    ": grant the role USAGE on the store's schema and sequences, EXECUTE on its functions, and "
+    "SELECT, INSERT, UPDATE, DELETE on its tables";
+
 int jobq__pgsql_server_error(pgsql_store *store, const PGresult *res, bool in_doubt)
 {
     const char *state = PQresultErrorField(res, PG_DIAG_SQLSTATE);
     const char *message = PQresultErrorField(res, PG_DIAG_MESSAGE_PRIMARY);
+    const char *remedy = "";
     size_t i;
 
     if (!state) /* an error from libpq itself means that the connection was lost */
         return jobq__pgsql_connection_error(store, in_doubt);
+    if (jobq__pgsql_state_is(res, "42501" /* insufficient privilege */))
+        remedy = store->migrating ? migration_remedy : access_remedy;
     i = find_mapping(state);
     store->broken |= error_map[i].disconnect || PQstatus(store->conn) == CONNECTION_BAD;
     return jobq__error_set_driver(error_map[i].code, error_map[i].flags, "postgresql",
-                                  encode_state(state), "postgresql: %s (%s)",
-                                  message ? message : "no message", state);
+                                  encode_state(state), "postgresql: %s (%s)%s",
+                                  message ? message : "no message", state, remedy);
 }
 
 int jobq__pgsql_connection_error(pgsql_store *store, bool in_doubt)
@@ -182,7 +192,8 @@ int jobq__pgsql_dial_error(const char *message, bool needs_password)
         return client_error(message, needs_password);
     if (error_map[find_mapping(state)].flags & JOBQ__FATAL)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", encode_state(state),
-                                      "postgresql: %.*s (%s)", (int)n, server_message, state);
+                                      "postgresql: %.*s (%s)%s", (int)n, server_message, state,
+                                      strstr(message, "CONNECT") ? ": grant the role CONNECT" : "");
     return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", encode_state(state),
                                   "postgresql: %.*s (%s)", (int)n, server_message, state);
 }

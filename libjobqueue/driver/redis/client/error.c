@@ -13,7 +13,8 @@
 /* ACL errors inside a script, as worded by Redis up to 7.0 and by later versions. */
 #define SCRIPT_NOT_ALLOWED "The user executing the script can't"
 #define ACL_FAILURE "ERR ACL failure in script"
-#define ACL_ADVICE " (an account needs " RDS_PRIVILEGES ", and on a Cluster +cluster)"
+#define ACL_ADVICE \
+    " (an account needs " RDS_PRIVILEGES ", with Sentinel +role, and on a Cluster +cluster)"
 
 /* The prefix that includes/user_script.lua gives to errors in the application's Lua code. */
 #define USER_SCRIPT_ERROR "USERSCRIPT"
