@@ -4,8 +4,6 @@
  */
 #include "util/bundled.h"
 
-#ifdef JOBQ_BUNDLED_CLIENTS
-
 #include <dlfcn.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,14 +18,21 @@ static const char *const ca_files[] = {
     NULL,
 };
 
-const char *jobq__bundled_ca_file(void)
+const char *jobq__system_ca_file(void)
 {
     if (getenv("SSL_CERT_FILE") || getenv("SSL_CERT_DIR"))
-        return NULL;
+        return getenv("SSL_CERT_FILE");
     for (size_t i = 0; ca_files[i]; i++)
         if (access(ca_files[i], R_OK) == 0)
             return ca_files[i];
     return NULL;
+}
+
+#ifdef JOBQ_BUNDLED_CLIENTS
+
+const char *jobq__bundled_ca_file(void)
+{
+    return getenv("SSL_CERT_FILE") ? NULL : jobq__system_ca_file();
 }
 
 /* musl does not expand $ORIGIN in the argument of dlopen, so the path must be complete. */

@@ -2,12 +2,16 @@
  *
  * Finds files for bundled libraries. The self-contained Python wheel has its own copies of
  * libevent, OpenSSL and libmariadb, whose built-in paths are those of the machine that built them.
- * That build defines JOBQ_BUNDLED_CLIENTS. In other builds, both functions return NULL.
+ * That build defines JOBQ_BUNDLED_CLIENTS. In other builds, jobq__bundled_* return NULL.
  */
 #ifndef JOBQ_UTIL_BUNDLED_H
 #define JOBQ_UTIL_BUNDLED_H
 
 #include <stddef.h>
+
+/* Returns SSL_CERT_FILE or the system's file of trusted CA certificates, in any build. Returns NULL
+ * if there is none, or if only SSL_CERT_DIR is set. */
+const char *jobq__system_ca_file(void);
 
 /* Returns the system's file of trusted CA certificates. Returns NULL if OpenSSL's defaults apply,
  * which is also the case when SSL_CERT_FILE or SSL_CERT_DIR is set. */

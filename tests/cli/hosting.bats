@@ -73,3 +73,20 @@ start_sentinel() {
     assert_error 2 '?schema=public' push a
     run_jobqueue 0 push a --dsn="$JOBQUEUE_DSN&schema=public"
 }
+
+# bats test_tags=postgres
+@test "postgresql: verify=true trusts the system's CAs unless libpq has its own" {
+    local name data
+    start_server postgres
+    for name in server other; do
+        openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=127.0.0.1 -keyout $name.key -out $name.crt
+    done
+    data=$(psql -At "$JOBQUEUE_DSN" -c 'SHOW data_directory')
+    install -m 600 -o "$(stat -c %u "$data")" server.key server.crt "$data"
+    psql -q "$JOBQUEUE_DSN" -c 'ALTER SYSTEM SET ssl = on' -c 'SELECT pg_reload_conf()'
+    wait_until jobqueue ping --dsn="$(dsn_with "$JOBQUEUE_DSN" verify=false)"
+    JOBQUEUE_DSN=$(dsn_with "$JOBQUEUE_DSN" verify=true)
+    SSL_CERT_FILE=server.crt run_jobqueue 0 ping
+    SSL_CERT_FILE=other.crt assert_error 1 'verify failed' ping
+    SSL_CERT_FILE=server.crt PGSSLROOTCERT=other.crt assert_error 1 'verify failed' ping
+}

@@ -4,12 +4,16 @@
  * asynchronous connect would wait forever for an unresponsive host.
  */
 #include <jobqueue/sys/array.h>
+#include <limits.h>
 #include <poll.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "driver/pgsql/pgsql.h"
+#include "util/bundled.h"
 #include "util/clock.h"
 #include "util/platform.h"
 #include "util/str.h"
@@ -101,6 +105,26 @@ static int check_sslmode(const jobq_driver_config *config)
                                   sslmode);
 }
 
+static bool has_root_crt(const char *home)
+{
+    char path[PATH_MAX];
+
+    jobq__format(path, sizeof(path), "%s/.postgresql/root.crt", home ? home : "");
+    return access(path, F_OK) == 0;
+}
+
+/* Whether libpq may have been given CAs. Its version decides how it finds the home directory. */
+static bool has_libpq_ca(const jobq_driver_config *config)
+{
+    struct passwd entry, *user = NULL;
+    char strings[4096];
+
+    getpwuid_r(geteuid(), &entry, strings, sizeof(strings), &user);
+    return jobq__dsn_option(config, "sslrootcert") || getenv("PGSSLROOTCERT") ||
+           jobq__dsn_option(config, "service") || getenv("PGSERVICE") ||
+           has_root_crt(getenv("HOME")) || (user && has_root_crt(user->pw_dir));
+}
+
 static void add_tls_options(option_list *list, const jobq_driver_config *config)
 {
     const char *sslmode = required_sslmode(config);
@@ -109,6 +133,8 @@ static void add_tls_options(option_list *list, const jobq_driver_config *config)
     /* Omit `ca` with sslmode=require, which is meant to skip verification. Given a root
      * certificate, libpq would verify the chain even in that mode. */
     add_option(list, "sslrootcert", sslmode && strcmp(sslmode, "require") != 0 ? config->ca : NULL);
+    if (config->verify && config->verify_explicit && !config->ca && !has_libpq_ca(config))
+        add_option(list, "sslrootcert", jobq__system_ca_file());
     add_option(list, "sslcert", config->cert);
     add_option(list, "sslkey", config->key);
 }
