@@ -147,7 +147,7 @@ const jobq__option jobq__options[] = {
     {"lease", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(lease_ms), RANGE(0.1, 86400), "30", NULL, NULL,
      "how long an unresponsive worker keeps its jobs; renewed after a third of this time"},
     {"sleep", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(sleep_ms), RANGE_0(0, 3600, "10 ms"), "1",
-     NULL, NULL, "maximum polling interval when the store cannot notify the worker"},
+     NULL, NULL, "maximum polling interval of an idle worker (on Redis, at least 2 seconds)"},
     {"rest", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(rest_ms), RANGE_0(0, 3600, "none"), "0", NULL,
      NULL, "pause after each job"},
     {"max_jobs", JOBQ__TYPE_INT, W, COMMON, FIELD(max_jobs), RANGE_0(0, 1000000000000, "no limit"),

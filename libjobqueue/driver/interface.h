@@ -322,7 +322,7 @@ typedef struct {
     const jobq_slice *queues;
     size_t queue_count;
     int64_t timeout_ms;             /* -1 = no limit */
-    int64_t poll_ms;                /* maximum polling interval if the store has no notifications */
+    int64_t poll_ms;                /* polling interval, which the driver may adjust to its needs */
     int wake_fd;                    /* -1 = none; the driver polls it and does not read it */
     const int64_t *control_version; /* last seen value; a change ends the wait. NULL = ignore */
     /* An optional job id. The wait also returns JOBQ_WAIT_JOBS when this job may have finished. If

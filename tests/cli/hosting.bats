@@ -90,3 +90,19 @@ start_sentinel() {
     SSL_CERT_FILE=other.crt assert_error 1 'verify failed' ping
     SSL_CERT_FILE=server.crt PGSSLROOTCERT=other.crt assert_error 1 'verify failed' ping
 }
+
+has_recorded_backlog() {
+    redis-cli -u "$JOBQUEUE_DSN" keys '*:activity:*' | grep -q default
+}
+
+# bats test_tags=redis
+@test "redis: an idle worker leaves its queue alone for the time of --sleep (rule C7)" {
+    start_server redis
+    start_jobqueue work --exec=true --sleep=3600 --lease=3600 --long-wait=1 --max-jobs=1
+    wait_until has_recorded_backlog
+    # The worker's loop runs at least every ten seconds.
+    capture 124 timeout 11 redis-cli -u "$JOBQUEUE_DSN" monitor
+    refute_stdout_contains PING '{jobqueue:default}'
+    push a --delay=3
+    wait_for_exit 0
+}

@@ -655,6 +655,39 @@ static void test_driver_follows_a_sentinel_failover(void **state)
     server_remove(second);
 }
 
+/* rule K2: a frozen master closes no connection, so only the sentinel's event ends the wait. */
+static void test_a_rarely_polling_worker_follows_a_failover(void **state)
+{
+    const char *directory = jobq_test_tmpdir();
+    server *first = server_start("redis", /* shiftable_clock */ false),
+           *second = start_replica(first);
+    const int port = server_free_port();
+    const jobq_slice queue = TEXT("idle");
+    const jobq_wait wait = {
+        .queues = &queue, .queue_count = 1, .timeout_ms = 1, .poll_ms = 3600000, .wake_fd = -1};
+    jobq__store *worker;
+    char text[300];
+
+    (void)state;
+    jobq__store_free(store);
+    start_sentinel(directory, port, server_port(first));
+    snprintf(text, sizeof(text), "redis-sentinel://127.0.0.1:%d/jobs/2", port);
+    store = contract_open(text);
+    worker = contract_open(text);
+    wait_until(push_works("a"));
+    wait_until(is_replicated(second, port));
+    assert_int_equal(jobq__store_wait(worker, &wait), JOBQ_WAIT_TIMEOUT);
+    server_freeze(first);
+    assert_true(start_failover(port));
+    wait_until(push_works("b"));
+    push_job("c", "idle");
+    wait_until(jobq__store_wait(worker, &wait) == JOBQ_WAIT_JOBS);
+    jobq__store_free(worker);
+    kill_sentinel(directory);
+    server_remove(first);
+    server_remove(second);
+}
+
 /* Returns the port from which the driver is connected. Only the driver uses database 2. */
 static int driver_port(server *master)
 {
@@ -1887,6 +1920,7 @@ int main(void)
         cmocka_unit_test(test_a_job_wakes_one_worker),
         cmocka_unit_test(test_a_lost_wakeup_only_delays_the_job),
         cmocka_unit_test(test_planned_sentinel_failover),
+        cmocka_unit_test(test_a_rarely_polling_worker_follows_a_failover),
         cmocka_unit_test(test_wait_replicas),
         cmocka_unit_test(test_maxmemory_with_blocked_jobs),
         cmocka_unit_test(test_admission_skips_deleted_jobs),

@@ -235,7 +235,6 @@ final class PoolWorker extends Worker
                     'rest' => $options->rest,
                     'stopWhenEmpty' => (bool) $options->stopWhenEmpty,
                     'stopWhenEmptyFor' => $options->stopWhenEmpty ? 0 : $options->stopWhenEmptyFor ?? 0,
-                    'lease' => min($this->driver->retryAfter, 30),
                     'backoff' => array_map(
                         fn(int $seconds) => min($seconds, $this->driver->retryAfter),
                         self::CRASH_BACKOFF,

@@ -84,6 +84,7 @@ final class Settings
         'preload' => 'a boolean or "auto"',
         'grace' => 'a number',
         'drain' => 'a number',
+        'lease' => 'a number',
         'rolling_restart' => 'a boolean',
         'ready_file' => 'a string',
     ];

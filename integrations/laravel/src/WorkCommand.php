@@ -27,6 +27,7 @@ final class WorkCommand extends Base
         {--max-memory=0 : Kill a job whose process uses more than this many megabytes (0 is unlimited)}
         {--grace=30 : The number of seconds that failed() and listeners may take after a timeout}
         {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
+        {--lease= : The number of seconds after which the jobs of a killed worker return (at most 30 by default)}
         {--rolling-restart : After queue:restart, start new code at once while the running jobs finish}
         {--ready-file= : A file that exists while the worker accepts jobs}';
 
@@ -113,6 +114,7 @@ final class WorkCommand extends Base
                             'maxMemory' => $this->option('max-memory'),
                             'timeoutGrace' => $this->option('grace'),
                             'drain' => $this->option('drain'),
+                            'lease' => $this->option('lease') ?? min($driver->retryAfter, 30),
                             'rollingRestart' => $this->option('rolling-restart'),
                             'readyFile' => $this->option('ready-file'),
                         ],

@@ -55,7 +55,7 @@ final class Configuration
         foreach (['max_processes', 'max_memory', 'limit', 'failure_limit'] as $name) {
             $pool->integerNode($name)->min(0);
         }
-        foreach (['scale_down_after', 'timeout', 'time_limit', 'sleep', 'drain', 'long_wait'] as $name) {
+        foreach (['scale_down_after', 'timeout', 'time_limit', 'sleep', 'drain', 'long_wait', 'lease'] as $name) {
             $pool->floatNode($name)->info('Seconds')->min(0);
         }
         foreach (['memory_limit', 'bus', 'ready_file'] as $name) {

@@ -95,6 +95,7 @@ final class WorkCommand
         ?float $drain = null,
         #[Option('Seconds that a message may wait before LongWaitEvent is dispatched (60 if omitted); 0 is never')]
         ?float $longWait = null,
+        #[Option('Seconds after which the messages of a killed worker return (30 if omitted)')] ?float $lease = null,
         #[Option('Dispatch to this bus instead of the one that sent the message', shortcut: 'b')] ?string $bus = null,
         #[Option('Reset the container\'s services after each message')] ?bool $reset = null,
         #[Option(
@@ -129,6 +130,7 @@ final class WorkCommand
                     'sleep',
                     'drain',
                     'longWait',
+                    'lease',
                     'bus',
                     'reset',
                     'preload',

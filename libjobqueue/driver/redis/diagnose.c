@@ -320,7 +320,7 @@ int jobq__redis_diagnose_eviction(void *handle, jobq_diagnose_params *params)
 
     if (rc < 0)
         return rc;
-    jobq__redis_begin_command(&store->conn, "INFO", 0);
+    jobq__redis_begin_command(&store->conn, "INFO memory", 0);
     rc = jobq__redis_round_trip(store, &reply, 1, RDS_IDEMPOTENT);
     if (rc != 0 || reply->type != RDS_STRING)
         return rc;

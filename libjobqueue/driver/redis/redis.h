@@ -255,6 +255,8 @@ void jobq__redis_sentinels_free(rds_sentinels *sentinels);
 int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t deadline_ms);
 /* Whether the master may have changed since the last jobq__redis_find_master(). Does not block. */
 bool jobq__redis_master_needs_check(rds_sentinels *sentinels);
+/* The same, but only if a sentinel has sent an event or closed its connection. */
+bool jobq__redis_sentinels_have_event(rds_sentinels *sentinels);
 
 typedef struct {
     size_t total, unreachable; /* numbers of sentinels */

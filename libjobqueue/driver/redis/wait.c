@@ -5,8 +5,9 @@
  * publishes to one listed channel, so a job wakes one worker. The handle leaves the lists when it
  * next reserves or acknowledges jobs (end_idle.lua).
  *
- * Messages are only hints. A waiting handle also polls every POLL_MS, which bounds the delay when
- * the chosen worker is frozen or a subscription is half-open.
+ * Messages are only hints. A waiting handle also polls every POLL_MS, or at the caller's interval
+ * if that is longer. This bounds the delay when the chosen worker is frozen or a subscription is
+ * half-open.
  *
  * PUBLISH counts only the subscribers of its own server, so on a Cluster the handle subscribes on
  * each Redis master that has one of its queues.
@@ -42,6 +43,7 @@ struct rds_waiter {
     jobq__arena arena;          /* holds `queues` */
     rds_names queues;           /* of the last wait */
     bool idle;                  /* the channel may be listed in those queues */
+    int64_t interval_ms;        /* between polls */
     int64_t poll_at_ms, due_ms; /* next poll and next due job (0 = none); monotonic clock */
 };
 
@@ -129,7 +131,7 @@ static int subscribe(rds_store *store, const jobq__buf *key)
     return open_subscription(store, &waiter->subscriptions[waiter->count++], deadline_ms);
 }
 
-/* Sends a PING every POLL_MS. Returns false if the previous one was not answered. */
+/* Sends a PING at most every POLL_MS. Returns false if the previous one was not answered. */
 static bool keep_alive(subscription *sub)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
@@ -208,9 +210,10 @@ static size_t add_scripts(rds_store *store, rds_script_id script)
     size_t scripts = 0;
 
     for (size_t i = 0; i < waiter->queues.count; i += step, scripts++) {
-        jobq__redis_begin_script(store, script, &waiter->queues.names[i], step, /* argc */ 2);
+        jobq__redis_begin_script(store, script, &waiter->queues.names[i], step, /* argc */ 3);
         jobq__redis_add_int(&store->conn, (int64_t)step);
         jobq__redis_add_buf(&store->conn, &waiter->channel);
+        jobq__redis_add_int(&store->conn, waiter->interval_ms);
     }
     return scripts;
 }
@@ -277,10 +280,10 @@ static int poll_queues(rds_store *store)
         return rc;
     now_ms = jobq__clock_mono_ms();
     store->control_version = jobq__redis_to_int(replies[scripts]);
-    waiter->poll_at_ms = now_ms + (waiter->denied ? UNSUBSCRIBED_POLL_MS : POLL_MS);
+    waiter->poll_at_ms = now_ms + (waiter->denied ? UNSUBSCRIBED_POLL_MS : waiter->interval_ms);
     waiter->due_ms = 0;
     for (size_t i = 0; i < scripts; i++)
-        if (replies[i]->integer >= 0 && replies[i]->integer <= POLL_MS)
+        if (replies[i]->integer >= 0 && replies[i]->integer <= waiter->interval_ms)
             waiter->due_ms = jobq__earliest(waiter->due_ms, now_ms + replies[i]->integer);
     return 0;
 }
@@ -307,10 +310,18 @@ static int sleep_once(rds_waiter *waiter, int wake_fd, int64_t end_ms)
     return n > 0 && read_messages(waiter) ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
 }
 
+/* A failover must not wait for the next regular poll, because the subscription is useless then. */
+static bool must_poll(const rds_store *store)
+{
+    return jobq__clock_mono_ms() >= store->waiter->poll_at_ms ||
+           store->waiter->connection_count != store->connection_count ||
+           (store->sentinel && jobq__redis_sentinels_have_event(store->sentinel));
+}
+
 static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
 {
     rds_waiter *waiter = store->waiter;
-    int rc = jobq__clock_mono_ms() >= waiter->poll_at_ms ? poll_queues(store) : 0;
+    int rc = must_poll(store) ? poll_queues(store) : 0;
 
     if (rc < 0)
         return rc;
@@ -320,7 +331,8 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
         waiter->poll_at_ms = 0;
         return JOBQ_WAIT_JOBS;
     }
-    return sleep_once(waiter, params->wake_fd, end_ms);
+    /* The sentinels' events do not end the sleep. */
+    return sleep_once(waiter, params->wake_fd, jobq__min(end_ms, jobq__clock_mono_ms() + POLL_MS));
 }
 
 int jobq__redis_wait(void *handle, const jobq_wait *params)
@@ -337,6 +349,7 @@ int jobq__redis_wait(void *handle, const jobq_wait *params)
         rc = change_queues(store, params);
     if (rc < 0)
         return rc;
+    store->waiter->interval_ms = params->poll_ms > POLL_MS ? params->poll_ms : POLL_MS;
     read_messages(store->waiter); /* older messages may be stale, so they only trigger a poll */
     do
         rc = wait_once(store, params, end_ms);

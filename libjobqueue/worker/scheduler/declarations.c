@@ -12,7 +12,7 @@
 #include "util/error.h"
 #include "worker/common/schedules.h"
 
-enum { MAX_PASS_INTERVAL_MS = 10000 };
+enum { PASS_INTERVAL_MS = 10000 }; /* or the option `sleep` if that is longer */
 
 /* A failure is not recorded as an outage. If only this operation fails, for example because of a
  * missing privilege, the worker can still run jobs. Returns false if the pass should end, because
@@ -48,7 +48,9 @@ void jobq__declarations_store(jobq__scheduler *scheduler)
 {
     jobq__declarations *state = scheduler->declarations;
     const size_t count = jobq__worker_schedule_count(scheduler->worker);
-    const int64_t renewal_ms = scheduler->input.lease_ms / 3;
+    const int64_t renewal_ms = scheduler->input.lease_ms / 3,
+                  sleep_ms = scheduler->settings->sleep_ms;
+    const int64_t interval_ms = sleep_ms > PASS_INTERVAL_MS ? sleep_ms : PASS_INTERVAL_MS;
 
     /* After a restart request, the new code may have stored other declarations already. */
     if (scheduler->input.outage.failures > 0 || scheduler->now_ms < state->pass_at_ms ||
@@ -64,6 +66,5 @@ void jobq__declarations_store(jobq__scheduler *scheduler)
     }
     *state = (jobq__declarations){
         .has_stored = true,
-        .pass_at_ms = scheduler->now_ms +
-                      (renewal_ms < MAX_PASS_INTERVAL_MS ? renewal_ms : MAX_PASS_INTERVAL_MS)};
+        .pass_at_ms = scheduler->now_ms + (renewal_ms < interval_ms ? renewal_ms : interval_ms)};
 }

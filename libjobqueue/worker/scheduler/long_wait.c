@@ -81,7 +81,11 @@ static int64_t blocked_wait_ms(jobq__scheduler *scheduler, size_t i)
 /* Returns the queue's wait, or an error code. */
 static int64_t measure_wait_ms(jobq__scheduler *scheduler, size_t i)
 {
-    const int64_t ready_ms = first_job_wait_ms(scheduler, scheduler->queues[i], JOBQ_READY);
+    /* The store would have told a worker that waits for jobs about a ready one. */
+    const bool is_idle =
+        scheduler->input.limits.empty_since_ms > 0 && scheduler->input.fetch.idle_children > 0;
+    const int64_t ready_ms =
+        is_idle ? 0 : first_job_wait_ms(scheduler, scheduler->queues[i], JOBQ_READY);
     int64_t wait_ms = ready_ms < 0 ? ready_ms : blocked_wait_ms(scheduler, i);
 
     if (wait_ms < 0)

@@ -32,6 +32,7 @@ struct rds_sentinels {
     rds_conn conns[MAX_SENTINELS]; /* subscribed to failover events */
     size_t count, newest;          /* `newest` had the newest view, and is queried first */
     int64_t checked_ms;            /* monotonic clock */
+    bool has_event;                /* since checked_ms */
 };
 
 typedef struct {
@@ -201,6 +202,7 @@ static int query_all(rds_sentinels *sentinels, master_view *newest, int64_t dead
         has_reply = true;
     }
     sentinels->checked_ms = jobq__clock_mono_ms();
+    sentinels->has_event = false;
     if (has_reply)
         jobq__error_clear();
     return has_reply ? 0 : rc;
@@ -245,10 +247,15 @@ int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t 
     return rc;
 }
 
+bool jobq__redis_sentinels_have_event(rds_sentinels *sentinels)
+{
+    return sentinels->has_event |= wait_for_event(sentinels, /* deadline_ms */ 0);
+}
+
 bool jobq__redis_master_needs_check(rds_sentinels *sentinels)
 {
     return jobq__clock_mono_ms() - sentinels->checked_ms >= RECHECK_MS ||
-           wait_for_event(sentinels, /* deadline_ms */ 0);
+           jobq__redis_sentinels_have_event(sentinels);
 }
 
 /* Asks whether enough sentinels are up for a failover. The answer is that of the first reachable

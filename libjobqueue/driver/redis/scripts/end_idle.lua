@@ -7,6 +7,7 @@
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     n, the number of queues
 --   ARGV[2]     the worker's wake-up channel
+--   ARGV[3]     unused; the arguments are those of poll.lua
 --
 -- Returns nothing.
 

@@ -6,6 +6,7 @@
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     n, the number of queues
 --   ARGV[2]     the caller's wake-up channel
+--   ARGV[3]     milliseconds between the caller's polls
 --
 -- Returns the milliseconds until the caller should reserve: 0 for now, -1 if no job is expected.
 
@@ -14,7 +15,7 @@
 --- @include "includes/queue_status"
 --- @include "includes/streams"
 
-local IDLE_TTL_MS = 10000 -- a waiting worker polls several times within this period
+local IDLE_TTL_MS = 2 * HOUR_MS -- longer than any worker's interval (the option `sleep`)
 local queue_count, channel, now = tonumber(ARGV[1]), ARGV[2], current_time()
 
 -- Only one idle worker per queue sets a timer for the next delayed job or round.
@@ -23,7 +24,7 @@ local function acquire_timer(queue)
     if owner and owner ~= channel and redis.pcall('PUBSUB', 'NUMSUB', owner)[2] == 1 then
         return false
     end
-    return call('SET', queue .. ':timer', channel, 'PX', IDLE_TTL_MS)
+    return call('SET', queue .. ':timer', channel, 'PX', 2 * ARGV[3])
 end
 
 local earliest = NEVER
