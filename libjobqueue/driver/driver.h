@@ -75,7 +75,6 @@ int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, s
 int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range);
 int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *range);
 int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e);
-int jobq__store_diagnose_eviction(jobq__store *store, jobq_diagnose_params *e);
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e);
 int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r);
 /* Requires a driver whose tx_dialect has `identify`. */

@@ -454,6 +454,7 @@ typedef struct jobq_finding_record {
 } jobq_finding_record;
 typedef struct {
     jobq_batch *out;
+    bool eviction_only; /* a quick check of only that; needs JOBQ_FEATURE_EVICTION */
     /* Output; append with jobq__add_finding (driver/common.h): */
     jobq_finding_record *findings, *last;
 } jobq_diagnose_params;
@@ -754,7 +755,8 @@ enum {
     JOBQ_FEATURE_DUE_ORDER = 8,
     JOBQ_FEATURE_HOST_CLOCK = 16,     /* uses this host's clock (the boot clock for leases) */
     JOBQ_FEATURE_USER_STATEMENT = 32, /* supports guards and execute_fenced */
-    JOBQ_FEATURE_TX_STATEMENT = 64    /* supports tx_statement */
+    JOBQ_FEATURE_TX_STATEMENT = 64,   /* supports tx_statement */
+    JOBQ_FEATURE_EVICTION = 128       /* the server can be configured to evict jobs */
 };
 
 /* A driver's operation table. Operations return 0, or set the last error (jobq__error_set) and
@@ -817,8 +819,6 @@ typedef struct jobq_driver {
     int (*execute_fenced)(void *store, jobq_fenced_params *e); /* JOBQ_FEATURE_USER_STATEMENT */
     int (*tx_statement)(void *store, jobq_tx_params *r);       /* JOBQ_FEATURE_TX_STATEMENT */
     const jobq_tx_dialect *tx_dialect; /* needs tx_statement; NULL if there can be no views */
-    /* The part of diagnose that tells whether the server may evict jobs, in one round trip. */
-    int (*diagnose_eviction)(void *store, jobq_diagnose_params *e);
     /* Returns whether the connection may stay open between web requests. NULL means always. */
     bool (*can_persist)(void *store);
     int (*advance_time)(void *store, int64_t ms); /* see jobq_queue_advance_time */

@@ -697,15 +697,6 @@ int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e)
     return rc ? rc : store->driver->diagnose(store->handle, e);
 }
 
-int jobq__store_diagnose_eviction(jobq__store *store, jobq_diagnose_params *e)
-{
-    int rc = open_handle(store);
-
-    return rc || !store->driver->diagnose_eviction
-               ? rc
-               : store->driver->diagnose_eviction(store->handle, e);
-}
-
 /* Executes the application's statement only if the worker still owns its job. */
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e)
 {

@@ -1867,7 +1867,8 @@ int main(void)
     static const contract_driver driver = {
         .name = "contract: redis",
         .fresh_dsn = fresh_dsn,
-        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_USER_STATEMENT,
+        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_USER_STATEMENT |
+                    JOBQ_FEATURE_EVICTION,
         .shift = shift,
     };
     static const struct CMUnitTest tests[] = {

@@ -688,7 +688,7 @@ int main(void)
     static const contract_driver driver = {
         .name = "contract: redis-cluster",
         .fresh_dsn = fresh_dsn,
-        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_USER_STATEMENT,
+        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_EVICTION,
         .shift = shift,
     };
     static const struct CMUnitTest own[] = {

@@ -297,32 +297,31 @@ static void check_keys(server_check *server)
         jobq__error_clear();
 }
 
+/* Hosting providers disable CONFIG, but not INFO. On a Cluster this asks only one master. */
+static int query_eviction(rds_store *store, jobq_diagnose_params *params)
+{
+    rds_reply *reply;
+    int rc;
+
+    jobq__redis_begin_command(&store->conn, "INFO memory", 0);
+    rc = jobq__redis_round_trip(store, &reply, 1, RDS_IDEMPOTENT);
+    if (rc != 0 || reply->type != RDS_STRING)
+        return rc;
+    return check_eviction(&(server_check){.store = store, .params = params, .info = reply->p});
+}
+
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params)
 {
     rds_store *store = handle;
     server_check server = {.store = store, .params = params, .in_cluster = store->cluster != NULL};
     int rc = jobq__redis_ensure_connected(store);
 
+    if (params->eviction_only)
+        return rc ? rc : query_eviction(store, params);
     rc = rc ? rc : check_schema(&server);
     rc = rc ? rc : check_masters(&server);
     rc = rc || !store->sentinel ? rc : check_sentinels(&server);
     if (rc == 0)
         check_keys(&server);
     return rc;
-}
-
-/* Hosting providers disable CONFIG, but not INFO. On a Cluster this asks only one master. */
-int jobq__redis_diagnose_eviction(void *handle, jobq_diagnose_params *params)
-{
-    rds_store *store = handle;
-    rds_reply *reply;
-    int rc = jobq__redis_ensure_connected(store);
-
-    if (rc < 0)
-        return rc;
-    jobq__redis_begin_command(&store->conn, "INFO memory", 0);
-    rc = jobq__redis_round_trip(store, &reply, 1, RDS_IDEMPOTENT);
-    if (rc != 0 || reply->type != RDS_STRING)
-        return rc;
-    return check_eviction(&(server_check){.store = store, .params = params, .info = reply->p});
 }

@@ -14,12 +14,12 @@ static const char *const client_options[] = {"db", "wait_replicas", "sentinel_us
 #define TABLE(driver_name, driver_schemes, extra_features)                                        \
     {                                                                                             \
         .name = (driver_name), .schemes = (driver_schemes),                                       \
-        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_USER_STATEMENT | (extra_features),         \
+        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_EVICTION |   \
+                    (extra_features),                                                             \
         .max_batch = RDS_BATCH, .max_body = (size_t)64 << 20,                                     \
         .options = "prefix ca cert key verify connect_timeout", .client_options = client_options, \
         .open = jobq__redis_open, .close = jobq__redis_close, .after_fork = jobq__redis_close,    \
-        .diagnose = jobq__redis_diagnose, .diagnose_eviction = jobq__redis_diagnose_eviction,     \
-        .execute_fenced = jobq__redis_execute_fenced,                                             \
+        .diagnose = jobq__redis_diagnose, .execute_fenced = jobq__redis_execute_fenced,           \
         JOBQ__OPERATION_LIST(JOBQ__OPERATION_MEMBER, redis)                                       \
     }
 

@@ -386,7 +386,6 @@ int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params); /* wait
 int jobq__redis_open(const jobq_driver_config *config, void **store_out);
 void jobq__redis_close(void *handle);
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
-int jobq__redis_diagnose_eviction(void *handle, jobq_diagnose_params *params);
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 
 JOBQ__OPERATION_LIST(JOBQ__OPERATION_PROTOTYPE, redis)

@@ -294,10 +294,10 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
 /* An error is ignored, because the worker's other store calls detect an outage. */
 static void warn_about_eviction(jobq__scheduler *scheduler)
 {
-    jobq_diagnose_params report = {.out = &scheduler->scratch};
+    jobq_diagnose_params report = {.out = &scheduler->scratch, .eviction_only = true};
 
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    if (jobq__store_diagnose_eviction(scheduler->store, &report) < 0)
+    if (jobq__store_diagnose(scheduler->store, &report) < 0)
         jobq__error_clear();
     else if (report.findings && report.findings->severity == JOBQ_DIAGNOSE_PROBLEM)
         jobq__logger_warning(scheduler->logger, "%s; %s", report.findings->text,
@@ -311,7 +311,8 @@ static void renew(jobq__scheduler *scheduler)
 
     if (jobq__heartbeat_send(scheduler, scheduler->settings->lease_ms, /* current */ NULL) == 0)
         scheduler->input.hooks.poll |= registered;
-    if (!registered && scheduler->registered && scheduler->logger)
+    if (!registered && scheduler->registered && scheduler->logger &&
+        jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_EVICTION)
         warn_about_eviction(scheduler);
 }
 
