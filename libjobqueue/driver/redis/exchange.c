@@ -190,9 +190,9 @@ static int read_queue_range(rds_fetch *fetch, rds_reply **replies, bool read_dir
         fetch->exhausted = false;
         rc = copy_priorities(fetch);
     }
-    jobq__redis_requeue_surplus(fetch);
-    if (rc == 0 && read_directly && !jobq__redis_is_full(fetch) &&
-        jobq__redis_is_connected(fetch->store) && has_lower_stream(fetch))
+    if (jobq__redis_requeue_surplus(fetch) < 0)
+        return jobq__error_code();
+    if (rc == 0 && read_directly && !jobq__redis_is_full(fetch) && has_lower_stream(fetch))
         rc = reserve_from_lower_streams(fetch);
     return rc;
 }

@@ -57,7 +57,7 @@ void jobq__redis_record_due(rds_fetch *fetch, int64_t now_ms, int64_t due_ms);
 /* Read the replies of reserve.lua and of the direct read. */
 int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply);
 int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply);
-void jobq__redis_requeue_surplus(rds_fetch *fetch);
+int jobq__redis_requeue_surplus(rds_fetch *fetch);
 /* After a failure, requeues all reserved jobs and restores the batch. */
 void jobq__redis_requeue_all(rds_fetch *fetch);
 

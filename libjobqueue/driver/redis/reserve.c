@@ -204,34 +204,32 @@ static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *tok
     jobq__redis_add_string(conn, "JUSTID");
 }
 
-/* Errors are ignored. The jobs then stay reserved until the worker compares its jobs with the
- * store's list, or until its lease expires. */
-static void send_requeues(rds_store *store, size_t n)
+/* After an error, the jobs stay reserved until the worker compares its jobs with the store's list,
+ * or until its lease expires. */
+static int send_requeues(rds_store *store, size_t n)
 {
     rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, n);
-    struct jobq_error cause;
 
-    jobq__error_save(&cause);
     if (replies)
-        jobq__redis_round_trip(store, replies, n, RDS_IDEMPOTENT);
-    else
-        jobq__redis_disconnect(store);
-    jobq__error_restore(&cause);
+        return jobq__redis_round_trip(store, replies, n, RDS_IDEMPOTENT);
+    jobq__redis_disconnect(store);
+    return jobq__error_nomem();
 }
 
-void jobq__redis_requeue_surplus(rds_fetch *fetch)
+int jobq__redis_requeue_surplus(rds_fetch *fetch)
 {
-    if (fetch->surplus_count == 0)
-        return;
-    for (size_t i = 0; i < fetch->surplus_count; i++)
+    const size_t n = fetch->surplus_count;
+
+    for (size_t i = 0; i < n; i++)
         add_requeue(fetch->store, fetch->x->queues[fetch->store->direct.queue], &fetch->surplus[i]);
-    send_requeues(fetch->store, fetch->surplus_count);
     fetch->surplus_count = 0;
+    return n ? send_requeues(fetch->store, n) : 0;
 }
 
 void jobq__redis_requeue_all(rds_fetch *fetch)
 {
     jobq_batch *out = fetch->x->out;
+    struct jobq_error cause;
     size_t n = 0;
 
     if (!out)
@@ -245,8 +243,10 @@ void jobq__redis_requeue_all(rds_fetch *fetch)
             n++;
         }
     }
+    jobq__error_save(&cause);
     if (n)
         send_requeues(fetch->store, n);
+    jobq__error_restore(&cause);
     out->first = fetch->first;
     out->last = fetch->last;
     out->count = fetch->count_before;
