@@ -82,6 +82,7 @@ static inline jobq_slice jobq__running_bytes(const jobq_exchange *x)
     X(driver, trim_activity, void *store, const jobq_activity_range *range)          \
     X(driver, kv_read, void *store, jobq_kv_read *read)                              \
     X(driver, kv_commit, void *store, jobq_kv_commit *commit)                        \
+    X(driver, restore, void *store, const jobq_restore *params)                      \
     X(driver, attachments, void *store, jobq_attachments *params)
 #define JOBQ__OPERATION_PROTOTYPE(driver, name, ...) int jobq__##driver##_##name(__VA_ARGS__);
 #define JOBQ__OPERATION_MEMBER(driver, name, ...) .name = jobq__##driver##_##name,

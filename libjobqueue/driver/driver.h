@@ -83,6 +83,7 @@ int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r);
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c);
 int jobq__store_attachments(jobq__store *store, jobq_attachments *a);
+int jobq__store_restore(jobq__store *store, const jobq_restore *r);
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out);
 int jobq__store_advance_time(jobq__store *store, int64_t ms);
 

@@ -45,6 +45,15 @@ enum {
     JOBQ_ADMISSION_STARTED = 8       /* set by JOBQ_OP_STARTED */
 };
 
+/* A key and its value. Keys are compared as unsigned bytes. An absent value means that the key does
+ * not exist; an empty value is different. */
+typedef struct {
+    jobq_slice key, value;
+} jobq_kv;
+
+/* Whether a job owns its unique key, waits for it (see JOBQ_DUPLICATE_REPLACE), or does neither. */
+enum { JOBQ_UNIQUE_NONE, JOBQ_UNIQUE_OWNER, JOBQ_UNIQUE_SUCCESSOR };
+
 /* A job as read from a store. `state` is a jobq_state. */
 typedef struct jobq_record {
     struct jobq_record *next;
@@ -74,6 +83,14 @@ typedef struct jobq_record {
     jobq_slice *history;      /* entries, oldest first */
     size_t history_count;
     jobq_slice cursor; /* list only: the value of `after` that continues after this job */
+    /* Set only by list without keys_only: */
+    uint8_t unique_role;  /* JOBQ_UNIQUE_* */
+    bool goes_first;      /* the job is blocked, and ahead of the rest of its group */
+    bool has_attachments; /* may also be true if all of them were deleted */
+    jobq_slice awaited;   /* see jobq_attachments */
+    /* Used only by restore: */
+    const jobq_kv *attachments;
+    size_t attachment_count;
 } jobq_record;
 
 /* Receives a driver's output. The caller owns it; the driver fills it with the functions below. */
@@ -542,7 +559,8 @@ typedef struct {
  * claim that lets one process at a time update both. doc/internals/coordination.md specifies
  * them. */
 
-/* The limits that the store layer enforces for one call. */
+/* The limits that the store layer enforces for one call. A read without a claim may ask for any
+ * number of journal entries and arrivals. */
 enum {
     JOBQ_KV_MAX_KEY = 512,    /* bytes */
     JOBQ_KV_MAX_KEYS = 16384, /* keys read, or keys written */
@@ -550,12 +568,6 @@ enum {
     JOBQ_KV_MAX_ITEMS = 1000, /* any other list or limit, and the total of admitted jobs */
     JOBQ_GROUP_MAX = 128      /* bytes in the name of a group */
 };
-
-/* A key and its value. Keys are compared as unsigned bytes. An absent value means that the key does
- * not exist; an empty value is different. */
-typedef struct {
-    jobq_slice key, value;
-} jobq_kv;
 
 /* Reads the keys from `from` (inclusive) to `to` (exclusive) in ascending order. */
 typedef struct {
@@ -719,6 +731,21 @@ typedef struct {
     int64_t now_ms;
 } jobq_attachments;
 
+/* ---- restoring ------------------------------------------------------------------------------- */
+
+/* Adds jobs and journal entries to a queue exactly as another store has returned them. No worker
+ * uses the store. The driver checks neither ids, keys nor the capacity, and journals nothing itself.
+ *
+ * No job is reserved, a ready job with a group is admitted, and a delayed job may be due. The owner
+ * of a successor's key was restored by an earlier call. Jobs that otherwise sort equally keep the
+ * order in which they are restored, and so do entries. A failed call may have stored a part. */
+typedef struct {
+    jobq_slice queue;
+    const jobq_record *jobs;
+    const jobq_journal_entry *entries; /* of any kind; their positions are ignored */
+    size_t job_count, entry_count;     /* each at most JOBQ_KV_MAX_ITEMS */
+} jobq_restore;
+
 /* ---- opening --------------------------------------------------------------------------------- */
 
 /* A DSN option that is passed through to the client library. */
@@ -813,6 +840,7 @@ typedef struct jobq_driver {
     int (*kv_read)(void *store, jobq_kv_read *r);
     int (*kv_commit)(void *store, jobq_kv_commit *c);
     int (*attachments)(void *store, jobq_attachments *a);
+    int (*restore)(void *store, const jobq_restore *r);
     int (*now)(void *store, int64_t *now_ms_out);
 
     /* --- optional --- */

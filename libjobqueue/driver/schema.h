@@ -9,10 +9,10 @@
 #include "driver/driver.h"
 
 enum {
-    JOBQ__FIRST_SCHEMA_VERSION = 6, /* lower numbers were never released */
-    JOBQ__SCHEMA_VERSION = 6,
+    JOBQ__FIRST_SCHEMA_VERSION = 7, /* lower numbers were never released */
+    JOBQ__SCHEMA_VERSION = 7,
     /* The lowest JOBQ__SCHEMA_VERSION of a library that can use the stores of this one. */
-    JOBQ__COMPATIBLE_VERSION = 6,
+    JOBQ__COMPATIBLE_VERSION = 7,
     JOBQ__MIGRATION_COUNT = JOBQ__SCHEMA_VERSION - JOBQ__FIRST_SCHEMA_VERSION + 1
 };
 

@@ -423,8 +423,10 @@ int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r)
 
     rc = rc ? rc : check_keys(r->keys, r->key_count);
     rc = rc ? rc : check_count("ranges", r->range_count, JOBQ_KV_MAX_RANGES);
-    rc = rc ? rc : check_count("journal entries", r->max_entries, JOBQ_KV_MAX_ITEMS);
-    rc = rc ? rc : check_count("arrivals", r->max_arrivals, JOBQ_KV_MAX_ITEMS);
+    if (rc == 0 && r->claim) {
+        rc = check_count("journal entries", r->max_entries, JOBQ_KV_MAX_ITEMS);
+        rc = rc ? rc : check_count("arrivals", r->max_arrivals, JOBQ_KV_MAX_ITEMS);
+    }
     for (size_t i = 0; i < r->range_count && rc == 0; i++)
         rc = check_count("keys in a range", r->ranges[i].limit, JOBQ_KV_MAX_ITEMS);
     rc = rc ? rc : CALL_DRIVER(store, kv_read, r);
@@ -727,6 +729,11 @@ int jobq__store_identify(jobq__store *store, jobq_database *database)
 int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out)
 {
     return store->driver->deferred_queues ? CALL_DRIVER(store, deferred_queues, out) : 0;
+}
+
+int jobq__store_restore(jobq__store *store, const jobq_restore *r)
+{
+    return CALL_DRIVER(store, restore, r);
 }
 
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out)

@@ -1559,7 +1559,8 @@ int contract_main(const contract_driver *tested_driver, const struct CMUnitTest 
                                                      coordination_process_tests,
                                                      coordination_replay_tests,
                                                      attachment_tests,
-                                                     update_tests};
+                                                     update_tests,
+                                                     restore_tests};
     static struct CMUnitTest all[MAX_TESTS];
     size_t count = 0;
 

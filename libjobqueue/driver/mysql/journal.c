@@ -360,6 +360,10 @@ static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *
             if (data_size > entry->data.n)
                 large[large_count++] = entry->position[0];
         }
+        if (rc == 0 && large_count == JOBQ_KV_MAX_ITEMS) {
+            rc = read_large_data(store, r, large, large_count);
+            large_count = 0;
+        }
     }
     return rc == 0 && large_count ? read_large_data(store, r, large, large_count) : rc;
 }

@@ -165,7 +165,7 @@ extern const char *const jobq__pgsql_client_options[];
 /* ---- client/params.c: parameters in binary format -------------------------------------------- */
 
 /* Zero-initialise this, and add the parameters in the order of the query's `params` line. */
-enum { PG_MAX_PARAMS = 32 }; /* those of kv_commit() */
+enum { PG_MAX_PARAMS = 41 }; /* those of restore_jobs */
 typedef struct {
     jobq__buf bytes;
     int count;

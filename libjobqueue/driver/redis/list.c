@@ -50,7 +50,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     jobq_record *record = jobq_batch_add(out);
     rds_iter iter = {reply, 0};
     rds_stored_job stored = {0};
-    jobq_slice id, queue, worker, error, history, result;
+    jobq_slice id, queue, worker, error, history, result, awaited;
     int64_t lease_expires_at;
     uint8_t flags;
     int rc;
@@ -76,6 +76,10 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     stored.cancel_request = (uint8_t)jobq__redis_next_int(&iter);
     record->keep_until_ms = jobq__redis_next_int(&iter);
     result = jobq__redis_next_string(&iter);
+    record->unique_role = (uint8_t)jobq__redis_next_int(&iter);
+    awaited = jobq__redis_next_string(&iter);
+    record->has_attachments = awaited.n > 0;
+    record->goes_first = record->state == JOBQ_BLOCKED && record->died_at_ms;
     record->id = jobq_batch_copy(out, id.p, id.n);
     record->queue = jobq_batch_copy(out, queue.p, queue.n);
     rc = record->id.p && record->queue.p
@@ -88,6 +92,8 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     }
     if (record->state != JOBQ_DEAD)
         record->died_at_ms = 0; /* the stored field has other meanings in other states */
+    if (rc == 0 && awaited.n > 1)
+        rc = read_optional_string(awaited, out, &record->awaited);
     rc = rc ? rc : read_optional_string(result, out, &record->stored_result);
     rc = rc ? rc : read_optional_string(error, out, &record->error);
     return rc ? rc : read_details(history, out, record);

@@ -5,6 +5,8 @@
  * its seq is its primary key, and its fence is a number that grows with each delivery. A nonce is a
  * random number that identifies one reservation.
  */
+#include <jobqueue/sys/array.h>
+
 #include "driver/cursor.h"
 #include "driver/sql/sql.h"
 #include "util/error.h"
@@ -36,6 +38,10 @@ enum {
     JOB_JOURNALED,
     JOB_TRACKED,
     JOB_DEDUP_MS,
+    JOB_UNIQUE_ROLE,
+    JOB_GOES_FIRST,
+    JOB_HAS_ATTACHMENTS,
+    JOB_AWAITED,
     JOB_SORT_KEY
 };
 
@@ -69,6 +75,7 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
         !rows->copy(rows, JOB_HEADER, out, &job->header) ||
         !rows->copy(rows, JOB_BODY, out, &job->body) ||
         !rows->copy(rows, JOB_GROUP, out, &job->group) ||
+        !rows->copy(rows, JOB_AWAITED, out, &job->awaited) ||
         !rows->copy(rows, JOB_ERROR, out, &job->error) ||
         !rows->copy(rows, JOB_RESULT, out, &job->stored_result))
         return jobq__error_nomem();
@@ -87,6 +94,9 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
     job->journaled = rows->integer(rows, JOB_JOURNALED) != 0;
     job->tracked = rows->integer(rows, JOB_TRACKED) != 0;
     job->dedup_ms = rows->integer(rows, JOB_DEDUP_MS);
+    job->unique_role = (uint8_t)rows->integer(rows, JOB_UNIQUE_ROLE);
+    job->goes_first = rows->integer(rows, JOB_GOES_FIRST) != 0;
+    job->has_attachments = rows->integer(rows, JOB_HAS_ATTACHMENTS) != 0;
     return rows->history(rows, JOB_HISTORY, out, job);
 }
 
@@ -172,4 +182,52 @@ void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end)
     batch->last = end.last;
     batch->count = end.count;
     *(end.last ? &end.last->next : &batch->first) = NULL;
+}
+
+void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_VALUES])
+{
+    const jobq_counters *c = &job->counters;
+    const int rank = jobq__sql_rank(job->priority) - (job->admission & JOBQ_ADMISSION_ADMITTED);
+    const jobq_slice strings[] = {job->id, job->name, job->unique, job->group};
+    const jobq_slice blobs[] = {job->header, job->body, job->awaited, job->error,
+                                job->stored_result};
+    const int64_t counters[] = {c->deliveries,
+                                c->failures,
+                                c->crashes,
+                                c->releases,
+                                c->stalls,
+                                c->snoozes,
+                                c->snoozed_since_ms,
+                                c->snoozed_for_ms,
+                                job->fence,
+                                job->enqueued_at_ms,
+                                job->deadline_base_ms,
+                                c->suspensions};
+    const int64_t others[] = {
+        job->state,          rank,         job->version,     job->available_at_ms, job->died_at_ms,
+        job->keep_until_ms,  job->reason,  job->was_rescued, job->cancel,          job->admission,
+        job->journaled,      job->tracked, job->dedup_ms,    job->unique_role,     job->goes_first,
+        job->has_attachments};
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
+        *out++ = jobq__sql_string(strings[i]);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(blobs); i++)
+        *out++ = jobq__sql_blob(blobs[i]);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counters); i++)
+        *out++ = jobq__sql_integer(counters[i]);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(others); i++)
+        *out++ = jobq__sql_integer(others[i]);
+}
+
+void jobq__sql_entry_values(const jobq_journal_entry *e, jobq_param out[JOBQ__SQL_ENTRY_VALUES])
+{
+    const int64_t numbers[] = {e->kind,   e->old_admission, e->new_admission, e->event,
+                               e->reason, e->count,         e->mark};
+
+    *out++ = jobq__sql_string(e->group);
+    *out++ = jobq__sql_string(e->id);
+    *out++ = jobq__sql_blob(e->header);
+    *out++ = jobq__sql_blob(e->data);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
+        *out++ = jobq__sql_integer(numbers[i]);
 }

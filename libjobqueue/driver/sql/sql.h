@@ -87,7 +87,7 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
  * Columns: queue, state (JOBQ_READY, ...), rank, available_at, id, name, version, unique_key, the
  * columns of jobq__sql_read_counters, died_at, reason, rescued, reserved_by, reserved_until,
  * cancel, header, body, error, history, result, keep_until, group, admission, journaled, tracked,
- * dedup_ms. */
+ * dedup_ms, unique_role, goes_first, has_attachments, awaited. */
 int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out);
 
 /* Listings are paged by this key, in ascending order. `rank` encodes the job's priority, and `seq`
@@ -118,6 +118,16 @@ typedef struct {
 } jobq__sql_batch_end;
 jobq__sql_batch_end jobq__sql_end_of_batch(const jobq_batch *batch);
 void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end);
+
+/* The parameters with which a job is restored: id, name, unique_key, group_name, header, body,
+ * awaited, error, result, the columns of jobq__sql_read_counters, state, rank, version,
+ * available_at, died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked,
+ * dedup_ms, unique_role, goes_first, has_attachments. Integers are never NULL. */
+enum { JOBQ__SQL_JOB_VALUES = 37, JOBQ__SQL_ENTRY_VALUES = 11 };
+void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_VALUES]);
+/* Those of a journal entry: group_name, id, header, data, kind, old_admission, new_admission,
+ * event, reason, job_count, mark. */
+void jobq__sql_entry_values(const jobq_journal_entry *e, jobq_param out[JOBQ__SQL_ENTRY_VALUES]);
 
 /* ---- stats.c --------------------------------------------------------------------------------- */
 

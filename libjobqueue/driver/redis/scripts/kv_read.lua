@@ -43,11 +43,12 @@ if token ~= '0' then
     call('HSET', state_key, 'claim', token, 'claimed_until', now + claim_ms)
 end
 
-local function read_values()
+-- Returns the values of a hash's fields, from fields[start] on.
+local function read_fields(suffix, fields, start)
     local values = {}
-    for first = first_key_arg, #ARGV, MAX_UNPACK do
-        local last = math.min(first + MAX_UNPACK - 1, #ARGV)
-        append_all(values, call('HMGET', queue .. ':values', unpack(ARGV, first, last)))
+    for first = start, #fields, MAX_UNPACK do
+        local last = math.min(first + MAX_UNPACK - 1, #fields)
+        append_all(values, call('HMGET', queue .. suffix, unpack(fields, first, last)))
     end
     return values
 end
@@ -109,7 +110,7 @@ end
 
 local function read_arrivals()
     local groups = read_groups()
-    local counts = groups[1] and call('HMGET', queue .. ':arrival_counts', unpack(groups))
+    local counts = read_fields(':arrival_counts', groups, 1)
     local arrivals = {}
     for i, group in ipairs(groups) do
         if #group > 0 and #group <= MAX_GROUP_BYTES then
@@ -125,4 +126,5 @@ local ranges = {}
 for arg = FIRST_RANGE_ARG, first_key_arg - 1, 3 do
     ranges[#ranges + 1] = read_range(unpack(ARGV, arg, arg + 2))
 end
-return {now, wake_at or 0, flags or 0, read_values(), ranges, read_entries(), read_arrivals()}
+local values = read_fields(':values', ARGV, first_key_arg)
+return {now, wake_at or 0, flags or 0, values, ranges, read_entries(), read_arrivals()}

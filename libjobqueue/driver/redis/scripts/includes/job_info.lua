@@ -3,7 +3,7 @@
 -- Builds the job descriptions that list.c decodes. A job info is a list:
 --
 --    1  cursor                        11  reason of death
---    2  state                         12  time of death
+--    2  state                         12  a record's time (records.lua)
 --    3  queue name                    13  the encoded job
 --    4  job id                        14  rescue counters
 --    5  priority                      15  last error
@@ -11,7 +11,8 @@
 --    7  delivery count                17  cancel request (1 soft, 2 hard)
 --    8  worker                        18  end of the retention (0: unlimited)
 --    9  expiry of its lease           19  progress or result
---   10  encoded metadata
+--   10  encoded metadata              20  JOBQ_UNIQUE_*
+--                                     21  awaited key, if the job has attachments
 --
 -- A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs are
 -- stream entries. The rescue counters are the counters that were updated when the job's lease
@@ -20,6 +21,7 @@
 -- The parameter `source` has the fields `queue`, `name` (of the queue), `now` and `keys_only`,
 -- which omits the header, body and details.
 
+--- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/detail"
 --- @include "includes/job"
@@ -29,6 +31,7 @@
 --- @include "includes/streams"
 
 local queue_has_details = memoize(function(queue) return key_exists(queue .. ':detail') end)
+local queue_has_attachments = memoize(function(queue) return key_exists(queue .. ':attached') end)
 
 local function visible_part(source, job)
     local _, _, _, _, dedup_end = field_ends(source.keys_only and job or '')
@@ -45,6 +48,18 @@ local function read_details(source, id)
     if not source.keys_only and queue_has_details(source.queue) then
         return unpack(call('HMGET', source.queue .. ':detail', detail_fields(id)))
     end
+end
+
+local function role_for_key(source, id, job)
+    local key = not source.keys_only and unique_key_of(job)
+    return key and (call('HGET', source.queue .. ':unique', key) == id and JOBQ_UNIQUE_OWNER or
+        call('HGET', source.queue .. ':successor', key) == id and JOBQ_UNIQUE_SUCCESSOR) or
+        JOBQ_UNIQUE_NONE
+end
+
+local function read_awaited(source, id)
+    return optional(not source.keys_only and queue_has_attachments(source.queue) and
+        call('HGET', attachments_key(source.queue, id), AWAITED_FIELD))
 end
 
 -- Describes a stream entry. It counts as reserved only while its worker's lease is valid.
@@ -66,6 +81,7 @@ local function entry_info(source, cursor, priority, entry_id, consumer, count, j
         count, is_reserved and worker or '', expires_at, encoded_meta, 0, 0,
         visible_part(source, job), rescue_counters or '', optional(last_error), history or '',
         request or '', 0, optional(not source.keys_only and progress or result),
+        role_for_key(source, id, job), read_awaited(source, id),
     }
 end
 
@@ -78,5 +94,6 @@ local function record_info(source, cursor, id, record)
         cursor, state, source.name, id, record.priority, '', 0, '', 0, record.meta, record.reason,
         record.time, visible_part(source, record.job), '', optional(last_error), history or '', '',
         expires_at, optional(result),
+        role_for_key(source, id, record.job), read_awaited(source, id),
     }
 end

@@ -30,7 +30,10 @@ CASE WHEN NOT :keys_only THEN j.body END,
 {detail((SELECT error FROM jobqueue_error WHERE seq = j.seq))},
 {detail(j.seq)},
 {detail((SELECT result FROM jobqueue_result WHERE seq = j.seq))},
-j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms
+j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
+CASE WHEN {is_successor(j)} THEN {UNIQUE_SUCCESSOR} WHEN {claims_key(j)} THEN {UNIQUE_OWNER} END,
+(SELECT e.rank < 0 FROM jobqueue_blocked e WHERE {is_blocked_entry(e, j)}),
+j.has_attachments, j.awaited
 
 -- fragment: job_joins
 -- w is NULL unless the lease is valid. Leases use :uptime, the time since the boot whose id is

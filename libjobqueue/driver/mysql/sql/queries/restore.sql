@@ -1,0 +1,40 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Restoring jobs and journal entries from another store (jobq_restore in driver/interface.h).
+-- ../schema.sql describes the columns.
+
+-- name: jobs_restore
+-- A value can refer to the columns before it. Every owner of a unique key has has_successor,
+-- because it may get one.
+-- params: id, name, unique_key, group_name, header, body, awaited, error, result
+-- params: deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for
+-- params: fence, enqueued_at, deadline_base, suspensions, state, rank, version, available_at
+-- params: died_at, keep_until, reason, rescued, cancel, admission, journaled, tracked, dedup_ms
+-- params: unique_role, goes_first, has_attachments, queue, history
+INSERT INTO jobqueue_job (
+    queue, id, name, unique_key, group_name, header, body, awaited, error, result, history,
+    {counter_columns}, `rank`, version, available_at, died_at, reason, rescued, cancel, admission,
+    journaled, tracked, dedup_ms, has_attachments, key_state, has_successor, state_or_worker, due,
+    due_state, keep_until, block_key
+) VALUES [(
+    :queue, :id, :name, :unique_key, :group_name, :header, :body, :awaited, :error, :result,
+    :history, :deliveries, :failures, :crashes, :releases, :stalls, :snoozes, :snoozed_since,
+    :snoozed_for, :fence, :enqueued_at, :deadline_base, :suspensions, :rank, :version,
+    :available_at, :died_at, :reason, :rescued, :cancel, :admission, :journaled, :tracked,
+    :dedup_ms, :has_attachments,
+    CASE :unique_role WHEN {UNIQUE_OWNER} THEN {KEY_OWNER}
+        WHEN {UNIQUE_SUCCESSOR} THEN {KEY_SUCCESSOR} END,
+    key_state <=> {KEY_OWNER},
+    CASE :state WHEN {READY} THEN IF(rescued, {STATE_RESCUED}, {STATE_READY})
+        WHEN {DELAYED} THEN IF(key_state = {KEY_SUCCESSOR}, {STATE_SUCCESSOR}, {STATE_DELAYED})
+        WHEN {BLOCKED} THEN {STATE_BLOCKED} WHEN {DONE} THEN {STATE_DONE} ELSE {STATE_DEAD} END,
+    CASE state_or_worker WHEN {STATE_DELAYED} THEN available_at WHEN {STATE_DONE} THEN :keep_until
+        WHEN {STATE_DEAD} THEN died_at END,
+    IF(due IS NULL, {STATE_DELAYED}, state_or_worker),
+    IF(state_or_worker = {STATE_DEAD} AND :keep_until > 0, :keep_until, NULL),
+    IF(state_or_worker = {STATE_BLOCKED}, CONCAT(group_name, IF(:goes_first, X'', X'00')), X'')
+),];
+
+-- name: restored_seqs_get
+-- params: ids
+SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_id) WHERE id IN (:ids) ORDER BY seq;
