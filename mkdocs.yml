@@ -85,6 +85,7 @@ nav:
       - Installation: installation.md
       - Deployment: operations/deployment.md
       - Upgrading: operations/upgrading.md
+      - Moving to another store: operations/moving.md
       - Capacity planning: operations/capacity.md
       - Runbook: operations/runbook.md
       - Troubleshooting: operations/troubleshooting.md

@@ -349,6 +349,18 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_migrate,
     },
     {
+        .name = "copy",
+        .arguments = "[SOURCE_DSN] TARGET_DSN",
+        .summary = "copy the whole store into an empty one of any kind",
+        .details = "Stop the workers and producers first. The source, by default the current "
+                   "store, is not changed. If the copy is interrupted, run it again.",
+        .if_missing = JOBQ__IF_MISSING_FAIL,
+        .min_args = 1,
+        .max_args = 2,
+        .exit_codes = "0 success, 1 a store is in use",
+        .run = jobq__cmd_copy,
+    },
+    {
         .name = "ping",
         .arguments = "",
         .summary = "measure the round-trip time to the store",

@@ -87,6 +87,7 @@ int jobq__cmd_serve(jobq__cli *cli);
 int jobq__cmd_monitor(jobq__cli *cli);
 int jobq__cmd_doctor(jobq__cli *cli);
 int jobq__cmd_migrate(jobq__cli *cli);
+int jobq__cmd_copy(jobq__cli *cli);
 int jobq__cmd_ping(jobq__cli *cli);
 int jobq__cmd_config(jobq__cli *cli);
 int jobq__cmd_version(jobq__cli *cli);

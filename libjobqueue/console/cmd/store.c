@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The migrate and ping commands.
+ * The migrate, copy and ping commands.
  */
 
+#include "api/admin/copy.h"
 #include "console/commands.h"
 #include "console/format/print.h"
+#include "core/queue.h"
 
 static void describe_store(const jobq__cli *cli)
 {
@@ -26,6 +28,61 @@ int jobq__cmd_migrate(jobq__cli *cli)
     if (jobq__cli_prints_text(cli))
         printf("%s: the schema is up to date\n", jobq__cli_sanitize(cli, cli->display_dsn));
     return JOBQ__EXIT_OK;
+}
+
+typedef struct {
+    const jobq__cli *cli;
+    int64_t tenths;
+} copy_progress;
+
+/* Prints lines rather than a bar, because a copy often runs in a deployment script. */
+static void show_progress(void *user_data, int64_t copied, int64_t total)
+{
+    copy_progress *progress = user_data;
+
+    if (total == 0 || 10 * copied / total == progress->tenths)
+        return;
+    progress->tenths = 10 * copied / total;
+    jobq__cli_notice(progress->cli, "%lld of %lld jobs copied", (long long)copied,
+                     (long long)total);
+}
+
+static void print_contents(const jobq__cli *cli, const jobq__contents *contents)
+{
+    jobq__json_int(cli->json, "waiting", contents->waiting);
+    jobq__json_int(cli->json, "dead", contents->dead);
+    jobq__json_int(cli->json, "done", contents->done);
+    jobq__json_int(cli->json, "records", contents->records);
+    if (jobq__cli_prints_text(cli))
+        printf("both stores have %lld waiting, %lld dead and %lld done jobs, and %lld records "
+               "of flows, schedules, limits and callbacks\n"
+               "switch every process to the new store: a worker on the old one would repeat jobs\n",
+               (long long)contents->waiting, (long long)contents->dead, (long long)contents->done,
+               (long long)contents->records);
+}
+
+int jobq__cmd_copy(jobq__cli *cli)
+{
+    const jobq__arg_list *dsns = &cli->parsed.args;
+    copy_progress progress = {.cli = cli};
+    jobq__contents contents;
+    jobq_queue *source = NULL, *target = NULL;
+    int code = dsns->count == 1 ? jobq__cli_open(cli) : 0;
+
+    if (code)
+        return code;
+    if (!*dsns->items[0] || !*dsns->items[dsns->count - 1]) /* an unset shell variable */
+        return jobq__cli_usage(cli, "copy: a DSN is empty");
+    if ((dsns->count == 2 && jobq_queue_new(dsns->items[0], NULL, &source) < 0) ||
+        jobq_queue_new(dsns->items[dsns->count - 1], NULL, &target) < 0 ||
+        jobq__copy((source ? source : cli->queue)->store, target->store, show_progress, &progress,
+                   &contents) < 0)
+        code = jobq__cli_fail(cli);
+    else
+        print_contents(cli, &contents);
+    jobq_queue_free(source);
+    jobq_queue_free(target);
+    return code;
 }
 
 int jobq__cmd_ping(jobq__cli *cli)

@@ -79,6 +79,15 @@ static void add_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
         push.at_ms = pushed_at_ms + push.delay_ms;
     push.delay_ms = 0;
     push.fresh_id = false;
+    /* The message was copied from another store, and this driver cannot replace a job in a commit.
+     * Repeating a replacement is harmless. */
+    if (push.on_duplicate == JOBQ_DUPLICATE_REPLACE &&
+        !jobq__store_driver(txn->store)->deferred_queues) {
+        jobq__txn_fail(txn, jobq__store_push(txn->store, &push, 1));
+        if (push.result == JOBQ_EFULL)
+            jobq__txn_fail(txn, jobq__error_set(JOBQ_EFULL, "the queue is full"));
+        return;
+    }
     /* Nobody would learn of a rejection. With must_fit, a job that is too large for the server
      * fails the commit and is set aside. */
     push.ignore_capacity = txn->commit.must_fit = true;

@@ -18,6 +18,7 @@
 
 /* The first byte of every key. Each kind belongs to one module. */
 typedef enum {
+    JOBQ__KEY_COPY = '!',           /* api/admin/copy.c; only in the index; the lowest kind */
     JOBQ__KEY_TIMER = 't',          /* txn/timers.c */
     JOBQ__KEY_ARRIVAL_CURSOR = 'a', /* coordinator/inputs.c */
     JOBQ__KEY_FAILURE = 'E',        /* coordinator/round.c */

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Copies a store into another one of any kind (doc/operations/moving.md).
+ */
+#ifndef JOBQ_API_ADMIN_COPY_H
+#define JOBQ_API_ADMIN_COPY_H
+
+#include "driver/driver.h"
+
+/* What a store contains. `records` counts keys, journal entries and failure-hook jobs. */
+typedef struct {
+    int64_t waiting, dead, done, records;
+} jobq__contents;
+
+/* Receives the number of jobs copied so far, and their total. */
+typedef void jobq__copy_progress(void *user_data, int64_t copied, int64_t total);
+
+/* Copies everything but metrics and worker records, and only reads `source`. The target must be
+ * empty, or hold an interrupted copy, which is deleted first. It stays paused until the copy is
+ * complete.
+ *
+ * Returns 0, JOBQ_EINVAL if either store is unsuitable, JOBQ_EBUSY if either has a live worker or
+ * was changed during the copy, or an error of a store. */
+int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *progress,
+               void *user_data, jobq__contents *contents_out);
+
+#endif

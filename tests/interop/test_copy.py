@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: MIT
+"""`jobqueue copy` (rule K13). tests/compatibility/test_copied_stores.py covers what is copied."""
+import os
+import signal
+import subprocess
+import time
+from collections import Counter
+from contextlib import contextmanager
+
+import pytest
+from stores import STORES, fresh_store
+
+from jobqueue import Queue, Worker
+
+JOBS = 600  # several pages
+
+
+@pytest.fixture(params=STORES)
+def store(request, tmp_path):
+    yield from fresh_store(request.param, tmp_path)
+
+
+@pytest.fixture
+def file(tmp_path):
+    return f"sqlite:{tmp_path}/other.db?synchronous=normal"
+
+
+def copy(source, target, status=0):
+    command = [os.environ["JOBQUEUE_BIN"], "copy", source, target]
+    result = subprocess.run(command, capture_output=True, text=True)
+    assert result.returncode == status, result
+    return result.stdout + result.stderr
+
+
+@contextmanager
+def unfinished_copy(source, target):
+    """Holds a copy after its first page, at which it reports progress to a full pipe."""
+    reader, writer = os.pipe()
+    os.set_blocking(writer, False)
+    filling = os.write(writer, bytes(1 << 20))
+    os.set_blocking(writer, True)
+    queue = Queue(target)
+    queue.migrate()
+    process = subprocess.Popen([os.environ["JOBQUEUE_BIN"], "copy", source, target], stderr=writer)
+    os.close(writer)
+    while not queue.stats("default").ready + queue.stats("default").delayed:
+        assert process.poll() is None
+        time.sleep(0.01)
+    with open(reader) as errors:
+        yield process
+        process.errors = errors.read()[filling:]
+    process.wait()
+
+
+def fill(dsn, **options):
+    queue = Queue(dsn)
+    queue.push_many([("note", n, {"id": f"job-{n}", **options}) for n in range(JOBS)])
+    return queue
+
+
+def drain(dsn, *queues):
+    seen = Counter()
+    worker = Worker(Queue(dsn), processes=0, prefetch=100, output="quiet")
+    worker.handle("note", lambda job, value: seen.update([value]))
+    worker.run(["default", *queues], stop_when_empty=True)
+    return seen
+
+
+def test_copy_reports_progress_and_counts(store, file):
+    fill(store).cancel("job-0")
+    output = copy(store, file)
+    assert "250 of 600 jobs" in output and "599 waiting, 1 dead and 0 done jobs" in output
+
+
+def test_interrupted_copy_starts_again_from_the_current_source(file, store):
+    source = fill(file)
+    source.chain([("note", name, {"queue": "a", "group": "g"}) for name in ("first", "second")])
+    source.schedule("removed", "note", every=3600, queue="a")
+    with unfinished_copy(file, store) as process:
+        process.kill()
+    assert Queue(store).stats("default").paused
+    assert "it is an unfinished copy" in copy(store, file, 2)
+    source.cancel("job-0")
+    source.remove_schedule("removed")
+    copy(file, store)
+    assert drain(store, "a") == Counter([*range(1, JOBS), "first", "second"])
+    assert not Queue(store).schedules()
+
+
+def test_job_pushed_to_an_interrupted_copy_is_not_deleted(file, store):
+    fill(file)
+    with unfinished_copy(file, store) as process:
+        process.send_signal(signal.SIGTERM)
+    job_id = Queue(store).push("note")
+    assert "jobs were pushed to it" in copy(file, store, 2)
+    assert Queue(store).find(job_id)
+
+
+def test_push_during_the_copy_fails_it(store, file):
+    source = fill(store)
+    with unfinished_copy(store, file) as process:
+        source.push("note", queue="new")
+    assert process.returncode == 1
+    assert f"the copy has {JOBS} of {JOBS + 1} waiting jobs" in process.errors
+    assert Queue(file).stats("default").paused
+
+
+def test_job_that_comes_due_during_the_copy_is_copied_once(store, file):
+    source = fill(store, delay=0.7)
+    with unfinished_copy(store, file) as process:
+        while source.stats("default").delayed:
+            time.sleep(0.05)
+    assert process.returncode == 0, process.errors
+    assert drain(file) == Counter(range(JOBS))
+
+
+def test_live_worker_is_refused(store, file):
+    job = fill(store).reserve("default", 600)
+    assert "has live workers" in copy(store, file, 1)
+    job.done()
+
+
+def test_completed_copy_is_not_overwritten(file, store):
+    Queue(file).push("note")
+    copy(file, store)
+    assert "it already has jobs" in copy(file, store, 2)
+    assert "it already has jobs" in copy(store, store, 2)
+    assert not Queue(store).stats("default").paused
+
+
+def test_missing_source_is_not_created(store, file):
+    assert copy(store, file, 2) == copy(store, file, 2)
+    assert "it is empty" not in copy(store, file, 2)
+
+
+def test_global_pause_and_capacity_of_an_empty_queue_are_copied(store, file):
+    source = Queue(store)
+    source.push("note")
+    source.set_capacity("empty", 5)
+    subprocess.check_call([os.environ["JOBQUEUE_BIN"], "pause", "--all", f"--dsn={store}"])
+    copy(store, file)
+    assert Queue(file).stats("default").paused and Queue(file).stats("empty").capacity == 5
+
+
+def test_replacement_from_a_transaction_is_applied(store, tmp_path):
+    import psycopg
+
+    for dsn in fresh_store("postgres", tmp_path):
+        source = Queue(dsn)
+        source.push("note", "old", unique="key")
+        with psycopg.connect(dsn.partition("?")[0]) as connection:
+            source.using(connection).push("note", "new", unique="key", on_duplicate="replace")
+        assert "and 1 records" in copy(dsn, store)
+    assert drain(store) == Counter(["new"])
