@@ -99,3 +99,11 @@ create_undecodable_job() {
     run_worker ./print-payload --queue=q
     assert_stdout_contains '{"n":7}' 'Ran 3 jobs'
 }
+
+@test "an exported job keeps its due time" {
+    due=$(date -u -d "30 days" +%FT%T.000Z)
+    push report --id=later --at="$due"
+    jobqueue show later --raw --json >later.json
+    run_jobqueue 0 push --raw <later.json
+    assert_job "$output" '"state":"delayed"' "\"available_at\":\"$due\""
+}

@@ -115,6 +115,14 @@ static void test_show_lists_steps_and_signal_ends_the_wait(void **state)
     settle(jobq_job_done);
 }
 
+static void test_job_with_steps_is_not_exported(void **state)
+{
+    (void)state;
+    run(2, "show j --raw --json");
+    assert_output("it would repeat its stored steps");
+    settle(jobq_job_done);
+}
+
 static void test_show_names_the_flow_of_a_call(void **state)
 {
     jobq_message *m = jobq_message_new();
@@ -151,6 +159,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_show_lists_steps_and_signal_ends_the_wait),
+        TEST(test_job_with_steps_is_not_exported),
         TEST(test_show_names_the_flow_of_a_call),
         TEST(test_retry_keeps_steps_unless_it_is_fresh),
     };

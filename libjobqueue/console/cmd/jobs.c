@@ -3,6 +3,7 @@
  * The read-only commands "jobs", "dead" and "show". A table title that starts with '>' is aligned
  * to the right.
  */
+#include <jobqueue/steps.h>
 #include <string.h>
 
 #include "console/cmd/flows.h"
@@ -191,6 +192,27 @@ static void print_raw(const jobq_info *info)
         putchar('\n');
 }
 
+static void note_step(const jobq_step_info *step, void *has_steps)
+{
+    (void)step;
+    *(bool *)has_steps = true;
+}
+
+static int export_job(jobq__cli *cli, const char *id, const jobq_info *info)
+{
+    bool has_steps = false;
+
+    if (jobq_queue_steps(cli->queue, id, note_step, &has_steps) < 0)
+        return jobq__cli_fail(cli);
+    if (has_steps)
+        return jobq__cli_usage(
+            cli,
+            "cannot export job \"%s\": it would repeat its stored steps; \"%s copy\" keeps them, and --raw without --json writes the payload alone",
+            id, cli->program);
+    jobq__job_export(cli, info);
+    return 0;
+}
+
 int jobq__cmd_show(jobq__cli *cli)
 {
     const char *id = cli->parsed.args.items[0];
@@ -206,7 +228,7 @@ int jobq__cmd_show(jobq__cli *cli)
                          : jobq_queue_find_recent(cli->queue, id, strlen(id), &info)) < 0)
         return jobq__cli_fail(cli);
     if (cli->parsed.raw && cli->parsed.json) {
-        jobq__job_export(cli, info);
+        code = export_job(cli, id, info);
     } else if (cli->parsed.raw && cli->terminal.tty_out) {
         code = jobq__cli_usage(cli, "--raw writes binary data: redirect it to a file or a pipe");
     } else if (cli->parsed.raw) {

@@ -123,6 +123,8 @@ void jobq__job_export(jobq__cli *cli, const jobq_info *info)
     put_if_set(&j, "queue", info, JOBQ_INFO_QUEUE);
     jobq__json_int(&j, "version", jobq_info_number(info, JOBQ_INFO_VERSION));
     jobq__json_int(&j, "priority", jobq_info_number(info, JOBQ_INFO_PRIORITY));
+    if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DELAYED)
+        jobq__json_time(&j, "at", jobq_info_number(info, JOBQ_INFO_AVAILABLE_AT_MS));
     put_if_set(&j, "unique", info, JOBQ_INFO_UNIQUE);
     put_if_set(&j, "group", info, JOBQ_INFO_GROUP);
     jobq__emit_options(&(const jobq_field_visitor){put_option, &j}, info);
