@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from dumps import FILES, HERE, ROOT, checksum_of_migration, empty_store, run
+from dumps import FILES, HERE, ROOT, checksum_of_migration, empty_store
 
 # Workers store the host's name and the paths in stack traces, so a namespace gives them neutral ones.
 ENTER = (
@@ -21,12 +21,10 @@ MIGRATIONS = [
 
 
 def create(version: str) -> None:
-    if run("git", "-C", ROOT, "tag", "--list", f"v{version}"):
-        sys.exit(
-            f"version {version} is released, so its stores are frozen: raise the version first"
-        )
     release = HERE / version
-    release.mkdir(exist_ok=True)
+    if release.exists():
+        sys.exit(f"the stores of version {version} are frozen: raise the version first")
+    release.mkdir()
     for kind in FILES:
         with empty_store(kind) as store:
             store.run_script("fixture_app.py", *NEUTRAL_HOST)
