@@ -22,7 +22,7 @@ function wrong(Queue $queue, Worker $worker, Job $job, JobInfo $info): void
     $queue->reserve(leese: 3); // wrong
     $queue->reserve()->done(); // wrong
     $queue->find('x')->name; // wrong
-    $queue->jobs('mail', 'ready'); // wrong
+    $queue->jobs('mail', 7); // wrong
     new Worker($queue, proceses: 4); // wrong
     new Worker($queue, processes: 'many'); // wrong
     $worker->handle('mail', 7); // wrong
