@@ -734,7 +734,7 @@ typedef struct {
 /* ---- restoring ------------------------------------------------------------------------------- */
 
 /* Adds jobs and journal entries to a queue exactly as another store has returned them. No worker
- * uses the store. The driver checks neither ids, keys nor the capacity, and journals nothing itself.
+ * uses the store. The driver checks neither ids, keys nor the capacity, and adds no entries.
  *
  * No job is reserved, a ready job with a group is admitted, and a delayed job may be due. The owner
  * of a successor's key was restored by an earlier call. Jobs that otherwise sort equally keep the

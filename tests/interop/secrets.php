@@ -16,7 +16,7 @@ final class Rotate
     public function handle(Job $job): Secret
     {
         $old = $this->token->reveal();
-        $new = $job->step('new', fn (): Secret => Secret::of("$old step"));
+        $new = $job->step('new', fn(): Secret => Secret::of("$old step"));
 
         return Secret::of($new->reveal() . ' ' . (new Secret($job->waitFor('code')))->reveal());
     }

@@ -207,7 +207,8 @@ static int export_job(jobq__cli *cli, const char *id, const jobq_info *info)
     if (has_steps)
         return jobq__cli_usage(
             cli,
-            "cannot export job \"%s\": it would repeat its stored steps; \"%s copy\" keeps them, and --raw without --json writes the payload alone",
+            "cannot export job \"%s\": it would repeat its stored steps; \"%s copy\" keeps them, "
+            "and --raw without --json writes the payload alone",
             id, cli->program);
     jobq__job_export(cli, info);
     return 0;

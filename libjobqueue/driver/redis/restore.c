@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Restores jobs and journal entries from another store (jobq_restore in driver/interface.h), with one
- * pipelined script for each.
+ * Restores jobs and journal entries from another store (jobq_restore in driver/interface.h), with
+ * one pipelined script for each.
  */
 #include <jobqueue/sys/array.h>
 
