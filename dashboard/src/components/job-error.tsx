@@ -34,7 +34,9 @@ export function JobError({ class: errorClass, message, location, trace }: JobErr
                     <span title={message ?? ""}>{shorten(message ?? "")}</span>
                 </p>
             )}
-            {location && !message?.includes(location) && <code title={location}>at {shorten(location)}</code>}
+            {location && !message?.includes(location) && (
+                <code title={location}>at {shorten(location)}</code>
+            )}
             {trace && <Code label="Stack trace">{sections.map(Section)}</Code>}
         </div>
     );

@@ -52,7 +52,10 @@ export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Parti
         <Dialog title={title} submitLabel="Save limit" onSubmit={save}>
             <p>This replaces any limit for the same jobs in {queues.join(", ")}.</p>
             {(limit?.job || limit?.tag) && (
-                <p>It does not cover jobs that have a group{limit.tag && ", or whose name has a limit"}. A pause does.</p>
+                <p>
+                    It does not cover jobs that have a group
+                    {limit.tag && ", or whose name has a limit"}. A pause does.
+                </p>
             )}
             {!limit && (
                 <Field

@@ -96,7 +96,9 @@ export function BatchScreen({ id }: { id: string }) {
                         )}
                         {batch.state === "cancelled" && (
                             <Notice tone="warning">
-                                A retry does not undo the cancellation. Jobs that check for it, as with SkipIfBatchCancelled, count as done without running. Dispatch a new batch for them.
+                                A retry does not undo the cancellation. Jobs that check for it, as
+                                with SkipIfBatchCancelled, count as done without running. Dispatch a
+                                new batch for them.
                             </Notice>
                         )}
                         <Card title="Progress">

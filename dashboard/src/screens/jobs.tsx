@@ -117,7 +117,12 @@ function Actions({ filter, jobs }: { filter: Filter; jobs: JobSummary[] }) {
                         <PauseButton label={`Pause ${noun}`} queues={queues} target={target} />
                         <DialogButton
                             label={`Limit ${noun}`}
-                            dialog={<LimitDialog queues={queues} limit={{ ...target, concurrency: 1 }} />}
+                            dialog={
+                                <LimitDialog
+                                    queues={queues}
+                                    limit={{ ...target, concurrency: 1 }}
+                                />
+                            }
                         />
                     </>
                 );

@@ -19,7 +19,10 @@ const WORKERS_INTERVAL_MS = 5000;
 
 function currentStats({ totals }: Overview): Stat[] {
     const oldest = totals.oldest_ready_age;
-    const unready = totals.blocked > 0 ? `${compact(totals.blocked)} blocked by limits or pauses` : "no job is ready";
+    const unready =
+        totals.blocked > 0
+            ? `${compact(totals.blocked)} blocked by limits or pauses`
+            : "no job is ready";
     return [
         {
             label: "Backlog",
