@@ -10,7 +10,6 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
-#include "core/queue.h"
 #include "driver/store.h"
 #include "worker/worker.h"
 

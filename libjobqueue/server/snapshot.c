@@ -4,7 +4,6 @@
  */
 #include "server/snapshot.h"
 
-#include <jobqueue/error.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -12,7 +12,6 @@
 
 #include "core/job/info.h"
 #include "core/job/retry.h"
-#include "core/queue.h"
 #include "util/error.h"
 #include "util/hash.h"
 #include "util/str.h"

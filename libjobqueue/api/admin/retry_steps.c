@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "core/job/job_error.h"
-#include "core/job/retry.h"
 #include "core/queue.h"
 #include "orchestration/steps/deliver_signal.h"
 #include "orchestration/steps/record.h"

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "core/job/backoff.h"
-#include "driver/store.h"
 #include "orchestration/steps/store.h"
 #include "util/error.h"
 #include "util/rng.h"

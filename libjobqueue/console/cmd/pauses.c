@@ -8,7 +8,6 @@
 
 #include "api/admin/filter.h"
 #include "console/format/print.h"
-#include "core/pauses.h"
 
 const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs)
 {

@@ -5,7 +5,6 @@
  */
 #include "core/job/result.h"
 
-#include <jobqueue/error.h>
 #include <jobqueue/payload.h>
 #include <string.h>
 

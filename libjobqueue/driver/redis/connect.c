@@ -10,7 +10,6 @@
 
 #include "util/alloc.h"
 #include "util/clock.h"
-#include "util/error.h"
 #include "util/str.h"
 
 enum { CONNECT_TIMEOUT_MS = 5000 };

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "driver/redis/redis.h"
-#include "util/error.h"
 
 enum { MAX_MASTERS = 64, MEMORY_WARNING_PERCENT = 90 };
 enum { INFO_REPLY, APPENDFSYNC_REPLY, MIN_REPLICAS_REPLY, CLUSTER_REPLY, REPLY_COUNT };

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "driver/redis/redis.h"
-#include "util/error.h"
 
 /* ---- decoding a job -------------------------------------------------------------------------- */
 

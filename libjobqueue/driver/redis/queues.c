@@ -4,7 +4,6 @@
  * needs its own script call.
  */
 #include "driver/redis/redis.h"
-#include "util/error.h"
 
 enum { QUEUES_PER_SCRIPT = 200 };
 

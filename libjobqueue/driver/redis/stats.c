@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "driver/redis/redis.h"
-#include "util/error.h"
 
 int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 {

@@ -4,7 +4,6 @@
  * lease in each queue (list_leases.lua).
  */
 #include "driver/redis/redis.h"
-#include "util/error.h"
 
 typedef struct {
     jobq_batch *out;

@@ -8,7 +8,6 @@
 
 #include "orchestration/coordinator/demand.h"
 #include "orchestration/coordinator/round.h"
-#include "orchestration/coordinator/txn/round.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fd.h"

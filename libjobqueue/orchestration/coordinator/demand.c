@@ -8,7 +8,6 @@
 #include <jobqueue/inspect.h>
 #include <string.h>
 
-#include "orchestration/coordinator/txn/round.h"
 #include "orchestration/limits/rules.h"
 #include "util/error.h"
 

@@ -8,7 +8,6 @@
 
 #include "config/settings.h"
 #include "config/validate.h"
-#include "orchestration/coordinator/txn/round.h"
 #include "util/hash.h"
 
 enum { MAX_WEIGHT = 1000 }; /* as for the option */

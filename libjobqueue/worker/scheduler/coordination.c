@@ -7,7 +7,6 @@
 
 #include "driver/common.h"
 #include "orchestration/coordinator/round.h"
-#include "orchestration/schedules/fire.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"

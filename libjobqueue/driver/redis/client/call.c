@@ -7,7 +7,6 @@
 
 #include "driver/redis/redis.h"
 #include "util/clock.h"
-#include "util/error.h"
 
 /* ---- scripts --------------------------------------------------------------------------------- */
 
