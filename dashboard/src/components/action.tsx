@@ -1,5 +1,5 @@
 // Buttons that change something in the store. They are disabled if the server is read-only.
-import type { LucideIcon } from "lucide-preact";
+import { Pause, Play, type LucideIcon } from "lucide-preact";
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { serverInfo } from "../lib/api";
@@ -33,11 +33,10 @@ function ChangeButton(props: ButtonProps & { busy?: boolean; onClick: () => void
     );
 }
 
+type Action = { run: () => Promise<ComponentChildren> };
+
 /** Calls `run` without a confirmation, and shows the message that it returns. */
-export function ActionButton({
-    run,
-    ...button
-}: ButtonProps & { run: () => Promise<ComponentChildren> }) {
+export function ActionButton({ run, ...button }: ButtonProps & Action) {
     const [busy, setBusy] = useState(false);
 
     async function click() {
@@ -54,6 +53,10 @@ export function ActionButton({
 
     return <ChangeButton {...button} busy={busy} onClick={click} />;
 }
+
+export const PauseToggle = ({ paused, run }: Action & { paused: boolean }) => (
+    <ActionButton label={paused ? "Resume" : "Pause"} icon={paused ? Play : Pause} run={run} />
+);
 
 /** Opens a dialog that confirms and performs the action. */
 export function DialogButton({ dialog, ...button }: ButtonProps & { dialog: VNode }) {

@@ -90,7 +90,7 @@ function BulkDialog({ verb, filter, before }: BulkProps) {
                 <Progress
                     label={`${past} jobs`}
                     total={count}
-                    parts={[{ value: applied.affected, tone: "accent" }]}
+                    parts={{ accent: applied.affected }}
                 />
             )}
             {error && <Notice tone="danger">{error.message}</Notice>}

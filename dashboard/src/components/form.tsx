@@ -1,6 +1,6 @@
 // Form fields, and the filters and tabs that keep their values in the URL.
 import { Search } from "lucide-preact";
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, ComponentProps } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { ONCE, refreshAll, usePoll } from "../lib/poll";
 import { link, linkWith, navigate, route } from "../lib/router";
@@ -31,6 +31,14 @@ export function Field({ label, hint, children }: FieldProps) {
     );
 }
 
+type InputFieldProps = Omit<FieldProps, "children"> & ComponentProps<"input">;
+
+export const InputField = ({ label, hint, ...input }: InputFieldProps) => (
+    <Field label={label} hint={hint}>
+        {(field) => <input {...field} {...input} />}
+    </Field>
+);
+
 interface NumberFieldProps extends Omit<FieldProps, "children"> {
     name: string;
     value?: number | null;
@@ -38,20 +46,8 @@ interface NumberFieldProps extends Omit<FieldProps, "children"> {
     step?: "any";
 }
 
-export function NumberField({ label, hint, value, min = 1, ...input }: NumberFieldProps) {
-    return (
-        <Field label={label} hint={hint}>
-            {(field) => (
-                <input
-                    {...field}
-                    {...input}
-                    type="number"
-                    min={min}
-                    defaultValue={String(value ?? "")}
-                />
-            )}
-        </Field>
-    );
+export function NumberField({ value, ...input }: NumberFieldProps) {
+    return <InputField type="number" min={1} defaultValue={String(value ?? "")} {...input} />;
 }
 
 interface Filter {
@@ -63,10 +59,10 @@ interface Filter {
     pattern?: string;
 }
 
-function FilterInput({ name, label, placeholder, suggestions, pattern }: Filter) {
+function FilterInput({ label, suggestions, ...attributes }: Filter) {
     const input = useRef<HTMLInputElement>(null);
     const listId = useId();
-    const value = route.value.query[name] ?? "";
+    const value = route.value.query[attributes.name] ?? "";
 
     // Setting the value only when the URL changes keeps polling from overwriting what is typed.
     useLayoutEffect(() => {
@@ -78,10 +74,8 @@ function FilterInput({ name, label, placeholder, suggestions, pattern }: Filter)
             <input
                 ref={input}
                 type="search"
-                name={name}
+                {...attributes}
                 aria-label={label}
-                placeholder={placeholder}
-                pattern={pattern}
                 autocomplete="off"
                 list={suggestions && listId}
             />

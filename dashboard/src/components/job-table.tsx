@@ -67,11 +67,7 @@ export function errorText(errorClass: string | null, message: string | null): st
 export function JobProgress({ progress }: { progress: NonNullable<JobSummary["progress"]> }) {
     return (
         <>
-            <Progress
-                label="Job progress"
-                total={100}
-                parts={[{ value: progress.percent, tone: "accent" }]}
-            />
+            <Progress label="Job progress" total={100} parts={{ accent: progress.percent }} />
             <div class="detail">
                 {number(progress.percent)}%{progress.note && ` · ${progress.note}`}
             </div>

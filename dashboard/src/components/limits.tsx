@@ -7,7 +7,7 @@ import { path, type Params } from "../lib/url";
 import { DialogButton } from "./action";
 import { StateBadge } from "./badge";
 import { Dialog } from "./dialog";
-import { Field, NumberField } from "./form";
+import { Field, InputField, NumberField } from "./form";
 import { Card } from "./page";
 import { Empty } from "./states";
 import { Pager, Table, type Column } from "./table";
@@ -58,12 +58,11 @@ export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Parti
                 </p>
             )}
             {!limit && (
-                <Field
+                <InputField
                     label="Group"
                     hint="A group, or a prefix such as shop:*. Leave it empty for the whole queue."
-                >
-                    {(field) => <input {...field} name="group" />}
-                </Field>
+                    name="group"
+                />
             )}
             <NumberField
                 name="concurrency"

@@ -2,8 +2,8 @@
 import { useResource } from "../lib/poll";
 import { route } from "../lib/router";
 import { Filters, useQueueFilter } from "./form";
-import { Card, PageHeader } from "./page";
-import { Loaded } from "./states";
+import { PageHeader } from "./page";
+import { LoadedCard } from "./states";
 import { Pager, Table, type TableProps } from "./table";
 
 const INTERVAL_MS = 5000;
@@ -25,16 +25,14 @@ export function ListScreen<Row>({ loadPage, ...table }: ListScreenProps<Row>) {
             <PageHeader title={table.label}>
                 <Filters filters={[useQueueFilter()]} />
             </PageHeader>
-            <Card>
-                <Loaded resource={page}>
-                    {({ rows, next }) => (
-                        <>
-                            <Table {...table} rows={rows} />
-                            <Pager next={next} />
-                        </>
-                    )}
-                </Loaded>
-            </Card>
+            <LoadedCard resource={page}>
+                {({ rows, next }) => (
+                    <>
+                        <Table {...table} rows={rows} />
+                        <Pager next={next} />
+                    </>
+                )}
+            </LoadedCard>
         </>
     );
 }

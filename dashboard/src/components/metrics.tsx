@@ -34,6 +34,10 @@ export function failureRate({ done, failed }: { done: number; failed: number }):
     return done + failed > 0 ? failed / (done + failed) : null;
 }
 
+function timeStat(name: string, p95: number | null, median: number | null): Stat {
+    return { label: `${name} (p95)`, value: duration(p95), note: `median ${duration(median)}` };
+}
+
 /** Returns the statistics that summarize the period. */
 export function periodStats({ totals }: Overview): Stat[] {
     return [
@@ -43,16 +47,8 @@ export function periodStats({ totals }: Overview): Stat[] {
             value: percent(failureRate(totals) ?? 0),
             note: `${compact(totals.failed)} failed attempts`,
         },
-        {
-            label: "Wait time (p95)",
-            value: duration(totals.wait_p95),
-            note: `median ${duration(totals.wait_p50)}`,
-        },
-        {
-            label: "Run time (p95)",
-            value: duration(totals.run_p95),
-            note: `median ${duration(totals.run_p50)}`,
-        },
+        timeStat("Wait time", totals.wait_p95, totals.wait_p50),
+        timeStat("Run time", totals.run_p95, totals.run_p50),
     ];
 }
 
@@ -75,15 +71,12 @@ export function MetricsCharts({ overview }: { overview: Overview }) {
             const seconds = Math.min(step, secondsBetween(point.at, sampled_at ?? point.at));
             return seconds < MIN_RATE_SECONDS ? null : (60 * point[field]) / seconds;
         });
+    const column = <K extends keyof Overview["series"][number]>(field: K) =>
+        points.map((point) => point[field]);
     const percentiles = (kind: "wait" | "run"): Series[] => [
-        {
-            label: "p50",
-            tone: "info",
-            values: points.map((point) => point[`${kind}_p50`]),
-            filled: true,
-        },
-        { label: "p95", tone: "accent", values: points.map((point) => point[`${kind}_p95`]) },
-        { label: "p99", tone: "warning", values: points.map((point) => point[`${kind}_p99`]) },
+        { label: "p50", tone: "info", values: column(`${kind}_p50`), filled: true },
+        { label: "p95", tone: "accent", values: column(`${kind}_p95`) },
+        { label: "p99", tone: "warning", values: column(`${kind}_p99`) },
     ];
     const throughput: Series[] = [
         { label: "Done", tone: "success", values: perMinute("done"), filled: true },
@@ -93,12 +86,7 @@ export function MetricsCharts({ overview }: { overview: Overview }) {
         { label: "Failed attempts", tone: "danger", values: points.map(failureRate), filled: true },
     ];
     const backlog: Series[] = [
-        {
-            label: "Jobs",
-            tone: "accent",
-            values: points.map((point) => point.backlog),
-            filled: true,
-        },
+        { label: "Jobs", tone: "accent", values: column("backlog"), filled: true },
     ];
 
     return (

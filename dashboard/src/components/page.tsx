@@ -42,10 +42,12 @@ interface CardProps {
     title?: string;
     /** Shown to the right of the title. */
     aside?: ComponentChildren;
+    /** For content that has no margins of its own. */
+    padded?: boolean;
     children: ComponentChildren;
 }
 
-export function Card({ title, aside, children }: CardProps) {
+export function Card({ title, aside, padded, children }: CardProps) {
     const titleId = useId();
     return (
         <section class="card" aria-labelledby={title && titleId}>
@@ -55,7 +57,7 @@ export function Card({ title, aside, children }: CardProps) {
                     {aside}
                 </div>
             )}
-            {children}
+            {padded ? <div class="card-body">{children}</div> : children}
         </section>
     );
 }

@@ -6,12 +6,13 @@ import type { Tone } from "./badge";
 interface ProgressProps {
     label: string;
     total: number;
-    parts: { value: number; tone: Tone }[];
+    /** The size of the part with each tone, from left to right. */
+    parts: Partial<Record<Tone, number>>;
 }
 
 export function Progress({ label, total, parts }: ProgressProps) {
     const share = (value: number) => (total > 0 ? Math.min(100, (100 * value) / total) : 0);
-    const sum = parts.reduce((result, part) => result + part.value, 0);
+    const sum = Object.values(parts).reduce((result, value) => result + value, 0);
     // Preact sets a style object through the DOM, which the Content Security Policy permits.
     return (
         <div
@@ -20,7 +21,7 @@ export function Progress({ label, total, parts }: ProgressProps) {
             aria-label={label}
             aria-valuenow={Math.round(share(sum))}
         >
-            {parts.map(({ value, tone }) => (
+            {Object.entries(parts).map(([tone, value]) => (
                 <div class={`tone-${tone}`} style={{ width: `${share(value)}%` }} />
             ))}
         </div>
@@ -31,11 +32,7 @@ type Counts = Pick<Flow, "total" | "done" | "failed"> & { skipped?: number };
 
 export function FlowProgress({ flow, of = "Flow" }: { flow: Counts; of?: string }) {
     const { total, done, failed, skipped = 0 } = flow;
-    const parts: ProgressProps["parts"] = [
-        { value: done, tone: "success" },
-        { value: failed, tone: "danger" },
-        { value: skipped, tone: "neutral" },
-    ];
+    const parts = { success: done, danger: failed, neutral: skipped };
     return (
         <>
             <Progress label={`${of} progress`} total={total} parts={parts} />

@@ -1,11 +1,11 @@
 // The table of queues, and the parts of it that a queue's own screen also uses.
-import { Layers, Pause, Play } from "lucide-preact";
+import { Layers } from "lucide-preact";
 import { post, type ApiError } from "../lib/api";
-import { duration } from "../lib/format";
+import { duration, label } from "../lib/format";
 import { link, queueLink } from "../lib/router";
 import type { Queue, QueueList, QueueSummary } from "../lib/types";
 import { path } from "../lib/url";
-import { ActionButton } from "./action";
+import { PauseToggle } from "./action";
 import { StateBadge } from "./badge";
 import { Dialog, openDialog } from "./dialog";
 import { Empty, Loading } from "./states";
@@ -37,21 +37,12 @@ export function PauseQueueButton({ queue: { queue, paused } }: { queue: Queue | 
         }
         return `${paused ? "Resumed" : "Paused"} the queue ${queue}.`;
     }
-    return (
-        <ActionButton
-            label={paused ? "Resume" : "Pause"}
-            icon={paused ? Play : Pause}
-            run={toggle}
-        />
-    );
+    return <PauseToggle paused={paused} run={toggle} />;
 }
 
-function stateColumn(
-    title: string,
-    state: "ready" | "delayed" | "blocked" | "reserved",
-): Column<QueueSummary> {
+function stateColumn(state: "ready" | "delayed" | "blocked" | "reserved"): Column<QueueSummary> {
     return {
-        title,
+        title: label(state),
         kind: "number",
         cell: (row) => (
             <Count value={row[state]} href={link("jobs", { queue: row.queue, state })} />
@@ -62,10 +53,7 @@ function stateColumn(
 const COLUMNS: Column<QueueSummary>[] = [
     { title: "Queue", kind: "text", cell: ({ queue }) => <a href={queueLink(queue)}>{queue}</a> },
     { title: "Status", cell: (row) => <QueueBadge queue={row} /> },
-    stateColumn("Ready", "ready"),
-    stateColumn("Delayed", "delayed"),
-    stateColumn("Blocked", "blocked"),
-    stateColumn("Reserved", "reserved"),
+    ...(["ready", "delayed", "blocked", "reserved"] as const).map(stateColumn),
     {
         title: "Dead",
         kind: "number",

@@ -11,6 +11,7 @@ import {
 import type { ComponentChildren } from "preact";
 import type { ApiError } from "../lib/api";
 import type { Resource } from "../lib/poll";
+import { Card } from "./page";
 
 const NOTICE_ICONS = {
     danger: CircleAlert,
@@ -111,3 +112,9 @@ export function Loaded<T>({ resource: { data, error }, notFound, children }: Loa
         </>
     );
 }
+
+export const LoadedCard = <T,>(props: LoadedProps<T>) => (
+    <Card>
+        <Loaded {...props} />
+    </Card>
+);

@@ -9,7 +9,7 @@ import { DialogButton } from "./action";
 import { StateBadge, toneOf } from "./badge";
 import { Json } from "./code";
 import { Dialog } from "./dialog";
-import { Field } from "./form";
+import { InputField } from "./form";
 import { errorText } from "./job-table";
 import { Card } from "./page";
 import { Pager } from "./table";
@@ -122,23 +122,20 @@ export function SignalDialog({ job, waiting }: { job: Job; waiting?: Waiting | n
     }
     return (
         <Dialog title="Send a signal" submitLabel="Send signal" onSubmit={send}>
-            <Field label="Name" hint="The job keeps the signal until it waits for this name.">
-                {(attributes) => (
-                    <input
-                        {...attributes}
-                        name="name"
-                        required
-                        autocomplete="off"
-                        defaultValue={waiting?.kind === "wait" ? waiting.name : ""}
-                    />
-                )}
-            </Field>
-            <Field
+            <InputField
+                label="Name"
+                hint="The job keeps the signal until it waits for this name."
+                name="name"
+                required
+                autocomplete="off"
+                defaultValue={waiting?.kind === "wait" ? waiting.name : ""}
+            />
+            <InputField
                 label="Value"
                 hint={'JSON, such as true, "yes" or {"by": "ada"}. Empty is null.'}
-            >
-                {(attributes) => <input {...attributes} name="value" autocomplete="off" />}
-            </Field>
+                name="value"
+                autocomplete="off"
+            />
         </Dialog>
     );
 }

@@ -101,10 +101,8 @@ export function BatchScreen({ id }: { id: string }) {
                                 new batch for them.
                             </Notice>
                         )}
-                        <Card title="Progress">
-                            <div class="card-body">
-                                <FlowProgress flow={batch} of="Batch" />
-                            </div>
+                        <Card title="Progress" padded>
+                            <FlowProgress flow={batch} of="Batch" />
                         </Card>
                         <Card title="Failed jobs">
                             <Table

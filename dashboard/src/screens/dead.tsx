@@ -3,8 +3,8 @@ import { CircleCheck } from "lucide-preact";
 import { BulkButton } from "../components/bulk-actions";
 import { Filters, Tabs, useQueueFilter } from "../components/form";
 import { PauseButton } from "../components/limits";
-import { Card, PageHeader } from "../components/page";
-import { Empty, Loaded, Notice } from "../components/states";
+import { PageHeader } from "../components/page";
+import { Empty, LoadedCard, Notice } from "../components/states";
 import { Count, Pager, Table, type Column } from "../components/table";
 import { Time } from "../components/time";
 import { get } from "../lib/api";
@@ -136,9 +136,7 @@ export function DeadScreen() {
                     <a href={linkWith({ scan: "all" })}>Count all</a>
                 </Notice>
             )}
-            <Card>
-                <Loaded resource={resource}>{(data) => <Groups scan={data} />}</Loaded>
-            </Card>
+            <LoadedCard resource={resource}>{(data) => <Groups scan={data} />}</LoadedCard>
         </>
     );
 }

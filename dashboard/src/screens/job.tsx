@@ -265,20 +265,16 @@ function Body({ job, steps }: JobProps) {
                 <Notice tone="info">{explainWaiting(steps.waiting_for)}</Notice>
             )}
             {job.state === "dead" && job.last_error && (
-                <Card title="Error">
-                    <div class="card-body">
-                        <JobError {...job.last_error} />
-                    </div>
+                <Card title="Error" padded>
+                    <JobError {...job.last_error} />
                 </Card>
             )}
             <UserData job={job} />
             <div class="with-aside">
                 <div class="stack">
                     {job.progress && (
-                        <Card title="Progress">
-                            <div class="card-body">
-                                <JobProgress progress={job.progress} />
-                            </div>
+                        <Card title="Progress" padded>
+                            <JobProgress progress={job.progress} />
                         </Card>
                     )}
                     {steps && <StepsCard list={steps} job={job} />}
@@ -289,10 +285,12 @@ function Body({ job, steps }: JobProps) {
                 <div class="stack">
                     <Details job={job} />
                     {job.flow && (
-                        <Card title="Flow" aside={<a href={flowLink(job.flow.id)}>View flow</a>}>
-                            <div class="card-body">
-                                <FlowProgress flow={job.flow} />
-                            </div>
+                        <Card
+                            title="Flow"
+                            aside={<a href={flowLink(job.flow.id)}>View flow</a>}
+                            padded
+                        >
+                            <FlowProgress flow={job.flow} />
                         </Card>
                     )}
                     <MapCard title="Options" map={shownOptions(job)} />

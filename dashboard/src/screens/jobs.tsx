@@ -7,7 +7,7 @@ import { JobError } from "../components/job-error";
 import { JobTable } from "../components/job-table";
 import { LimitDialog, PauseButton } from "../components/limits";
 import { Card, PageHeader } from "../components/page";
-import { Empty, Loaded, Notice } from "../components/states";
+import { Empty, LoadedCard, Notice } from "../components/states";
 import { Pager } from "../components/table";
 import { Time } from "../components/time";
 import { get, serverInfo } from "../lib/api";
@@ -48,18 +48,16 @@ function Newest() {
                     Newer jobs may be waiting behind a long backlog. Use the search to find one.
                 </Notice>
             )}
-            <Card>
-                <Loaded resource={list}>
-                    {({ jobs }) => (
-                        <>
-                            <JobTable jobs={jobs} empty={<Empty icon={Inbox} title="No jobs" />} />
-                            <Pager next={null}>
-                                {jobs.length > 0 && "The newest jobs. Choose a state to see more."}
-                            </Pager>
-                        </>
-                    )}
-                </Loaded>
-            </Card>
+            <LoadedCard resource={list}>
+                {({ jobs }) => (
+                    <>
+                        <JobTable jobs={jobs} empty={<Empty icon={Inbox} title="No jobs" />} />
+                        <Pager next={null}>
+                            {jobs.length > 0 && "The newest jobs. Choose a state to see more."}
+                        </Pager>
+                    </>
+                )}
+            </LoadedCard>
         </>
     );
 }
@@ -92,11 +90,8 @@ async function loadPage(params: Params, stopped: AbortSignal) {
     ) {
         const limit = PAGE_SIZE - list.jobs.length;
         const part = await get<JobList>("jobs", { ...params, limit, after: list.next });
-        list = {
-            ...part,
-            jobs: [...list.jobs, ...part.jobs],
-            scanned: list.scanned + part.scanned,
-        };
+        part.jobs.unshift(...list.jobs);
+        list = { ...part, scanned: list.scanned + part.scanned };
     }
     return list;
 }
@@ -140,10 +135,12 @@ function Actions({ filter, jobs }: { filter: Filter; jobs: JobSummary[] }) {
 function SharedError({ id }: { id: string }) {
     const job = usePoll<Job>(path`jobs/${id}`, {}, ONCE).data;
     return (
-        <Card title="Error" aside={<a href={linkWith({ key: null })}>Include other errors</a>}>
-            <div class="card-body">
-                <JobError {...job?.last_error} />
-            </div>
+        <Card
+            title="Error"
+            aside={<a href={linkWith({ key: null })}>Include other errors</a>}
+            padded
+        >
+            <JobError {...job?.last_error} />
         </Card>
     );
 }
@@ -178,25 +175,23 @@ function Listing({ filter }: { filter: Filter }) {
                     <Time at={list.data.sampled_at} />. Choose a queue to see all of its jobs.
                 </Notice>
             )}
-            <Card>
-                <Loaded resource={list}>
-                    {(data) => (
-                        <>
-                            <JobTable
-                                jobs={data.jobs}
-                                empty={<NoJobs list={data} searching={searching} />}
-                            />
-                            <Pager
-                                next={data.next}
-                                nextLabel={searching ? "Continue search" : undefined}
-                            >
-                                {searching &&
-                                    `Searched ${plural(data.scanned, "job")} and found ${data.jobs.length}.`}
-                            </Pager>
-                        </>
-                    )}
-                </Loaded>
-            </Card>
+            <LoadedCard resource={list}>
+                {(data) => (
+                    <>
+                        <JobTable
+                            jobs={data.jobs}
+                            empty={<NoJobs list={data} searching={searching} />}
+                        />
+                        <Pager
+                            next={data.next}
+                            nextLabel={searching ? "Continue search" : undefined}
+                        >
+                            {searching &&
+                                `Searched ${plural(data.scanned, "job")} and found ${data.jobs.length}.`}
+                        </Pager>
+                    </>
+                )}
+            </LoadedCard>
         </>
     );
 }
@@ -215,6 +210,10 @@ export function searchFilters() {
     ];
 }
 
+function ageFilter(name: string, label: string) {
+    return { name, label, placeholder: `${label} (minutes)`, pattern: "[0-9]+" };
+}
+
 export function JobsScreen() {
     const filter = readFilter();
     const state = filter.reason === "cancelled" ? filter.reason : (filter.state ?? "");
@@ -222,18 +221,8 @@ export function JobsScreen() {
         ...searchFilters(),
         { name: "name", label: "Job name", placeholder: "Exact name" },
         useQueueFilter(),
-        {
-            name: "newer",
-            label: "Newer than",
-            placeholder: "Newer than (minutes)",
-            pattern: "[0-9]+",
-        },
-        {
-            name: "older",
-            label: "Older than",
-            placeholder: "Older than (minutes)",
-            pattern: "[0-9]+",
-        },
+        ageFilter("newer", "Newer than"),
+        ageFilter("older", "Older than"),
         { name: "signal", label: "Waiting for signal", placeholder: "Awaited signal, or *" },
     ];
 

@@ -3,8 +3,8 @@ import { Timer } from "lucide-preact";
 import { Filters, Tabs, useQueueFilter } from "../components/form";
 import { PauseButton } from "../components/limits";
 import { currentPeriod, failureRate, PeriodTabs } from "../components/metrics";
-import { Card, PageHeader } from "../components/page";
-import { Empty, Loaded } from "../components/states";
+import { PageHeader } from "../components/page";
+import { Empty, LoadedCard } from "../components/states";
 import { Count, Pager, Table, type Column } from "../components/table";
 import { bytes, duration, NONE, number, percent, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
@@ -77,27 +77,23 @@ export function MetricsScreen() {
                 <PeriodTabs />
             </PageHeader>
             <Filters filters={filters} />
-            <Card>
-                <Loaded resource={list}>
-                    {({ names, total, span }) => (
-                        <>
-                            <Table
-                                label="Job names"
-                                columns={columns(span)}
-                                rows={names}
-                                rowKey={(row) => `${row.queue},${row.name ?? ""}`}
-                                empty={
-                                    <Empty icon={Timer} title={`No jobs ran in ${period.label}`} />
-                                }
-                            />
-                            <Pager next={null}>
-                                {total > names.length &&
-                                    `The first ${names.length} of ${plural(total, "name")}.`}
-                            </Pager>
-                        </>
-                    )}
-                </Loaded>
-            </Card>
+            <LoadedCard resource={list}>
+                {({ names, total, span }) => (
+                    <>
+                        <Table
+                            label="Job names"
+                            columns={columns(span)}
+                            rows={names}
+                            rowKey={(row) => `${row.queue},${row.name ?? ""}`}
+                            empty={<Empty icon={Timer} title={`No jobs ran in ${period.label}`} />}
+                        />
+                        <Pager next={null}>
+                            {total > names.length &&
+                                `The first ${names.length} of ${plural(total, "name")}.`}
+                        </Pager>
+                    </>
+                )}
+            </LoadedCard>
         </>
     );
 }

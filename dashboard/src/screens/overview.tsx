@@ -48,11 +48,13 @@ function LongestRunning() {
         .sort((a, b) => a.started_at!.localeCompare(b.started_at!));
     if (jobs.length === 0) return null;
     return (
-        <Card title="Longest running jobs" aside={<a href={link("workers")}>View workers</a>}>
-            <div class="card-body">
-                <RunningJobs jobs={jobs.slice(0, JOBS_SHOWN)} />
-                <p class="muted">As of the workers' last heartbeat.</p>
-            </div>
+        <Card
+            title="Longest running jobs"
+            aside={<a href={link("workers")}>View workers</a>}
+            padded
+        >
+            <RunningJobs jobs={jobs.slice(0, JOBS_SHOWN)} />
+            <p class="muted">As of the workers' last heartbeat.</p>
         </Card>
     );
 }

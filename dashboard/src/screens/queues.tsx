@@ -1,9 +1,9 @@
 // The list of queues.
 import { Filters } from "../components/form";
-import { Card, PageHeader } from "../components/page";
+import { PageHeader } from "../components/page";
 import { QueueTable } from "../components/queue-table";
 import { SampleStatus } from "../components/sample";
-import { Loaded } from "../components/states";
+import { LoadedCard } from "../components/states";
 import { Pager } from "../components/table";
 import { plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
@@ -22,18 +22,16 @@ export function QueuesScreen() {
                     ]}
                 />
             </PageHeader>
-            <Card>
-                <Loaded resource={list}>
-                    {(data) => (
-                        <>
-                            <QueueTable list={data} filtered={!!search} />
-                            <Pager next={data.next}>
-                                {data.total > 0 && plural(data.total, "queue")}
-                            </Pager>
-                        </>
-                    )}
-                </Loaded>
-            </Card>
+            <LoadedCard resource={list}>
+                {(data) => (
+                    <>
+                        <QueueTable list={data} filtered={!!search} />
+                        <Pager next={data.next}>
+                            {data.total > 0 && plural(data.total, "queue")}
+                        </Pager>
+                    </>
+                )}
+            </LoadedCard>
         </>
     );
 }

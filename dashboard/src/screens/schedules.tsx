@@ -1,6 +1,6 @@
 // The schedules, which push a job periodically, and their next runs.
-import { CalendarClock, Pause, Play, Zap } from "lucide-preact";
-import { ActionButton } from "../components/action";
+import { CalendarClock, Zap } from "lucide-preact";
+import { ActionButton, PauseToggle } from "../components/action";
 import { StateBadge } from "../components/badge";
 import { ListScreen, type Page } from "../components/list-screen";
 import { Empty } from "../components/states";
@@ -73,11 +73,7 @@ function Actions({ schedule: { name, paused } }: { schedule: Schedule }) {
     return (
         <>
             <ActionButton label="Run now" icon={Zap} run={runNow} />
-            <ActionButton
-                label={paused ? "Resume" : "Pause"}
-                icon={paused ? Play : Pause}
-                run={toggle}
-            />
+            <PauseToggle paused={paused} run={toggle} />
         </>
     );
 }

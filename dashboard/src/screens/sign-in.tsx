@@ -1,6 +1,6 @@
 // Asks for the access token.
 import { useEffect } from "preact/hooks";
-import { Field, readForm } from "../components/form";
+import { InputField, readForm } from "../components/form";
 import { Brand } from "../components/sidebar";
 import { Notice } from "../components/states";
 import { signIn, tokenRejected } from "../lib/session";
@@ -21,22 +21,17 @@ export function SignInScreen() {
                 {tokenRejected.value && (
                     <Notice tone="danger">The server did not accept the token.</Notice>
                 )}
-                <Field
+                <InputField
                     label="Token"
                     hint="The contents of --token-file, or the token in the URL that the server printed."
-                >
-                    {(field) => (
-                        <input
-                            {...field}
-                            type="password"
-                            name="token"
-                            autocomplete="current-password"
-                            pattern="[ -~]+"
-                            required
-                            autofocus
-                        />
-                    )}
-                </Field>
+
+                    type="password"
+                    name="token"
+                    autocomplete="current-password"
+                    pattern="[ -~]+"
+                    required
+                    autofocus
+                />
                 <button class="button primary">Sign in</button>
             </form>
         </main>

@@ -1,7 +1,7 @@
 // The live workers and the jobs that they are running.
 import { ServerOff } from "lucide-preact";
-import { Card, PageHeader } from "../components/page";
-import { Empty, Loaded } from "../components/states";
+import { PageHeader } from "../components/page";
+import { Empty, LoadedCard } from "../components/states";
 import { Count, Pager, Table, type Column } from "../components/table";
 import { Time } from "../components/time";
 import { bytes, NONE, plural } from "../lib/format";
@@ -75,22 +75,20 @@ export function WorkersScreen() {
                 title="Workers"
                 subtitle="Running jobs and memory are as of each worker's last heartbeat."
             />
-            <Card>
-                <Loaded resource={list}>
-                    {({ workers, total, next }) => (
-                        <>
-                            <Table
-                                label="Workers"
-                                columns={COLUMNS}
-                                rows={workers}
-                                rowKey={({ id }) => id}
-                                empty={empty}
-                            />
-                            <Pager next={next}>{total > 0 && plural(total, "worker")}</Pager>
-                        </>
-                    )}
-                </Loaded>
-            </Card>
+            <LoadedCard resource={list}>
+                {({ workers, total, next }) => (
+                    <>
+                        <Table
+                            label="Workers"
+                            columns={COLUMNS}
+                            rows={workers}
+                            rowKey={({ id }) => id}
+                            empty={empty}
+                        />
+                        <Pager next={next}>{total > 0 && plural(total, "worker")}</Pager>
+                    </>
+                )}
+            </LoadedCard>
         </>
     );
 }
