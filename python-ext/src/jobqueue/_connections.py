@@ -29,6 +29,11 @@ def _is(value: Any, module: str, *names: str) -> bool:
     return any(isinstance(value, getattr(loaded, name, ())) for name in names)
 
 
+def _is_django(value: Any) -> bool:
+    is_proxy = _is(value, "django.utils.connection", "ConnectionProxy")
+    return is_proxy or _is(value, "django.db.backends.base.base", "BaseDatabaseWrapper")
+
+
 def client_of(connection: Any) -> Client:
     """Raises TypeError for an unsupported connection."""
     if _is(connection, "sqlalchemy.orm", "scoped_session") or _is(
@@ -43,9 +48,7 @@ def client_of(connection: Any) -> Client:
         return _sqlalchemy_client(connection, connection.get_bind().dialect)
     if _is(connection, "sqlalchemy.engine", "Connection"):
         return _sqlalchemy_client(connection, connection.dialect)
-    if _is(connection, "django.db.backends.base.base", "BaseDatabaseWrapper") or _is(
-        connection, "django.utils.connection", "ConnectionProxy"
-    ):
+    if _is_django(connection):
         return Client(
             connection.vendor,
             "format",
@@ -101,9 +104,7 @@ def identity_of(connection: Any) -> Any:
     """Returns an object that is replaced when the application selects another database."""
     if _is(connection, "sqlalchemy.orm", "Session"):
         return connection.get_bind()
-    if _is(connection, "django.db.backends.base.base", "BaseDatabaseWrapper") or _is(
-        connection, "django.utils.connection", "ConnectionProxy"
-    ):
+    if _is_django(connection):
         return connection.connection
     return connection
 

@@ -79,6 +79,10 @@ class Converter:
         """Returns the value for a stored form, or raises Mismatch."""
         return value
 
+    def require(self, value: Any, cls: Any) -> None:
+        if not isinstance(value, cls):
+            raise self.mismatch(value)
+
     def mismatch(self, value: Any, reason: object = None) -> Mismatch:
         return Mismatch(self.name, type_name(value) + (f" ({reason})" if reason else ""))
 
@@ -159,16 +163,14 @@ class Functions(Converter):
         self._to_stored, self._from_stored = to_stored, from_stored
 
     def encode(self, value: Any) -> Any:
-        if not isinstance(value, self.cls):
-            raise self.mismatch(value)
+        self.require(value, self.cls)
         try:
             return self._to_stored(value)
         except (ValueError, TypeError) as error:
             raise self.mismatch(value, error) from error
 
     def decode(self, value: Any) -> Any:
-        if not isinstance(value, self.stored):
-            raise self.mismatch(value)
+        self.require(value, self.stored)
         try:
             result = self._from_stored(value)
         except (ValueError, TypeError, OverflowError) as error:
@@ -184,8 +186,7 @@ class DateTime(Converter):
     name, cls, stored = "datetime", datetime, datetime
 
     def encode(self, value: Any) -> Any:
-        if not isinstance(value, datetime):
-            raise self.mismatch(value)
+        self.require(value, datetime)
         return value.isoformat() if value.utcoffset() is None else value
 
     def decode(self, value: Any) -> Any:
@@ -206,13 +207,11 @@ class FilePath(Converter):
         self.name, self.cls = cls.__name__, cls
 
     def encode(self, value: Any) -> Any:
-        if not isinstance(value, self.cls):
-            raise self.mismatch(value)
+        self.require(value, self.cls)
         return str(value)
 
     def decode(self, value: Any) -> Any:
-        if not isinstance(value, str):
-            raise self.mismatch(value)
+        self.require(value, str)
         return self.cls(value)
 
 
@@ -393,10 +392,8 @@ class Enumeration(Choice):
 
     def decode(self, value: Any) -> Any:
         if type(value) in (str, int):
-            try:
+            with contextlib.suppress(ValueError, TypeError):
                 return self.cls(value)  # also accepts combined flags, and calls _missing_()
-            except (ValueError, TypeError):
-                pass
         return super().decode(value)
 
 
@@ -420,8 +417,7 @@ class Collection(Converter):
         return _sorted(items) if isinstance(value, abc.Set) else items
 
     def decode(self, value: Any) -> Any:
-        if not isinstance(value, list):
-            raise self.mismatch(value)
+        self.require(value, list)
         return self._concrete(self._convert(self._item.decode, value))
 
     def _convert(self, convert: Callable[[Any], Any], items: Any) -> list[Any]:
@@ -447,8 +443,7 @@ class FixedTuple(Converter):
         return tuple(_at(i, item.decode, value[i]) for i, item in enumerate(self._items))
 
     def _check(self, value: Any, cls: Any) -> None:
-        if not isinstance(value, cls):
-            raise self.mismatch(value)
+        self.require(value, cls)
         if len(value) != len(self._items):
             raise self.mismatch(value, f"length {len(value)}")
 
@@ -464,8 +459,7 @@ class Mapping(Converter):
         self.name, self.cls, self._concrete, self._key, self._item = name, cls, concrete, key, item
 
     def encode(self, value: Any) -> Any:
-        if not isinstance(value, self.cls):
-            raise self.mismatch(value)
+        self.require(value, self.cls)
         result = {
             _at(k, self._encode_key, k): _at(k, self._item.encode, v) for k, v in value.items()
         }
@@ -477,8 +471,7 @@ class Mapping(Converter):
         # PHP pushes an empty array, or one with the keys 0, 1, 2 and so on, as a list.
         if isinstance(value, list) and (not value or self._key.cls is int):
             value = dict(enumerate(value))
-        if not isinstance(value, dict):
-            raise self.mismatch(value)
+        self.require(value, dict)
         result = self._concrete(
             (_at(k, self._decode_key, k), _at(k, self._item.decode, v)) for k, v in value.items()
         )
@@ -534,8 +527,7 @@ class Record(Converter):
         if isinstance(value, list):
             if len(value) <= (len(self._fields) if issubclass(self.cls, tuple) else 0):
                 value = dict(zip(self._fields, value, strict=False))
-        if not isinstance(value, dict):
-            raise self.mismatch(value)
+        self.require(value, dict)
         if unknown := value.keys() - self._fields.keys():  # a newer release may have added them
             _ignored.get([]).extend(f"{self.name}.{name}" for name in unknown)
             value = {name: item for name, item in value.items() if name not in unknown}

@@ -6,6 +6,7 @@ import logging
 import os
 import re
 import traceback
+from contextlib import suppress
 from types import FunctionType, TracebackType
 from typing import TYPE_CHECKING
 
@@ -22,10 +23,8 @@ def _replace_control_characters(record: logging.LogRecord) -> bool:
     """Keeps stored names, ids and error messages from controlling a terminal or forging lines."""
     if isinstance(record.args, tuple):
         record.args = tuple(
-            [
-                a.translate(_CONTROL_TO_SPACE) if isinstance(a, str) and not a.isprintable() else a
-                for a in record.args
-            ]
+            a.translate(_CONTROL_TO_SPACE) if isinstance(a, str) and not a.isprintable() else a
+            for a in record.args
         )
     return True
 
@@ -179,10 +178,8 @@ def log_exception(source: str, error: BaseException) -> None:
     `source` names the code that raised it, such as "a deferred cleanup".
     """
     message = message_of(error)
-    try:
+    with suppress(BaseException):  # a log handler failed, so the error cannot be reported
         log.error("%s raised %s: %s", source, class_name(type(error)), message, exc_info=error)
-    except BaseException:  # a log handler failed, so the error cannot be reported
-        pass
 
 
 def log_open_transaction(connection: str) -> None:
@@ -193,7 +190,7 @@ def log_open_transaction(connection: str) -> None:
 def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> None:
     """Logs a failed attempt. `cause` is the exception, or a description if there is none."""
     error = None if isinstance(cause, str) else _reported(cause)
-    try:
+    with suppress(BaseException):  # a failing log handler must not change the job's outcome
         _attempt_log.log(
             logging.WARNING if isinstance(error, RetryAfter) else logging.ERROR,
             "Queue job %s %s failed on attempt %d: %.2000s",
@@ -212,8 +209,6 @@ def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> No
                 "job_outcome": outcome,
             },
         )
-    except BaseException:  # a failing log handler must not change the job's outcome
-        pass
 
 
 def log_dead_job(info: JobInfo, cause: str) -> None:

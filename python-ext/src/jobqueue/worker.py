@@ -338,13 +338,11 @@ class Worker:
         return any(handler.concurrent for handler in self._handlers)
 
     def _apply_output(self, output: Any) -> None:
-        if output is None:
-            return
         if callable(output):
             self._core.set_output(_safe_output(synchronous(output, "the output callable")))
-            return
-        output.flush()
-        self._core.set_output(output.fileno())
+        elif output is not None:
+            output.flush()
+            self._core.set_output(output.fileno())
 
     def _fire(self, name: str, data: dict[str, Any] | None = None) -> BaseException | None:
         listeners = self._listeners.get(name)
