@@ -227,18 +227,16 @@ static const char *copy_scheme(const char *dsn, size_t n, jobq__arena *arena)
 }
 
 int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *config,
-                    int (*option)(void *user_data, const char *name, const char *value, size_t n),
-                    void *user_data)
+                    option_fn option, void *user_data)
 {
     size_t scheme_n = jobq__dsn_scheme_length(dsn);
-    jobq_driver_config parsed;
+    jobq_driver_config parsed = {0};
     dsn_parts parts;
     int rc;
 
     if (scheme_n == 0)
         return jobq__error_config("the DSN has no scheme (allowed: sqlite:FILE, "
                                   "sqlite:///PATH, memory:, SCHEME://HOST/...)");
-    memset(&parsed, 0, sizeof(parsed));
     split(dsn, scheme_n, &parts);
     parsed.scheme = copy_scheme(dsn, scheme_n, arena);
     if (!parsed.scheme)

@@ -60,7 +60,6 @@ static const struct {
     {"postgresql", "postgresql postgres", "libpq (Debian: libpq-dev)", REASON(4)},
     {"mysql", "mysql mariadb", "libmariadb (Debian: libmariadb-dev)", REASON(8)},
 };
-enum { OPTIONAL_DRIVER_COUNT = JOBQ_ARRAY_LENGTH(optional_drivers) };
 
 const char *jobq_driver_name(size_t i)
 {
@@ -93,7 +92,7 @@ static int unknown_scheme_error(const char *scheme, size_t n)
     const char *suggestion;
 
     jobq__driver_list(driver_names, sizeof(driver_names));
-    for (size_t i = 0; i < OPTIONAL_DRIVER_COUNT; i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(optional_drivers); i++)
         if (jobq__str_list_contains(optional_drivers[i].schemes, scheme, n))
             return jobq__error_config(
                 "the %s driver is not part of this build: %s%s (built in: %s)",

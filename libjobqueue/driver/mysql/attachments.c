@@ -245,48 +245,10 @@ static int update_job(mysql_store *store, jobq_attachments *a, attached_job *job
     return rc == 0 && ends_wait ? end_delay(store, job) : rc;
 }
 
-/* Starts at the current row. */
-static int read_items(jobq__sql_rows *rows, jobq_attachments *a)
-{
-    enum { NAME, VALUE };
-    jobq__buf items = {0};
-    int rc = 0;
-
-    for (bool has_row = !jobq__mysql_is_null(rows, NAME); rc == 0 && has_row;
-         has_row = rows->next(rows)) {
-        jobq_kv item = {0};
-
-        if (!rows->copy(rows, NAME, a->out, &item.key) ||
-            !rows->copy(rows, VALUE, a->out, &item.value))
-            rc = jobq__error_nomem();
-        jobq__buf_add(&items, &item, sizeof(item));
-    }
-    if (rc == 0 && (items.n || items.failed)) {
-        a->items = items.failed ? NULL : jobq_batch_alloc(a->out, items.n);
-        if (a->items) {
-            memcpy(a->items, items.p, items.n);
-            a->item_count = items.n / sizeof(jobq_kv);
-        } else {
-            rc = jobq__error_nomem();
-        }
-    }
-    jobq__buf_free(&items);
-    return rc;
-}
-
-static int read_all(mysql_store *store, jobq_attachments *a, const attached_job *job)
-{
-    jobq__sql_rows *rows;
-    const int rc =
-        jobq__mysql_select_row(store, SQL_ATTACHMENTS_GET, ARGS(int_arg(job->seq)), &rows);
-
-    return rc > 0 ? read_items(rows, a) : rc;
-}
-
 /* Returns 1, 0 if the worker has lost the job, or an error. */
 static int try_fenced_read(mysql_store *store, jobq_attachments *a)
 {
-    enum { NOW = 2 };
+    enum { NAME, VALUE, NOW };
     jobq__sql_rows *rows;
     int rc = jobq__mysql_select_row(
         store, SQL_ATTACHMENTS_GET_FENCED,
@@ -297,7 +259,7 @@ static int try_fenced_read(mysql_store *store, jobq_attachments *a)
     if (rc <= 0)
         return rc;
     a->now_ms = rows->integer(rows, NOW);
-    rc = read_items(rows, a);
+    rc = jobq__mysql_is_null(rows, NAME) ? 0 : jobq__sql_read_attachments(rows, a);
     return rc < 0 ? rc : 1;
 }
 
@@ -313,6 +275,7 @@ static int change_and_read(mysql_store *store, void *context)
 {
     jobq_attachments *a = context;
     attached_job job = {0};
+    jobq__sql_rows *rows;
     int rc = check_sizes(store, a);
 
     store->no_wait = a->no_wait;
@@ -328,7 +291,10 @@ static int change_and_read(mysql_store *store, void *context)
         return rc;
     rc = a->write_count ? write_values(store, a, &job) : 0;
     rc = rc ? rc : update_job(store, a, &job);
-    return rc == 0 && a->read && job.has_attachments ? read_all(store, a, &job) : rc;
+    if (rc != 0 || !a->read || !job.has_attachments)
+        return rc;
+    rc = jobq__mysql_select_row(store, SQL_ATTACHMENTS_GET, ARGS(int_arg(job.seq)), &rows);
+    return rc > 0 ? jobq__sql_read_attachments(rows, a) : rc;
 }
 
 int jobq__mysql_attachments(void *handle, jobq_attachments *a)

@@ -10,11 +10,6 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/control.sql.inc"
 
-static int increment_control_version(mysql_store *store, bool is_restart)
-{
-    return jobq__mysql_run(store, SQL_CONTROL_VERSION_INCREMENT, ARGS(int_arg(is_restart)));
-}
-
 static int apply_control(mysql_store *store, void *context)
 {
     jobq_control *control = context;
@@ -28,7 +23,8 @@ static int apply_control(mysql_store *store, void *context)
     else if (control->action == JOBQ_CONTROL_RESUME)
         rc = jobq__mysql_run(store, SQL_PAUSE_DELETE, ARGS(queue));
     if (rc == 0 && control->action != JOBQ_CONTROL_READ)
-        rc = increment_control_version(store, control->action == JOBQ_CONTROL_RESTART);
+        rc = jobq__mysql_run(store, SQL_CONTROL_VERSION_INCREMENT,
+                             ARGS(int_arg(control->action == JOBQ_CONTROL_RESTART)));
     rc = rc ? rc : jobq__mysql_select(store, SQL_CONTROL_GET, NULL, &rows);
     return rc ? rc : jobq__sql_read_control(rows, control);
 }
@@ -95,9 +91,10 @@ static int cancel(mysql_store *store, void *context)
 {
     jobq_cancel_params *params = context;
     jobq__sql_rows *job;
-    int rc = jobq__mysql_select_row(
-        store, params->skip_locked ? SQL_UNFINISHED_JOB_TRY_LOCK : SQL_UNFINISHED_JOB_LOCK,
-        ARGS(bytes_arg(params->id)), &job);
+    int rc = jobq__mysql_select_row(store,
+                                    params->skip_locked ? SQL_UNFINISHED_JOB_LOCK " SKIP LOCKED"
+                                                        : SQL_UNFINISHED_JOB_LOCK,
+                                    ARGS(bytes_arg(params->id)), &job);
 
     params->result = rc > 0 ? 0 : JOBQ_ENOTFOUND;
     if (rc <= 0)
@@ -109,7 +106,9 @@ static int cancel(mysql_store *store, void *context)
     rc = jobq__mysql_run(store, SQL_RESERVED_JOB_REQUEST_CANCEL,
                          ARGS(int_arg(job->integer(job, JOB_SEQ)),
                               int_arg(params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT)));
-    return rc ? rc : increment_control_version(store, /* is_restart */ false);
+    return rc ? rc
+              : jobq__mysql_run(store, SQL_CONTROL_VERSION_INCREMENT,
+                                ARGS(int_arg(/* is_restart */ false)));
 }
 
 int jobq__mysql_cancel(void *handle, jobq_cancel_params *params)

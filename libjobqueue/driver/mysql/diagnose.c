@@ -11,14 +11,6 @@
 enum { OK = JOBQ_DIAGNOSE_OK, NOTE = JOBQ_DIAGNOSE_NOTE, PROBLEM = JOBQ_DIAGNOSE_PROBLEM };
 enum { DEFAULT_MAX_PAYLOAD = 1 << 20, MIN_LOCK_WAIT_S = 5 };
 
-/* The checks run a dozen queries. Each gets its own read_timeout, so that a slow network does not
- * make them fail. */
-static mysql_store *with_new_deadline(mysql_store *store)
-{
-    jobq__mysql_restart_deadline(store);
-    return store;
-}
-
 /* ---- settings -------------------------------------------------------------------------------- */
 
 /* The values of server variables. An unknown variable is read as "". */
@@ -46,7 +38,10 @@ static int read_settings(mysql_store *store, server_settings *s)
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(variables) && rc >= 0; i++) {
         jobq__sql_rows *row;
 
-        rc = jobq__mysql_select_row(with_new_deadline(store), SQL_SERVER_VARIABLE,
+        /* The checks run a dozen queries. Each gets its own read_timeout, so that a slow network does not
+ * make them fail. */
+        jobq__mysql_restart_deadline(store);
+        rc = jobq__mysql_select_row(store, SQL_SERVER_VARIABLE,
                                     ARGS(bytes_arg(jobq__slice_text(variables[i].name))), &row);
         if (rc > 0)
             jobq__mysql_read_string(row, /* the Value column */ 1, variables[i].value,
@@ -135,7 +130,8 @@ static int check_schema(mysql_store *store, jobq_diagnose_params *report)
         store->has_read_schema = false; /* reread by the next operation */
         return rc;
     }
-    rc = jobq__mysql_has_procedures(with_new_deadline(store));
+    jobq__mysql_restart_deadline(store);
+    rc = jobq__mysql_has_procedures(store);
     return rc ? rc
               : jobq__add_finding(report, NOTE, "routines", PROCEDURES_ADVICE, PROCEDURES_MISSING);
 }

@@ -280,40 +280,8 @@ int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *c)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* The columns of SQL_JOURNAL_GET. */
-enum {
-    ENTRY_SEQ,
-    ENTRY_KIND,
-    ENTRY_GROUP,
-    ENTRY_OLD_ADMISSION,
-    ENTRY_NEW_ADMISSION,
-    ENTRY_EVENT,
-    ENTRY_REASON,
-    ENTRY_COUNT,
-    ENTRY_MARK,
-    ENTRY_ID,
-    ENTRY_HEADER,
-    ENTRY_DATA,
-    ENTRY_DATA_SIZE
-};
-
-static int read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journal_entry *entry)
-{
-    *entry = (jobq_journal_entry){.position = {row->integer(row, ENTRY_SEQ)},
-                                  .kind = (uint8_t)row->integer(row, ENTRY_KIND),
-                                  .old_admission = (uint8_t)row->integer(row, ENTRY_OLD_ADMISSION),
-                                  .new_admission = (uint8_t)row->integer(row, ENTRY_NEW_ADMISSION),
-                                  .event = (uint8_t)row->integer(row, ENTRY_EVENT),
-                                  .reason = (uint8_t)row->integer(row, ENTRY_REASON),
-                                  .count = row->integer(row, ENTRY_COUNT),
-                                  .mark = row->integer(row, ENTRY_MARK)};
-    if (!row->copy(row, ENTRY_GROUP, out, &entry->group) ||
-        !row->copy(row, ENTRY_ID, out, &entry->id) ||
-        !row->copy(row, ENTRY_HEADER, out, &entry->header) ||
-        !row->copy(row, ENTRY_DATA, out, &entry->data))
-        return jobq__error_nomem();
-    return 0;
-}
+/* SQL_JOURNAL_GET has the columns of jobq__sql_read_entry, and then the size of the data. */
+enum { ENTRY_KIND = 1, ENTRY_DATA_SIZE = 12 };
 
 int jobq__mysql_repeat_read(mysql_store *store)
 {
@@ -351,11 +319,11 @@ static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *
 
         if (rows->integer(rows, ENTRY_KIND) == JOBQ_JOURNAL_ARRIVAL) {
             if (r->arrival_count < r->max_arrivals)
-                rc = read_entry(rows, r->out, &r->arrivals[r->arrival_count++]);
+                rc = jobq__sql_read_entry(rows, r->out, &r->arrivals[r->arrival_count++]);
         } else if (r->entry_count < r->max_entries && (bytes == 0 || bytes < r->max_bytes)) {
             jobq_journal_entry *entry = &r->entries[r->entry_count++];
 
-            rc = read_entry(rows, r->out, entry);
+            rc = jobq__sql_read_entry(rows, r->out, entry);
             bytes += entry->header.n + data_size;
             if (data_size > entry->data.n)
                 large[large_count++] = entry->position[0];

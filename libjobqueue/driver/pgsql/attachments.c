@@ -17,7 +17,6 @@ static int read_result(const PGresult *res, jobq_attachments *params)
                                       "postgresql: the function attachments() returned no rows");
     params->result = (int)jobq__pgsql_integer(res, 0, COLUMN_RESULT);
     params->now_ms = jobq__pgsql_integer(res, 0, COLUMN_NOW);
-    params->item_count = 0;
     params->items =
         count ? jobq_batch_alloc(params->out, (size_t)count * sizeof(*params->items)) : NULL;
     if ((count && !params->items) ||

@@ -42,10 +42,8 @@ static int open_store(const jobq_driver_config *config, void **store_out)
     return 0;
 }
 
-static void close_store(void *handle)
+static void close_store(void *store)
 {
-    pgsql_store *store = handle;
-
     if (!store)
         return;
     jobq__pgsql_disconnect(store);
@@ -60,7 +58,6 @@ static void close_after_fork(void *handle)
 
     if (store->conn && PQsocket(store->conn) >= 0)
         close(PQsocket(store->conn));
-    store->conn = NULL;
     free_store(store);
 }
 

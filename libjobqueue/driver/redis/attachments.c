@@ -52,9 +52,8 @@ static int read_items(const rds_reply *fields, jobq_attachments *params)
 
         if (key.n == 0)
             continue; /* this field holds the awaited key */
-        item->key = jobq_batch_copy(params->out, key.p, key.n);
-        item->value = jobq_batch_copy(params->out, value.p, value.n);
-        if (!item->key.p || !item->value.p)
+        if (!jobq__batch_copy_slice(params->out, &item->key, key) ||
+            !jobq__batch_copy_slice(params->out, &item->value, value))
             return jobq__error_nomem();
         params->item_count++;
     }
@@ -77,13 +76,10 @@ static int read_reply(rds_store *store, const rds_reply *reply, jobq_attachments
     params->now_ms = jobq__redis_next_int(&iter);
     if (params->result)
         return 0;
-    if (reply->item[2]->type == RDS_STRING) {
-        const jobq_slice value = jobq__redis_next_string(&iter);
-
-        params->awaited_value = jobq_batch_copy(params->out, value.p, value.n);
-        if (!params->awaited_value.p)
-            return jobq__error_nomem();
-    }
+    if (reply->item[2]->type == RDS_STRING &&
+        !jobq__batch_copy_slice(params->out, &params->awaited_value,
+                                jobq__redis_next_string(&iter)))
+        return jobq__error_nomem();
     return reply->item[3]->count > 0 ? read_items(reply->item[3], params) : 0;
 }
 

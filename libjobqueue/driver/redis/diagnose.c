@@ -9,6 +9,7 @@
 
 #include "driver/redis/redis.h"
 
+enum { OK = JOBQ_DIAGNOSE_OK, NOTE = JOBQ_DIAGNOSE_NOTE, PROBLEM = JOBQ_DIAGNOSE_PROBLEM };
 enum { MAX_MASTERS = 64, MEMORY_WARNING_PERCENT = 90 };
 enum { INFO_REPLY, APPENDFSYNC_REPLY, MIN_REPLICAS_REPLY, CLUSTER_REPLY, REPLY_COUNT };
 
@@ -43,9 +44,6 @@ static bool info_equals(const server_check *server, const char *name, const char
          ? jobq__add_finding((server)->params, severity, check, advice, "%s:%d: " fmt,      \
                              (server)->address.host, (server)->address.port, ##__VA_ARGS__) \
          : jobq__add_finding((server)->params, severity, check, advice, fmt, ##__VA_ARGS__))
-#define OK JOBQ_DIAGNOSE_OK
-#define NOTE JOBQ_DIAGNOSE_NOTE
-#define PROBLEM JOBQ_DIAGNOSE_PROBLEM
 
 static int check_eviction(server_check *server)
 {
@@ -108,15 +106,6 @@ static int check_durability(server_check *server)
                   strcmp(sync, "always") == 0 ? "" : " (a power failure may lose the last second)");
 }
 
-static int check_snapshots(server_check *server)
-{
-    if (info_equals(server, "rdb_last_bgsave_status", "ok"))
-        return 0;
-    return REPORT(server, PROBLEM, "snapshots", "check the server's log and free disk space",
-                  "the last snapshot failed: with stop-writes-on-bgsave-error the server rejects "
-                  "all writes");
-}
-
 static int check_replicas(server_check *server)
 {
     const long replicas = strtol(info_field(server, "connected_slaves"), NULL, 10);
@@ -136,20 +125,6 @@ static int check_replicas(server_check *server)
         "%ld connected, min-replicas-to-write 0: a failover loses unreplicated writes, and an "
         "isolated master keeps accepting jobs that will be lost",
         replicas);
-}
-
-static int check_all(server_check *server)
-{
-    char name[64];
-    int rc;
-
-    jobq__redis_format_server_name(server->info, name, sizeof(name));
-    rc = REPORT(server, OK, "version", NULL, "%s", name);
-    rc = rc ? rc : check_eviction(server);
-    rc = rc ? rc : check_memory(server);
-    rc = rc ? rc : check_durability(server);
-    rc = rc ? rc : check_snapshots(server);
-    return rc ? rc : check_replicas(server);
 }
 
 /* ---- one server ------------------------------------------------------------------------------ */
@@ -174,6 +149,7 @@ static int query_and_check(server_check *server, rds_conn *conn)
 {
     const int64_t deadline = jobq__redis_connect_deadline(server->store);
     rds_reply *replies[REPLY_COUNT] = {NULL};
+    char name[64];
     int rc;
 
     jobq__redis_begin_command(conn, "INFO", 0);
@@ -190,7 +166,16 @@ static int query_and_check(server_check *server, rds_conn *conn)
     server->info = replies[INFO_REPLY]->p;
     server->appendfsync = config_value(replies[APPENDFSYNC_REPLY]);
     server->min_replicas = config_value(replies[MIN_REPLICAS_REPLY]);
-    rc = check_all(server);
+    jobq__redis_format_server_name(server->info, name, sizeof(name));
+    rc = REPORT(server, OK, "version", NULL, "%s", name);
+    rc = rc ? rc : check_eviction(server);
+    rc = rc ? rc : check_memory(server);
+    rc = rc ? rc : check_durability(server);
+    if (rc == 0 && !info_equals(server, "rdb_last_bgsave_status", "ok"))
+        rc = REPORT(server, PROBLEM, "snapshots", "check the server's log and free disk space",
+                    "the last snapshot failed: with stop-writes-on-bgsave-error the server rejects "
+                    "all writes");
+    rc = rc ? rc : check_replicas(server);
     return rc || !server->in_cluster ? rc : check_slots(server, replies[CLUSTER_REPLY]);
 }
 

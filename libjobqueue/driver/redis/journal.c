@@ -65,16 +65,6 @@ static int read_entry(rds_store *store, rds_iter *iter, jobq_batch *out, jobq_jo
     return 0;
 }
 
-static int read_arrival(rds_iter *iter, jobq_batch *out, jobq_journal_entry *arrival)
-{
-    const jobq_slice group = jobq__redis_next_string(iter);
-
-    arrival->kind = JOBQ_JOURNAL_ARRIVAL;
-    arrival->group = jobq_batch_copy(out, group.p, group.n);
-    arrival->count = jobq__redis_next_int(iter);
-    return arrival->group.p ? 0 : jobq__error_nomem();
-}
-
 int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const rds_reply *arrivals,
                              jobq_kv_read *params)
 {
@@ -94,8 +84,15 @@ int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const r
     params->arrival_count = arrival_count;
     for (size_t i = 0; i < entry_count && rc == 0; i++)
         rc = read_entry(store, &entry_iter, params->out, &params->entries[i]);
-    for (size_t i = 0; i < arrival_count && rc == 0; i++)
-        rc = read_arrival(&arrival_iter, params->out, &params->arrivals[i]);
+    for (size_t i = 0; i < arrival_count && rc == 0; i++) {
+        jobq_journal_entry *arrival = &params->arrivals[i];
+
+        if (!jobq__batch_copy_slice(params->out, &arrival->group,
+                                    jobq__redis_next_string(&arrival_iter)))
+            return jobq__error_nomem();
+        arrival->kind = JOBQ_JOURNAL_ARRIVAL;
+        arrival->count = jobq__redis_next_int(&arrival_iter);
+    }
     return rc;
 }
 

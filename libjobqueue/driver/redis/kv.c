@@ -84,9 +84,8 @@ static int read_data(rds_store *store, const rds_reply *reply, jobq_kv_read *par
     return rc ? rc : jobq__redis_read_journal(store, parts[ENTRIES], parts[ARRIVALS], params);
 }
 
-int jobq__redis_kv_read(void *handle, jobq_kv_read *params)
+int jobq__redis_kv_read(void *store, jobq_kv_read *params)
 {
-    rds_store *store = handle;
     rds_iter iter;
     int rc = jobq__redis_begin_operation(store);
 

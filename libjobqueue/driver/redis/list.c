@@ -126,11 +126,10 @@ static int read_find(const rds_visit *visit, const rds_reply *reply)
     return read_job_info(reply->item[0], /* keys_only */ false, state->out, &cursor);
 }
 
-int jobq__redis_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out)
+int jobq__redis_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
 {
     static const rds_visitor visitor = {
         .add_script = add_find_script, .read = read_find, .idempotency = RDS_IDEMPOTENT};
-    rds_store *store = handle;
     find_state state = {.id = id, .out = out};
     rds_routes routes = {.queues = {&queue, 1}};
     int rc = jobq__redis_begin_operation(store);
@@ -170,38 +169,30 @@ typedef struct {
     bool scan_complete;              /* false if a script stopped at its scan limit */
 } page_state;
 
-static void add_dead_script(rds_store *store, const page_state *state, const jobq_slice *queues,
-                            size_t n)
-{
-    const jobq_list_params *params = state->params;
-    rds_conn *conn = &store->conn;
-
-    jobq__redis_begin_script(store, RDS_SCRIPT_LIST_DEAD, queues, n, 5 + n);
-    jobq__redis_add_int(conn, params->reason);
-    jobq__redis_add_int(conn, params->older_than_ms > 0 ? params->older_than_ms : 0);
-    jobq__redis_add_int(conn, (int64_t)state->limit);
-    jobq__redis_add_int(conn, params->keys_only);
-    jobq__redis_add_slice(conn, state->after);
-    for (size_t i = 0; i < n; i++)
-        jobq__redis_add_slice(conn, queues[i]);
-}
-
 static void add_page_script(const rds_visit *visit)
 {
     const page_state *state = visit->context;
+    const jobq_list_params *params = state->params;
     rds_conn *conn = &visit->store->conn;
 
-    if (state->params->state == JOBQ_DEAD) {
-        add_dead_script(visit->store, state, visit->queues, visit->count);
-        return;
+    if (params->state == JOBQ_DEAD) {
+        jobq__redis_begin_script(visit->store, RDS_SCRIPT_LIST_DEAD, visit->queues, visit->count,
+                                 5 + visit->count);
+        jobq__redis_add_int(conn, params->reason);
+        jobq__redis_add_int(conn, params->older_than_ms > 0 ? params->older_than_ms : 0);
+    } else {
+        jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST, /* argc */ 6);
+        jobq__redis_add_slice(conn, visit->queues[0]);
+        jobq__redis_add_int(conn, params->state);
     }
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST, /* argc */ 6);
-    jobq__redis_add_slice(conn, visit->queues[0]);
-    jobq__redis_add_int(conn, state->params->state);
     jobq__redis_add_int(conn, (int64_t)state->limit);
-    jobq__redis_add_int(conn, state->params->keys_only);
+    jobq__redis_add_int(conn, params->keys_only);
     jobq__redis_add_slice(conn, state->after);
-    jobq__redis_add_slice(conn, state->params->group);
+    if (params->state == JOBQ_DEAD)
+        for (size_t i = 0; i < visit->count; i++)
+            jobq__redis_add_slice(conn, visit->queues[i]);
+    else
+        jobq__redis_add_slice(conn, params->group);
 }
 
 static int collect_page(const rds_visit *visit, const rds_reply *reply)
@@ -312,9 +303,8 @@ static int list(rds_store *store, jobq_list_params *params, const rds_names *que
     return rc;
 }
 
-int jobq__redis_list(void *handle, jobq_list_params *params)
+int jobq__redis_list(void *store, jobq_list_params *params)
 {
-    rds_store *store = handle;
     rds_names queues = {&params->queue, 1};
     int rc;
 

@@ -6,9 +6,8 @@
 
 #include "driver/redis/redis.h"
 
-int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
+int jobq__redis_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
 {
-    rds_store *store = handle;
     rds_iter iter;
     int rc = jobq__redis_begin_operation(store);
 
@@ -30,9 +29,8 @@ int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
     return 0;
 }
 
-int jobq__redis_queues(void *handle, jobq_batch *out)
+int jobq__redis_queues(void *store, jobq_batch *out)
 {
-    rds_store *store = handle;
     rds_names queues = {0};
     int rc = jobq__redis_begin_operation(store);
 

@@ -110,9 +110,8 @@ static int read_fenced_result(const rds_reply *reply, jobq_fenced_params *params
     return 0;
 }
 
-int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params)
+int jobq__redis_execute_fenced(void *store, jobq_fenced_params *params)
 {
-    rds_store *store = handle;
     rds_token token = jobq__redis_token_parts(params->token);
     rds_reply *reply;
     int rc = jobq__redis_begin_operation(store);

@@ -115,9 +115,8 @@ static int read_queue_workers(rds_store *store, worker_list *list)
     return jobq__redis_visit_queues(store, &visitor, &store->local.queues, list);
 }
 
-int jobq__redis_workers(void *handle, jobq_batch *out)
+int jobq__redis_workers(void *store, jobq_batch *out)
 {
-    rds_store *store = handle;
     worker_list list = {.out = out};
     rds_reply *reply;
     int rc = jobq__redis_begin_operation(store);

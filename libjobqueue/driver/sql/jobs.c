@@ -6,6 +6,7 @@
  * random number that identifies one reservation.
  */
 #include <jobqueue/sys/array.h>
+#include <string.h>
 
 #include "driver/cursor.h"
 #include "driver/sql/sql.h"
@@ -167,6 +168,55 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
         job->token = jobq__sql_token(rows->integer(rows, SEQ), rows->integer(rows, NONCE),
                                      rows->integer(rows, USES_JOURNAL));
     }
+    return rc;
+}
+
+int jobq__sql_read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journal_entry *entry)
+{
+    enum { SEQ, KIND, GROUP, OLD, NEW, EVENT, REASON, COUNT, MARK, ID, HEADER, DATA };
+
+    *entry = (jobq_journal_entry){.position = {row->integer(row, SEQ)},
+                                  .kind = (uint8_t)row->integer(row, KIND),
+                                  .old_admission = (uint8_t)row->integer(row, OLD),
+                                  .new_admission = (uint8_t)row->integer(row, NEW),
+                                  .event = (uint8_t)row->integer(row, EVENT),
+                                  .reason = (uint8_t)row->integer(row, REASON),
+                                  .count = row->integer(row, COUNT),
+                                  .mark = row->integer(row, MARK)};
+    if (!row->copy(row, GROUP, out, &entry->group) || !row->copy(row, ID, out, &entry->id) ||
+        !row->copy(row, HEADER, out, &entry->header) || !row->copy(row, DATA, out, &entry->data))
+        return jobq__error_nomem();
+    return 0;
+}
+
+void *jobq__sql_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc)
+{
+    void *copy = array->n && *rc >= 0 ? jobq_batch_alloc(out, array->n) : NULL;
+
+    if (copy)
+        memcpy(copy, array->p, array->n);
+    if (*rc >= 0 && (array->failed || (array->n && !copy)))
+        *rc = jobq__error_nomem();
+    jobq__buf_free(array);
+    return copy;
+}
+
+int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *a)
+{
+    enum { KEY, VALUE };
+    jobq__buf items = {0};
+    int rc;
+
+    do {
+        jobq_kv item = {0};
+        const bool copied = rows->copy(rows, KEY, a->out, &item.key) &&
+                            rows->copy(rows, VALUE, a->out, &item.value);
+
+        jobq__buf_add(&items, &item, sizeof(item));
+        rc = copied ? rows->next(rows) : jobq__error_nomem();
+    } while (rc > 0);
+    a->item_count = items.n / sizeof(jobq_kv);
+    a->items = jobq__sql_move_to_batch(&items, a->out, &rc);
     return rc;
 }
 

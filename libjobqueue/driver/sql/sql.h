@@ -110,6 +110,17 @@ int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 /* Reads a worker's reservations. Columns: id, queue, seq, nonce, uses_journal, cancel. */
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
 
+/* Reads a journal entry from the current row. Columns: seq, kind, group_name, old_admission,
+ * new_admission, event, reason, job_count, mark, id, header, data. */
+int jobq__sql_read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journal_entry *entry);
+
+/* Reads the current row and all later ones into a->items. Columns: key, value. */
+int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *a);
+
+/* Copies an array into the batch and frees it. Returns NULL if it is empty. Sets *rc if out of
+ * memory, and copies nothing if *rc is already an error. */
+void *jobq__sql_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc);
+
 /* A saved position in a batch. A failed exchange (the call that acknowledges finished jobs and
  * reserves new ones) uses it to remove the jobs that it added. The batch may be NULL. */
 typedef struct {

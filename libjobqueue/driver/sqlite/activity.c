@@ -33,27 +33,17 @@ int jobq__sqlite_add_activity(void *store, const jobq_activity *entries, size_t 
     return jobq__sqlite_leave_transaction(store, rc);
 }
 
-static int select_entries(sqlite_store *store, const char *sql, sqlite_args args,
-                          jobq_activity_range *range)
-{
-    sqlite_rows rows = jobq__sqlite_query(store, sql, args);
-
-    return jobq__sqlite_end_query(&rows, jobq__sql_read_activity(&rows.base, range));
-}
-
 int jobq__sqlite_read_activity(void *store, jobq_activity_range *range)
 {
+    const char *sql = range->queue.p ? SQL_GET_QUEUE_ACTIVITY : SQL_GET_ALL_ACTIVITY;
+    sqlite_rows rows;
     int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
         return rc;
-    if (range->queue.p)
-        rc = select_entries(
-            store, SQL_GET_QUEUE_ACTIVITY,
-            ARGS(INTEGER(range->kind), INTEGER(range->from_ms), STRING(range->queue)), range);
-    else
-        rc = select_entries(store, SQL_GET_ALL_ACTIVITY,
-                            ARGS(INTEGER(range->kind), INTEGER(range->from_ms)), range);
+    rows = jobq__sqlite_query(
+        store, sql, ARGS(INTEGER(range->kind), INTEGER(range->from_ms), STRING(range->queue)));
+    rc = jobq__sqlite_end_query(&rows, jobq__sql_read_activity(&rows.base, range));
     return jobq__sqlite_leave(store, rc);
 }
 

@@ -97,17 +97,11 @@ static int set_awaited(sqlite_store *store, jobq_attachments *a, const owner *jo
 {
     int rc = 0;
 
-    if (a->awaited.p && job->has_attachments) {
-        sqlite_rows rows =
-            jobq__sqlite_query(store, SQL_GET_ATTACHMENT,
-                               ARGS(INTEGER(job->queue), INTEGER(job->seq), BLOB(a->awaited)));
-
-        rc = jobq__sqlite_next(&rows);
-        if (rc > 0)
-            rc = jobq__sqlite_copy(rows.stmt, 0, a->out, &a->awaited_value) ? 0
-                                                                            : jobq__error_nomem();
-        rc = jobq__sqlite_end_query(&rows, rc);
-    }
+    if (a->awaited.p && job->has_attachments)
+        rc = jobq__sqlite_select_bytes(
+            store, SQL_GET_ATTACHMENT,
+            ARGS(INTEGER(job->queue), INTEGER(job->seq), BLOB(a->awaited)), a->out,
+            &a->awaited_value);
     if (rc < 0 || (!a->awaited.p && !job->is_waiting))
         return rc;
     return jobq__sqlite_execute(
@@ -117,25 +111,11 @@ static int set_awaited(sqlite_store *store, jobq_attachments *a, const owner *jo
 
 static int read_all(sqlite_store *store, jobq_attachments *a, const owner *job)
 {
-    enum { KEY, VALUE };
     sqlite_rows rows = jobq__sqlite_query(store, SQL_GET_ATTACHMENTS,
                                           ARGS(INTEGER(job->queue), INTEGER(job->seq)));
-    jobq__buf items = {0};
-    int rc;
+    const int rc = jobq__sqlite_next(&rows);
 
-    while ((rc = jobq__sqlite_next(&rows)) > 0) {
-        jobq_kv item = {0};
-
-        if (!jobq__sqlite_copy(rows.stmt, KEY, a->out, &item.key) ||
-            !jobq__sqlite_copy(rows.stmt, VALUE, a->out, &item.value)) {
-            rc = jobq__error_nomem();
-            break;
-        }
-        jobq__buf_add(&items, &item, sizeof(item));
-        a->item_count++;
-    }
-    a->items = jobq__sqlite_move_to_batch(&items, a->out, &rc);
-    return jobq__sqlite_end_query(&rows, rc);
+    return jobq__sqlite_end_query(&rows, rc > 0 ? jobq__sql_read_attachments(&rows.base, a) : rc);
 }
 
 /* A worker may use the disk's last free space, because finishing its job releases space. */

@@ -4,6 +4,7 @@
  * clock tests can advance), and the creation of a store handle. The handle connects on first use
  * (connect.c).
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "driver/sqlite/sqlite.h"
@@ -18,13 +19,11 @@ enum {
 
 static char *join(const char *p, size_t n, const char *suffix)
 {
-    size_t suffix_length = strlen(suffix);
-    char *joined = jobq__alloc(n + suffix_length + 1);
+    const size_t size = n + strlen(suffix) + 1;
+    char *joined = jobq__alloc(size);
 
-    if (joined) {
-        memcpy(joined, p, n);
-        memcpy(joined + n, suffix, suffix_length + 1);
-    }
+    if (joined)
+        snprintf(joined, size, "%.*s%s", (int)n, p, suffix);
     return joined;
 }
 
@@ -98,10 +97,8 @@ static int open_store(const jobq_driver_config *config, void **store_out)
     return create_store(config, /* in_memory */ false, store_out);
 }
 
-static void close_store(void *handle)
+static void close_store(void *store)
 {
-    sqlite_store *store = handle;
-
     if (!store)
         return;
     jobq__sqlite_unregister(store);

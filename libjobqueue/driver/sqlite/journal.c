@@ -83,24 +83,6 @@ int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission 
 
 /* ---- reading and updating the journal -------------------------------------------------------- */
 
-static bool copy_entry(sqlite3_stmt *stmt, jobq_batch *out, jobq_journal_entry *entry)
-{
-    enum { SEQ, KIND, GROUP, COUNT, OLD, NEW, EVENT, REASON, MARK, ID, HEADER, DATA };
-
-    *entry = (jobq_journal_entry){.position = {sqlite3_column_int64(stmt, SEQ)},
-                                  .kind = (uint8_t)sqlite3_column_int(stmt, KIND),
-                                  .old_admission = (uint8_t)sqlite3_column_int(stmt, OLD),
-                                  .new_admission = (uint8_t)sqlite3_column_int(stmt, NEW),
-                                  .event = (uint8_t)sqlite3_column_int(stmt, EVENT),
-                                  .reason = (uint8_t)sqlite3_column_int(stmt, REASON),
-                                  .count = sqlite3_column_int64(stmt, COUNT),
-                                  .mark = sqlite3_column_int64(stmt, MARK)};
-    return jobq__sqlite_copy(stmt, GROUP, out, &entry->group) &&
-           jobq__sqlite_copy(stmt, ID, out, &entry->id) &&
-           jobq__sqlite_copy(stmt, HEADER, out, &entry->header) &&
-           jobq__sqlite_copy(stmt, DATA, out, &entry->data);
-}
-
 static int read_entries(sqlite_rows rows, const jobq_kv_read *params,
                         jobq_journal_entry **entries_out, size_t *count_out)
 {
@@ -112,13 +94,12 @@ static int read_entries(sqlite_rows rows, const jobq_kv_read *params,
            (rc = jobq__sqlite_next(&rows)) > 0) {
         jobq_journal_entry entry;
 
-        if (!copy_entry(rows.stmt, params->out, &entry))
-            rc = jobq__error_nomem();
+        rc = jobq__sql_read_entry(&rows.base, params->out, &entry);
         jobq__buf_add(&entries, &entry, sizeof(entry));
         bytes += entry.header.n + entry.data.n;
     }
     *count_out = entries.n / sizeof(**entries_out);
-    *entries_out = jobq__sqlite_move_to_batch(&entries, params->out, &rc);
+    *entries_out = jobq__sql_move_to_batch(&entries, params->out, &rc);
     return jobq__sqlite_end_query(&rows, rc < 0 ? rc : 0);
 }
 

@@ -56,18 +56,6 @@ int jobq__sqlite_report_status(sqlite_store *store, jobq_exchange *exchange, siz
 
 /* ---- kv_read --------------------------------------------------------------------------------- */
 
-static int read_key(sqlite_store *store, int64_t queue, jobq_kv *item, jobq_batch *out)
-{
-    sqlite_rows rows =
-        jobq__sqlite_query(store, SQL_GET_KEY, ARGS(INTEGER(queue), BLOB(item->key)));
-    int rc = jobq__sqlite_next(&rows);
-
-    item->value = jobq__slice(NULL, 0);
-    if (rc > 0)
-        rc = jobq__sqlite_copy(rows.stmt, 0, out, &item->value) ? 0 : jobq__error_nomem();
-    return jobq__sqlite_end_query(&rows, rc);
-}
-
 static int read_range(sqlite_store *store, int64_t queue, const jobq_kv_read *params,
                       jobq_kv_range *range)
 {
@@ -93,7 +81,7 @@ static int read_range(sqlite_store *store, int64_t queue, const jobq_kv_read *pa
         range->count++;
     }
     range->more = rc > 0;
-    range->items = jobq__sqlite_move_to_batch(&items, params->out, &rc);
+    range->items = jobq__sql_move_to_batch(&items, params->out, &rc);
     return jobq__sqlite_end_query(&rows, rc < 0 ? rc : 0);
 }
 
@@ -122,7 +110,9 @@ static int claim_and_read(sqlite_store *store, jobq_kv_read *params)
     params->wake_at_ms = queue.wake_at_ms;
     params->flags = queue.status.flags;
     for (size_t i = 0; i < params->key_count && rc == 0; i++)
-        rc = read_key(store, queue.id, &params->keys[i], params->out);
+        rc = jobq__sqlite_select_bytes(store, SQL_GET_KEY,
+                                       ARGS(INTEGER(queue.id), BLOB(params->keys[i].key)),
+                                       params->out, &params->keys[i].value);
     for (size_t i = 0; i < params->range_count && rc == 0; i++)
         rc = read_range(store, queue.id, params, &params->ranges[i]);
     return rc ? rc : jobq__sqlite_read_journal(store, queue.id, params);

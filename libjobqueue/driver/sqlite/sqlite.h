@@ -180,15 +180,15 @@ int jobq__sqlite_select(sqlite_store *store, const char *sql, sqlite_args args, 
 /* Like jobq__sqlite_select for one column, but returns 0 whether or not there is a row. */
 int jobq__sqlite_select_integer(sqlite_store *store, const char *sql, sqlite_args args,
                                 int64_t *value);
+/* Copies the first value into the batch. *value is absent if there is no row. */
+int jobq__sqlite_select_bytes(sqlite_store *store, const char *sql, sqlite_args args,
+                              jobq_batch *out, jobq_slice *value);
 int jobq__sqlite_execute(sqlite_store *store, const char *sql, sqlite_args args);
 /* Runs a statement without caching it, and copies its first value to `out`, which stays unchanged
  * if there is none. Returns an SQLite result code and does not set the last error. */
 int jobq__sqlite_select_once(sqlite_store *store, const char *sql, char *out, size_t size);
 /* Copies a column into the batch. Returns false if out of memory. */
 bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_slice *to);
-/* Copies an array into the batch and frees it. Returns NULL if it is empty. Sets *rc if out of
- * memory, and copies nothing if *rc is already an error. */
-void *jobq__sqlite_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc);
 void jobq__sqlite_finalize_statements(sqlite_store *store);
 
 /* ---- transaction.c --------------------------------------------------------------------------- */

@@ -3,7 +3,6 @@
  * Runs the driver's queries, and caches their prepared statements.
  */
 #include <stdio.h>
-#include <string.h>
 
 #include "driver/sqlite/sql/queries/list.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -54,18 +53,6 @@ bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_sli
     *to = jobq_batch_copy(out, bytes ? bytes : "",
                           bytes ? (size_t)sqlite3_column_bytes(stmt, column) : 0);
     return to->p != NULL;
-}
-
-void *jobq__sqlite_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc)
-{
-    void *copy = array->n && *rc >= 0 ? jobq_batch_alloc(out, array->n) : NULL;
-
-    if (copy)
-        memcpy(copy, array->p, array->n);
-    if (*rc >= 0 && (array->failed || (array->n && !copy)))
-        *rc = jobq__error_nomem();
-    jobq__buf_free(array);
-    return copy;
 }
 
 int jobq__sqlite_next(sqlite_rows *rows)
@@ -152,6 +139,18 @@ int jobq__sqlite_select_integer(sqlite_store *store, const char *sql, sqlite_arg
     const int rc = jobq__sqlite_select(store, sql, args, value, 1);
 
     return rc < 0 ? rc : 0;
+}
+
+int jobq__sqlite_select_bytes(sqlite_store *store, const char *sql, sqlite_args args,
+                              jobq_batch *out, jobq_slice *value)
+{
+    sqlite_rows rows = jobq__sqlite_query(store, sql, args);
+    int rc = jobq__sqlite_next(&rows);
+
+    *value = NO_DATA;
+    if (rc > 0)
+        rc = jobq__sqlite_copy(rows.stmt, 0, out, value) ? 0 : jobq__error_nomem();
+    return jobq__sqlite_end_query(&rows, rc);
 }
 
 int jobq__sqlite_execute(sqlite_store *store, const char *sql, sqlite_args args)

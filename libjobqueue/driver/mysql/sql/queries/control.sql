@@ -35,12 +35,6 @@ SELECT seq, state_or_worker, history, IF(has_successor, unique_key, NULL), {jour
 FROM jobqueue_job WHERE id = :id AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD})
 FOR UPDATE;
 
--- name: unfinished_job_try_lock
--- params: id
-SELECT seq, state_or_worker, history, IF(has_successor, unique_key, NULL), {journal_columns}
-FROM jobqueue_job WHERE id = :id AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD})
-FOR UPDATE SKIP LOCKED;
-
 -- name: waiting_job_cancel
 -- params: seq, reason, retention, history
 UPDATE jobqueue_job SET {mark_dead}, history = IFNULL(:history, history) WHERE seq = :seq;

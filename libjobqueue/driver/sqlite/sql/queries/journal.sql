@@ -65,14 +65,14 @@ INSERT INTO jobqueue_journal (queue, kind, data) VALUES (:queue, {JOURNAL_MESSAG
 
 -- name: get_journal
 -- params: queue, limit
-SELECT seq, kind, group_name, job_count, old_admission, new_admission, event, reason, mark, job_id,
+SELECT seq, kind, group_name, old_admission, new_admission, event, reason, job_count, mark, job_id,
     header, data
 FROM jobqueue_journal WHERE queue = :queue ORDER BY seq LIMIT :limit;
 
 -- name: get_arrivals
 -- Returns the same columns as get_journal.
 -- params: queue, limit, after_group
-SELECT 0, {JOURNAL_ARRIVAL}, group_name, job_count, 0, 0, 0, 0, 0, NULL, NULL, NULL
+SELECT 0, {JOURNAL_ARRIVAL}, group_name, 0, 0, 0, 0, job_count, 0, NULL, NULL, NULL
 FROM jobqueue_arrival WHERE queue = :queue AND group_name > ifnull(:after_group, '')
 ORDER BY group_name LIMIT :limit;
 
