@@ -124,11 +124,6 @@ static int set_watch(jobq__cli *cli, const cli_option *option, const char *value
     return 0;
 }
 
-static int add_string(jobq__cli *cli, const cli_option *option, const char *value)
-{
-    return jobq__arg_list_add(cli, option_field(cli, option), value);
-}
-
 static int add_pair(jobq__cli *cli, const cli_option *option, const char *value)
 {
     const char *equals = strchr(value, '=');
@@ -136,7 +131,7 @@ static int add_pair(jobq__cli *cli, const cli_option *option, const char *value)
     if (!equals || equals == value)
         return jobq__cli_usage(cli, "option \"--%s\" must be of the form KEY=VALUE, got \"%s\"",
                                option->name, value);
-    return add_string(cli, option, value);
+    return jobq__arg_list_add(cli, option_field(cli, option), value);
 }
 
 /* Splits a list such as "high,default". The library validates the names. */

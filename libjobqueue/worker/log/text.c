@@ -48,12 +48,10 @@ static void add_seconds(jobq__buf *line, int64_t ms)
 
 static void add_attempt(jobq__buf *line, const jobq__delivery *delivery)
 {
-    long long attempt = delivery->counters.failures + delivery->counters.crashes + 1;
-
+    jobq__buf_addf(line, " attempt %lld",
+                   (long long)(delivery->counters.failures + delivery->counters.crashes + 1));
     if (delivery->policy.tries > 0)
-        jobq__buf_addf(line, " attempt %lld/%lld", attempt, (long long)delivery->policy.tries);
-    else
-        jobq__buf_addf(line, " attempt %lld", attempt);
+        jobq__buf_addf(line, "/%lld", (long long)delivery->policy.tries);
 }
 
 static void begin_line(jobq__logger *logger, const char *verb, const jobq__delivery *delivery)
@@ -83,18 +81,20 @@ static void add_status(jobq__buf *line, jobq_outcome outcome, int status)
     jobq__buf_addf(line, " result (%s) %s", jobq_outcome_name(outcome), detail);
 }
 
+static void add_part(jobq__buf *line, const char *prefix, jobq_slice text, size_t max)
+{
+    if (text.n == 0)
+        return;
+    jobq__buf_adds(line, prefix);
+    jobq__text_append_sanitized(line, text.p, text.n, max);
+}
+
 void jobq__text_error(jobq__buf *line, const jobq__job_error *job_error)
 {
-    if (job_error && job_error->class_name.n > 0) {
-        jobq__buf_adds(line, ": ");
-        jobq__text_append_sanitized(line, job_error->class_name.p, job_error->class_name.n,
-                                    JOBQ__JOB_ERROR_CLASS_MAX);
-    }
-    if (job_error && job_error->message.n > 0) {
-        jobq__buf_adds(line, ": ");
-        jobq__text_append_sanitized(line, job_error->message.p, job_error->message.n,
-                                    JOBQ__LOG_MESSAGE_MAX);
-    }
+    if (!job_error)
+        return;
+    add_part(line, ": ", job_error->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
+    add_part(line, ": ", job_error->message, JOBQ__LOG_MESSAGE_MAX);
 }
 
 /* Every line is indented, so that text from a payload cannot pass for a line of the worker. */
@@ -102,11 +102,7 @@ void jobq__text_trace(jobq__buf *line, const jobq__job_error *job_error)
 {
     if (!job_error)
         return;
-    if (job_error->where.n > 0) {
-        jobq__buf_adds(line, "\n    at ");
-        jobq__text_append_sanitized(line, job_error->where.p, job_error->where.n,
-                                    JOBQ__LOG_MESSAGE_MAX);
-    }
+    add_part(line, "\n    at ", job_error->where, JOBQ__LOG_MESSAGE_MAX);
     for (size_t offset = 0; offset < job_error->trace.n;) {
         const char *start = (const char *)job_error->trace.p + offset;
         const char *newline = memchr(start, '\n', job_error->trace.n - offset);
