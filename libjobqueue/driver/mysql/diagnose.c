@@ -38,8 +38,8 @@ static int read_settings(mysql_store *store, server_settings *s)
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(variables) && rc >= 0; i++) {
         jobq__sql_rows *row;
 
-        /* The checks run a dozen queries. Each gets its own read_timeout, so that a slow network does not
- * make them fail. */
+        /* The checks run a dozen queries. Each gets its own read_timeout, so that a slow network
+ * does not make them fail. */
         jobq__mysql_restart_deadline(store);
         rc = jobq__mysql_select_row(store, SQL_SERVER_VARIABLE,
                                     ARGS(bytes_arg(jobq__slice_text(variables[i].name))), &row);
