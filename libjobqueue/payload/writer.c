@@ -239,6 +239,7 @@ static void write_zoned_time(jobq_writer *w, const jobq_timestamp *time)
 
 int jobq_writer_time(jobq_writer *w, const jobq_timestamp *time)
 {
+    const msgpack_timestamp utc = {time->seconds, time->nanoseconds};
     int rc = begin_value(w, VALUE_ONLY);
 
     if (rc < 0)
@@ -248,7 +249,7 @@ int jobq_writer_time(jobq_writer *w, const jobq_timestamp *time)
     if (time->offset || time->zone_n)
         write_zoned_time(w, time);
     else
-        msgpack_pack_timestamp(&w->packer, &(msgpack_timestamp){time->seconds, time->nanoseconds});
+        msgpack_pack_timestamp(&w->packer, &utc);
     return w->code;
 }
 

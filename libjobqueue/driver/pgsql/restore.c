@@ -39,7 +39,7 @@ static int insert(pgsql_store *store, const char *sql, pgsql_params *args, jobq_
 static int restore_jobs(pgsql_store *store, const jobq_restore *params)
 {
     enum { JOB, KEY, VALUE, PART_VALUES };
-    jobq_param row[JOBQ__SQL_JOB_VALUES], part[PART_VALUES] = {{0}};
+    jobq_param row[JOBQ__SQL_JOB_VALUES] = {{0}}, part[PART_VALUES] = {{0}};
     jobq__buf rows = {0}, parts = {0};
     pgsql_params args = {0};
 
