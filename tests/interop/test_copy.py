@@ -87,6 +87,15 @@ def test_interrupted_copy_starts_again_from_the_current_source(file, store):
     assert not Queue(store).schedules()
 
 
+def test_interrupted_copy_cannot_be_resumed(file, store):
+    fill(file)
+    with unfinished_copy(file, store) as process:
+        process.kill()
+    command = [os.environ["JOBQUEUE_BIN"], "resume", "--all", f"--dsn={store}"]
+    assert "unfinished copy" in subprocess.run(command, capture_output=True, text=True).stderr
+    assert Queue(store).stats("default").paused
+
+
 def test_job_pushed_to_an_interrupted_copy_is_not_deleted(file, store):
     fill(file)
     with unfinished_copy(file, store) as process:
@@ -129,8 +138,8 @@ def test_completed_copy_is_not_overwritten(file, store):
 
 
 def test_missing_source_is_not_created(store, file):
-    assert copy(store, file, 2) == copy(store, file, 2)
-    assert "it is empty" not in copy(store, file, 2)
+    for _ in range(2):
+        assert "no store of this version" in copy(store, file, 2)
 
 
 def test_global_pause_and_capacity_of_an_empty_queue_are_copied(store, file):

@@ -6,6 +6,7 @@
 #include <jobqueue/control.h>
 #include <jobqueue/sys/binding.h>
 
+#include "api/admin/copy.h"
 #include "api/admin/list.h"
 #include "api/admin/restarts.h"
 #include "api/flows/flows.h"
@@ -61,8 +62,13 @@ int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_
 int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
 {
     jobq_control c = {.action = JOBQ_CONTROL_RESUME, .queue = jobq__slice(name, name ? n : 0)};
+    int64_t copied_at_ms = 0;
+    const int rc = name ? 0 : jobq__copy_read_marker(queue->store, &copied_at_ms);
 
-    return send_control(queue, &c);
+    if (copied_at_ms)
+        return jobq__error_set(JOBQ_EINVAL, "cannot resume an unfinished copy, whose jobs would "
+                                            "run twice; run \"jobqueue copy\" again");
+    return rc ? rc : send_control(queue, &c);
 }
 
 int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)

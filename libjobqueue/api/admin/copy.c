@@ -215,15 +215,17 @@ static int compare_stores(copier *c, jobq__contents *source)
 
 /* ---- the marker ------------------------------------------------------------------------------ */
 
-static int read_marker(copier *c, jobq__store *store, int64_t *at_ms_out)
+int jobq__copy_read_marker(jobq__store *store, int64_t *at_ms_out)
 {
+    jobq_batch batch = {0};
     jobq_kv marker = {.key = {&marker_key, 1}};
     jobq_kv_read read = {
-        .queue = JOBQ__INDEX_QUEUE, .keys = &marker, .key_count = 1, .out = &c->page};
+        .queue = JOBQ__INDEX_QUEUE, .keys = &marker, .key_count = 1, .out = &batch};
     const int rc = jobq__store_kv_read(store, &read);
     jobq__decoder in = jobq__decoder_of(marker.value);
 
     *at_ms_out = jobq__decode_int(&in);
+    jobq__batch_free(&batch);
     return rc;
 }
 
@@ -276,28 +278,42 @@ static int check_queue_is_copy(copier *c)
     return visit_jobs(c, /* keys_only */ true, check_page_is_copy);
 }
 
-static int check_stores(copier *c)
+static int check_source(copier *c)
 {
-    static const jobq__contents nothing;
-    jobq__contents source = {0}, target = {0};
-    int64_t source_marker = 0;
-    int rc = count_store(c, c->source, &source);
+    jobq__contents contents = {0};
+    int64_t marked_at_ms = 0;
+    int rc = jobq__copy_read_marker(c->source, &marked_at_ms);
 
-    c->total = source.waiting + source.dead + source.done;
-    rc = rc ? rc : read_marker(c, c->source, &source_marker);
-    if (rc == 0 && (source_marker || c->total + source.records == 0))
+    if (rc < 0 &&
+        (jobq_error_last()->flags & JOBQ__SCHEMA || jobq__store_file_is_missing(c->source)))
         return refuse("from", c->source,
-                      source_marker ? "it is an unfinished copy" : "it is empty");
-    if (rc == 0 && !(jobq__store_driver(c->target)->features & JOBQ_FEATURE_SHARED))
+                      "there is no store of this version; check the DSN with \"jobqueue doctor\"");
+    if (marked_at_ms)
+        return refuse("from", c->source, "it is an unfinished copy");
+    rc = rc ? rc : count_store(c, c->source, &contents);
+    c->total = contents.waiting + contents.dead + contents.done;
+    if (rc == 0 && c->total + contents.records == 0)
+        return refuse("from", c->source, "it is empty; name the old store, and then the new one");
+    return rc;
+}
+
+static int check_target(copier *c)
+{
+    jobq__contents contents = {0};
+    int rc = count_store(c, c->target, &contents);
+
+    if (!(jobq__store_driver(c->target)->features & JOBQ_FEATURE_SHARED))
         return refuse("to", c->target, "it would be lost when this process ends");
-    rc = rc ? rc : count_store(c, c->target, &target);
-    rc = rc ? rc : read_marker(c, c->target, &c->marked_at_ms);
-    if (rc < 0 || memcmp(&target, &nothing, sizeof(target)) == 0)
-        return rc;
-    if (c->marked_at_ms)
-        return visit_queues(c, c->target, check_queue_is_copy);
-    return refuse("to", c->target,
-                  "it already has jobs, flows, schedules or limits; use an empty store");
+    rc = rc ? rc : jobq__copy_read_marker(c->target, &c->marked_at_ms);
+    if (rc < 0 || c->marked_at_ms)
+        return rc ? rc : visit_queues(c, c->target, check_queue_is_copy);
+    if (contents.waiting + contents.dead + contents.done > 0)
+        return refuse("to", c->target, "it already has jobs; use an empty store");
+    if (contents.records > 0)
+        return refuse("to", c->target,
+                      "it has limits, schedules or flows, as after a worker has started; delete "
+                      "its jobqueue tables or keys, or use an empty store");
+    return 0;
 }
 
 static int delete_page(copier *c)
@@ -507,7 +523,8 @@ int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *pr
     int rc;
 
     source->config.migrate = false;
-    rc = check_stores(&c);
+    rc = check_source(&c);
+    rc = rc ? rc : check_target(&c);
     rc = rc ? rc : control_target(&c, JOBQ_CONTROL_PAUSE, jobq__slice(NULL, 0), /* ttl_ms */ 0);
     if (rc == 0 && c.marked_at_ms)
         rc = visit_queues(&c, target, delete_queue);

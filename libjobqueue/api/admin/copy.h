@@ -23,5 +23,7 @@ typedef void jobq__copy_progress(void *user_data, int64_t copied, int64_t total)
  * was changed during the copy, or an error of a store. */
 int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *progress,
                void *user_data, jobq__contents *contents_out);
+/* If the store is an unfinished copy, sets *at_ms_out to when that began, and otherwise to 0. */
+int jobq__copy_read_marker(jobq__store *store, int64_t *at_ms_out);
 
 #endif
