@@ -158,9 +158,11 @@ final class SharedDatabase
         if (
             $connection instanceof SQLiteConnection &&
             $connection->transactionLevel() === 1 &&
-            collect($this->store->queueConnectionsOf($connection))->contains(
-                fn($config) => $inPool || !empty($config['dsn']),
-            )
+            (($inPool &&
+                $connection->getName() === (config('queue.batching.database') ?? config('database.default'))) ||
+                collect($this->store->queueConnectionsOf($connection))->contains(
+                    fn($config) => $inPool || !empty($config['dsn']),
+                ))
         ) {
             $connection->getPdo()->exec('COMMIT');
             try {
