@@ -55,6 +55,11 @@ final class ConsoleCommand extends Command
 
             return self::INVALID;
         }
+        // `copy` also takes the values of the setting "store", whose DSNs have parts such as Redis's prefix.
+        $stores = $command === 'copy' ? preg_grep('~^(sqlite|(database|redis)(:[^/]+)?)$~', $arguments) : [];
+        foreach ($stores ?: [] as $i => $store) {
+            $arguments[$i] = $this->laravel->make(Store::class)->dsn(['store' => $store]);
+        }
         $argv = [self::PROGRAM . ($name ? " --connection=$name" : ''), ...$arguments ?: ['help']];
         // The console takes the store from a worker, so the connection's options apply. The worker is never started.
         $worker = new Worker($driver->native());

@@ -206,16 +206,25 @@ def test_a_connection_keeps_the_keys_of_other_packages(pool, name):
     assert pool.notes() == [[True, 0]]
 
 
-@pytest.mark.parametrize("shares_file", [False, True])
-def test_a_batch_completes_in_an_sqlite_application(pool, shares_file):
+@pytest.mark.parametrize("file", [None, "app.db", "unrelated.db"])
+def test_a_batch_completes_in_an_sqlite_application(pool, file):
     """Laravel reads and then updates the batch in one transaction, while other processes write."""
-    use_file(pool, dsn=f"sqlite:{pool.storage}/app.db" if shares_file else None)
+    use_file(pool, dsn=file and f"sqlite:{pool.storage}/{file}")
     pool.php(
         """Bus::batch(array_map(fn () => job('a'), range(1, 60)))
             ->then(fn () => record('done'))->dispatch();"""
     )
     pool.work("--processes=3")
     assert (pool.notes(), pool.failed_jobs()) == (["a 1"] * 60 + ["done"], [])
+
+
+def test_copy_accepts_the_name_of_a_store(pool):
+    use_file(pool)
+    new = {"driver": "sqlite", "database": f"{pool.storage}/new.db"}
+    pool.configure({"database.connections.new": new})
+    pool.php("dispatch(job('a'));")
+    pool.artisan("jobqueue", "copy", "database:new")
+    assert pool.query("SELECT state FROM jobqueue_jobs", "new.db-jobqueue") == ["ready"]
 
 
 def test_keep_done_retains_completed_jobs(pool):
