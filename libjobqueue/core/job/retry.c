@@ -343,9 +343,14 @@ static void decide_done(decision *d)
     set_done(d->policy, d->out);
 }
 
+/* A stall is the only evidence of a step's first try whose end was not stored. The run may have
+ * failed in such a try, or before it reached the step that an earlier run left. */
 static void decide_failure(decision *d)
 {
+    const jobq_counters before = d->out->counters;
+
     reset_streaks(d);
+    d->out->counters.stalls = d->end->in_step || (before.stalls > 0 && before.suspensions > 0);
     d->out->counters.failures++;
     retry_or_bury(d, d->out->counters.failures);
 }

@@ -590,6 +590,37 @@ static void test_full_store_keeps_earlier_steps(void **state)
     assert_runs("b", "2");
 }
 
+static void test_first_try_counts_if_its_end_cannot_be_stored(void **state)
+{
+    const jobq_driver *const driver = queue->store->driver;
+    jobq_driver full = *driver;
+
+    (void)state;
+    start("tries", "3");
+    begin("ship");
+    full.attachments = reject_writes;
+    queue->store->driver = &full;
+    assert_code(jobq_job_step_done(job, &step, json("2")), JOBQ_EIO);
+    queue->store->driver = driver;
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, 0));
+    assert_true(run());
+    assert_int_equal(begin("ship"), JOBQ_STEP_RUNNING);
+    assert_int_equal(step.failures, 1);
+}
+
+static void test_interrupted_try_counts_if_the_next_run_fails_before_the_step(void **state)
+{
+    (void)state;
+    start("tries", "3");
+    begin("ship");
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, -1));
+    assert_true(run());
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, 0));
+    assert_true(run());
+    assert_int_equal(begin("ship"), JOBQ_STEP_RUNNING);
+    assert_int_equal(step.failures, 1);
+}
+
 /* ---- suspension ------------------------------------------------------------------------------ */
 
 /* Rules S4, S6. */
@@ -1103,6 +1134,8 @@ int main(void)
         STEP_TEST(test_stale_worker_cannot_store_a_step),
         STEP_TEST(test_write_is_repeated_after_a_store_error),
         STEP_TEST(test_full_store_keeps_earlier_steps),
+        STEP_TEST(test_first_try_counts_if_its_end_cannot_be_stored),
+        STEP_TEST(test_interrupted_try_counts_if_the_next_run_fails_before_the_step),
         STEP_TEST(test_late_reply_does_not_shorten_a_sleep),
         STEP_TEST(test_sleeping_job_cannot_be_run_now),
         STEP_TEST(test_advancing_by_its_duration_ends_a_sleep),
