@@ -20,7 +20,7 @@ setup() {
 teardown() {
     local pid
     for pid in $(jobs -p); do
-        kill -KILL "$pid" 2>/dev/null || true
+        kill_with_descendants "$pid"
     done
     [ ! -S "$TEST_DIR/tmux" ] || terminal kill-server || true
     # Jobs left in a shared database would make `doctor` report a problem in later tests.
@@ -137,6 +137,17 @@ jobqueue_prints() {
 # has_exited PID: also true for a zombie process.
 has_exited() {
     ! grep -qs '^State:[[:space:]]*[^Z[:space:]]' "/proc/$1/status"
+}
+
+# kill_with_descendants PID: returns when none of them can create a file any more.
+kill_with_descendants() {
+    local child
+    kill -STOP "$1" 2>/dev/null || return 0 # so that it cannot replace its children
+    for child in $(pgrep -P "$1"); do
+        kill_with_descendants "$child"
+    done
+    kill -KILL "$1" 2>/dev/null || true
+    wait_until has_exited "$1"
 }
 
 # ---- terminals -----------------------------------------------------------------------------------
