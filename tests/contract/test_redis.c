@@ -1683,6 +1683,54 @@ static void test_a_lost_wakeup_only_delays_the_job(void **state)
     proxy_stop(network);
 }
 
+static void push_two_jobs(const char *queue, uint8_t priority)
+{
+    static int count;
+
+    for (int i = 0; i < 2; i++) {
+        char id[16];
+        jobq_push item;
+
+        snprintf(id, sizeof(id), "j%d", count++);
+        item = job_item(id, queue);
+        item.priority = priority;
+        assert_int_equal(push_item(&item), 0);
+    }
+}
+
+/* Urgent jobs fill the batch, so the driver must requeue those that it read directly. A worker
+ * looks for reserved jobs that it has not received only after an error. */
+static void test_exchange_fails_if_surplus_jobs_stay_reserved(void **state)
+{
+    proxy *network = proxy_start(server_port(redis), NULL);
+    jobq__store *worker = contract_open(proxy_dsn(network, dsn, server_port(redis)));
+
+    (void)state;
+    for (int cuts = 0; cuts == proxy_cuts(network); cuts++) {
+        char name[16];
+        const jobq_slice queue = {name, (size_t)snprintf(name, sizeof(name), "q%d", cuts)};
+        jobq_exchange first = {.worker = TEXT("w"),
+                               .lease_ms = 600000,
+                               .queues = &queue,
+                               .queue_count = 1,
+                               .want = 2,
+                               .out = &got};
+        jobq_exchange second = first;
+
+        push_two_jobs(name, 0);
+        jobq__batch_reset(&got);
+        assert_ok(jobq__store_exchange(worker, &first));
+        push_two_jobs(name, 0);
+        push_two_jobs(name, 9);
+        jobq__batch_reset(&got);
+        proxy_cut(network, TO_SERVER, 1 + 40 * cuts);
+        if (jobq__store_exchange(worker, &second) == 0)
+            assert_int_equal(count_jobs(name).reserved, 2 + got.count);
+    }
+    jobq__store_free(worker);
+    proxy_stop(network);
+}
+
 /* ---- replication ----------------------------------------------------------------------------- */
 
 /* The old master stays writable during a planned failover, but must receive no further push. Rule
@@ -1920,6 +1968,7 @@ int main(void)
         cmocka_unit_test(test_corrupt_delayed_record_loses_no_other_job),
         cmocka_unit_test(test_a_job_wakes_one_worker),
         cmocka_unit_test(test_a_lost_wakeup_only_delays_the_job),
+        cmocka_unit_test(test_exchange_fails_if_surplus_jobs_stay_reserved),
         cmocka_unit_test(test_planned_sentinel_failover),
         cmocka_unit_test(test_a_rarely_polling_worker_follows_a_failover),
         cmocka_unit_test(test_wait_replicas),
