@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: MIT
 """`jobqueue copy` (rule K13). tests/compatibility/test_copied_stores.py covers what is copied."""
 import os
-import re
 import signal
 import subprocess
 import time
@@ -140,7 +139,7 @@ def test_completed_copy_is_not_overwritten(file, store):
 
 def test_missing_source_is_not_created(store, file):
     for _ in range(2):
-        assert re.search("no (store of this|job store|jobqueue tables)", copy(store, file, 2))
+        assert "no store of this version" in copy(store, file, 2)
 
 
 def test_global_pause_and_capacity_of_an_empty_queue_are_copied(store, file):

@@ -166,7 +166,7 @@ int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate)
         return jobq__pgsql_migrate(store);
     if (state.versions.version > 0)
         return jobq__schema_require(state.versions, "postgresql", store->schema);
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, "postgresql", 0,
                                   "postgresql: the schema %s has no jobqueue tables (run `jobqueue "
                                   "migrate`, or set migrate=true)",
                                   store->schema);

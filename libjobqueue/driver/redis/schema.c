@@ -47,7 +47,7 @@ int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schem
 static int require_usable(jobq__schema schema)
 {
     if (schema.version == 0)
-        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
+        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL | JOBQ__SCHEMA, "redis", 0,
                                       "redis: there is no job store under this prefix yet: run "
                                       "\"jobqueue migrate\", or remove migrate=false");
     return jobq__schema_require(schema, "redis", NULL) < 0 ? jobq__error_code() : 0;
