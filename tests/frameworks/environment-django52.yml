@@ -8,6 +8,7 @@ dependencies:
   - django-tasks
   - celery
   - redis-py
+  - cryptography
   - psycopg
   - opentelemetry-sdk
   - sentry-sdk

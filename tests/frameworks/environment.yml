@@ -5,6 +5,7 @@ channels:
 dependencies:
   - python=3.14
   - django=6.0
+  - cryptography
   - psycopg
   - psycopg-pool
   - psycopg2

@@ -20,6 +20,7 @@ from celery import bootsteps
 from celery.contrib.testing.worker import start_worker
 from celery.exceptions import ImproperlyConfigured, WorkerLostError
 from celery.schedules import crontab, schedule
+from jobqueue import Secret
 from jobqueue.celery import Celery
 from kombu.common import Broadcast
 from kombu.exceptions import OperationalError
@@ -141,6 +142,14 @@ def test_a_job_shows_the_name_id_and_arguments_of_its_task(app):
     job = app.queue.find(app.send_task("mail.send", [7], {"to": "é"}).id)
     assert (job.name, job.queue) == ("mail.send", "celery")
     assert (job.payload["args"], job.payload["kwargs"]) == ("[7]", "{'to': 'é'}")
+
+
+def test_a_secret_is_an_encrypted_argument_and_result(project, monkeypatch):
+    monkeypatch.setenv("JOBQUEUE_KEYS", "A" * 43 + "=")
+    result = project.app.send_task("reverse_secret", [Secret.of("swordfish")])
+    assert "swordfish" not in str(project.queue.find(result.id).payload)
+    project.work()
+    assert Secret(result.get(90)).reveal() == "hsifdrows"
 
 
 def test_a_queue_can_be_counted_and_purged_through_kombu(app):

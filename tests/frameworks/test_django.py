@@ -1020,3 +1020,21 @@ def test_a_failure_is_logged_with_its_cause_and_reaches_sentry_once(project):
         assert refreshed(result).errors[-1].traceback.strip() in open("tasks.log").read()
         """
     )
+
+
+@on_sqlite
+def test_a_secret_is_an_encrypted_argument_and_result(project, monkeypatch):
+    monkeypatch.setenv("JOBQUEUE_KEYS", "A" * 43 + "=")
+    project.run(
+        """
+        from jobqueue import Secret
+
+        for alias in ("default", "reference"):
+            result = reverse_secret.using(backend=alias).enqueue(Secret.of("swordfish"))
+            if alias == "default":
+                work()
+                result = backend.get_result(result.id)
+            assert "swordfish" not in str(result.args)
+            assert Secret(result.return_value).reveal() == "hsifdrows"
+        """
+    )

@@ -8,6 +8,7 @@ import threading
 import time
 from pathlib import Path
 
+from jobqueue import Secret
 from jobqueue.celery import Celery
 
 app = Celery("application", **json.loads(os.environ["SETTINGS"]))
@@ -31,6 +32,11 @@ def crash(self):
 @app.task(name="read")
 def read(path):
     return Path(path).read_text()
+
+
+@app.task(name="reverse_secret")
+def reverse_secret(token):
+    return Secret.of(Secret(token).reveal()[::-1])
 
 
 @app.task(name="hang")

@@ -62,6 +62,11 @@ def echo(*args, **kwargs):
     return args, kwargs
 
 
+@task
+def reverse_secret(token):
+    return jobqueue.Secret.of(jobqueue.Secret(token).reveal()[::-1])
+
+
 @task(takes_context=True)
 def describe(context, value):
     result = context.task_result
