@@ -225,6 +225,7 @@ def test_native_tasks_in_task_modules_are_registered(project):
 
 
 def test_the_job_tester_replaces_the_store_of_the_application(project):
+    project.settings["result_expires"] = 0  # or the daily cleanup could come due as well
     plugins = "-pjobqueue.pytest_plugin", "-pno:cacheprovider"
     assert "3 passed" in project.run("pytest", *plugins, FIXTURES / "tester_cases.py")
     assert project.queue.queues() == []
