@@ -33,7 +33,10 @@ if (($argv[1] ?? '') === 'work') {
         ini_set('display_errors', '1');
         ini_set('html_errors', '0');
         echo "so far so good, ";
-        str_repeat('x', PHP_INT_MAX >> 8);
+        /* Calls no function, because only some PHP releases report the error before it has returned. */
+        for ($rows = [], $i = 0; ; $i++) {
+            $rows[] = [$i];
+        }
     });
     $worker->handle('program', function (Job $job) {
         echo 'begun by PHP, ';
