@@ -96,6 +96,16 @@ def test_interrupted_copy_cannot_be_resumed(file, store):
     assert Queue(store).stats("default").paused
 
 
+def test_doctor_reports_an_interrupted_copy(file, store):
+    fill(file)
+    with unfinished_copy(file, store) as process:
+        process.kill()
+    command = [os.environ["JOBQUEUE_BIN"], "doctor", f"--dsn={store}"]
+    result = subprocess.run(command, capture_output=True, text=True)
+    assert "unfinished copy" in result.stdout and "jobqueue resume" not in result.stdout
+    assert result.returncode == 3
+
+
 def test_job_pushed_to_an_interrupted_copy_is_not_deleted(file, store):
     fill(file)
     with unfinished_copy(file, store) as process:

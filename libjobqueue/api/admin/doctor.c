@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/admin/copy.h"
 #include "api/admin/list.h"
 #include "core/workers.h"
 #include "orchestration/coordinator/health.h"
@@ -468,6 +469,25 @@ static int run_driver_checks(doctor *d)
 
 /* ---- entry point ----------------------------------------------------------------------------- */
 
+/* The other checks would advise resuming an unfinished copy, whose jobs must not run. */
+static int check_contents(doctor *d)
+{
+    int64_t copied_at_ms = 0;
+    int rc = jobq__copy_read_marker(d->queue->store, &copied_at_ms);
+
+    if (rc < 0)
+        return report_error(d, "store", rc);
+    if (copied_at_ms) {
+        report_finding(d, JOBQ_FINDING_PROBLEM, "copy",
+                       "run \"jobqueue copy\" again, unless it is still running",
+                       "the store is an unfinished copy, so no job runs");
+        return 0;
+    }
+    rc = check_workers(d);
+    rc = rc < 0 ? rc : check_schedules(d);
+    return rc < 0 ? rc : check_flows(d);
+}
+
 int jobq_queue_doctor(jobq_queue *queue,
                       void (*found)(void *user_data, const jobq_finding *finding), void *user_data)
 {
@@ -491,9 +511,7 @@ int jobq_queue_doctor(jobq_queue *queue,
     check_lease(&d);
     if ((rc = run_driver_checks(&d)) < 0)
         rc = report_error(&d, "store", rc);
-    rc = rc < 0 ? rc : check_workers(&d);
-    rc = rc < 0 ? rc : check_schedules(&d);
-    rc = rc < 0 ? rc : check_flows(&d);
+    rc = rc < 0 ? rc : check_contents(&d);
     jobq_workers_free(d.workers);
     if (rc == 0)
         jobq__error_clear();
