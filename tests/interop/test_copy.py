@@ -111,8 +111,21 @@ def test_job_pushed_to_an_interrupted_copy_is_not_deleted(file, store):
     with unfinished_copy(file, store) as process:
         process.send_signal(signal.SIGTERM)
     job_id = Queue(store).push("note")
-    assert "jobs were pushed to it" in copy(file, store, 2)
+    assert f"job {job_id} was pushed to it" in copy(file, store, 2)
     assert Queue(store).find(job_id)
+
+
+def test_interrupted_copy_starts_again_once_a_pushed_job_is_moved_to_the_source(file, store):
+    fill(file)
+    with unfinished_copy(file, store) as process:
+        process.kill()
+    job_id = Queue(store).push("note", "late")
+    jobqueue = os.environ["JOBQUEUE_BIN"]
+    job = subprocess.check_output([jobqueue, "show", job_id, "--raw", "--json", f"--dsn={store}"])
+    subprocess.run([jobqueue, "push", "--raw", f"--dsn={file}"], input=job, check=True)
+    subprocess.run([jobqueue, "forget", job_id, "--state=waiting", f"--dsn={store}"], check=True)
+    copy(file, store)
+    assert drain(store) == Counter([*range(JOBS), "late"])
 
 
 def test_push_during_the_copy_fails_it(store, file):

@@ -262,15 +262,19 @@ static int has_job(jobq__store *store, const jobq_record *job)
 
 static int check_page_is_copy(copier *c)
 {
-    int rc = 1;
+    for (const jobq_record *job = c->page.first; job; job = job->next) {
+        const int rc = job->enqueued_at_ms < c->marked_at_ms ? 1 : has_job(c->source, job);
 
-    for (const jobq_record *job = c->page.first; job && rc > 0; job = job->next)
-        if (job->enqueued_at_ms >= c->marked_at_ms)
-            rc = has_job(c->source, job);
-    if (rc == 0)
-        return refuse("to", c->target,
-                      "jobs were pushed to it after an earlier copy began; use an empty store");
-    return rc < 0 ? rc : 0;
+        if (rc < 0)
+            return rc;
+        if (rc == 0)
+            return jobq__error_set(JOBQ_EINVAL,
+                                   "cannot copy to %s: job %.*s was pushed to it after an earlier "
+                                   "copy began; move that job to the source with \"show --raw "
+                                   "--json\", \"push --raw\" and \"forget --state=waiting\"",
+                                   c->target->masked_dsn, (int)job->id.n, (const char *)job->id.p);
+    }
+    return 0;
 }
 
 static int check_queue_is_copy(copier *c)
