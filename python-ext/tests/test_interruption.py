@@ -76,9 +76,10 @@ def test_interrupted_failure_hook_is_retried_in_a_new_child(program: Program) ->
             except JobTimeout:
                 return
             worker.stop()
-        worker.handle("fails", lambda job, _: job.fail("no"), failed=hook, timeout=0.5)
+        worker.handle("fails", lambda job, _: job.fail("no"), failed=hook)
         """,
         stop_when_empty=False,
+        timeout=0.5,
     )
     assert len(set(run.records())) == 2
 

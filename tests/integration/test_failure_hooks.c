@@ -208,13 +208,23 @@ static void test_crashing_hook_is_discarded(void **state)
     assert_false(pool_output_contains(p, "Crashed:"));
 }
 
+static void test_hook_has_worker_timeout_if_longer(void **state)
+{
+    pool *p = *state;
+
+    pool_push(p, "fail", POOL_HOOK_UNRESPONSIVE, "tries=1 timeout=0.7");
+    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout=0.8 timeout_grace=0.2"), 0);
+    assert_true(pool_output_contains(
+        p, "was discarded after 3 tries: the job exceeded its timeout of 0.8 s"));
+}
+
 /* The hook inherits the timeout that the job was pushed with. */
 static void test_hook_inherits_job_timeout(void **state)
 {
     pool *p = *state;
 
     pool_push(p, "fail", POOL_HOOK_HANGS, "tries=1 timeout=0.3");
-    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=0.5"), 0);
+    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout=0.1 timeout_grace=0.5"), 0);
     assert_int_equal(pool_ledger_count(p, "hook "), 3);
     assert_true(pool_output_contains(p, "was discarded after 3 tries: "));
 }
@@ -225,7 +235,7 @@ static void test_unresponsive_hook_is_killed(void **state)
     pool *p = *state;
 
     pool_push(p, "fail", POOL_HOOK_UNRESPONSIVE, "tries=1 timeout=0.8"); /* allow time to start */
-    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=0.2"), 0);
+    assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout=0.1 timeout_grace=0.2"), 0);
     assert_int_equal(pool_ledger_count(p, "hook "), 3);
     assert_true(pool_output_contains(
         p, "was discarded after 3 tries: the job exceeded its timeout of 0.8 s"));
@@ -489,6 +499,7 @@ int main(void)
         STORE_TEST(test_hook_reruns_after_worker_crash),
         STORE_TEST(test_failing_hook_is_discarded),
         STORE_TEST(test_crashing_hook_is_discarded),
+        STORE_TEST(test_hook_has_worker_timeout_if_longer),
         STORE_TEST(test_hook_inherits_job_timeout),
         STORE_TEST(test_unresponsive_hook_is_killed),
         STORE_TEST(test_stop_when_empty_waits_for_hook_retries),

@@ -220,7 +220,7 @@ static void apply_policy(jobq__scheduler *scheduler, jobq__inflight *inflight,
                               record->deadline_base_ms);
     jobq__policy_apply_retention(&delivery->policy, record);
     if (delivery->is_hook_job)
-        jobq__hooks_set_policy(&delivery->policy);
+        jobq__hooks_set_policy(scheduler, &delivery->policy);
     delivery->write_ahead =
         policy->unresolved ? 0 : jobq__write_ahead_flags(delivery, record->was_rescued);
     decide_start(scheduler, inflight, header_error);

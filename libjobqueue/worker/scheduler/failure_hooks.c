@@ -104,8 +104,13 @@ void jobq__hooks_record_death(jobq__scheduler *scheduler, const jobq__inflight *
 
 /* ---- running hooks --------------------------------------------------------------------------- */
 
-void jobq__hooks_set_policy(jobq__policy *policy)
+void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *policy)
 {
+    /* A short timeout suits the job's own work, but not reporting its failure. 0 is no limit. */
+    const int64_t worker_ms = scheduler->settings->timeout_ms;
+
+    if (policy->timeout_ms > 0 && (worker_ms == 0 || worker_ms > policy->timeout_ms))
+        policy->timeout_ms = worker_ms;
     *policy = (jobq__policy){.tries = TRIES,
                              .tries_given = true,
                              .unresolved = policy->unresolved,

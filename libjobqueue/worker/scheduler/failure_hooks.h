@@ -27,7 +27,7 @@ typedef struct jobq__hooks {
 int jobq__hooks_init(jobq__scheduler *scheduler);
 void jobq__hooks_free(jobq__scheduler *scheduler);
 /* Replaces the dead job's retry policy with the one for hooks. */
-void jobq__hooks_set_policy(jobq__policy *policy);
+void jobq__hooks_set_policy(const jobq__scheduler *scheduler, jobq__policy *policy);
 /* Schedules a poll if marking the job dead inserted a hook job. */
 void jobq__hooks_record_death(jobq__scheduler *scheduler, const jobq__inflight *inflight);
 void jobq__hooks_recover(jobq__scheduler *scheduler);

@@ -4,13 +4,14 @@ import contextlib
 import os
 import signal
 import sys
+import time
 
 from celery import chord, group, shared_task, uuid
 from celery.exceptions import SoftTimeLimitExceeded
 
 from application import app, history
 from common_tasks import add, block, record_error, total
-from harness import failure, notes, open_gate, program, worker
+from harness import failure, note, notes, open_gate, program, worker
 from harness import wait_for_gate, wait_for_tasks_at_gate
 from programs.definitions import RecordingRequest
 
@@ -171,6 +172,19 @@ def hard_limit_of_a_call_runs_the_errback():
     key = uuid()
     result = block.apply_async(["never"], time_limit=0.5, link_error=record_error.s(key=key))
     return failure(result), notes(key, 1)[0]
+
+
+@shared_task
+def slow_errback(request, error, traceback, key):
+    time.sleep(1)
+    note(key, type(error))
+
+
+@program
+def hard_limit_does_not_apply_to_the_errback():
+    key = uuid()
+    block.apply_async(["never"], time_limit=0.5, link_error=slow_errback.s(key=key))
+    return notes(key, 1)[0]
 
 
 @program
