@@ -152,10 +152,13 @@ cannot_retry() {
 
 check_keep_dead() {
     use_store "$1"
+    push a --queue="$QUEUE" --id="kept-$QUEUE" --tries=1
+    run_worker false --queue="$QUEUE" --keep-dead=3600
+    assert_error 1 "job \"kept-$QUEUE\" is dead (attempts_exhausted)" wait "kept-$QUEUE"
+    assert_job "kept-$QUEUE" '"kept_until":"2'
+
     push a --queue="$QUEUE" --id="$QUEUE" --tries=1
     run_worker false --queue="$QUEUE" --keep-dead=0.3
-    assert_error 1 "job \"$QUEUE\" is dead (attempts_exhausted)" wait "$QUEUE"
-    assert_job "$QUEUE" '"kept_until":"2'
     wait_until cannot_retry "$QUEUE"
     run_jobqueue 1 retry "$QUEUE" --json
     assert_stdout_contains '"retried":0'
