@@ -151,6 +151,7 @@ static PHP_RSHUTDOWN_FUNCTION(jobqueue)
     }
     JQG(attempt) = NULL;
     php_jobq_queues_replace(NULL, NULL);
+    php_jobq_secret_keys_replace(NULL);
     jobq_reader_free(JQG(reader));
     JQG(reader) = NULL;
     zval_ptr_dtor(&JQG(as_jobs));

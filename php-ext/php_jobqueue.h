@@ -49,6 +49,7 @@ bool worker_running;                /* only one worker may run per process */
 bool dsn_selected;                  /* "work CONNECTION" has set $JOBQUEUE_DSN */
 zval as_jobs;                       /* cache: class name -> its AsJob object */
 zval test_queue, run_test_jobs;     /* the arguments of Queue::replaceAll(), if they are objects */
+zend_string *secret_keys;           /* the argument of Secret::useKeys() */
 uint32_t files_reported;            /* included files already reported to `work --reload` */
 ZEND_END_MODULE_GLOBALS(jobqueue)
 ZEND_EXTERN_MODULE_GLOBALS(jobqueue)
@@ -79,6 +80,7 @@ void php_jobq_register_value_types(void);
 void php_jobq_register_secret(void);
 void php_jobq_register_as_job(void);
 void php_jobq_register_as_job_types(void);
+void php_jobq_secret_keys_replace(zend_string *keys); /* NULL selects $JOBQUEUE_KEYS */
 /* Initializes a StepFailed from a FAILED step and its decoded error code. */
 void php_jobq_step_failed_init(zend_object *self, const char *name, const jobq_step *step,
                                zval *code);

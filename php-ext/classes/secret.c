@@ -63,7 +63,8 @@ static bool parse_key(const char *p, size_t n, secret_key *out)
  * all keys, so that a mistake in a new one shows before anything is encrypted with it. */
 static bool find_key(const char *ciphertext, secret_key *out)
 {
-    const char *p = php_jobq_environment_get("JOBQUEUE_KEYS");
+    const char *p =
+        JQG(secret_keys) ? ZSTR_VAL(JQG(secret_keys)) : php_jobq_environment_get("JOBQUEUE_KEYS");
     bool is_found = false;
     p = p ? p + strspn(p, KEY_SEPARATORS) : "";
     do {
@@ -155,6 +156,22 @@ ZEND_METHOD(JobQueue_Secret, of)
     }
     zval_ptr_dtor(&data);
     zval_ptr_dtor(&tag);
+}
+
+void php_jobq_secret_keys_replace(zend_string *keys)
+{
+    if (JQG(secret_keys)) {
+        zend_string_release(JQG(secret_keys));
+    }
+    JQG(secret_keys) = keys ? zend_string_copy(keys) : NULL;
+}
+
+ZEND_METHOD(JobQueue_Secret, useKeys)
+{
+    zend_string *keys;
+    if (zend_parse_parameters(ZEND_NUM_ARGS(), "S!", &keys) == SUCCESS) {
+        php_jobq_secret_keys_replace(keys);
+    }
 }
 
 ZEND_METHOD(JobQueue_Secret, reveal)

@@ -49,6 +49,10 @@ show('unserialized', unserialize(serialize($secret))->reveal());
 var_dump($secret);
 print_exception(fn () => unserialize('O:15:"JobQueue\Secret":0:{}')->reveal());
 
+Secret::useKeys(base64_encode(random_bytes(32)));
+print_exception($secret->reveal(...));
+Secret::useKeys(null);
+
 $queue = new Queue('memory:');
 $queue->push(new Sync($secret, [$secret], [$secret]));
 (new Worker($queue, processes: 0, output: 'quiet'))->register(Sync::class)->runNext();
@@ -63,5 +67,6 @@ object(JobQueue\Secret)#%d (1) {
   string(65) "jq1.%x.%s"
 }
 %SInvalidSecret%sthe value is not a ciphertext; encrypt it with Secret::of()
+%SQueueException%slacks the key with the id %x
 revealed: ["swordfish","swordfish","swordfish"]
 ValueError: #[AsJob] of class Once: unique: $token must be a constructor parameter that holds a string or an int

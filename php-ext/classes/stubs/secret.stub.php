@@ -29,6 +29,12 @@ final class Secret implements \Stringable
     public static function of(#[\SensitiveParameter] string $secret): Secret {}
 
     /**
+     * Replaces the value of $JOBQUEUE_KEYS until the request ends, or restores it for null. The keys are checked when
+     * they are used. Forked children inherit them; subprocesses do not.
+     */
+    public static function useKeys(#[\SensitiveParameter] ?string $keys): void {}
+
+    /**
      * Returns the plaintext.
      *
      * @throws QueueException if this process lacks the key
