@@ -58,6 +58,9 @@ return [
     // Whether the last lines that a job logs are stored with each attempt.
     'job_log' => true,
 
+    // The comma-separated keys of JobQueue\Secret. The first one encrypts. ShouldBeEncrypted does not use them.
+    'secret_keys' => env('JOBQUEUE_KEYS'),
+
     // A wait of this length raises JobQueue\Laravel\Events\LongWaitDetected. 0 turns the event off.
     'long_wait' => 60,
 

@@ -25,6 +25,7 @@ use Illuminate\Queue\Worker;
 use Illuminate\Support\Facades\Queue as QueueFacade;
 use Illuminate\Support\ServiceProvider as Base;
 use Illuminate\Support\Testing\Fakes\QueueFake as StockFake;
+use JobQueue\Secret;
 use JobQueue\StepFailed;
 
 /** Registers the `jobqueue` queue driver and failed-job driver, the commands and the dashboard's route. */
@@ -41,6 +42,10 @@ final class ServiceProvider extends Base
             $this->app->make(SharedDatabase::class)->listen();
             $this->app->make(SchemaCommands::class)->listen();
             $this->app->make(Settings::class)->registerConnection();
+            // Setting the variable instead would hide new keys in .env from the next config:cache.
+            if (extension_loaded('jobqueue') && ($keys = $this->app['config']['jobqueue.secret_keys'])) {
+                Secret::useKeys($keys);
+            }
         });
         $this->app->extend(
             'queue',

@@ -43,6 +43,7 @@ final class Settings
         'pools' => 'an array',
         'environments' => 'an array',
         'dashboard' => 'an array',
+        'secret_keys' => 'a string',
     ];
     private const DASHBOARD_KEYS = [
         'path' => 'a string',

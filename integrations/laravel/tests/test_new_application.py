@@ -147,3 +147,23 @@ def test_the_dashboard_follows_the_gates_with_cached_configuration_and_routes(ap
         assert app.php("echo (int) Queue::isPaused('jobqueue', 'a/b');") == "1"
         assert site.request("admin", "/api/queues/a%2Fb/resume", "POST", **token)[0] == 200
         assert app.php("echo (int) Queue::isPaused('jobqueue', 'a/b');") == "0"
+
+
+def test_secret_keys_in_dotenv_can_be_cached_and_rotated(app):
+    app.artisan("jobqueue:install")
+    environment = app.skeleton / ".env"
+    others = environment.read_text()
+    old, new = "A" * 43 + "=", "Q" * 43 + "="
+
+    def encrypt_with(keys):
+        environment.write_text(f'{others}\nJOBQUEUE_KEYS="{keys}"\n')
+        app.artisan("config:cache")
+        return app.php(r"echo JobQueue\Secret::of('swordfish');")
+
+    before, after = encrypt_with(old), encrypt_with(f"{new},{old}")
+    assert before.split(".")[1] != after.split(".")[1]  # the ids of the keys
+    app.php(
+        rf"Queue::push(job('a', fn () => record((new JobQueue\Secret('{before}'))->reveal())));"
+    )
+    app.work()
+    assert "swordfish" in app.notes()
