@@ -8,6 +8,8 @@ namespace JobQueue\Laravel;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
+use JobQueue\QueueException;
+use JobQueue\Secret;
 
 /**
  * Reads and checks config/jobqueue.php. The file's comments and doc/frameworks/laravel.md describe the keys. The ranges
@@ -144,6 +146,12 @@ final class Settings
         $own = array_diff_key($file, array_diff_key(self::ofPackages($file), self::POOL_KEYS));
         self::checkKeys('jobqueue', $own, Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS);
         $this->dashboard();
+        try {
+            // A malformed key would otherwise fail every job that has a secret.
+            empty($file['secret_keys']) || !extension_loaded('jobqueue') || Secret::of('');
+        } catch (QueueException $e) {
+            throw new \InvalidArgumentException("Invalid configuration: jobqueue.secret_keys: {$e->getMessage()}");
+        }
         foreach ($file['replaces'] ?? [] as $name) {
             in_array($name, $this->replaced(), true) ||
                 throw self::invalid('jobqueue.replaces', $name, 'a list of other connections in config/queue.php');

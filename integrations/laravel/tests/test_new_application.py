@@ -167,3 +167,12 @@ def test_secret_keys_in_dotenv_can_be_cached_and_rotated(app):
     )
     app.work()
     assert "swordfish" in app.notes()
+
+
+@pytest.mark.parametrize("command", ["jobqueue:start", "jobqueue:work"])
+def test_a_worker_refuses_malformed_secret_keys(app, command):
+    app.artisan("jobqueue:install")
+    key = "A" * 43 + "="
+    app.configure({"jobqueue.secret_keys": f"{key},base64:{key}"})
+    output = app.start(command).output(2)
+    assert "jobqueue.secret_keys" in output and key not in output
