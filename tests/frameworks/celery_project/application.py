@@ -31,12 +31,20 @@ def note_event(*values):
 def history(result, runs=1):
     """Returns the signals and hooks of a task, once it has run so many times."""
     wait_until(lambda: [entry[1] for entry in notes(result.id)].count("task_postrun") >= runs)
-    # A retry can start before the previous run has ended.
-    return sorted(notes(result.id), key=lambda entry: entry[0])
+    return notes(result.id)
+
+
+def earlier_runs_have_ended():
+    request = current_task.request
+    events = [entry[1] for entry in notes(request.id) if entry[0] < request.retries]
+    return events.count("task_prerun") == events.count("task_postrun")
 
 
 @signals.task_prerun.connect
 def on_prerun(sender, task_id, args, kwargs, **_):
+    # Celery publishes a retry before it stores the state RETRY, which could then overwrite the
+    # retry's own result.
+    wait_until(earlier_runs_have_ended)
     note_event("task_prerun", sender.name, task_id, repr(args)[:200], kwargs)
 
 
