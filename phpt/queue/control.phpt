@@ -76,15 +76,17 @@ print_exception(fn () => $queue->cancel('x', hard: 1));
 print_exception(fn () => $queue->retry(all: 'no'));
 // prune() deletes more than one page of finished jobs whose retention has expired.
 $queue->pushMany(array_map(fn ($i) => ['k', $i, 'queue' => 'keep'], range(1, 1200)));
-(new Worker($queue, processes: 0, output: 'quiet', keepDone: 2))->handle('k', fn () => null)->run('keep', stopWhenEmpty: true);
+$queue->push('retained', 0, queue: 'keep');
+(new Worker($queue, processes: 0, output: 'quiet', keepDone: 2))
+    ->handle('k', fn () => null)
+    ->handle('retained', fn () => null, keepDone: 3600)
+    ->run('keep', stopWhenEmpty: true);
 // The summaries of recent jobs are listed too, but have no payload.
-$retained = fn () => count(array_filter($queue->jobs('keep', State::Done, 1000), fn ($job) => $job->payload !== null));
-$kept = $retained();
-for ($i = 0; $i < 600 && $queue->prune() === 0 && $retained(); $i++) {
+$retained = fn () => array_filter($queue->jobs('keep', State::Done, 1000), fn ($job) => $job->payload !== null);
+for ($i = 0; $i < 600 && $queue->prune() === 0 && count($retained()) > 1; $i++) {
     usleep(50_000);
 }
-show('done jobs were retained', $kept > 0);
-show('done jobs left', $retained());
+show('done jobs left', array_column($retained(), 'name'));
 ?>
 --EXPECTF--
 open open open
@@ -124,5 +126,4 @@ TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, 
 TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, null given
 TypeError: JobQueue\Queue::cancel(): Argument #2 ($hard) must be of type bool, int given
 TypeError: JobQueue\Queue::retry(): Argument #11 ($all) must be of type bool, string given
-done jobs were retained: true
-done jobs left: 0
+done jobs left: ["retained"]
