@@ -8,7 +8,7 @@
 use_sanitizer() {
     BUILD=$ROOT/build/$1
     CONFIGURE_OPTIONS=("--enable-$1")
-    export CFLAGS='-O1 -g'
+    export CFLAGS='-O1 -g1'   # reports need only line numbers, which saves a quarter of the build time
     if [ "$1" = asan ]; then use_asan_interpreters; fi
 }
 
