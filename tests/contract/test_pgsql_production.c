@@ -226,6 +226,28 @@ static void test_frozen_host_in_the_host_option(void **state)
     server_remove(frozen);
 }
 
+/* The first host is read-only for three seconds, like a standby before its promotion. The driver
+ * must return to it while it is still waiting for the frozen host. */
+static void test_promotion_while_waiting_for_a_frozen_host(void **state)
+{
+    server *frozen = server_start("postgres", /* shiftable_clock */ false);
+    PGconn *client = connect_client();
+    char options[128];
+
+    (void)state;
+    server_freeze(frozen);
+    run_sql(client, "ALTER ROLE CURRENT_USER SET default_transaction_read_only = on");
+    assert_true(PQsendQuery(
+        client, "SELECT pg_sleep(3); ALTER ROLE CURRENT_USER RESET default_transaction_read_only"));
+    snprintf(options, sizeof(options), "host=127.0.0.1,127.0.0.1&port=%d,%d&connect_timeout=20",
+             server_port(postgres), server_port(frozen));
+    reopen(options);
+    push_job("a", "q");
+    PQfinish(client);
+    server_thaw(frozen);
+    server_remove(frozen);
+}
+
 static int wait_for_jobs(jobq__store *listener, int64_t timeout_ms)
 {
     const jobq_slice queue = TEXT("q");
@@ -510,6 +532,7 @@ int main(void)
         TEST(test_reservation_survives_a_crash),
         TEST(test_unreplicated_push_is_never_confirmed),
         TEST(test_frozen_host_in_the_host_option),
+        TEST(test_promotion_while_waiting_for_a_frozen_host),
         TEST(test_wakeup_of_a_dead_worker_is_taken_over),
         TEST(test_aged_store_without_statistics),
         TEST(test_aged_store_with_stale_statistics),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens a connection. The driver tries each host itself with a separate deadline, because libpq's
- * asynchronous connect would wait forever for an unresponsive host.
+ * Opens a connection. The driver tries each host itself, because libpq's asynchronous connect would
+ * wait forever for an unresponsive host.
  */
 #include <jobqueue/sys/array.h>
 #include <limits.h>
@@ -18,7 +18,7 @@
 #include "util/platform.h"
 #include "util/str.h"
 
-enum { MIN_SERVER_VERSION = 120000, MAX_OPTIONS = 128, HOST_MAX = 256, FIRST_PASS_MS = 2000 };
+enum { MIN_SERVER_VERSION = 120000, MAX_OPTIONS = 128, HOST_MAX = 256, TURN_MS = 1000 };
 
 /* Common libpq options, for spelling suggestions. */
 const char *const jobq__pgsql_client_options[] = {
@@ -249,49 +249,59 @@ static void on_notice(void *user_data, const PGresult *notice)
     store->broken |= state && strncmp(state, "57P", 3) == 0; /* the session is being ended */
 }
 
-static int await_connection(PGconn *conn, int64_t deadline_us)
+typedef struct {
+    PGconn *conn; /* NULL unless the attempt is in progress */
+    PostgresPollingStatusType status;
+} connect_attempt;
+
+static int await_connection(connect_attempt *attempt, int64_t deadline_us)
 {
-    PostgresPollingStatusType status = PGRES_POLLING_WRITING;
-
-    if (PQstatus(conn) == CONNECTION_BAD)
+    if (PQstatus(attempt->conn) == CONNECTION_BAD)
         return JOBQ_ECONNECT;
-    while (status == PGRES_POLLING_READING || status == PGRES_POLLING_WRITING) {
-        const short events = status == PGRES_POLLING_WRITING ? POLLOUT : POLLIN;
+    while (attempt->status == PGRES_POLLING_READING || attempt->status == PGRES_POLLING_WRITING) {
+        const short events = attempt->status == PGRES_POLLING_WRITING ? POLLOUT : POLLIN;
 
-        if (jobq__pgsql_wait_socket(conn, events, deadline_us) == JOBQ_ETIMEOUT)
+        if (jobq__pgsql_wait_socket(attempt->conn, events, deadline_us) == JOBQ_ETIMEOUT)
             return JOBQ_ETIMEOUT;
-        status = PQconnectPoll(conn);
+        attempt->status = PQconnectPoll(attempt->conn);
     }
-    return status == PGRES_POLLING_OK ? 0 : JOBQ_ECONNECT;
+    return attempt->status == PGRES_POLLING_OK ? 0 : JOBQ_ECONNECT;
 }
 
-static int dial_endpoint(pgsql_store *store, const endpoint *address, bool multiple_hosts,
-                         int64_t timeout_ms)
+/* Starts or continues an attempt. If `wait_ms` passes first, the attempt stays in progress. */
+static int dial_host(pgsql_store *store, size_t index, connect_attempt *attempt, int64_t wait_ms)
 {
+    const bool multiple_hosts = strchr(host_list(store->config), ',') != NULL;
     option_list list = {.count = 0};
-    PGconn *conn;
+    endpoint address;
     int rc;
 
-    add_all_options(&list, store->config, address->host, address->port, multiple_hosts);
-    conn = PQconnectStartParams(list.names, list.values, /* expand_dbname */ 0);
-    if (!conn)
-        return jobq__error_nomem();
-    PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
-    PQsetNoticeReceiver(conn, on_notice, store);
-    rc = await_connection(conn, jobq__clock_mono_us() + timeout_ms * 1000);
-    if (rc == 0) {
-        PQsetErrorVerbosity(conn, PQERRORS_DEFAULT);
-        store->conn = conn;
-        return 0;
+    get_endpoint(store->config, index, &address);
+    if (!attempt->conn) {
+        add_all_options(&list, store->config, address.host, address.port, multiple_hosts);
+        attempt->conn = PQconnectStartParams(list.names, list.values, /* expand_dbname */ 0);
+        attempt->status = PGRES_POLLING_WRITING;
+        if (!attempt->conn)
+            return jobq__error_nomem();
+        PQsetErrorVerbosity(attempt->conn, PQERRORS_VERBOSE);
+        PQsetNoticeReceiver(attempt->conn, on_notice, store);
     }
+    rc = await_connection(attempt, jobq__clock_mono_us() + wait_ms * 1000);
     if (rc == JOBQ_ETIMEOUT)
-        rc = jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", 0,
-                                    "postgresql: cannot connect to %s: no response within %lld ms",
-                                    address->host[0] ? address->host : "the server",
-                                    (long long)timeout_ms);
-    else
-        rc = jobq__pgsql_dial_error(PQerrorMessage(conn), PQconnectionNeedsPassword(conn));
-    PQfinish(conn);
+        return jobq__error_set_driver(
+            JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", 0,
+            "postgresql: cannot connect to %s: no response within %lld ms",
+            address.host[0] ? address.host : "the server", (long long)store->connect_timeout_ms);
+    if (rc == 0) {
+        PQsetErrorVerbosity(attempt->conn, PQERRORS_DEFAULT);
+        store->conn = attempt->conn;
+        store->host_index = index;
+    } else {
+        rc = jobq__pgsql_dial_error(PQerrorMessage(attempt->conn),
+                                    PQconnectionNeedsPassword(attempt->conn));
+        PQfinish(attempt->conn);
+    }
+    attempt->conn = NULL;
     return rc;
 }
 
@@ -306,27 +316,29 @@ static int check_server(pgsql_store *store)
                                   version / 10000, version / 100 % 100);
 }
 
+/* The hosts take turns until one accepts, all refuse in a row, or connect_timeout is used up. An
+ * unresponsive host thus delays the others by only one turn, even one that is promoted meanwhile. */
 int jobq__pgsql_dial(pgsql_store *store)
 {
-    size_t n = count_hosts(store->config);
-    const bool multiple_hosts = strchr(host_list(store->config), ',') != NULL;
-    /* A short first pass keeps a frozen host from delaying the connection to a healthy one. */
-    const size_t quick_attempts = n > 1 && store->connect_timeout_ms > FIRST_PASS_MS ? n : 0;
+    const size_t n = count_hosts(store->config);
+    int64_t remaining_ms = store->connect_timeout_ms;
+    const int64_t turn_ms = jobq__min(TURN_MS, remaining_ms / (int64_t)n + 1);
+    connect_attempt *attempts;
     int rc = check_sslmode(store->config);
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < quick_attempts + n; i++) {
-        size_t index = (store->host_index + i) % n;
-        endpoint address;
-
-        get_endpoint(store->config, index, &address);
-        rc = dial_endpoint(store, &address, multiple_hosts,
-                           i < quick_attempts ? FIRST_PASS_MS : store->connect_timeout_ms);
-        if (rc == 0) {
-            store->host_index = index;
+    if (!(attempts = calloc(n, sizeof(*attempts))))
+        return jobq__error_nomem();
+    for (size_t i = store->host_index, refusals = 0; refusals < n && remaining_ms > 0; i++) {
+        rc = dial_host(store, i % n, &attempts[i % n], jobq__min(turn_ms, remaining_ms));
+        if (rc == 0)
             break;
-        }
+        refusals = attempts[i % n].conn ? 0 : refusals + 1;
+        remaining_ms -= attempts[i % n].conn ? turn_ms : 0;
     }
+    for (size_t i = 0; i < n; i++)
+        PQfinish(attempts[i].conn);
+    free(attempts);
     return rc ? rc : check_server(store);
 }
