@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: MIT
 """The events that Sentry's CeleryIntegration sends from the worker."""
+import time
+
 import sentry_sdk
 from sentry_sdk.integrations.celery import CeleryIntegration
 from sentry_sdk.transport import Transport
 
-from common_tasks import Declined, add, block, fail
+from common_tasks import Declined, add, fail
 from harness import create_app, note, notes, program, wait_until
 
 
@@ -100,6 +102,12 @@ def tags_stay_in_their_member_of_a_chain():
     return events_of(set_tag.s() | fail.s())
 
 
+@app.task
+def sleep():
+    """Handles no exception itself, which Sentry would report as the context of the time limit."""
+    time.sleep(60)
+
+
 @program
 def soft_time_limit():
-    return events_of(block.s("never").set(soft_time_limit=0.5))
+    return events_of(sleep.s().set(soft_time_limit=0.5))
