@@ -472,16 +472,17 @@ static void ignore_signal(int signal_number)
     (void)signal_number;
 }
 
+/* The signal repeats, because one that arrives between two system calls interrupts neither. */
 static void signal_interrupts_wait(void **state)
 {
-    const struct itimerval soon = {.it_value = {.tv_usec = 100000}}, never = {0};
+    const struct itimerval often = {{.tv_usec = 100000}, {.tv_usec = 100000}}, never = {0};
     struct sigaction action = {.sa_handler = ignore_signal}, before;
     jobq_info *info;
     char id[JOBQ_ID_SIZE];
 
     push_tracked(*state, id);
     sigaction(SIGALRM, &action, &before);
-    setitimer(ITIMER_REAL, &soon, NULL);
+    setitimer(ITIMER_REAL, &often, NULL);
     assert_code(wait_for(*state, id, 60000, &info), JOBQ_EINTR);
     setitimer(ITIMER_REAL, &never, NULL);
     sigaction(SIGALRM, &before, NULL);
