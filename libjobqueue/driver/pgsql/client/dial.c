@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "driver/pgsql/pgsql.h"
+#include "util/alloc.h"
 #include "util/bundled.h"
 #include "util/clock.h"
 #include "util/platform.h"
@@ -317,7 +318,7 @@ static int check_server(pgsql_store *store)
 }
 
 /* The hosts take turns until one accepts, all refuse in a row, or connect_timeout is used up. An
- * unresponsive host thus delays the others by only one turn, even one that is promoted meanwhile. */
+ * unresponsive host thus delays the others by only one turn, even one promoted meanwhile. */
 int jobq__pgsql_dial(pgsql_store *store)
 {
     const size_t n = count_hosts(store->config);
@@ -328,7 +329,7 @@ int jobq__pgsql_dial(pgsql_store *store)
 
     if (rc < 0)
         return rc;
-    if (!(attempts = calloc(n, sizeof(*attempts))))
+    if (!(attempts = jobq__zalloc(n * sizeof(*attempts))))
         return jobq__error_nomem();
     for (size_t i = store->host_index, refusals = 0; refusals < n && remaining_ms > 0; i++) {
         rc = dial_host(store, i % n, &attempts[i % n], jobq__min(turn_ms, remaining_ms));
@@ -339,6 +340,6 @@ int jobq__pgsql_dial(pgsql_store *store)
     }
     for (size_t i = 0; i < n; i++)
         PQfinish(attempts[i].conn);
-    free(attempts);
+    jobq__free(attempts);
     return rc ? rc : check_server(store);
 }
