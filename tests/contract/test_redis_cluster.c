@@ -610,6 +610,27 @@ static void test_unrelated_master_is_not_needed(void **state)
     cluster_remove(&dedicated);
 }
 
+/* The client's slot table still names a frozen node, whose slot another node has taken over. */
+static void test_frozen_master_is_replaced_while_connecting(void **state)
+{
+    char shared_key[32];
+    const char *queue;
+    size_t shared_owner, frozen;
+
+    (void)state;
+    snprintf(shared_key, sizeof(shared_key), "{test%d}", prefix_count);
+    shared_owner = cluster_owner(&redis, cluster_slot(&redis, shared_key));
+    push_job("first", queue_on_other_node(~(1u << shared_owner)));
+    /* The client now has connections to two nodes. Node 0 gave it the slot table. */
+    queue = queue_on_other_node(1u << 0 | 1u << shared_owner);
+    frozen = owner_of(queue);
+    migrate_slot_slowly(slot_of(queue), frozen, shared_owner);
+    server_freeze(redis.nodes[frozen]);
+    push_job("a", queue);
+    server_thaw(redis.nodes[frozen]);
+    assert_int_equal(count_jobs(queue).ready, 1);
+}
+
 static void test_wait_replicas_uses_the_queues_master(void **state)
 {
     char text[500];
@@ -705,6 +726,7 @@ int main(void)
         cmocka_unit_test(test_scripts_are_limited_to_the_slot),
         cmocka_unit_test(test_diagnose_server_settings),
         cmocka_unit_test(test_unrelated_master_is_not_needed),
+        cmocka_unit_test(test_frozen_master_is_replaced_while_connecting),
         cmocka_unit_test(test_wait_replicas_uses_the_queues_master),
         cmocka_unit_test(test_unreplicated_message_is_not_delivered),
         cmocka_unit_test(test_status_of_queues_on_other_nodes),

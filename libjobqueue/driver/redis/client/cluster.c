@@ -194,19 +194,22 @@ static int query_slot_table(rds_store *store, cluster_node *node, int64_t deadli
     return rc;
 }
 
+static int64_t node_deadline(int64_t deadline_ms)
+{
+    return jobq__earliest(jobq__clock_mono_ms() + NODE_TIMEOUT_MS, deadline_ms);
+}
+
 /* Tries the nodes in turn, each with a short timeout so that one unresponsive node cannot use up
  * the deadline. A configuration error would occur on every node, so it ends the search. */
-static int load_table(rds_store *store)
+static int load_table(rds_store *store, int64_t deadline_ms)
 {
     rds_cluster *cluster = store->cluster;
-    int64_t deadline = jobq__redis_connect_deadline(store);
     int rc = JOBQ_ECONNECT;
 
     for (size_t i = 0; i < cluster->count && rc != 0; i++) {
-        int64_t node_deadline = jobq__clock_mono_ms() + NODE_TIMEOUT_MS;
+        cluster_node *node = cluster->nodes[cluster->preferred];
 
-        rc = query_slot_table(store, cluster->nodes[cluster->preferred],
-                              jobq__earliest(node_deadline, deadline));
+        rc = query_slot_table(store, node, node_deadline(deadline_ms));
         if (rc < 0)
             cluster->preferred = (cluster->preferred + 1) % cluster->count;
         if (rc == JOBQ_ECONF || rc == JOBQ_ENOMEM)
@@ -217,7 +220,9 @@ static int load_table(rds_store *store)
 
 int jobq__redis_cluster_ready(rds_store *store)
 {
-    return store->cluster->has_slot_table ? 0 : load_table(store);
+    const int64_t deadline = jobq__redis_connect_deadline(store);
+
+    return store->cluster->has_slot_table ? 0 : load_table(store, deadline);
 }
 
 size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, size_t max)
@@ -348,9 +353,8 @@ static bool is_wait(jobq_slice command)
 }
 
 /* Connects to all required nodes first, so that a failure leaves no command executed. */
-static int assign_nodes(rds_store *store, pending_command *pending, size_t n)
+static int assign_nodes(rds_store *store, pending_command *pending, size_t n, int64_t deadline_ms)
 {
-    int64_t deadline = jobq__redis_connect_deadline(store);
     int rc = 0;
 
     for (size_t i = 0; i < store->cluster->count; i++)
@@ -366,7 +370,7 @@ static int assign_nodes(rds_store *store, pending_command *pending, size_t n)
         if (!target)
             return unassigned_slot_error(store, key);
         if (target->reply_count++ == 0)
-            rc = connect_node(store, target, deadline);
+            rc = connect_node(store, target, deadline_ms);
     }
     return rc;
 }
@@ -412,8 +416,17 @@ static int send_and_receive(rds_store *store, pending_command *pending, size_t n
                             int64_t deadline_ms)
 {
     rds_cluster *cluster = store->cluster;
-    int rc = assign_nodes(store, pending, n);
+    const int64_t connect_end = jobq__redis_connect_deadline(store);
+    /* An unresponsive node may have been replaced, so connecting pauses to reload the slot table.
+     * That is not possible when commands are resent, because it would free the earlier replies. */
+    int64_t turn_end = store->conn.out_sent ? connect_end : node_deadline(connect_end);
+    int rc;
 
+    while ((rc = assign_nodes(store, pending, n, turn_end)) < 0 && turn_end < connect_end &&
+           jobq__clock_mono_ms() >= turn_end) {
+        load_table(store, connect_end); /* if this fails, the old table remains */
+        turn_end = node_deadline(connect_end);
+    }
     for (size_t i = 0; i < cluster->count && rc == 0; i++) {
         cluster->nodes[i]->reply_count = 0;
         jobq__redis_reset_pipeline(&cluster->nodes[i]->conn);
