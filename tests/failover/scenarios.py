@@ -13,9 +13,9 @@ from functools import partial
 import servers
 from worker import QUEUE
 
-# The length of an outage in seconds; a lease lasts 30. A client of an unresponsive server times out
+# The length of an outage in seconds; a lease lasts 30. A client of an unresponsive MariaDB times out
 # and tries again every five seconds. After 36 seconds it has just begun another try and must wait
-# for that to time out, which is the worst case for the recovery time.
+# for that to time out, which is the worst case for its recovery time.
 LONGER_THAN_A_LEASE = 36
 
 
