@@ -4,6 +4,7 @@
 saga.php and saga.py hold the saga. Each application supplies a function that adds the row
 "ORDER ACTION" to its books, and calls the order's fault before it commits (rules S3 and S5).
 """
+import subprocess
 import time
 from contextlib import suppress
 from dataclasses import dataclass
@@ -13,6 +14,7 @@ from jobqueue import NotFound, Queue, State
 
 PHP_SAGA = Path(__file__).with_name("saga.php")
 DEADLINE_SECONDS = 300
+REPEAT_SIGNAL_SECONDS = 30
 
 SHIPPED = "reserve charge ship"
 REFUNDED = "reserve charge refund release"
@@ -123,14 +125,22 @@ class Shop:
                             queue.cancel(job.id)
                 time.sleep(0.1)
         finally:
-            worker.terminate()
-            worker.wait(DEADLINE_SECONDS)
+            _stop(worker)
 
     def _check_books(self, expected, when):
         rows = [row.split() for row in self.rows()]
         found = {name: " ".join(row[1] for row in rows if row[0] == name) for name in expected}
         wrong = [f"{n}: [{found[n]}], not [{e}]" for n, e in expected.items() if found[n] != e]
         assert not wrong, "\n".join([f"wrong books {when}", *wrong])
+
+
+def _stop(worker):
+    """PHP drops a signal that arrives while an exception propagates, as the last order's may."""
+    worker.terminate()
+    with suppress(subprocess.TimeoutExpired):
+        worker.wait(REPEAT_SIGNAL_SECONDS)
+    worker.terminate()  # does nothing if the worker has exited
+    worker.wait(DEADLINE_SECONDS)
 
 
 def _check_starts(cases, books, directory):
