@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from dumps import FILES, HERE, ROOT, checksum_of_migration, empty_store
+from dumps import FILES, HERE, ROOT, checksum_of_migration, empty_store, run
 
 # Workers store the host's name and the paths in stack traces, so a namespace gives them neutral ones.
 ENTER = (
@@ -21,10 +21,12 @@ MIGRATIONS = [
 
 
 def create(version: str) -> None:
+    if run("git", "-C", ROOT, "tag", "--list", f"v{version}"):
+        sys.exit(
+            f"version {version} is released, so its stores are frozen: raise the version first"
+        )
     release = HERE / version
-    if release.exists():
-        sys.exit(f"the stores of version {version} are frozen: raise the version first")
-    release.mkdir()
+    release.mkdir(exist_ok=True)
     for kind in FILES:
         with empty_store(kind) as store:
             store.run_script("fixture_app.py", *NEUTRAL_HOST)
