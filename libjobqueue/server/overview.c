@@ -3,6 +3,7 @@
  * The JSON routes that are served from the sampler's snapshot: the overview, the list of queues and
  * the health check. A "minute" is a number of minutes since the Unix epoch.
  */
+#include <jobqueue/error.h>
 #include <string.h>
 
 #include "server/api.h"

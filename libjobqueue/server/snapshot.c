@@ -4,6 +4,7 @@
  */
 #include "server/snapshot.h"
 
+#include <jobqueue/error.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -5,6 +5,7 @@
  */
 #include "core/job/result.h"
 
+#include <jobqueue/error.h>
 #include <jobqueue/payload.h>
 #include <string.h>
 

@@ -4,6 +4,7 @@
  * describes its keys.
  */
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t count)
 {

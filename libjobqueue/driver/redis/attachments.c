@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 static void add_script(rds_store *store, const jobq_attachments *params, const rds_token *token)
 {

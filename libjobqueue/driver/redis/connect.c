@@ -10,6 +10,7 @@
 
 #include "util/alloc.h"
 #include "util/clock.h"
+#include "util/error.h"
 #include "util/str.h"
 
 enum { CONNECT_TIMEOUT_MS = 5000 };

@@ -5,6 +5,7 @@
  * restart request also increments the generation, a counter that tells workers to restart.
  */
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 /* ---- pauses and restart requests ------------------------------------------------------------- */
 

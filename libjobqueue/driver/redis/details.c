@@ -11,6 +11,7 @@
 #include <zlib.h>
 
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 enum { LENGTH_SIZE = 4, UNCOMPRESSED_MAX = 16 << 20 };
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 enum { RESCUE_COUNTERS_SIZE = 16 };
 

@@ -10,6 +10,7 @@
 #include <jobqueue/sys/array.h>
 
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 /* Offsets in an encoded entry, and the size of a string's length. */
 enum { COUNT_AT = 5, MARK_AT = 9, STRINGS_AT = 17, LENGTH_SIZE = 4 };

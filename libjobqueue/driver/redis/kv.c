@@ -5,6 +5,7 @@
  * the right to commit, which one process has at a time. An admission makes blocked jobs ready.
  */
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 jobq_queue_status jobq__redis_next_status(rds_iter *iter)
 {

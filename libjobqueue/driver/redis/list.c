@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 /* ---- decoding a job -------------------------------------------------------------------------- */
 

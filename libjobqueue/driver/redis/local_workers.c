@@ -7,6 +7,7 @@
 
 #include "driver/redis/redis.h"
 #include "util/alloc.h"
+#include "util/error.h"
 
 rds_worker *jobq__redis_local_worker(rds_store *store, jobq_slice id, bool create)
 {

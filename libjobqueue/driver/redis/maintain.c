@@ -15,6 +15,7 @@
 
 #include "driver/redis/redis.h"
 #include "util/clock.h"
+#include "util/error.h"
 
 enum { JOBS_PER_STEP = 1000, RESTORE_INTERVAL_MS = 60000, RESTORED_LEASE_MS = 30000 };
 

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 #define PARTLY_STORED "other queues of the batch were stored"
 

@@ -4,6 +4,7 @@
  * needs its own script call.
  */
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 enum { QUEUES_PER_SCRIPT = 200 };
 

@@ -24,7 +24,6 @@
 #include "driver/redis/constants.h"
 #include "driver/redis/scripts.h"
 #include "driver/schema.h"
-#include "util/error.h"
 
 enum {
     RDS_BATCH = 1000, /* maximum number of jobs per script call */

@@ -6,6 +6,7 @@
 #include <jobqueue/sys/array.h>
 
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 /* scripts/includes/metadata.lua describes the format. */
 static void write_metadata(jobq__buf *out, const jobq_record *job)

@@ -10,6 +10,7 @@
  * missing.
  */
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out)
 {

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 /* The marker is "schema-VERSION compatible-VERSION". Later versions may append to it. */
 jobq__schema jobq__redis_parse_schema(const rds_reply *reply)

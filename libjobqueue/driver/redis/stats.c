@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 int jobq__redis_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
 {

@@ -4,6 +4,7 @@
  * "routes"), and then update_jobs.lua runs once per queue.
  */
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 /* Pipelines one script per queue. `order` receives the positions of the ids as they are sent. */
 static void add_update_scripts(rds_store *store, const jobq_update_params *params,

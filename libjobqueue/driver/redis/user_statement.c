@@ -4,6 +4,7 @@
  * and includes/user_script.lua executes them.
  */
 #include "driver/redis/redis.h"
+#include "util/error.h"
 #include "util/str.h"
 
 /* Redis arguments are always strings. NULL becomes the empty string. */

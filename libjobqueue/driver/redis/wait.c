@@ -18,6 +18,7 @@
 #include "driver/redis/redis.h"
 #include "util/alloc.h"
 #include "util/clock.h"
+#include "util/error.h"
 #include "util/rng.h"
 
 enum {

@@ -11,6 +11,7 @@
 
 #include "driver/redis/redis.h"
 #include "util/clock.h"
+#include "util/error.h"
 
 #define FOREVER_MS ((int64_t)1 << 40)
 enum {

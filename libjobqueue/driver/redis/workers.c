@@ -4,6 +4,7 @@
  * lease in each queue (list_leases.lua).
  */
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 typedef struct {
     jobq_batch *out;

@@ -7,6 +7,7 @@
 
 #include "driver/redis/redis.h"
 #include "util/clock.h"
+#include "util/error.h"
 
 /* ---- scripts --------------------------------------------------------------------------------- */
 

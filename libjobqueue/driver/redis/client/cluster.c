@@ -12,6 +12,7 @@
 #include "driver/redis/redis.h"
 #include "util/alloc.h"
 #include "util/clock.h"
+#include "util/error.h"
 
 enum { NODE_TIMEOUT_MS = 1000, RETRY_DELAY_MS = 20, IMMEDIATE_RETRIES = 5, NO_OWNER = 0xffff };
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "driver/redis/redis.h"
+#include "util/error.h"
 #include "util/str.h"
 
 /* ACL errors inside a script, as worded by Redis up to 7.0 and by later versions. */

@@ -14,6 +14,7 @@
 #include "driver/redis/redis.h"
 #include "util/alloc.h"
 #include "util/clock.h"
+#include "util/error.h"
 
 enum {
     SENTINEL_PORT = 26379,

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "driver/redis/redis.h"
+#include "util/error.h"
 
 enum { MIN_VERSION = 60200 }; /* 6.2.0, as read_version() encodes it */
 

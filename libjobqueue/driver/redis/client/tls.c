@@ -15,6 +15,7 @@
 #include "util/alloc.h"
 #include "util/bundled.h"
 #include "util/clock.h"
+#include "util/error.h"
 
 struct rds_tls {
     SSL_CTX *context;

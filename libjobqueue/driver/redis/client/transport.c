@@ -17,6 +17,7 @@
 #include "driver/redis/redis.h"
 #include "util/alloc.h"
 #include "util/clock.h"
+#include "util/error.h"
 #include "util/platform.h"
 
 enum { READ_CHUNK = 65536, KEEPALIVE_IDLE_S = 30, KEEPALIVE_INTERVAL_S = 10, KEEPALIVE_PROBES = 3 };
