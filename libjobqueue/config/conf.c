@@ -85,6 +85,11 @@ const jobq__option *jobq__conf_find_option(const char *snake)
     return NULL;
 }
 
+bool jobq__conf_is_option(const char *snake)
+{
+    return jobq__conf_find_option(snake) != NULL;
+}
+
 const char *jobq__conf_next_name(void *user_data, size_t i)
 {
     const jobq_conf *conf = user_data;
@@ -452,18 +457,20 @@ void jobq_conf_set_style(jobq_conf *conf, int style)
     conf->style = conf->merged_style = style;
 }
 
+static void unset_option(jobq_conf *conf, const jobq__option *o)
+{
+    conf->is_set[o->offset] = 0;
+    jobq__option_restore(o, &conf->s, &defaults);
+}
+
 /* This runs for every push, so it restores only the options that were set. */
 void jobq_conf_reset(jobq_conf *conf)
 {
     if (!conf)
         return;
     conf->merged_style = conf->style;
-    for (size_t i = 0; i < conf->set_count; i++) {
-        const jobq__option *o = &jobq__options[conf->set_rows[i]];
-
-        conf->is_set[o->offset] = 0;
-        jobq__option_restore(o, &conf->s, &defaults);
-    }
+    for (size_t i = 0; i < conf->set_count; i++)
+        unset_option(conf, &jobq__options[conf->set_rows[i]]);
     conf->set_count = 0;
     jobq__arena_reset(&conf->strings);
 }

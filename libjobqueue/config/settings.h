@@ -130,7 +130,9 @@ jobq_conf *jobq__conf_copy(const jobq_conf *conf);
 /* Like jobq_conf_merge for sets of different scopes. It skips the options that `conf` lacks. */
 int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides);
 void jobq__settings_default(jobq__settings *s);
-/* Iterates over the options of the conf's scope, for jobq__str_nearest. */
+/* Helpers for callers that have additional options. The first checks for an option of any scope.
+ * The second iterates over the options of the conf's scope, for jobq__str_nearest. */
+bool jobq__conf_is_option(const char *snake);
 const char *jobq__conf_next_name(void *conf, size_t i);
 /* Formats an option name in the conf's naming style ("maxTime", "--max-time"). */
 enum { JOBQ__OPTION_NAME_SIZE = 48 };

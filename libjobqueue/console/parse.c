@@ -177,6 +177,13 @@ static int parse_command(jobq__cli *cli, const char *arg)
     return 0;
 }
 
+static int parse_positional(jobq__cli *cli, const char *arg)
+{
+    if (!cli->command)
+        return parse_command(cli, arg);
+    return jobq__arg_list_add(cli, &cli->parsed.args, arg);
+}
+
 /* "-" and negative numbers are positional arguments. */
 static bool is_option(const char *arg)
 {
@@ -205,8 +212,7 @@ int jobq__cli_parse(jobq__cli *cli, int argc, char *const *argv)
 
     for (int i = 1; i < argc && code == 0; i++) {
         if (!options_allowed || !is_option(argv[i])) {
-            code = cli->command ? jobq__arg_list_add(cli, &cli->parsed.args, argv[i])
-                                : parse_command(cli, argv[i]);
+            code = parse_positional(cli, argv[i]);
         } else if (strcmp(argv[i], "--") == 0) {
             options_allowed = false;
         } else {

@@ -7,7 +7,6 @@
 
 #include <jobqueue/sys/binding.h>
 
-#include "driver/store.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -223,12 +222,12 @@ const char *jobq_queue_driver(const jobq_queue *queue)
 
 const char *jobq_queue_connection(const jobq_queue *queue)
 {
-    return queue->store->connection;
+    return jobq__store_connection(queue->store);
 }
 
 const char *jobq_queue_dsn(const jobq_queue *queue)
 {
-    return queue->store->masked_dsn;
+    return jobq__store_masked_dsn(queue->store);
 }
 
 const char *jobq_queue_default(const jobq_queue *queue)

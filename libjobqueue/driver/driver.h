@@ -37,6 +37,8 @@ void jobq__store_free(jobq__store *store);
 void jobq__store_disconnect(jobq__store *store);
 bool jobq__store_is_open(const jobq__store *store); /* by this process */
 const jobq_driver *jobq__store_driver(const jobq__store *store);
+const char *jobq__store_masked_dsn(const jobq__store *store); /* password masked */
+const char *jobq__store_connection(const jobq__store *store); /* its name, such as "default" */
 /* Returns the absolute path of the store's file, or NULL if it has none. */
 const char *jobq__store_file(const jobq__store *store);
 /* Whether the store is a file that does not exist yet. */

@@ -15,7 +15,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "config/conf_table.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -193,7 +192,7 @@ static int apply_option(void *user_data, const char *name, const char *value, si
         jobq__error_clear();
         return add_client_option(query, name, value);
     }
-    return jobq__conf_find_option(name) ? jobq__error_code() : unknown_option_error(query, name);
+    return jobq__conf_is_option(name) ? jobq__error_code() : unknown_option_error(query, name);
 }
 
 /* Options in `conf` override those in the query string. */
@@ -384,6 +383,16 @@ int jobq__store_clone(const jobq__store *store, jobq_conf *conf, jobq__store **c
 const jobq_driver *jobq__store_driver(const jobq__store *store)
 {
     return store->driver;
+}
+
+const char *jobq__store_masked_dsn(const jobq__store *store)
+{
+    return store->masked_dsn;
+}
+
+const char *jobq__store_connection(const jobq__store *store)
+{
+    return store->connection;
 }
 
 const char *jobq__store_file(const jobq__store *store)

@@ -53,6 +53,20 @@ static void classify_value(json_printer *j, const jobq_token *t)
 
 /* ---- second pass: print ---------------------------------------------------------------------- */
 
+static void add_time(jobq__buf *out, const jobq_token *t)
+{
+    jobq__buf_adds(out, "{\"$time\":\"");
+    jobq__rfc3339_add(out, &t->as.time);
+    jobq__buf_adds(out, "\"}");
+}
+
+static void add_bytes(jobq__buf *out, const jobq_token *t)
+{
+    jobq__buf_adds(out, "{\"$bytes\":\"");
+    jobq__base64_add(out, t->as.text.p, t->as.text.n);
+    jobq__buf_adds(out, "\"}");
+}
+
 static void add_number(jobq__buf *out, double value)
 {
     if (isnan(value))
@@ -110,14 +124,10 @@ static void add_value(json_printer *j, const jobq_token *t)
         jobq__json_add_string(out, t->as.text.p, t->as.text.n, SIZE_MAX);
         break;
     case JOBQ_BYTES:
-        jobq__buf_adds(out, "{\"$bytes\":\"");
-        jobq__base64_add(out, t->as.text.p, t->as.text.n);
-        jobq__buf_adds(out, "\"}");
+        add_bytes(out, t);
         break;
     case JOBQ_TIME:
-        jobq__buf_adds(out, "{\"$time\":\"");
-        jobq__rfc3339_add(out, &t->as.time);
-        jobq__buf_adds(out, "\"}");
+        add_time(out, t);
         break;
     case JOBQ_LIST:
     case JOBQ_MAP:

@@ -17,6 +17,7 @@ typedef struct {
     jobq_queue *queue;
     const char *id;
     size_t n;
+    int64_t until_mono_ms;
     char queue_name[JOBQ__QUEUE_SIZE]; /* the job's queue once known, to narrow later lookups */
     jobq_info **info_out;
 } wait_context;
@@ -56,6 +57,22 @@ static int wait_for_change(const wait_context *w, int64_t left_ms)
     return rc == JOBQ_EINTR ? rc : jobq__count_if_failed(w->queue, rc);
 }
 
+static int wait_for_job(wait_context *w)
+{
+    int64_t left_ms;
+    int rc;
+
+    for (;;) {
+        rc = poll_job(w);
+        left_ms = w->until_mono_ms - jobq__clock_mono_ms();
+        if (rc != JOBQ_EPENDING || left_ms <= 0)
+            return rc;
+        rc = wait_for_change(w, left_ms);
+        if (rc < 0)
+            return rc;
+    }
+}
+
 /* The error is retryable because the job may still finish. */
 static int fail_pending(const wait_context *w, int64_t timeout_ms)
 {
@@ -90,7 +107,6 @@ int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout
                     jobq_info **info_out)
 {
     wait_context w = {.queue = queue, .id = id, .n = n, .info_out = info_out};
-    int64_t until_ms, left_ms;
     int rc;
 
     jobq__error_clear();
@@ -99,11 +115,8 @@ int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout
     if (timeout_ms < 0 || timeout_ms > JOBQ__TEN_YEARS_MS)
         return jobq__error_invalid("timeout", "timeout must be 0 to 315619200 seconds, got %lld ms",
                                    (long long)timeout_ms);
-    until_ms = jobq__clock_mono_ms() + timeout_ms;
-    while ((rc = poll_job(&w)) == JOBQ_EPENDING &&
-           (left_ms = until_ms - jobq__clock_mono_ms()) > 0 &&
-           (rc = wait_for_change(&w, left_ms)) >= 0)
-        continue;
+    w.until_mono_ms = jobq__clock_mono_ms() + timeout_ms;
+    rc = wait_for_job(&w);
     if (rc == JOBQ_EPENDING)
         return fail_pending(&w, timeout_ms);
     if (rc == JOBQ_EDEAD)

@@ -6,7 +6,8 @@
 #include "driver/mysql/sql/queries/activity.sql.inc"
 #include "util/clock.h"
 
-enum { ROW_SIZE = 11, COMPACT_INTERVAL_MS = 60000 };
+enum { KIND, QUEUE, AT, LABEL, WEIGHT, SUMS, PEAK = SUMS + JOBQ_ACTIVITY_SUMS, DATA, ROW_SIZE };
+enum { COMPACT_INTERVAL_MS = 60000 };
 
 typedef struct {
     const jobq_activity *entries;
@@ -21,13 +22,18 @@ static int insert_entries(mysql_store *store, void *context)
     if (!args)
         return jobq__error_nomem();
     for (size_t i = 0; i < list->count; i++) {
-        const jobq_activity *e = &list->entries[i];
-        const mysql_arg *row =
-            ARGS(int_arg(e->kind), bytes_arg(e->queue), int_arg(e->at_ms), bytes_arg(e->label),
-                 int_arg(e->weight), int_arg(e->sums[0]), int_arg(e->sums[1]), int_arg(e->sums[2]),
-                 int_arg(e->sums[3]), int_arg(e->peak), bytes_arg(e->data));
+        const jobq_activity *entry = &list->entries[i];
+        mysql_arg *row = args + i * ROW_SIZE;
 
-        memcpy(args + i * ROW_SIZE, row, ROW_SIZE * sizeof(*row));
+        row[KIND] = int_arg(entry->kind);
+        row[QUEUE] = bytes_arg(entry->queue);
+        row[AT] = int_arg(entry->at_ms);
+        row[LABEL] = bytes_arg(entry->label);
+        row[WEIGHT] = int_arg(entry->weight);
+        for (int k = 0; k < JOBQ_ACTIVITY_SUMS; k++)
+            row[SUMS + k] = int_arg(entry->sums[k]);
+        row[PEAK] = int_arg(entry->peak);
+        row[DATA] = bytes_arg(entry->data);
     }
     return jobq__mysql_insert_rows(store, SQL_ACTIVITY_ADD, args, ROW_SIZE, list->count);
 }

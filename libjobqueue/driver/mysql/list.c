@@ -45,12 +45,17 @@ int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *
                                      &(find_call){id, queue, out});
 }
 
+static int choose_listing(const jobq_list_params *params)
+{
+    if (params->state == JOBQ_DEAD && !params->queue.p)
+        return DEAD_IN_ALL_QUEUES;
+    return params->state == JOBQ_BLOCKED && params->group.p ? BLOCKED_IN_GROUP : params->state;
+}
+
 static int list(mysql_store *store, void *context)
 {
     jobq_list_params *params = context;
-    const int listing = params->state == JOBQ_DEAD && !params->queue.p     ? DEAD_IN_ALL_QUEUES
-                        : params->state == JOBQ_BLOCKED && params->group.p ? BLOCKED_IN_GROUP
-                                                                           : params->state;
+    const int listing = choose_listing(params);
     const jobq_slice after_group = jobq__sql_cursor_group(params->after);
     jobq__sql_sort_key after;
     jobq__sql_rows *rows;

@@ -61,6 +61,11 @@ static int read_key(const PGresult *res, int row, jobq_kv_read *read)
 }
 
 /* A list is allocated at its first row, and has room for all remaining rows of the result. */
+static size_t rows_left(const PGresult *res, int row)
+{
+    return (size_t)(PQntuples(res) - row);
+}
+
 static int read_range_item(const PGresult *res, int row, jobq_kv_read *read)
 {
     const size_t index = index_of(res, row);
@@ -75,8 +80,7 @@ static int read_range_item(const PGresult *res, int row, jobq_kv_read *read)
         return 0;
     }
     if (!range->items)
-        range->items =
-            jobq_batch_alloc(read->out, (size_t)(PQntuples(res) - row) * sizeof(*range->items));
+        range->items = jobq_batch_alloc(read->out, rows_left(res, row) * sizeof(*range->items));
     item = range->items ? &range->items[range->count++] : NULL;
     if (!item || !jobq__pgsql_copy(res, row, PG_KV_NAME, read->out, &item->key) ||
         !jobq__pgsql_copy(res, row, PG_KV_DATA, read->out, &item->value))
@@ -88,7 +92,7 @@ static int append_entry(const PGresult *res, int row, jobq_batch *out, jobq_jour
                         size_t *count)
 {
     if (!*list)
-        *list = jobq_batch_alloc(out, (size_t)(PQntuples(res) - row) * sizeof(**list));
+        *list = jobq_batch_alloc(out, rows_left(res, row) * sizeof(**list));
     if (!*list || !jobq__pgsql_read_entry(res, row, out, &(*list)[(*count)++]))
         return jobq__error_nomem();
     return 0;

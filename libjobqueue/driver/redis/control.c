@@ -9,6 +9,17 @@
 
 /* ---- pauses and restart requests ------------------------------------------------------------- */
 
+static jobq_pause *read_pause(rds_iter *iter, jobq_batch *out)
+{
+    jobq_pause *pause = jobq_batch_alloc(out, sizeof(*pause));
+    jobq_slice queue = jobq__redis_next_string(iter);
+
+    if (!pause || (queue.n > 0 && !jobq__batch_copy_slice(out, &pause->queue, queue)))
+        return NULL;
+    pause->until_ms = jobq__redis_next_int(iter);
+    return pause;
+}
+
 enum { CANCEL_REQUESTED = 4 }; /* an action of control.lua, in addition to JOBQ_CONTROL_* */
 
 static void add_control_script(rds_store *store, int action, jobq_slice queue, int64_t ttl_ms)
@@ -38,12 +49,9 @@ int jobq__redis_control(void *handle, jobq_control *params)
     params->generation = jobq__redis_next_int(&iter);
     params->pauses = NULL;
     while (jobq__redis_has_next(&iter)) {
-        const jobq_slice queue = jobq__redis_next_string(&iter);
-
-        *tail = jobq_batch_alloc(params->out, sizeof(**tail));
-        if (!*tail || (queue.n > 0 && !jobq__batch_copy_slice(params->out, &(*tail)->queue, queue)))
+        *tail = read_pause(&iter, params->out);
+        if (!*tail)
             return jobq__error_nomem();
-        (*tail)->until_ms = jobq__redis_next_int(&iter);
         tail = &(*tail)->next;
     }
     return 0;
@@ -93,6 +101,13 @@ static int read_cancel(const rds_visit *visit, const rds_reply *reply)
     return 0;
 }
 
+/* Increments the control version so that the job's worker notices the cancel request. */
+static int notify_worker(rds_store *store)
+{
+    add_control_script(store, CANCEL_REQUESTED, jobq__slice(NULL, 0), /* ttl_ms */ 0);
+    return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
+}
+
 /* On a Cluster cancel.lua cannot write store-wide keys. The client therefore registers the
  * failure-hook job's id and schedules the maintenance that later deletes the cancelled job. */
 static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *params,
@@ -118,11 +133,7 @@ int jobq__redis_cancel(void *handle, jobq_cancel_params *params)
     if (rc == 0 && store->cluster)
         rc = prepare_cluster_cancel(store, params, &routes.queues);
     rc = rc ? rc : jobq__redis_visit_queues(store, &visitor, &routes.queues, params);
-    if (rc != 0 || params->result != JOBQ_EEXISTS)
-        return rc;
-    /* Increments the control version so that the job's worker notices the cancel request. */
-    add_control_script(store, CANCEL_REQUESTED, jobq__slice(NULL, 0), /* ttl_ms */ 0);
-    return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
+    return rc == 0 && params->result == JOBQ_EEXISTS ? notify_worker(store) : rc;
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */

@@ -70,6 +70,17 @@ static int check_owner(const char *path, const struct stat *database, jobq_diagn
     return 0;
 }
 
+static int report_unwritable(const sqlite_store *store, jobq_diagnose_params *report)
+{
+    const bool read_only_mount = errno == EROFS;
+
+    return jobq__add_finding(
+        report, JOBQ_DIAGNOSE_PROBLEM, "access",
+        read_only_mount ? "mount its file system for writing, or move the file to a writable one"
+                        : "change its owner to the user that runs the application and the workers",
+        "%s cannot be written by this user: %s", store->path, strerror(errno));
+}
+
 static int check_access(const sqlite_store *store, jobq_diagnose_params *report)
 {
     struct stat st;
@@ -81,12 +92,7 @@ static int check_access(const sqlite_store *store, jobq_diagnose_params *report)
                                                    "make the file accessible", "%s: %s",
                                                    store->path, strerror(errno));
     if (access(store->path, R_OK | W_OK) != 0)
-        rc = jobq__add_finding(
-            report, JOBQ_DIAGNOSE_PROBLEM, "access",
-            errno == EROFS
-                ? "mount its file system for writing, or move the file to a writable one"
-                : "change its owner to the user that runs the application and the workers",
-            "%s cannot be written by this user: %s", store->path, strerror(errno));
+        rc = report_unwritable(store, report);
     else if (access(store->directory, W_OK | X_OK) != 0)
         rc = jobq__add_finding(
             report, JOBQ_DIAGNOSE_PROBLEM, "access",

@@ -119,6 +119,11 @@ static bool is_repeatable(int rc)
            !jobq_error_is_retryable(jobq_error_last());
 }
 
+static jobq_slice copy_last_error(jobq__txn *txn)
+{
+    return jobq__txn_copy(txn, jobq__slice_text(jobq_error_message(jobq_error_last())));
+}
+
 static int run_attempts(runner *self)
 {
     size_t count = self->inputs.count;
@@ -134,10 +139,8 @@ static int run_attempts(runner *self)
         count = (count + 1) / 2;
         rc = attempt_again(self, count, /* rejected */ NULL);
         if (count == 1 && is_repeatable(rc)) {
-            const jobq__input rejected = {
-                .problem = jobq__txn_copy(&self->txn,
-                                          jobq__slice_text(jobq_error_message(jobq_error_last()))),
-                .is_unreadable = self->txn.has_unreadable_input};
+            const jobq__input rejected = {.problem = copy_last_error(&self->txn),
+                                          .is_unreadable = self->txn.has_unreadable_input};
 
             return rejected.problem.p ? attempt_again(self, count, &rejected) : rc;
         }

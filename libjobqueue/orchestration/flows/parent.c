@@ -239,6 +239,11 @@ static jobq_slice result_of(jobq__txn *txn, jobq_slice flow, int64_t index)
                                    jobq__member_result_key(txn, flow, jobq__slice(NULL, 0), index));
 }
 
+static bool is_text(jobq_slice stored, const char *text)
+{
+    return jobq__slice_equal(stored, jobq__slice_text(text));
+}
+
 static jobq_step read_failure(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
     jobq__decoder in =
@@ -253,7 +258,7 @@ static jobq_step read_failure(jobq__txn *txn, jobq_slice flow, int64_t index)
 static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary, int64_t index)
 {
     const jobq_slice stored = result_of(txn, summary->id, index);
-    const bool has_failed = jobq__slice_equal(stored, jobq__slice_text(JOBQ__RESULT_OF_FAILED));
+    const bool has_failed = is_text(stored, JOBQ__RESULT_OF_FAILED);
     jobq__stored_result result;
 
     if (has_failed && !summary->is_withdrawn)
@@ -276,8 +281,7 @@ void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary,
     for (int64_t i = 0; i < summary->created; i++)
         jobq__txn_prefetch(txn, jobq__member_result_key(txn, summary->id, jobq__slice(NULL, 0), i));
     for (int64_t i = 0; i < summary->created; i++)
-        if (jobq__slice_equal(result_of(txn, summary->id, i),
-                              jobq__slice_text(JOBQ__RESULT_OF_FAILED)))
+        if (is_text(result_of(txn, summary->id, i), JOBQ__RESULT_OF_FAILED))
             jobq__txn_prefetch(txn, jobq__member_failure_key(txn, summary->id, i));
     for (int64_t i = 0; i < summary->created; i++) {
         const jobq_step outcome = read_outcome(txn, summary, i);

@@ -82,6 +82,16 @@ static bool is_exclusive(const jobq_worker *worker, int fd, connection_info *inf
 
 /* ---- replacing it ---------------------------------------------------------------------------- */
 
+static int open_disconnected_socket(void)
+{
+    int pair[2];
+
+    if (jobq__os_socket_pair(pair) != 0)
+        return -1;
+    close(pair[1]);
+    return pair[0];
+}
+
 typedef struct {
     const jobq_worker *worker;
     jobq__buf *addresses;
@@ -93,19 +103,19 @@ static int detach_one(void *user_data, int fd)
 {
     const scan_context *context = user_data;
     connection_info info;
-    int pair[2];
+    int replacement;
 
     if (!is_exclusive(context->worker, fd, &info))
         return 0;
-    if (jobq__os_socket_pair(pair) != 0) {
+    replacement = open_disconnected_socket();
+    if (replacement < 0) {
         dprintf(STDERR_FILENO, "error: cannot detach a child from the connection to %s: %s\n",
                 info.address, strerror(errno));
         _exit(1);
     }
-    close(pair[1]); /* leaves the other end disconnected */
-    fcntl(pair[0], F_SETFL, fcntl(fd, F_GETFL));
-    jobq__os_replace_fd(pair[0], fd);
-    close(pair[0]);
+    fcntl(replacement, F_SETFL, fcntl(fd, F_GETFL));
+    jobq__os_replace_fd(replacement, fd);
+    close(replacement);
     return 0;
 }
 

@@ -12,6 +12,11 @@
 
 enum { CHECK_INTERVAL_US = 100, MEASUREMENT_MAX_AGE_US = 250000, SMALL_MAX_AGE_US = 5000000 };
 
+static int64_t pages_to_kb(int64_t pages)
+{
+    return pages * (sysconf(_SC_PAGESIZE) / 1024);
+}
+
 /* Private memory is a part of the resident size, except for hugetlbfs pages. Those are why even a
  * small process is measured now and then. macOS reports bytes, so no process is small there. */
 static bool is_small(const struct rusage *usage, int64_t limit_kb)
@@ -27,8 +32,7 @@ static int64_t max_growth_kb(const jobq__memory_gauge *gauge, int64_t faults)
 {
     const int64_t mapped_kb = jobq__os_resident_kb() - gauge->resident_kb;
 
-    return (faults - gauge->page_faults) * (sysconf(_SC_PAGESIZE) / 1024) +
-           (mapped_kb > 0 ? mapped_kb : 0);
+    return pages_to_kb(faults - gauge->page_faults) + (mapped_kb > 0 ? mapped_kb : 0);
 }
 
 void jobq__memory_start(jobq__memory_gauge *gauge, int64_t limit_kb)

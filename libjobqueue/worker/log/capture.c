@@ -92,6 +92,12 @@ static void flush_partial_line(jobq__capture *capture, jobq__stream *stream,
         jobq__stream_end_line(capture, stream);
 }
 
+static void end_stream(jobq__capture *capture, jobq__stream *stream)
+{
+    jobq__stream_end_line(capture, stream);
+    jobq__stream_close(stream);
+}
+
 static void receive(jobq__capture *capture, jobq__stream *stream, size_t n)
 {
     if (stream->slot == JOBQ__CAPTURE_DISPATCHER) {
@@ -127,12 +133,10 @@ static bool read_stream(jobq__capture *capture, jobq__stream *stream)
     if (n < 0 && errno == EINTR)
         return false;
     stream->backlog = 0;
-    if (n < 0 && errno == EAGAIN) {
+    if (n < 0 && errno == EAGAIN)
         flush_partial_line(capture, stream, stream->oldest_delivery);
-    } else {
-        jobq__stream_end_line(capture, stream);
-        jobq__stream_close(stream);
-    }
+    else
+        end_stream(capture, stream);
     return false;
 }
 
@@ -223,12 +227,20 @@ static void forward_deferred(jobq__capture *capture, int64_t now_ms)
 
 /* ---- polling --------------------------------------------------------------------------------- */
 
+static bool is_readable(const jobq__capture *capture, size_t i)
+{
+    return capture->polls[CALLER_FDS + i].fd >= 0 && capture->polls[CALLER_FDS + i].revents;
+}
+
+static void watch_output(jobq__capture *capture, const jobq__output *out, size_t i)
+{
+    capture->polls[CALLER_FDS + capture->count + i] =
+        (struct pollfd){.fd = jobq__output_is_pending(out) ? out->fd : -1, .events = POLLOUT};
+}
+
 /* Fills capture->polls and returns the poll timeout. */
 static int64_t prepare(jobq__capture *capture, const int fds[2], int64_t now_ms, int64_t wait_ms)
 {
-    const jobq__logger *logger = capture->logger;
-    const jobq__output *const outputs[] = {&logger->out, &logger->err, &logger->children};
-
     for (size_t i = 0; i < CALLER_FDS; i++)
         capture->polls[i] = (struct pollfd){.fd = fds[i], .events = POLLIN};
     for (size_t i = 0; i < capture->count; i++) {
@@ -241,9 +253,9 @@ static int64_t prepare(jobq__capture *capture, const int fds[2], int64_t now_ms,
         if (left_ms && left_ms < wait_ms)
             wait_ms = left_ms;
     }
-    for (size_t i = 0; i < JOBQ__OUTPUTS; i++)
-        capture->polls[CALLER_FDS + capture->count + i] = (struct pollfd){
-            .fd = jobq__output_is_pending(outputs[i]) ? outputs[i]->fd : -1, .events = POLLOUT};
+    watch_output(capture, &capture->logger->out, 0);
+    watch_output(capture, &capture->logger->err, 1);
+    watch_output(capture, &capture->logger->children, 2);
     return wait_ms;
 }
 
@@ -257,13 +269,12 @@ static bool read_streams(jobq__capture *capture, bool from_dispatcher)
         if ((stream->slot == JOBQ__CAPTURE_DISPATCHER) != from_dispatcher ||
             capture->polls[CALLER_FDS + i].fd < 0)
             continue;
-        if (!capture->polls[CALLER_FDS + i].revents) {
-            flush_partial_line(capture, stream, stream->oldest_delivery);
-            continue;
-        }
-        if (!from_dispatcher && !stream->err)
+        if (is_readable(capture, i) && !from_dispatcher && !stream->err)
             identify_job(capture, stream);
-        received = read_stream(capture, stream) || received;
+        if (is_readable(capture, i))
+            received = read_stream(capture, stream) || received;
+        else
+            flush_partial_line(capture, stream, stream->oldest_delivery);
     }
     return received;
 }

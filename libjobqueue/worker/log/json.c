@@ -18,17 +18,25 @@ enum { ERROR_TEXT_MAX = 24 * 1024 };
 
 /* ---- helpers --------------------------------------------------------------------------------- */
 
-static void add_field(jobq__buf *buf, const char *key, jobq_slice text, size_t max)
+static void add_field(jobq__buf *buf, const char *key, const char *p, size_t n)
+{
+    if (!p)
+        return;
+    jobq__buf_addf(buf, ",\"%s\":", key);
+    jobq__json_add_string(buf, p, n, SIZE_MAX);
+}
+
+static void add_error_field(jobq__buf *buf, const char *key, jobq_slice text)
 {
     if (!text.p)
         return;
     jobq__buf_addf(buf, ",\"%s\":", key);
-    jobq__json_add_string(buf, text.p, text.n, max);
+    jobq__json_add_string(buf, text.p, text.n, ERROR_TEXT_MAX);
 }
 
 static void add_field_text(jobq__buf *buf, const char *key, const char *text)
 {
-    add_field(buf, key, jobq__slice_text(text), SIZE_MAX);
+    add_field(buf, key, text, text ? strlen(text) : 0);
 }
 
 static void begin_object(const jobq__logger *logger, jobq__buf *buf, const char *event)
@@ -45,11 +53,16 @@ static void begin_object(const jobq__logger *logger, jobq__buf *buf, const char 
     add_field_text(buf, "worker", logger->worker->shared.control_block->worker_id);
 }
 
+static void end_object(jobq__logger *logger)
+{
+    jobq__buf_addc(&logger->line, '}');
+}
+
 static void add_job(jobq__buf *buf, const jobq__delivery *delivery)
 {
     add_field_text(buf, "id", delivery->id);
-    add_field(buf, "name", jobq__slice(delivery->name, delivery->name_n), SIZE_MAX);
-    add_field(buf, "queue", jobq__slice(delivery->queue, delivery->queue_n), SIZE_MAX);
+    add_field(buf, "name", delivery->name, delivery->name_n);
+    add_field(buf, "queue", delivery->queue, delivery->queue_n);
     jobq__buf_addf(buf, ",\"attempt\":%lld,\"tries\":%lld",
                    (long long)(delivery->counters.failures + delivery->counters.crashes + 1),
                    (long long)delivery->policy.tries);
@@ -73,14 +86,14 @@ static void format_start(jobq__logger *logger)
     if (worker->run_conf->s.max_processes > 0)
         jobq__buf_addf(&logger->line, ",\"max_processes\":%lld",
                        (long long)worker->run_conf->s.max_processes);
-    jobq__buf_addc(&logger->line, '}');
+    end_object(logger);
 }
 
 static void format_processing(jobq__logger *logger, const jobq__delivery *delivery)
 {
     begin_object(logger, &logger->line, "processing");
     add_job(&logger->line, delivery);
-    jobq__buf_addc(&logger->line, '}');
+    end_object(logger);
 }
 
 /* Formats integers, so that the decimal point does not depend on the locale. */
@@ -105,34 +118,35 @@ static void format_end(jobq__logger *logger, const jobq__log_attempt *attempt)
     if (disposition->op == JOBQ_OP_DEAD)
         add_field_text(buf, "reason", jobq__reason_name(disposition->reason));
     if (attempt->job_error) {
-        add_field(buf, "class", attempt->job_error->class_name, ERROR_TEXT_MAX);
-        add_field(buf, "message", attempt->job_error->message, ERROR_TEXT_MAX);
-        add_field(buf, "location", attempt->job_error->where, ERROR_TEXT_MAX);
+        add_error_field(buf, "class", attempt->job_error->class_name);
+        add_error_field(buf, "message", attempt->job_error->message);
+        add_error_field(buf, "location", attempt->job_error->where);
         if (attempt->with_trace)
-            add_field(buf, "trace", attempt->job_error->trace, ERROR_TEXT_MAX);
+            add_error_field(buf, "trace", attempt->job_error->trace);
     }
-    jobq__buf_addc(&logger->line, '}');
+    end_object(logger);
 }
 
 static void format_info(jobq__logger *logger, const char *text)
 {
     begin_object(logger, &logger->line, "info");
     add_field_text(&logger->line, "message", text);
-    jobq__buf_addc(&logger->line, '}');
+    end_object(logger);
 }
 
 static void format_pause(jobq__logger *logger, bool paused, jobq_slice queue)
 {
     begin_object(logger, &logger->line, paused ? "paused" : "resumed");
-    add_field(&logger->line, "queue", queue, SIZE_MAX);
-    jobq__buf_addc(&logger->line, '}');
+    add_field(&logger->line, "queue", queue.p, queue.n);
+    end_object(logger);
 }
 
 static void format_stop(jobq__logger *logger, const char *reason, int64_t jobs_run, int code)
 {
     begin_object(logger, &logger->line, "stopping");
     add_field_text(&logger->line, "reason", reason);
-    jobq__buf_addf(&logger->line, ",\"jobs\":%lld,\"code\":%d}", (long long)jobs_run, code);
+    jobq__buf_addf(&logger->line, ",\"jobs\":%lld,\"code\":%d", (long long)jobs_run, code);
+    end_object(logger);
 }
 
 const jobq__log_formatter jobq__log_formatter_json = {format_start, format_processing, format_end,
@@ -149,8 +163,9 @@ void jobq__json_output(jobq__logger *logger, pid_t child, const char *job_id, co
         begin_object(logger, &logger->line, "output");
         jobq__buf_addf(&logger->line, ",\"child\":%lld", (long long)child);
         add_field_text(&logger->line, "id", *job_id ? job_id : NULL);
-        add_field(&logger->line, "text", jobq__slice(p, cut), SIZE_MAX);
-        jobq__buf_adds(&logger->line, "}\n");
+        add_field(&logger->line, "text", p, cut);
+        end_object(logger);
+        jobq__buf_addc(&logger->line, '\n');
         if (!logger->line.failed)
             jobq__output_forward(&logger->out, logger->line.p, logger->line.n);
         jobq__buf_reset(&logger->line);

@@ -9,13 +9,9 @@
 #include "util/platform.h"
 
 /* When memory runs out, the line is split rather than lost. */
-static void buffer_partial(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
-                           void *user_data)
+static void emit_without_buffering(jobq__lines *lines, const char *p, size_t n,
+                                   jobq__lines_callback emit, void *user_data)
 {
-    if (jobq__buf_reserve(&lines->partial, n + 1)) { /* + 1 for the newline */
-        jobq__buf_add(&lines->partial, p, n);
-        return;
-    }
     lines->partial.failed = false;
     if (lines->partial.n)
         emit(user_data, lines->partial.p, lines->partial.n);
@@ -23,6 +19,15 @@ static void buffer_partial(jobq__lines *lines, const char *p, size_t n, jobq__li
         emit(user_data, p, n);
     emit(user_data, "\n", 1);
     jobq__buf_reset(&lines->partial);
+}
+
+static void buffer_partial(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
+                           void *user_data)
+{
+    if (jobq__buf_reserve(&lines->partial, n + 1)) /* + 1 for the newline */
+        jobq__buf_add(&lines->partial, p, n);
+    else
+        emit_without_buffering(lines, p, n, emit, user_data);
 }
 
 void jobq__lines_end(jobq__lines *lines, jobq__lines_callback emit, void *user_data)

@@ -35,17 +35,21 @@ static int find_mode(const char *output)
     return -1;
 }
 
+static void use_sink(jobq__logger *logger, const jobq__sink *sink)
+{
+    logger->mode = JOBQ__LOG_JOBS;
+    if (sink->kind == JOBQ__SINK_CALLBACK)
+        jobq__output_init_line(&logger->out, sink->line, sink->user_data);
+    else
+        jobq__output_init(&logger->out, sink->fd);
+}
+
 static int open_out(jobq__logger *logger)
 {
     const char *output = logger->worker ? logger->worker->run_conf->s.output : "quiet";
 
     if (logger->worker && jobq__sink_is_active(logger->worker)) {
-        const jobq__sink *sink = &logger->worker->sink;
-
-        logger->mode = JOBQ__LOG_JOBS;
-        jobq__output_init(&logger->out, sink->fd); /* -1 for a callback */
-        logger->out.line = sink->line;
-        logger->out.user_data = sink->user_data;
+        use_sink(logger, &logger->worker->sink);
         return 0;
     }
     logger->mode = output ? find_mode(output) : JOBQ__LOG_AUTO;

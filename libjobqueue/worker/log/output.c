@@ -35,8 +35,10 @@ static void identify_file(jobq__output *out)
 {
     struct stat st;
 
+    memset(&out->identity, 0, sizeof(out->identity));
+    out->is_file = false;
     if (fstat(out->fd, &st) != 0)
-        memset(&st, 0, sizeof(st));
+        return;
     out->identity = (jobq__fd_identity){(uint64_t)st.st_dev, (uint64_t)st.st_ino};
     out->is_file = S_ISREG(st.st_mode);
 }
@@ -46,6 +48,13 @@ void jobq__output_init(jobq__output *out, int fd)
     memset(out, 0, sizeof(*out));
     out->fd = fd;
     identify_file(out);
+}
+
+void jobq__output_init_line(jobq__output *out, jobq_line_function line, void *user_data)
+{
+    jobq__output_init(out, -1);
+    out->line = line;
+    out->user_data = user_data;
 }
 
 static int open_file(const char *path)
@@ -122,6 +131,15 @@ static size_t next_write_size(const jobq__output *out)
     return end ? (size_t)(end - p) + 1 : n;
 }
 
+static int64_t count_lines(const char *p, size_t n)
+{
+    int64_t lines = 0;
+
+    for (const char *end = p + n; (p = memchr(p, '\n', (size_t)(end - p))) != NULL; p++)
+        lines++;
+    return lines;
+}
+
 static void record_write(jobq__output *out, size_t n)
 {
     out->written += n;
@@ -131,6 +149,15 @@ static void record_write(jobq__output *out, size_t n)
         out->written = 0;
         jobq__buf_reset(&out->pending);
     }
+}
+
+static void compact_buffer(jobq__output *out)
+{
+    if (out->written == 0)
+        return;
+    out->pending.n -= out->written;
+    memmove(out->pending.p, out->pending.p + out->written, out->pending.n);
+    out->written = 0;
 }
 
 /* Lines that are logged during the callback wait for the next flush. */
@@ -210,11 +237,7 @@ static bool reserve_space(jobq__output *out, size_t n)
     if (pending_bytes(out) == 0)
         out->last_progress_ms = jobq__clock_mono_ms();
     report_drops(out);
-    if (out->written > 0) {
-        out->pending.n -= out->written;
-        memmove(out->pending.p, out->pending.p + out->written, out->pending.n);
-        out->written = 0;
-    }
+    compact_buffer(out);
     if (jobq__buf_reserve(&out->pending, n))
         return true;
     out->pending.failed = false;
@@ -235,11 +258,11 @@ void jobq__output_line(jobq__output *out, const char *text, size_t n)
 
 void jobq__output_forward(jobq__output *out, const char *lines, size_t n)
 {
-    if (pending_bytes(out) <= FORWARD_MAX && reserve_space(out, n))
-        jobq__buf_add(&out->pending, lines, n);
-    else
-        for (size_t i = 0; i < n; i++)
-            out->dropped += lines[i] == '\n';
+    if (pending_bytes(out) > FORWARD_MAX || !reserve_space(out, n)) {
+        out->dropped += count_lines(lines, n);
+        return;
+    }
+    jobq__buf_add(&out->pending, lines, n);
 }
 
 int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms)

@@ -34,6 +34,7 @@ typedef struct jobq__output {
 } jobq__output;
 
 void jobq__output_init(jobq__output *out, int fd);
+void jobq__output_init_line(jobq__output *out, jobq_line_function line, void *user_data);
 int jobq__output_open(jobq__output *out, const char *path); /* path is borrowed */
 /* Appends one line and adds the newline. */
 void jobq__output_line(jobq__output *out, const char *text, size_t n);

@@ -278,8 +278,8 @@ static void test_resolves_default_and_named_connections(void **state)
     (void)state;
     unsetenv("JOBQUEUE_DSN");
     assert_ok(jobq__store_new(NULL, NULL, &store));
-    assert_string_equal(store->masked_dsn, "sqlite:jobqueue.db");
-    assert_string_equal(store->connection, "default");
+    assert_string_equal(jobq__store_masked_dsn(store), "sqlite:jobqueue.db");
+    assert_string_equal(jobq__store_connection(store), "default");
     assert_int_equal(jobq__store_file(store)[0], '/'); /* absolute, so chdir has no effect */
     jobq__store_free(store);
     setenv("JOBQUEUE_DSN", "memory:", 1);
@@ -289,7 +289,7 @@ static void test_resolves_default_and_named_connections(void **state)
     jobq__store_free(store);
     setenv("JOBQUEUE_DSN_MY_REDIS", "sqlite:///tmp/named.db", 1);
     assert_ok(jobq__store_new("my-redis", NULL, &store));
-    assert_string_equal(store->connection, "my-redis");
+    assert_string_equal(jobq__store_connection(store), "my-redis");
     assert_string_equal(jobq__store_file(store), "/tmp/named.db");
     jobq__store_free(store);
 }

@@ -68,6 +68,11 @@ static bool error_matches(const char *message, const char *pattern)
     return inner && n > 0 && strncmp(inner + 3, pattern, n) == 0;
 }
 
+static bool is_redirect(const char *message)
+{
+    return error_matches(message, "MOVED") || error_matches(message, "ASK");
+}
+
 static bool is_permission_error(const char *message)
 {
     return error_matches(message, "NOPERM") || error_matches(message, SCRIPT_NOT_ALLOWED) ||
@@ -99,7 +104,7 @@ int jobq__redis_reply_error(rds_store *store, const rds_reply *reply)
     }
     if (error_map[i].reconnect)
         jobq__redis_disconnect(store);
-    if (!store->cluster && (error_matches(message, "MOVED") || error_matches(message, "ASK")))
+    if (!store->cluster && is_redirect(message))
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
                                       "redis: %s (the server is part of a Redis Cluster: use "
                                       "redis-cluster://)",

@@ -23,6 +23,11 @@ jobq_slice jobq__redis_info(const char *info, const char *name)
     return jobq__slice("", 0);
 }
 
+static int64_t info_int(const char *info, const char *name)
+{
+    return strtoll(jobq__redis_info(info, name).p, NULL, 10);
+}
+
 static int read_version(const char *info)
 {
     const char *p = jobq__redis_info(info, "redis_version").p;
@@ -93,8 +98,8 @@ int jobq__redis_check_server(rds_store *store, const rds_reply *info, const rds_
     rc = check_version_and_mode(info->p, store->cluster != NULL);
     if (rc < 0)
         return rc;
-    uptime_s = strtoll(jobq__redis_info(info->p, "uptime_in_seconds").p, NULL, 10);
-    now_us = strtoll(jobq__redis_info(info->p, "server_time_usec").p, NULL, 10);
+    uptime_s = info_int(info->p, "uptime_in_seconds");
+    now_us = info_int(info->p, "server_time_usec");
     now_s = now_us ? now_us / 1000000 : jobq__redis_next_int(&iter); /* sampled with uptime */
     if (!store->cluster || store->started_at_ms < (now_s - uptime_s) * 1000)
         store->started_at_ms = (now_s - uptime_s) * 1000; /* on a Cluster, the latest start */

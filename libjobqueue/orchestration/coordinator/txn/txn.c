@@ -154,6 +154,11 @@ jobq_kv_range jobq__txn_prefix_range(jobq__txn *txn, jobq_slice prefix, size_t l
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
+static size_t bucket_of(jobq_slice key)
+{
+    return jobq__hash32(key.p, key.n) % BUCKET_COUNT;
+}
+
 /* Finds the key in the cache, or adds it as unread. Returns NULL after an error. */
 static item *cache_item(jobq__txn *txn, jobq_slice key)
 {
@@ -163,7 +168,7 @@ static item *cache_item(jobq__txn *txn, jobq_slice key)
         txn->buckets = jobq__txn_alloc(txn, BUCKET_COUNT * sizeof(item *));
     if (txn->error || !txn->buckets)
         return NULL;
-    bucket = &txn->buckets[jobq__hash32(key.p, key.n) % BUCKET_COUNT];
+    bucket = &txn->buckets[bucket_of(key)];
     for (found = *bucket; found; found = found->next_in_bucket)
         if (jobq__slice_equal(found->kv.key, key))
             return found;
