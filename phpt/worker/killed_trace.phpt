@@ -15,7 +15,10 @@ use JobQueue\{Job, JobInfo, Queue, Worker};
 class Supplier
 {
     function __destruct() { echo "the destructor ran\n"; }
-    function blocked() { exec('sleep 600'); }
+    function blocked()
+    {
+        exec('sleep 600'); // a frame has the line of the call, not the function's first or last line
+    }
     function generator() { iterator_to_array((function () { yield $this->blocked(); })()); }
     function fiber() { (new Fiber($this->blocked(...)))->start(); }
     function signal() { posix_kill(getmypid(), 11); }
@@ -41,14 +44,14 @@ foreach (['blocked' => 0.5, 'generator' => 0.5, 'fiber' => 0.5, 'callback' => 0.
 echo $queue->find($ids[0])->lastError['trace'], "\n";
 ?>
 --EXPECTF--
-blocked, line 8: the job exceeded its timeout of 0.5 s and was killed in exec() at %skilled_trace.php:8
-generator, line 8: the job exceeded its timeout of 0.5 s and was killed in exec() at %s:8
-fiber, line 8: the job exceeded its timeout of 0.5 s and was killed in exec() at %s:8
-callback, line 14: the job exceeded its timeout of 0.5 s and was killed in %s() at %s:14
-signal, line 11: killed by signal 11 (SIGSEGV)%S in posix_kill() at %s:11
-large, line 12: the job exceeded max_memory of 200 MB and was killed in %s() at %s:12
-fatal, line 13: Allowed memory size of %s:13
-#0 %skilled_trace.php(8): exec()
-#1 %skilled_trace.php(21): Supplier->blocked()
+blocked, line 10: the job exceeded its timeout of 0.5 s and was killed in exec() at %skilled_trace.php:10
+generator, line 10: the job exceeded its timeout of 0.5 s and was killed in exec() at %s:10
+fiber, line 10: the job exceeded its timeout of 0.5 s and was killed in exec() at %s:10
+callback, line 17: the job exceeded its timeout of 0.5 s and was killed in %s() at %s:17
+signal, line 14: killed by signal 11 (SIGSEGV)%S in posix_kill() at %s:14
+large, line 15: the job exceeded max_memory of 200 MB and was killed in %s() at %s:15
+fatal, line 16: Allowed memory size of %s:16
+#0 %skilled_trace.php(10): exec()
+#1 %skilled_trace.php(24): Supplier->blocked()
 #2 [internal function]: {closure%S}()
 %a {main}

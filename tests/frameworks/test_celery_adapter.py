@@ -9,7 +9,7 @@ import socket
 import subprocess
 import sys
 import time
-from datetime import datetime, timedelta
+from datetime import timedelta
 from pathlib import Path
 from zoneinfo import ZoneInfo
 
@@ -158,6 +158,17 @@ def test_a_queue_can_be_counted_and_purged_through_kombu(app):
         assert connection.default_channel.queue_declare("celery").message_count == 1
         assert connection.default_channel.client.llen("celery") == 1
     assert app.control.purge() == 1
+
+
+def test_the_length_and_the_purge_of_a_queue_include_blocked_tasks(app):
+    app.queue.pause("celery", group="shop")
+    app.send_task("note", headers={"jobqueue_group": "shop"})
+    app.send_task("note")
+    assert app.queue.stats("celery").blocked == 1
+    with app.connection() as connection:
+        assert connection.default_channel.queue_declare("celery").message_count == 2
+        assert connection.default_channel.client.llen("celery") == 2
+    assert app.control.purge() == 2
 
 
 @pytest.mark.parametrize(
@@ -383,13 +394,15 @@ def test_a_crontab_uses_the_time_zone_of_the_application(app):
     assert f"{due:%w %H:%M}" == "0 07:30"
 
 
-def test_a_crontab_needs_both_of_its_days_to_match(app):
-    worker, runs = start_schedule(app, crontab(0, 0, day_of_week="mon", day_of_month="1-7"))
+@pytest.mark.parametrize("weekday, matching_day", [("sat", 5), ("sun", 6), ("mon", 7)])
+def test_a_crontab_needs_both_of_its_days_to_match(app, weekday, matching_day):
+    worker, runs = start_schedule(app, crontab(0, 0, day_of_week=weekday, day_of_month="1-7"))
     for day in range(1, 8):
+        runs.clear()
         app.queue.push("beat:entry", context={"scheduled_at": f"2027-06-0{day}T00:00:00Z"})
         while worker.run_next():
             pass
-        assert len(runs) == (datetime(2027, 6, day).weekday() == 0)
+        assert len(runs) == (day == matching_day)
 
 
 def test_a_tick_whose_task_cannot_be_published_is_retried(app):
