@@ -4,7 +4,7 @@
 # shellcheck shell=bash
 
 # Listed roughly by duration, so that the longest files start first.
-DEFAULT_SUITES=(contract docs phpt interop laravel symfony integration python cli tools server examples unit fpm fuzz)
+DEFAULT_SUITES=(contract docs phpt interop laravel symfony integration python cli tools server combinations examples unit fpm fuzz)
 # These five run only on request. The fault and compatibility tests are slow, the frameworks suite needs micromamba, the
 # dashboard suite needs Node.js and Chromium, and the packaging tests compile the whole project several times.
 SUITES=(faults compatibility frameworks "${DEFAULT_SUITES[@]}" dashboard package)
@@ -33,7 +33,7 @@ suite_files() (
         integration) source_list INTEGRATION_TESTS ;;
         cli) source_list CLI_TESTS && ls tests/cli/*.bats ;;
         tools | fuzz | examples | dashboard | package) ls tests/"$1"/*.bats ;;
-        docs | interop | faults | compatibility | fpm | frameworks | server) ls tests/"$1"/test_*.py ;;
+        docs | interop | faults | compatibility | combinations | fpm | frameworks | server) ls tests/"$1"/test_*.py ;;
         python) ls python-ext/tests/test_*.py ;;
         laravel | symfony) ls integrations/"$1"/tests/test_*.py ;;
         phpt) for driver in $(built_drivers); do echo "phpt/${SERVER_OF[$driver]:-sqlite}.store"; done ;;

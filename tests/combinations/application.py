@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: MIT
+"""The handlers. They do what a job's spec (workload.py) says, and record it in the ledger.
+
+As a program, this file is a worker: application.py DSN DIRECTORY QUEUES OPTIONS_AS_JSON
+"""
+import json
+import os
+import signal
+import sys
+import time
+
+from jobqueue import ChildFailed, JobTimeout, Queue, Suspended, Worker
+from ledger import Ledger
+from workload import ALL_NAMES, FAILS_ON_TIMEOUT, SHORT_LIVED, message
+
+HANDLER_OPTIONS = {SHORT_LIVED: {"keep_dead": 1}, FAILS_ON_TIMEOUT: {"fail_on_timeout": True}}
+
+
+class PlannedFailure(Exception):
+    pass
+
+
+class Application:
+    def __init__(self, ledger, pool=None):
+        """`pool` is the name of the worker, or None in the operator's own process."""
+        self.ledger, self.pool = ledger, pool
+        self.while_running = None  # called once, inside the next handler
+
+    def create_worker(self, queue, **options):
+        worker = Worker(queue, jitter=0, timeout=0, **options)
+        for name in ALL_NAMES:
+            worker.handle(
+                name, self.handle, failed=self.record_hook, **HANDLER_OPTIONS.get(name, {})
+            )
+        return worker
+
+    def record_hook(self, info, error):
+        self.ledger.write("hook", id=info.id, reason=info.reason)
+
+    def record_start(self, job, spec):
+        """Returns the key of the run, for record_end()."""
+        run, tick = os.urandom(8).hex(), job.context.get("scheduled_at")
+        self.ledger.write(
+            "start", token=spec["token"], id=job.id, run=run, pool=self.pool, tick=tick, spec=spec
+        )
+        return run
+
+    def record_end(self, run, outcome):
+        self.ledger.write("end", run=run, outcome=outcome)
+
+    def handle(self, job, spec):
+        run, outcome = self.record_start(job, spec), "interrupted"
+        try:
+            self.work(job, spec)
+            outcome = self.choose_outcome(spec)
+            return self.apply_outcome(job, spec, outcome)
+        except (Suspended, ChildFailed, JobTimeout) as error:
+            outcome = type(error).__name__
+            raise
+        finally:
+            self.record_end(run, outcome)
+            if outcome == "crash":
+                os.kill(os.getpid(), signal.SIGKILL)
+
+    def work(self, job, spec):
+        while spec.get("hangs"):
+            time.sleep(0.01)
+        action, self.while_running = self.while_running, None
+        if action:
+            action()
+        time.sleep(spec.get("seconds", 0))
+        for index, step in enumerate(spec.get("steps", ())):
+            self.run_step(job, spec["token"], f"step{index}", step)
+
+    def choose_outcome(self, spec):
+        plan = spec.get("plan", ())
+        number = self.ledger.count(spec["token"]) if plan else 0
+        outcome = plan[number] if number < len(plan) else "ok"
+        return "raise" if outcome == "crash" and not self.pool else outcome
+
+    def apply_outcome(self, job, spec, outcome):
+        if outcome == "raise":
+            raise PlannedFailure(spec["token"])
+        if outcome == "fail":
+            job.fail("planned")
+        elif outcome == "release":
+            job.release(spec.get("release_for", 0))
+        elif outcome == "throttle":
+            job.throttle(0.2)
+        elif outcome == "ok" and spec.get("adds"):
+            job.add_members(map(message, spec["adds"]))
+        return spec["token"]
+
+    def run_step(self, job, token, name, step):
+        def function():
+            if self.ledger.count(f"{token}.{name}") < step["failures"]:
+                raise PlannedFailure(name)
+            self.ledger.write("step", token=token, name=name)
+            return name
+
+        if step["kind"] == "function":
+            got, expected = job.step(name, function), name
+        elif step["kind"] == "sleep":
+            got, expected = job.sleep(name, 0.1), None
+        elif step["kind"] == "wait":
+            got, expected = job.wait_for("go"), "go"
+        else:
+            expected = [child["token"] for child in step["children"]]
+            try:
+                got = job.call_all(name, [message(child) for child in step["children"]])
+            except ChildFailed:
+                if step["catches"]:
+                    return
+                raise
+            self.ledger.write("called", token=token, children=expected)
+        if got != expected:
+            self.ledger.report("step_value", f"{token} {name}: {got!r}")
+
+
+def main(dsn, directory, queues, options):
+    options = json.loads(options)
+    application = Application(Ledger(directory), options["name"])
+    return application.create_worker(Queue(dsn), **options).run(queues)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))

@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: MIT
+"""Every pause and limit holds the jobs that it matches, and no others."""
+from history import index_by
+from workload import group_of, is_ordered, matches
+
+
+def check_pause(history):
+    """No job is fetched and started during a pause that matches it (rules L1, U8)."""
+    spawned_at = {spawn["pool"]: spawn["at"] for spawn in history.events["spawn"]}
+    for pause in history.pauses:
+        for run in history.runs:
+            # Nothing shows when a running pool has noticed the pause of a whole queue.
+            is_polled = run.pool and len(pause.subject) == 1
+            since = spawned_at[run.pool] if is_polled else run.fetched_after
+            if since > pause.first and matches(run.spec, pause.subject):
+                yield run.started > pause.last, f"{run.token} during {pause}"
+
+
+def limited_runs(history, option):
+    """Yields each limit that has the option, with runs that share it and were admitted under it."""
+    for limit in history.limits:
+        runs = [
+            run
+            for run in history.runs
+            if limit.first < run.admitted_after
+            and run.started < limit.last
+            and history.limit_applies(limit, option, run.spec, run.admitted_after, run.started)
+        ]
+        if "group" in limit.subject:
+            for shared in index_by(lambda run: group_of(run.spec), runs).values():
+                yield limit, shared
+        elif runs:
+            yield limit, runs
+
+
+def check_concurrency(history):
+    """No limit has more running jobs than slots (rules U1, U3, U5, U8)."""
+    for option in ("concurrency", "ordered"):
+        for limit, runs in limited_runs(history, option):
+            for run in runs:
+                together = [r.token for r in runs if r.started <= run.started <= r.ended]
+                yield len(together) <= int(limit.options[option]), f"{together} under {limit}"
+
+
+def check_rate(history):
+    """N periods contain the admissions and starts of at most N times `rate` jobs (rule U4)."""
+    for limit, runs in limited_runs(history, "rate"):
+        rate, per = limit.options["rate"], limit.options["per"]
+        for since in {run.admitted_after for run in runs}:
+            starts = [run.started for run in runs if run.admitted_after >= since]
+            early = [at for n, at in enumerate(starts) if at - since < n // rate * (per - 0.002)]
+            yield not early, f"{len(early)} starts were too early for {limit}"
+
+
+def is_due(history, job, at):
+    """Whether the job waits for nothing but a worker, a pause or a limit."""
+    if job["state"] != "delayed":
+        return True
+    spec = history.specs[job["token"]]
+    has_run = any(run.started < at for run in history.runs_by_id[job["id"]]) or job["attempt"] > 1
+    return not (has_run or spec["options"].get("delay") or "unique" in spec["options"])
+
+
+def check_only_held_jobs_wait(history):
+    """If a worker finds no job, a rule holds each due job or its ordered group (rules U5, U8)."""
+    for idle in history.events["idle"]:
+        at, free = idle["began"], []
+        stopped = {group_of(run.spec) for run in history.runs if run.started < at < run.ended}
+        for job in idle["jobs"]:
+            spec = history.specs[job["token"]]
+            if is_due(history, job, at) and not history.may_be_held(spec, at):
+                free.append((job, spec))
+            else:
+                stopped.add(group_of(spec))
+        left = [job for job, spec in free if not (is_ordered(spec) and group_of(spec) in stopped)]
+        yield not left, f"at {at}: {left[:2]}"
+
+
+def check_held_job_costs_nothing(history):
+    """A held job has no timer, and is not fetched again until something changes (rule U8)."""
+    changes = [
+        entry["at"] for event in ("rule", "action", "store") for entry in history.events[event]
+    ]
+    first_seen = {}
+    for idle in history.events["idle"]:
+        at = idle["began"]
+        epoch = sum(change < at for change in changes)
+        for job in (job for job in idle["jobs"] if is_due(history, job, at)):
+            yield job["state"] != "delayed", f"{job['token']} was postponed"
+            runs = sum(run.started < at for run in history.runs_by_id[job["id"]])
+            key = job["id"], job["token"], job["state"], job["attempt"], runs, epoch
+            fetches = job["deliveries"] - first_seen.setdefault(key, job["deliveries"])
+            yield fetches == 0, f"{job['token']} was fetched {fetches} more times"

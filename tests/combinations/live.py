@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: MIT
+"""Trials in which two worker pools run beside the operator."""
+import itertools
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+from trial import Trial
+from workload import HOUR, QUEUES
+
+POOLS = ((QUEUES, {"processes": 3}), (QUEUES[::-1], {"processes": 2, "weights": [2, 1]}))
+SHORT_LEASE = 10  # for the trials that kill workers
+EXIT_DEADLINE = 120
+
+
+class Live(Trial):
+    is_live, poll, patience = True, 0.08, 300
+
+    def __init__(self, *arguments, **options):
+        super().__init__(*arguments, **options)
+        self.log = Path(self.directory, "workers.log")
+        self.workers = {}  # the name and the process, by index in POOLS
+        self.serial = itertools.count()
+
+    def run(self, operations):
+        super().run(operations)
+        for line in self.log.read_text(errors="replace").splitlines():
+            if line.startswith('{"') and line.endswith("}"):
+                if json.loads(line)["event"] in ("error", "outcome_unknown", "result_lost"):
+                    self.ledger.report("worker_error", line)
+
+    def perform(self, op, arguments):
+        super().perform(op, arguments)
+        time.sleep(0.015)
+
+    def advance(self):
+        if not self.workers:
+            self.run_until_idle()
+
+    def spawn(self, index):
+        name, (queues, options) = f"pool{next(self.serial)}", POOLS[index]
+        lease = SHORT_LEASE if "kill" in self.features else HOUR
+        options = dict(options, name=name, output="json", sleep=0.2, lease=lease, **self.options)
+        command = [sys.executable, Path(__file__).with_name("application.py"), self.store.dsn]
+        command += [self.directory, ",".join(queues), json.dumps(options)]
+        self.ledger.write("spawn", pool=name)
+        with open(self.log, "a") as log:
+            process = subprocess.Popen(command, stdout=log, stderr=log, process_group=0)
+        self.workers[index] = name, process
+        self.wait_for(name, lambda: name in (worker["name"] for worker in self.queue.workers()))
+
+    def await_exit(self, index):
+        name, process = self.workers.pop(index)
+        try:
+            if process.wait(EXIT_DEADLINE) != 0:
+                self.ledger.report("worker_exit", f"{name} exited with {process.returncode}")
+        except subprocess.TimeoutExpired:
+            os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
+            self.ledger.report("worker_exit", f"{name} did not stop")
+
+    def start_workers(self):
+        for index in range(len(POOLS)):
+            self.spawn(index)
+
+    def stop_workers(self):
+        for _, process in self.workers.values():
+            process.terminate()
+        for index in list(self.workers):
+            self.await_exit(index)
+
+    def do_restart(self, pick, by_name):
+        index = pick % len(POOLS)
+        name, process = self.workers[index]
+        if by_name:
+            self.queue.restart_workers(name=name)
+        else:
+            process.terminate()
+        self.await_exit(index)
+        self.spawn(index)
+
+    def do_kill(self, pick):
+        index = pick % len(POOLS)
+        name, process = self.workers.pop(index)
+        self.ledger.write("kill", pool=name)
+        os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+        self.spawn(index)

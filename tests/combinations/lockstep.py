@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: MIT
+"""Trials in which one thing happens at a time, so that all stores must give the same results."""
+import time
+import traceback
+from collections import Counter
+
+from operations import token_of
+from trial import Trial
+from workload import HOUR, QUEUES, group_of
+
+# The operations after which the stores' lists of jobs are compared.
+LISTED_AFTER = ("work", "cancel", "retry", "forget", "clear", "transaction")
+
+
+def await_next_millisecond():
+    """Stores may break ties within a millisecond differently."""
+    time.sleep(0.0011)
+
+
+class Lockstep(Trial):
+    is_live, poll, patience = False, 0.002, 100
+
+    def __init__(self, *arguments, **options):
+        super().__init__(*arguments, **options)
+        self.reserved = []  # jobs from reserve(), with the keys of their runs
+        self.trace = []  # for compare()
+
+    def start_workers(self):
+        """run_next() creates the worker."""
+
+    def stop_workers(self):
+        self.do_release()
+
+    def perform(self, op, arguments):
+        await_next_millisecond()
+        result = super().perform(op, arguments)
+        jobs = self.jobs("waiting", "dead") if op.startswith(LISTED_AFTER) else ()
+        jobs = Counter((token_of(job), job.reason, job.attempt) for job in jobs)
+        self.trace.append({"op": op, "result": result, "jobs": jobs, "at": time.monotonic()})
+        await_next_millisecond()
+
+    def run_next(self):
+        await_next_millisecond()
+        if super().run_next():
+            return True
+        self.record_waiting_jobs("idle")
+        return False
+
+    def do_work(self, count, meanwhile=()):
+        """Runs up to `count` jobs. The first one performs the operations `meanwhile`."""
+
+        def perform_all():
+            try:
+                for operation in meanwhile:
+                    self.perform(*operation)
+            except Exception:  # the worker would treat it as a failure of the job
+                self.ledger.report("unexpected_error", traceback.format_exc())
+
+        self.application.while_running, ran = perform_all, 0
+        while ran < count and self.run_next():
+            ran += 1
+        self.application.while_running = None
+        return ran
+
+    def do_reserve(self, count):
+        """Starts jobs that keep running, and occupy their slots, until the next `release`."""
+        for _ in range(count):
+            await_next_millisecond()
+            if job := self.worker_queue.reserve(QUEUES, lease=HOUR):
+                self.reserved.append((job, self.application.record_start(job, job.payload)))
+        return len(self.reserved)
+
+    def do_release(self):
+        while self.reserved:
+            job, run = self.reserved.pop(0)
+            self.application.record_end(run, "release")
+            job.release(0)
+            await_next_millisecond()
+
+    def do_copy(self):
+        self.do_release()
+        if len(self.route) > 1:
+            super().do_copy()
+
+    def advance(self):
+        self.do_run_now({})
+        self.run_until_idle()
+
+    def finish(self):
+        self.do_release()
+        limits = [rule for rule in self.ledger.read("rule") if rule["kind"] == "limit"]
+        for limit in {str(limit["subject"]): limit for limit in limits}.values():
+            if "rate" in (limit["options"] or {}):  # its period would not end
+                self.perform("limit", {"subject": limit["subject"], "options": {"concurrency": 1}})
+        super().finish()
+
+
+def compare(first, other):
+    """Yields the cases of a check (checks/__init__.py) that two trials have the same results.
+
+    The comparison ends where they start jobs of different groups, because rule U2 does not say
+    whose turn is next.
+    """
+    runs = zip(first.ledger.read("start"), other.ledger.read("start"))
+    a, b = next(((a, b) for a, b in runs if a["token"] != b["token"]), (None, None))
+    for index, (x, y) in enumerate(zip(first.trace, other.trace)):
+        if a and a["at"] < x["at"]:
+            break
+        agrees = all(x[key] == y[key] for key in ("op", "result", "jobs"))
+        jobs = f"jobs {list(x['jobs'] - y['jobs'])} and {list(y['jobs'] - x['jobs'])}"
+        yield agrees, f"operation {index} ({x['op']}): {x['result']} and {y['result']}, {jobs}"
+        if not agrees:
+            return
+    if a and group_of(a["spec"]) == group_of(b["spec"]):
+        yield False, f"{a['token']} ran on {first.route[0]}, and {b['token']} here"

@@ -1,0 +1,314 @@
+# SPDX-License-Identifier: MIT
+"""Performs operations through the public API, and records them with what was stored around them.
+
+Each method `do_NAME` returns a value that is equal on every store in lockstep, so it names a job by
+its token and not by its id. Conclusions are left to checks/.
+"""
+import contextlib
+import time
+from functools import partial
+
+import jobqueue
+from jobqueue import DuplicateJob, NotFound, QueueError, QueueFull
+from workload import matches, message
+
+ActionIncomplete = getattr(jobqueue, "ActionIncomplete", jobqueue.StoreError)
+PAGE = 200
+
+
+def token_of(job):
+    return job.payload["token"]
+
+
+def describe(job):
+    """Returns the part of a JobInfo that the ledger keeps."""
+    fields = ("id", "state", "reason", "cancel", "attempt", "deliveries", "died_at", "blocked_by")
+    return {"token": token_of(job), **{field: getattr(job, field) for field in fields}}
+
+
+def pick_from(items, pick):
+    if not items:
+        raise NotFound("nothing to choose from")
+    return items[pick % len(items)]
+
+
+def waits_for_signal(job):
+    return any(step["kind"] == "wait" for step in job.payload.get("steps", ()))
+
+
+class Operator:
+    def __init__(self, ledger):
+        self.ledger = ledger
+        self.store = self.queue = None  # set by Trial.open()
+        self.singles = {}  # the current spec of each id that a push has returned
+        self.flows = {}  # ids by token
+        self.pauses, self.limits = [], []  # their subjects
+
+    def perform(self, op, arguments):
+        """Returns the operation's result, or the name of its exception."""
+        began, error, result = time.monotonic(), None, None
+        try:
+            result = getattr(self, "do_" + op)(**arguments)
+        except (DuplicateJob, NotFound, QueueFull) as refusal:
+            error = type(refusal).__name__
+        except (QueueError, ValueError) as failure:
+            error = type(failure).__name__
+            self.ledger.report("unexpected_error", f"{op}: {failure!r}")
+        self.ledger.write("op", op=op, began=began, result=result, error=error, arguments=arguments)
+        return error or result
+
+    # ---- reading
+
+    def jobs(self, *states, **filter):
+        """Lists jobs by token, so that a pick means the same job on every store."""
+        found = {}
+        for state in states:
+            query = dict(filter, state=state, reason="any" if state == "dead" else None, limit=PAGE)
+            while page := self.queue.jobs(**query):
+                found.update((job.id, job) for job in page)
+                query["after"] = page[-1].cursor
+                if len(page) < PAGE:
+                    break
+        for job in found.values():
+            self.compare_with_spec(job)
+        return sorted(found.values(), key=lambda job: (token_of(job), job.enqueued_at))
+
+    def compare_with_spec(self, job):
+        """Checks rule B6: a job has the fields of its last push, whatever rule holds it."""
+        spec, options = job.payload, job.payload["options"]
+        stored = job.name, job.group, job.priority
+        pushed = spec["name"], options.get("group"), options.get("priority", job.priority)
+        if stored != pushed:
+            self.ledger.report("stored_fields", f"{token_of(job)} has {stored}, not {pushed}")
+
+    def record_waiting_jobs(self, event="waiting"):
+        began = time.monotonic()
+        self.ledger.write(event, began=began, jobs=list(map(describe, self.jobs("waiting"))))
+
+    # ---- pushes
+
+    def record_push(self, spec, id, began):
+        """`id` is the result of the push, which may be an exception."""
+        if isinstance(id, Exception):
+            stats = self.queue.stats(spec["options"]["queue"], 0)
+            room, error = stats.capacity - stats.backlog - stats.dead, type(id).__name__
+            self.ledger.write("refused", token=spec["token"], error=error, room=room)
+            return error
+        options, earlier = spec["options"], self.singles.get(id)
+        if earlier is None or options.get("on_duplicate") == "replace":
+            verdict, self.singles[id] = "replaced" if earlier else "stored", spec
+        else:
+            verdict = "duplicate"
+        earlier = earlier and earlier["token"]
+        self.ledger.write(
+            "push", token=spec["token"], id=id, verdict=verdict, began=began, earlier=earlier
+        )
+        return verdict, earlier
+
+    def do_push(self, spec):
+        began = time.monotonic()
+        try:
+            id = self.queue.push(spec["name"], spec, **spec["options"])
+        except (DuplicateJob, QueueFull) as refusal:
+            id = refusal
+        return self.record_push(spec, id, began)
+
+    def do_push_many(self, specs):
+        began = time.monotonic()
+        ids = self.queue.push_many(map(message, specs))
+        return [self.record_push(spec, id, began) for spec, id in zip(specs, ids)]
+
+    @contextlib.contextmanager
+    def open_transaction(self, commits):
+        """Provides a queue that pushes in a transaction, or directly if the store has none."""
+        if not self.store.has_transactions:
+            yield self.queue
+            return
+        with contextlib.closing(self.store.connect()) as connection:
+            yield self.queue.using(connection)
+            if commits:
+                connection.commit()
+            else:
+                connection.rollback()
+
+    def do_transaction(self, specs, flow, commits):
+        if not commits and not self.store.has_transactions:
+            return None
+        began, flow_id = time.monotonic(), None
+        with self.open_transaction(commits) as queue:
+            if flow:
+                with contextlib.suppress(QueueFull):
+                    flow_id = self.create_flow(queue, **flow)
+            ids = queue.push_many(map(message, specs))
+            if self.store.has_transactions:
+                time.sleep(0.005)  # gives workers a chance to start a job too early
+                tokens = [spec["token"] for spec in specs + (flow["members"] if flow else [])]
+                self.ledger.write("transaction_ending", tokens=tokens, commits=commits)
+        if not commits:
+            return None
+        if flow_id:
+            self.flows[flow["token"]] = flow_id
+        return [self.record_push(spec, id, began) for spec, id in zip(specs, ids)]
+
+    # ---- flows, signals and schedules
+
+    @staticmethod
+    def create_flow(queue, token, kind, members, callbacks, on_failure):
+        jobs = list(map(message, members))
+        if kind == "graph":
+            jobs = {
+                spec["token"]: (name, spec, {**options, "after": spec["after"]})
+                for name, spec, options in jobs
+            }
+        callbacks = {role: message(spec) for role, spec in callbacks.items()}
+        return getattr(queue, kind)(jobs, on_failure=on_failure, **callbacks)
+
+    def do_flow(self, **flow):
+        self.flows[flow["token"]] = self.create_flow(self.queue, **flow)
+
+    def do_cancel_flow(self, pick):
+        token = pick_from(list(self.flows)[-4:], pick)
+        if was_cancelled := self.queue.cancel(self.flows[token]):
+            self.ledger.write("flow_cancelled", token=token)
+            self.record_waiting_jobs()
+        return token, was_cancelled
+
+    def do_signal(self, pick):
+        jobs = self.jobs("waiting", "reserved", "dead")
+        job = pick_from(list(filter(waits_for_signal, jobs)), pick)
+        return token_of(job), self.queue.signal(job.id, "go", "go")
+
+    def do_schedule(self, name, spec, every, overlap):
+        return self.queue.schedule(name, message(spec), every=every, overlap=overlap)
+
+    def do_control_schedule(self, name, action):
+        getattr(self.queue, action + "_schedule")(name)
+
+    # ---- pauses, limits and workers
+
+    @contextlib.contextmanager
+    def changing_rule(self, kind, subject, options):
+        """Records that a pause or limit is set, or removed if `options` is None."""
+        began = time.monotonic()
+        yield
+        self.ledger.write("rule", kind=kind, subject=subject, options=options, began=began)
+        if options is not None:
+            self.record_waiting_jobs()  # no worker had fetched these before the change
+
+    def do_limit(self, subject, options):
+        with self.changing_rule("limit", subject, options):
+            self.queue.limit(**subject, **options)
+        if subject not in self.limits and not options.get("ordered"):
+            self.limits.append(subject)
+
+    def do_remove_limit(self, pick):
+        self.limits.remove(subject := pick_from(self.limits, pick))
+        with self.changing_rule("limit", subject, None):
+            if not self.queue.remove_limit(**subject):
+                self.ledger.report("limit_lost", str(subject))
+
+    def do_pause(self, subject, ttl):
+        with self.changing_rule("pause", subject, {"ttl": ttl}):
+            self.queue.pause(ttl=ttl, **subject)
+        if subject not in self.pauses:
+            self.pauses.append(subject)
+
+    def do_resume(self, pick):
+        self.pauses.remove(subject := pick_from(self.pauses, pick))
+        with self.changing_rule("pause", subject, None):
+            self.queue.resume(**subject)
+
+    def do_capacity(self, queue, n):
+        self.queue.set_capacity(queue, n)
+        time.sleep(0.011)  # rule B4: MariaDB's producers cache it for 10 ms
+
+    def do_restart_unknown(self):
+        """Checks rule L2: this must raise NotFound."""
+        self.queue.restart_workers(name="nobody")
+        self.ledger.report("unknown_worker", "restarting the worker 'nobody' succeeded")
+
+    # ---- actions: cancel, retry and delete
+
+    def act(self, verb, jobs, call, filter=None, state=None):
+        """Calls an action, and records the selected `jobs` as they were before and are after it.
+
+        `jobs` is a function that lists them. `filter` and `state` are None for an action by id.
+        """
+        listed, before, error = time.monotonic(), jobs(), None
+        flows = {job.payload["flow"] for job in before if verb == "retry" and "flow" in job.payload}
+        flows = {token: self.queue.find_flow(self.flows[token]).state for token in flows}
+        began = time.monotonic()
+        try:
+            count = int(call())
+        except (ActionIncomplete, DuplicateJob, NotFound, ValueError) as failure:
+            count, error = getattr(failure, "affected", None), failure
+        returned, selected = time.monotonic(), []
+        for job in before:
+            after = self.queue.find(job.id)
+            selected.append({**describe(job), "after": after and describe(after)})
+        request = dict(verb=verb, filter=filter, state=state)
+        reply = dict(count=count, error=error and repr(error))
+        times = dict(listed=listed, began=began, returned=returned)
+        self.ledger.write("action", **request, **reply, **times, flows=flows, jobs=selected)
+        if verb == "delete" and state == "any":
+            count = None  # it includes the summaries of done jobs, which workers write later
+        return count, error and type(error).__name__
+
+    def act_on_job(self, verb, job, call):
+        def find():
+            found = self.queue.find(job.id)
+            return [found] if found else []
+
+        return token_of(job), self.act(verb, find, call)
+
+    def act_on_filter(self, verb, filter, state, call, with_cancelled=True):
+        def select():
+            """Applies the filter here, so that the library's filter is tested too."""
+            states = ("waiting", "reserved", "dead") if state == "any" else (state,)
+            jobs = [job for job in self.jobs(*states) if matches(job.payload, filter)]
+            return [job for job in jobs if with_cancelled or job.reason != "cancelled"]
+
+        return self.act(verb, select, call, filter, state)
+
+    def do_cancel(self, pick, hard):
+        job = pick_from(self.jobs("waiting") + self.jobs("reserved") * 3, pick)
+        return self.act_on_job("cancel", job, lambda: self.queue.cancel(job.id, hard))
+
+    def do_cancel_all(self, filter, state, hard):
+        call = partial(self.queue.cancel_all, state=state, hard=hard, **filter)
+        return self.act_on_filter("cancel", filter, state, call)
+
+    def do_retry(self, pick, fresh):
+        job = pick_from(self.jobs("dead"), pick)
+        return self.act_on_job("retry", job, lambda: self.queue.retry(job.id, fresh=fresh))
+
+    def do_retry_all(self, filter, reason):
+        call = partial(self.queue.retry, reason=reason, all=not filter, **filter)
+        return self.act_on_filter("retry", filter, "dead", call, with_cancelled=reason == "any")
+
+    def do_retry_flow(self, pick):
+        id = self.flows[pick_from(list(self.flows), pick)]
+
+        def select():
+            return [job for job in self.jobs("dead") if job.flow_id == id]
+
+        return self.act("retry", select, lambda: self.queue.retry(id), {}, "flow")
+
+    def do_run_now(self, filter):
+        try:
+            return self.queue.retry(state="delayed", all=not filter, **filter)
+        except ActionIncomplete as incomplete:  # rule F4: suspended jobs are refused
+            return incomplete.affected, incomplete.skipped
+
+    def do_forget(self, pick):
+        job = pick_from(self.jobs("dead", "waiting"), pick)
+        state = "dead" if job.state == "dead" else "waiting"
+        return self.act_on_job("delete", job, lambda: self.queue.forget(job.id, state=state))
+
+    def do_forget_all(self, filter, state):
+        call = partial(self.queue.forget, state=state, **filter)
+        return self.act_on_filter("delete", filter, state, call)
+
+    def do_clear(self, queue):
+        call = partial(self.queue.clear, queue)
+        return self.act_on_filter("delete", {"queue": queue}, "waiting", call)

@@ -1,0 +1,224 @@
+# SPDX-License-Identifier: MIT
+"""Short scenarios that must pass every check, and must fail a given check with a given defect."""
+import dataclasses
+import itertools
+import time
+
+import pytest
+import stores
+from checks import CHECKS
+from defects import following, ignoring, overriding, raising, repeating, replacing
+from history import History
+from jobqueue import NotFound, Queue, QueueFull
+from lockstep import Lockstep
+from run import Verdict
+from workload import HOUR, order_groups
+
+
+def job(token, name="mail", does=(), **options):
+    options = {"queue": "a", "tries": 1, "backoff": 0, "priority": 0, **options}
+    return {"token": token, "name": name, "options": options, **dict(does)}
+
+
+def push(*arguments, **options):
+    return "push", {"spec": job(*arguments, **options)}
+
+
+def limit(options, **subject):
+    return "limit", {"subject": {"queue": "a", **subject}, "options": options}
+
+
+def pause(**subject):
+    return "pause", {"subject": {"queue": "a", **subject}, "ttl": 0}
+
+
+def work(count=50):
+    return "work", {"count": count}
+
+
+def chain():
+    first = job("first", does={"flow": "f", "after": []})
+    second = job("second", does={"flow": "f", "after": ["first"]}, priority=9)
+    callbacks = {role: job(f"f.{role}", "callback") for role in ("then", "finally_")}
+    flow = dict(token="f", kind="chain", members=[first, second], on_failure="continue")
+    return "flow", dict(flow, callbacks=callbacks)
+
+
+FAILS, RAISES = {"plan": ["fail"]}, {"plan": ["raise"]}
+SHOP, ACCOUNT = {"group": "shop:1", "tags": ["red", "blue"]}, {"group": "account:1"}
+KEY = {"unique": "k2", "unique_scope": "until_done"}
+RESERVE, COPY = ("reserve", {"count": 4}), ("copy", {})
+CANCEL = "cancel", {"pick": 0, "hard": False}
+RETRY_ALL = "retry_all", {"filter": {}, "reason": None}
+
+SCENARIOS = {
+    "plain": [push("x"), work()],
+    "cancel": [push("x"), CANCEL, work()],
+    "cancel_paused": [
+        pause(tag="red"),
+        *(push(token, **SHOP) for token in "xy"),
+        work(),
+        ("cancel_all", {"filter": {"tag": "red"}, "state": "waiting", "hard": False}),
+    ],
+    "delete": [push("x"), ("forget", {"pick": 0})],
+    "full": [("capacity", {"queue": "a", "n": 1}), push("x"), push("y"), CANCEL, push("z")],
+    "retry": [push("x", does=FAILS), work(), RETRY_ALL],
+    "due_retry": [push("x", does=RAISES, tries=2), work(1), push("y", tags=["red"]), work()],
+    "timeout": [push("x", does={"hangs": True}, timeout=0.03, tries=2)],
+    "unique": [*(push(token, **KEY, on_duplicate="keep") for token in "xy"), RESERVE],
+    "replace": [
+        push("x", **KEY, on_duplicate="replace", group="shop:1"),
+        push("y", **KEY, on_duplicate="replace", group="shop:2"),
+        work(0),
+    ],
+    "rollback": [("transaction", {"specs": [job("x")], "flow": None, "commits": False})],
+    "restart": [("restart_unknown", {})],
+    "pause": [
+        pause(name="mail"),
+        *(push("x", **SHOP), push("y", "sync", **SHOP), work(), work()),
+        *(("resume", {"pick": 0}), work()),
+    ],
+    "limits": [
+        limit({"concurrency": 3}, group="shop:*"),
+        limit({"concurrency": 2}, name="mail"),
+        limit({"concurrency": 2}, tag="red"),
+        limit({"concurrency": 1}, tag="blue"),
+        *(push(token, **SHOP) for token in "xyz"),
+        RESERVE,
+    ],
+    "rate": [
+        limit({"rate": 1, "per": HOUR}, name="mail"),
+        *(push("x", **SHOP), push("y"), work()),
+    ],
+    "urgent": [
+        limit({"concurrency": 1}, group="shop:*"),
+        *(push(f"other{n}", priority=5) for n in range(6)),
+        *(push("x", group="shop:1"), work(2), push("urgent", **SHOP, priority=9), work()),
+    ],
+    "ordered": [
+        *(order_groups("a"), pause(name="sync")),
+        push("x", does=RAISES, tries=2, **ACCOUNT),
+        *(push("y", "sync", **ACCOUNT), push("z", **ACCOUNT), work(), COPY, work()),
+    ],
+    "ordered_retry": [
+        order_groups("a"),
+        ("push_many", {"specs": [job(token, does=FAILS, **ACCOUNT) for token in "xyz"]}),
+        *(work(), COPY, RETRY_ALL, COPY),
+    ],
+    "chain": [chain()],
+    "steps": [push("x", does={"steps": [{"kind": "function", "failures": 0}], **FAILS})],
+}
+
+
+def retry_newest_first(queue, state="dead", **options):
+    jobs = sorted(queue.jobs(state=state), key=lambda job: job.payload["token"], reverse=True)
+    for job in jobs:
+        Queue.retry(queue, job.id)
+        time.sleep(0.002)
+    return len(jobs)
+
+
+def cancel_retried_jobs(queue, count):
+    queue.cancel_all(all=True)
+    return count
+
+
+def add_deliveries(queue, jobs, counter=itertools.count()):
+    return [dataclasses.replace(job, deliveries=next(counter)) for job in jobs]
+
+
+def push_again_under_one_id(queue, /, *arguments, **options):
+    Queue.push(queue, *arguments, queue="a")
+    return "id"
+
+
+WITHOUT_KEY = overriding("push", unique=None, unique_scope=None, on_duplicate=None)
+
+
+class HidingQueue(overriding("cancel_all", "tag", dry_run=True), ignoring("find")):
+    """Pretends that the jobs that it should have cancelled are gone."""
+
+
+CONTROLS = [  # the check that must fail, the scenario, the defect
+    ("not_lost", "plain", ignoring("push", "id")),
+    ("pushed_once", "plain", repeating("push")),
+    ("duplicates", "unique", replacing("push", push_again_under_one_id)),
+    ("unique_key_is_held", "unique", WITHOUT_KEY),
+    ("unique_runs_alone", "unique", WITHOUT_KEY),
+    ("stored_fields", "replace", overriding("push", group="shop:1")),
+    ("transactions", "rollback", replacing("using", lambda queue, connection: queue)),
+    ("tries", "due_retry", overriding("push", tries=1)),
+    ("timeouts", "timeout", overriding("push", tries=3)),
+    ("action_is_complete", "cancel", ignoring("cancel", True)),
+    ("action_is_complete", "cancel_paused", overriding("cancel_all", "tag", dry_run=True)),
+    ("action_is_complete", "delete", ignoring("forget", 0)),
+    ("action_is_complete", "retry", ignoring("retry", 0)),
+    ("failure_has_reason", "cancel", raising("cancel", NotFound("no such job"))),
+    ("counts", "cancel_paused", following("cancel_all", lambda queue, count: count - 1)),
+    ("counts", "retry", following("retry", lambda queue, count: count + 1)),
+    ("retried_job_runs", "retry", following("retry", cancel_retried_jobs)),
+    ("stays_removed", "cancel_paused", HidingQueue),
+    ("cancelling_makes_room", "full", raising("push", QueueFull("the queue is full"))),
+    ("unknown_worker", "restart", ignoring("restart_workers")),
+    ("pause", "pause", ignoring("pause")),
+    ("stuck", "pause", ignoring("resume")),
+    ("only_held_jobs_wait", "pause", overriding("pause", name=None, group="shop:1")),
+    ("held_job_costs_nothing", "pause", following("jobs", add_deliveries)),
+    ("held_job_costs_nothing", "pause", overriding("push", delay=HOUR)),
+    ("concurrency", "limits", overriding("limit", "tag", concurrency=2)),
+    ("rate", "rate", overriding("limit", "rate", rate=2)),
+    ("priority", "urgent", overriding("push", "group", priority=0)),
+    ("due_order", "due_retry", overriding("push", "tags", priority=1)),
+    ("ordered_groups", "ordered", overriding("limit", ordered=None, concurrency=1)),
+    ("ordered_groups", "ordered_retry", replacing("retry", retry_newest_first)),
+    ("flow_order", "chain", replacing("chain", Queue.batch)),
+    ("flow_end", "chain", overriding("chain", then=None)),
+    ("steps_run_once", "steps", overriding("retry", "reason", fresh=True)),
+    ("leftovers", "chain", ignoring("forget", 0)),
+]
+
+
+def run(scenario, directory, store="sqlite", connect=Queue):
+    directory.mkdir(exist_ok=True)
+    trial = Lockstep([store, store], directory, connect=connect)
+    if connect is not Queue:
+        trial.patience = 5  # some defects keep the store from draining
+    trial.run(SCENARIOS[scenario])
+    for created in trial.stores:
+        created.drop()
+    return trial
+
+
+@pytest.mark.parametrize("store", stores.selected_kinds())
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_scenario_passes_every_check(scenario, store, tmp_path):
+    assert dict(Verdict(run(scenario, tmp_path, store)).violations) == {}
+
+
+@pytest.mark.parametrize("check, scenario, defect", CONTROLS)
+def test_check_notices_defect(check, scenario, defect, tmp_path):
+    assert check in Verdict(run(scenario, tmp_path, connect=defect)).violations
+
+
+def test_difference_between_stores_is_noticed(tmp_path):
+    reference = run("due_retry", tmp_path / "reference")
+    other = run("due_retry", tmp_path / "other", connect=overriding("push", "tags", priority=1))
+    assert "stores_agree" in Verdict(other, reference).violations
+
+
+# No client can cause these defects. Each is a second run with these changes in the ledger.
+REPEATED_RUNS = {"completes_once": {}, "ticks": {"id": "other"}}
+
+
+@pytest.mark.parametrize("check", REPEATED_RUNS)
+def test_check_notices_repeated_run(check, tmp_path):
+    ledger = run("plain", tmp_path).ledger
+    (start,) = ledger.read("start")
+    start["tick"] = "noon"
+    again = {**start, "run": "again", "at": time.monotonic(), **REPEATED_RUNS[check]}
+    history = History(ledger.read() + [again], is_live=False)
+    assert not all(holds for holds, _ in CHECKS[check](history))
+
+
+def test_every_check_has_a_negative_control():
+    assert CHECKS.keys() - {check for check, _, _ in CONTROLS} - REPEATED_RUNS.keys() == set()

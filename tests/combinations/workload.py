@@ -1,0 +1,309 @@
+# SPDX-License-Identifier: MIT
+"""Turns a seed into a list of operations. The list does not depend on any store's replies.
+
+An *operation* is the name of a method of Operator without `do_`, and its arguments. An argument
+`pick` is a random number with which the operator chooses one of the stored jobs, flows or rules.
+
+A *spec* describes a job, and is also its payload. It has the first three of these keys at least:
+
+    token        identifies the push on every store
+    name         the job's name
+    options      the push options
+    plan         how its first runs end; later ones succeed
+    seconds      how long a run takes
+    release_for  the delay of a release
+    hangs        every run lasts until its timeout
+    steps        functions, sleeps, waits, and calls with the specs of their `children`
+    parent       the token of the job that calls it
+    flow, after  the tokens of its flow and of the members that it depends on
+    adds         the specs of the members that it adds to its flow
+    repeats      a schedule pushes it, so several jobs have this token
+"""
+import itertools
+import random
+
+QUEUES = ("a", "b")
+NAMES = ("mail", "sync", "report")
+SHORT_LIVED = "temp"  # dead jobs of this name are purged after a second
+FAILS_ON_TIMEOUT = NAMES[-1]
+ALL_NAMES = (*NAMES, SHORT_LIVED, "callback", "tick")
+GROUPS = ("shop:1", "shop:2", "shop:3")
+ORDERED_GROUPS = ("account:1", "account:2")
+TAGS = ("red", "blue")
+KEYS = ("k1", "k2", "k3")
+SCHEDULES = ("s0", "s1")
+HOUR = 3600
+
+# The chance that a seed uses each feature. Without some features, the others meet more often.
+COMMON_FEATURES = """priority delay groups ordered tags unique idempotent expiry failures crashes
+    timeouts throttle keep_dead keep_done steps calls flows schedules transactions limits rates
+    pauses cancel bulk_cancel retry delete restart""".split()
+RARE_FEATURES = {"kill": 0.15, "clear": 0.3, "capacity": 0.3, "copy": 0.5}
+FEATURES = dict.fromkeys(COMMON_FEATURES, 0.75) | RARE_FEATURES
+# These need child processes, or their result depends on the time.
+LIVE_FEATURES = {"crashes", "throttle", "keep_dead", "expiry", "restart", "kill"}
+
+
+def message(spec):
+    return spec["name"], spec, spec["options"]
+
+
+def matches(spec, filter):
+    """Whether a filter, pause or limit selects the job. Its keys are queue, name, tag and group."""
+    options, pattern = spec["options"], filter.get("group", "*")
+    group = options.get("group", "")
+    return (
+        filter.get("queue") in (None, options["queue"])
+        and filter.get("name") in (None, spec["name"])
+        and filter.get("tag") in (None, *options.get("tags", ()))
+        and (group.startswith(pattern[:-1]) if pattern.endswith("*") else group == pattern)
+    )
+
+
+def group_of(spec):
+    """Returns the queue and the group, which may be None."""
+    return spec["options"]["queue"], spec["options"].get("group")
+
+
+def is_ordered(spec):
+    return spec["options"].get("group") in ORDERED_GROUPS
+
+
+class Workload:
+    def __init__(self, seed, is_live):
+        self.random, self.is_live = random.Random(seed), is_live
+        self.features = {name for name, chance in FEATURES.items() if self.chance(chance)}
+        if not is_live:
+            self.features -= LIVE_FEATURES
+        self.serial = itertools.count()
+
+    def chance(self, probability):
+        return self.random.random() < probability
+
+    def maybe(self, feature, probability):
+        return self.chance(probability) and feature in self.features
+
+    def one_of(self, *values):
+        return self.random.choice(values)
+
+    def duration(self, longest):
+        """In lockstep, a duration has either passed at once or does not pass during the trial."""
+        if self.is_live:
+            return round(self.random.uniform(0, longest), 2)
+        return self.one_of(0, 0, HOUR)
+
+    # ---- jobs
+
+    def options(self, may_be_ordered):
+        options = {"queue": self.one_of(*QUEUES), "priority": 0}
+        options.update(tries=self.one_of(1, 2, 3), backoff=self.duration(0.2))
+        if may_be_ordered and self.maybe("ordered", 0.25):
+            options["group"] = self.one_of(*ORDERED_GROUPS)
+        else:
+            if self.maybe("groups", 0.45):
+                options["group"] = self.one_of(*GROUPS)
+            if self.maybe("priority", 0.3):
+                options["priority"] = self.one_of(1, 5, 9)
+            if self.maybe("delay", 0.15):
+                options["delay"] = self.duration(0.7)
+        if self.maybe("tags", 0.5):
+            options["tags"] = self.random.sample(TAGS, self.one_of(1, 1, 2))
+        if self.maybe("expiry", 0.05):
+            options["expires"] = 1
+        return options
+
+    def spec(self, depth=0, **fields):
+        options = self.options(may_be_ordered="parent" not in fields)  # rule S11
+        name = SHORT_LIVED if self.maybe("keep_dead", 0.1) else self.one_of(*NAMES)
+        spec = {"token": f"t{next(self.serial)}", "name": name, "options": options, **fields}
+        if self.maybe("timeouts", 0.04):
+            options["timeout"] = 0.03
+            return {**spec, "hangs": True}
+        if self.is_live:
+            spec.update(seconds=self.one_of(0, 0, 0.01, 0.03, 0.1), release_for=self.duration(0.2))
+        if self.maybe("failures", 0.35):
+            outcomes = ["raise", "raise", "raise", "release", "fail"]
+            outcomes += ["crash"] if self.maybe("crashes", 0.5) else []
+            outcomes += ["throttle"] if "throttle" in self.features else []
+            spec["plan"] = self.random.choices(outcomes, k=self.one_of(1, 1, 2, 3))
+        if self.maybe("steps", 0.15):
+            spec["steps"] = [self.step(spec, depth) for _ in range(self.one_of(1, 2, 3))]
+            if not self.is_live:
+                options["backoff"] = 0  # no operation ends the wait for a step's retry
+        return spec
+
+    def step(self, parent, depth):
+        if depth < 2 and self.maybe("calls", 0.35):
+            count = self.one_of(1, 2, 3)
+            children = [self.spec(depth + 1, parent=parent["token"]) for _ in range(count)]
+            return {"kind": "call", "children": children, "catches": self.chance(0.5)}
+        kind = self.one_of("function", "function", "wait", "sleep" if self.is_live else "function")
+        failures = self.one_of(1, 2) if self.maybe("failures", 0.5) else 0
+        return {"kind": kind, "failures": failures}
+
+    def single(self):
+        """Returns a spec that may have the options that a member of a flow cannot have."""
+        spec = self.spec()
+        options = spec["options"]
+        if self.maybe("unique", 0.3):
+            options["unique"] = key = self.one_of(*KEYS)
+            options["unique_scope"] = "until_started" if key == KEYS[0] else "until_done"
+            options["on_duplicate"] = self.one_of("keep", "replace", "replace", "error")
+        elif self.maybe("idempotent", 0.15):
+            options.update(id=f"once-{self.random.randrange(8)}", idempotent=True)
+        elif self.chance(0.3):
+            options["id"] = spec["token"]
+        if self.chance(0.1):
+            options["track"] = True
+        return spec
+
+    # ---- the arguments of operations
+
+    def bulk(self):
+        return dict(specs=[self.single() for _ in range(self.random.randint(2, 8))])
+
+    def burst(self):
+        """Jobs of one group, which compete for its slots and its order. They may all die once."""
+        specs, dies = [self.spec(2) for _ in range(5)], self.maybe("failures", 0.4)
+        groups = GROUPS + (ORDERED_GROUPS * 2 if "ordered" in self.features else ())
+        shared = {"queue": self.one_of(*QUEUES), "group": self.one_of(*groups), "delay": 0}
+        if shared["group"] in ORDERED_GROUPS:
+            shared["priority"] = 0
+        for spec in specs:
+            spec["options"].update(shared)
+            if dies:
+                spec["plan"] = ["fail"]
+        return dict(specs=specs)
+
+    def transaction(self):
+        specs, commits = [self.spec() for _ in range(self.one_of(1, 2, 3))], self.chance(0.6)
+        # A push with a key is deferred: it ignores the capacity and reports no duplicate (rule B8).
+        # Its result is predictable if the key is new, or if it is rolled back.
+        if self.maybe("unique", 0.5) and not (commits and "capacity" in self.features):
+            key = specs[-1]["token"] if commits else self.one_of(*KEYS)
+            specs[-1]["options"].update(unique=key, on_duplicate="replace")
+        flow = self.flow() if self.maybe("flows", 0.2) else None
+        return dict(specs=specs, flow=flow, commits=commits)
+
+    def flow(self):
+        token, kind, members = f"f{next(self.serial)}", self.one_of("batch", "chain", "graph"), []
+        for _ in range(self.random.randint(1, 5)):
+            earlier = [member["token"] for member in members]
+            some = self.random.sample(earlier, len(earlier) // 2)
+            after = {"batch": [], "chain": earlier[-1:], "graph": some}[kind]
+            members.append(self.spec(1, flow=token, after=after))
+        if self.chance(0.2):
+            members[0]["adds"] = [self.spec(2, flow=token, after=[])]
+        callbacks = {}
+        for role in ("then", "catch", "finally_"):
+            options = {"queue": self.one_of(*QUEUES)}
+            callbacks[role] = {"token": f"{token}.{role}", "name": "callback", "options": options}
+        policy = self.one_of("continue", "continue", "cancel")
+        return dict(token=token, kind=kind, members=members, callbacks=callbacks, on_failure=policy)
+
+    def subject(self, groups=GROUPS + ORDERED_GROUPS):
+        """Returns what a pause or limit applies to."""
+        name, tag, group = self.one_of(*NAMES), self.one_of(*TAGS), self.one_of(*groups)
+        part = self.one_of({}, {"name": name}, {"tag": tag}, {"tag": tag}, {"group": group})
+        return {"queue": self.one_of(*QUEUES), **part}
+
+    def filter(self):
+        filter = self.subject()
+        if len(filter) > 1 and self.chance(0.5):
+            del filter["queue"]
+        return filter
+
+    def limit(self):
+        subject = self.subject(GROUPS + ("shop:*",) * 2)
+        is_whole_queue = len(subject) == 1
+        options = {"concurrency": self.one_of(1, 2, 3 if is_whole_queue else 1)}
+        if self.maybe("rates", 0.3):
+            rate = self.one_of(2, 4) * (3 if is_whole_queue else 1)
+            options = dict(self.one_of({}, options), rate=rate, per=0.3 if self.is_live else HOUR)
+        if "group" in subject and self.chance(0.3):
+            options["weight"] = 3
+        return dict(subject=subject, options=options)
+
+    def pause(self):
+        return dict(subject=self.subject(), ttl=self.one_of(0, 0, 1 if self.is_live else HOUR))
+
+    def schedule(self):
+        part = self.one_of({}, {"group": self.one_of(*GROUPS)}, {"tags": [TAGS[0]]})
+        spec = {"token": f"t{next(self.serial)}", "name": "tick", "repeats": True}
+        spec["options"] = {"queue": self.one_of(*QUEUES), **part}
+        name, every = self.one_of(*SCHEDULES), 1 if self.is_live else HOUR
+        return dict(name=name, spec=spec, every=every, overlap=self.one_of("allow", "skip"))
+
+    def work(self):
+        meanwhile = [self.operation(in_handler=True) for _ in range(self.one_of(0, 1, 3))]
+        return dict(count=self.one_of(1, 2, 3, 50), meanwhile=meanwhile)
+
+    # ---- operations
+
+    def operation(self, in_handler=False):
+        def choose(**choices):
+            return lambda: {key: self.one_of(*values) for key, values in choices.items()}
+
+        def pick(**choices):
+            return lambda: dict(choose(**choices)(), pick=self.random.randrange(1000))
+
+        def filtered(**choices):
+            return lambda: dict(choose(**choices)(), filter=self.filter())
+
+        hard = (False, False, self.is_live)
+        controls = ("pause", "resume", "run", "run", "remove")
+        table = [  # name, the feature that it needs, weight, a function that returns its arguments
+            ("push", None, 22, lambda: dict(spec=self.single())),
+            ("push_many", None, 4, self.bulk),
+            ("push_many", "groups", 3, self.burst),
+            ("transaction", "transactions", 4, self.transaction),
+            ("flow", "flows", 4, self.flow),
+            ("cancel_flow", "flows", 1, pick()),
+            ("retry_flow", "flows", 1, pick()),
+            ("signal", "steps", 4, pick()),
+            ("limit", "limits", 4, self.limit),
+            ("remove_limit", "limits", 1.5, pick()),
+            ("pause", "pauses", 3, self.pause),
+            ("resume", "pauses", 2.5, pick()),
+            ("capacity", "capacity", 1.5, choose(queue=QUEUES, n=(0, 15, 30))),
+            ("cancel", "cancel", 4, pick(hard=hard)),
+            ("cancel_all", "bulk_cancel", 2, filtered(state=("waiting", "any"), hard=hard)),
+            ("retry", "retry", 3, pick(fresh=(False, False, False, False, True))),
+            ("retry_all", "retry", 2, filtered(reason=(None, "any"))),
+            ("run_now", "retry", 1, filtered()),
+            ("forget", "delete", 2, pick()),
+            ("forget_all", "delete", 1, filtered(state=("dead", "waiting", "any"))),
+            ("clear", "clear", 0.5, choose(queue=QUEUES)),
+            ("schedule", "schedules", 1, self.schedule),
+            ("control_schedule", "schedules", 1, choose(name=SCHEDULES, action=controls)),
+            ("restart_unknown", None, 0.5, dict),
+        ]
+        if self.is_live:
+            table += [
+                ("copy", "copy", 0.4, dict),
+                ("restart", "restart", 0.6, pick(by_name=(True, False))),
+                ("kill", "kill", 0.6, pick()),
+            ]
+        elif not in_handler:
+            table += [
+                ("copy", "copy", 2, dict),
+                ("work", None, 20, self.work),
+                ("reserve", None, 4, choose(count=(1, 2, 4))),
+                ("release", None, 4, dict),
+            ]
+        table = [row for row in table if row[1] is None or row[1] in self.features]
+        name, _, _, arguments = self.random.choices(table, [row[2] for row in table])[0]
+        return name, arguments()
+
+    def operations(self, count):
+        setup = []
+        if "ordered" in self.features:
+            setup += [order_groups(queue) for queue in QUEUES]
+        if "limits" in self.features:
+            setup += [("limit", self.limit()) for _ in range(3)]
+        return setup + [self.operation() for _ in range(count)]
+
+
+def order_groups(queue):
+    """Returns the operation that makes ORDERED_GROUPS ordered."""
+    return "limit", dict(subject={"queue": queue, "group": "account:*"}, options={"ordered": True})
