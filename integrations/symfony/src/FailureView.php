@@ -35,6 +35,12 @@ final class FailureView implements
     private array $visited = [];
 
     /**
+     * @var array<string, array<string, string>> For each transport, the ids of the dead jobs that are still to be
+     *     listed, oldest first. messenger:failed:retry starts a new listing for each message.
+     */
+    private array $deadIds = [];
+
+    /**
      * @internal use TransportFactory
      * @param \Closure(): array<string, Transport> $sources the transports whose dead jobs it lists, by name
      */
@@ -120,12 +126,44 @@ final class FailureView implements
     private function deadJobs(): \Generator
     {
         foreach (($this->sources)() as $name => $source) {
-            foreach ($source->jobs(State::Dead) as $info) {
-                if (!isset($this->visited[$info->id])) {
-                    yield $name => [$source, $info];
-                }
+            $known = $this->deadIds[$name] ?? [];
+            yield from $this->load($name, $source, $known);
+            // Jobs may have died since the ids were read.
+            $this->deadIds[$name] = self::readDeadIds($source);
+            yield from $this->load($name, $source, array_diff_key($this->deadIds[$name], $known));
+        }
+    }
+
+    /**
+     * @param array<string> $ids
+     * @return \Generator<string, array{Transport, JobInfo}>
+     */
+    private function load(string $name, Transport $source, array $ids): \Generator
+    {
+        foreach ($ids as $id) {
+            if (!isset($this->visited[$id]) && ($info = $source->info($id))?->state === State::Dead) {
+                yield $name => [$source, $info];
+            } else {
+                unset($this->deadIds[$name][$id]);
             }
         }
+    }
+
+    /**
+     * The store lists the latest failure first. Retrying in that order would reverse an ordered group.
+     *
+     * @return array<string, string> each id is its own key
+     */
+    private static function readDeadIds(Transport $source): array
+    {
+        $jobs = [];
+        foreach ($source->jobs(State::Dead) as $info) {
+            $jobs[] = ['id' => $info->id, 'sent' => $info->enqueuedAt->format('Uv')];
+        }
+        $jobs = array_reverse($jobs); // for those that were sent in the same millisecond
+        usort($jobs, static fn(array $a, array $b) => $a['sent'] <=> $b['sent']);
+
+        return array_column($jobs, 'id', 'id');
     }
 
     /** Adds the stamps from which Messenger's commands take the transport, the time and the error. */

@@ -76,7 +76,16 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->set('jobqueue.suspension_boundary', SuspensionBoundary::class)
             ->args([service('jobqueue.step_middleware')])
             ->set('jobqueue.step_middleware', StepMiddleware::class)
-            ->args([service('jobqueue.transports'), service('jobqueue.connections'), service('logger')])
+            ->args([
+                service('jobqueue.transports'),
+                service('jobqueue.connections'),
+                service('jobqueue.dead_job_retries'),
+                service('logger'),
+            ])
+            ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->set('jobqueue.dead_job_retries', DeadJobRetries::class)
+            ->args([service('logger')])
+            ->tag('kernel.event_listener', ['event' => ConsoleEvents::TERMINATE])
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.child_middleware', ChildMiddleware::class)
             ->set('jobqueue.deferred_dispatch_guard', DeferredDispatchGuard::class)
@@ -121,7 +130,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->set('jobqueue.connections', Connections::class)
             ->args([service('doctrine')->nullOnInvalid()])
             ->set('jobqueue.outcome_listener', OutcomeListener::class)
-            ->args([service('jobqueue.transports'), service('logger')])
+            ->args([service('jobqueue.transports'), service('jobqueue.dead_job_retries'), service('logger')])
             ->tag('kernel.event_subscriber')
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.transports', Transports::class)

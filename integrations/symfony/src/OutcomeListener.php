@@ -25,7 +25,11 @@ use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
  */
 final class OutcomeListener implements EventSubscriberInterface
 {
-    public function __construct(private readonly Transports $transports, private readonly LoggerInterface $logger) {}
+    public function __construct(
+        private readonly Transports $transports,
+        private readonly DeadJobRetries $retries,
+        private readonly LoggerInterface $logger,
+    ) {}
 
     public static function getSubscribedEvents(): array
     {
@@ -44,11 +48,8 @@ final class OutcomeListener implements EventSubscriberInterface
         if ($stamp?->dead) {
             // Only one client can requeue a dead job. Handling it in this process could repeat a retry from the
             // dashboard.
-            if ($event->shouldHandle() && $stamp->transport->requeue($stamp->id)) {
-                $this->logger->warning('Message {id} is back in the queue "{queue}", where a worker will handle it.', [
-                    'id' => $stamp->id,
-                    'queue' => $stamp->transport->queue,
-                ]);
+            if ($event->shouldHandle()) {
+                $this->retries->retry($stamp->transport, $stamp->id);
             }
             $event->shouldHandle(false);
             $this->transports->view($event->getReceiverName())?->visit($stamp);

@@ -442,25 +442,21 @@ final class Transport implements
     }
 
     /**
-     * @internal Requeues a dead job. Returns false if another client has requeued or deleted it, or if the store
-     *     refuses, which is logged.
+     * @internal Requeues a dead job. Returns false if another client has requeued or deleted it.
+     * @throws DuplicateJob|\ValueError the store refuses the retry
      */
     public function requeue(string $id): bool
     {
-        return $this->call(function () use ($id): bool {
-            try {
-                return $this->store->retry($id, state: State::Dead) > 0;
-            } catch (NotFound) {
-                return false;
-            } catch (DuplicateJob | \ValueError $e) {
-                $this->logger->error('Message {id} was not retried: {error}', [
-                    'id' => $id,
-                    'error' => $e->getMessage(),
-                ]);
-
+        try {
+            return $this->call(fn() => $this->store->retry($id, state: State::Dead) > 0);
+        } catch (TransportException $e) {
+            $cause = $e->getPrevious();
+            if ($cause instanceof NotFound) {
                 return false;
             }
-        });
+
+            throw $cause instanceof DuplicateJob ? $cause : $e;
+        }
     }
 
     /** Counts the messages that can be received now, as the Doctrine transport does. */

@@ -92,6 +92,28 @@ def test_a_retry_that_races_the_dashboard_runs_once(pool):
     assert_nothing_is_left(pool)
 
 
+def test_a_refused_retry_fails_the_command_after_the_other_messages(pool):
+    dispatch = "$this->bus->dispatch(new Sync(1, 'throw new Error()'))"
+    pool.run(dispatch)
+    pool.work_until_empty("async")
+    [refused] = pool.failed_ids()
+    [other] = fail(pool, FAIL)
+    pool.run(dispatch)
+    assert "unique key" in retry(pool, refused, other).output(1)
+    assert pool.failed_ids() == [refused]
+
+
+def test_retrying_all_messages_keeps_the_order_of_an_ordered_group(pool):
+    pool.run(f"{STORE}->limit('async', 'account', ordered: true)")
+    handlers = [f"if (! getenv('FIXED')) {FAIL}; $this->note({i})" for i in range(6)]
+    pool.send(*handlers, stamps="new JobOptions(group: 'account')")
+    pool.work("async", stop_after=6).output()
+    retry(pool, stdin=subprocess.PIPE).output()
+    pool.env["FIXED"] = "1"
+    pool.work("async", stop_after=6).output()
+    assert pool.notes() == list(range(6))
+
+
 def test_the_interactive_retry_offers_each_message_once(pool):
     ids = fail(pool, FAIL, FAIL, FAIL)
     command = pool.console("messenger:failed:retry", stdin=subprocess.PIPE)

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Steps;
 
 use JobQueue\Job;
+use JobQueue\Symfony\DeadJobRetries;
 use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\JobStamp;
 use JobQueue\Symfony\Throttled;
@@ -44,6 +45,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     public function __construct(
         private readonly Transports $transports,
         private readonly Connections $connections,
+        private readonly DeadJobRetries $retries,
         private readonly LoggerInterface $logger,
     ) {}
 
@@ -148,12 +150,12 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     private function requeue(DeadJobStamp $dead): void
     {
         $transport = $this->transports->find($dead->transportName);
-        $this->logger->warning(
-            $transport && !$transport->isCancelled($dead->id) && $transport->requeue($dead->id)
-                ? 'Message {id} is back in the transport "{name}", where a worker will handle it.'
-                : 'Message {id} was not returned to the transport "{name}". ' .
-                    'It may have been retried, cancelled or deleted already.',
-            ['id' => $dead->id, 'name' => $dead->transportName],
-        );
+        if (!$transport) {
+            $this->retries->skip($dead->id, "\"$dead->transportName\" is no longer a jobqueue transport");
+        } elseif ($transport->isCancelled($dead->id)) {
+            $this->retries->skip($dead->id, "it was cancelled; to run it, use \"jobqueue retry $dead->id\"");
+        } else {
+            $this->retries->retry($transport, $dead->id);
+        }
     }
 }

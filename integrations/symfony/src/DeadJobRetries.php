@@ -1,0 +1,59 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use JobQueue\DuplicateJob;
+use Psr\Log\LoggerInterface;
+use Symfony\Component\Console\Command\Command;
+use Symfony\Component\Console\Event\ConsoleTerminateEvent;
+use Symfony\Component\Console\Style\SymfonyStyle;
+
+/**
+ * Requeues dead jobs for messenger:failed:retry, and makes that command fail if one was skipped. An exception would
+ * keep it from retrying the other messages.
+ *
+ * @internal
+ */
+final class DeadJobRetries
+{
+    /** @var array<string, string> the reasons, by job id */
+    private array $skipped = [];
+
+    public function __construct(private readonly LoggerInterface $logger) {}
+
+    public function retry(Transport $transport, string $id): void
+    {
+        try {
+            $this->logger->warning(
+                $transport->requeue($id)
+                    ? 'Message {id} is back in the queue "{queue}", where a worker will handle it.'
+                    : 'Message {id} of the queue "{queue}" has been retried or deleted already.',
+                ['id' => $id, 'queue' => $transport->queue],
+            );
+        } catch (DuplicateJob | \ValueError $e) {
+            $this->skip($id, $e->getMessage());
+        }
+    }
+
+    public function skip(string $id, string $reason): void
+    {
+        $this->skipped[$id] = $reason;
+        $this->logger->error('Message {id} was not retried: {error}', ['id' => $id, 'error' => $reason]);
+    }
+
+    public function __invoke(ConsoleTerminateEvent $event): void
+    {
+        [$skipped, $this->skipped] = [$this->skipped, []];
+        if (!$skipped || $event->getCommand()?->getName() !== 'messenger:failed:retry') {
+            return;
+        }
+        $style = (new SymfonyStyle($event->getInput(), $event->getOutput()))->getErrorStyle();
+        foreach ($skipped as $id => $reason) {
+            $style->error("Message $id was not retried: $reason");
+        }
+        $event->setExitCode($event->getExitCode() ?: Command::FAILURE);
+    }
+}
