@@ -284,6 +284,7 @@ static const jobq__command commands[] = {
         .details = "Run this after a deployment. A worker with --rolling-restart starts the new "
                    "code at once. Other workers exit after their running jobs, and a process "
                    "manager such as systemd or Supervisor must start them again.",
+        .exit_codes = "0 success, 1 a queue or name matches no live worker",
         .options = JOBQ__OPTS_WORKERS,
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_restart,

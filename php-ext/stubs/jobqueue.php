@@ -1459,6 +1459,7 @@ final class Queue implements QueueInterface
      * process manager starts them again. A worker with rollingRestart starts the new code itself.
      *
      * $queue and $name limit the request to the workers that serve that queue and have that name.
+     * @throws NotFound $queue or $name is given, and no live worker matches
      */
     public function restartWorkers(?string $queue = null, ?string $name = null): void {}
 

@@ -463,7 +463,11 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
         ({"queue": "idle", "name": "a"}, True),
     ]:
         worker = Worker(queue, name="a", processes=0, output="quiet")
-        queue.restart_workers(**selection)
+        if selection:  # the worker is not listed before it runs
+            with pytest.raises(NotFound, match="no live worker"):
+                queue.restart_workers(**selection)
+        else:
+            queue.restart_workers()
         worker.run("idle", stop_when_empty=True)
         assert (worker._core.stop_summary()[0] == "restart requested") == restarts
     waiting = queue.push("b", delay=60)

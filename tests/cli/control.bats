@@ -94,7 +94,7 @@ assert_restarts() {
         pids+=($!)
     done
     wait_until test -e ready0 -a -e ready1 -a -e ready2
-    run_jobqueue 0 restart "${@:2}"
+    run_jobqueue "${RESTART_STATUS:-0}" restart "${@:2}"
     # A worker that has noticed this later pause has noticed the request too.
     jobqueue pause "$QUEUE,$QUEUE-2,$QUEUE-3" --quiet
     wait_until test ! -e ready0 -a ! -e ready1 -a ! -e ready2
@@ -111,8 +111,10 @@ assert_restarts() {
         use_store $driver
         assert_restarts 01 --queue="$QUEUE"
         assert_restarts 12 --name="b$QUEUE"
-        assert_restarts 1 --name="b$QUEUE" --queue="other,$QUEUE-2"
+        RESTART_STATUS=1 assert_restarts 1 --name="b$QUEUE" --queue="other,$QUEUE-2"
+        assert_stderr_contains "no live worker has the name \"b$QUEUE\" and serves the queue \"other\""
     done
+    RESTART_STATUS=1 assert_restarts '' --name="c$QUEUE"
     assert_usage_error 'name must be 1 to 255 bytes' restart --name=$'a\001'
 }
 

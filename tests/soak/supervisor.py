@@ -22,6 +22,7 @@ from pathlib import Path
 
 from paths import HERE, ROOT
 from application import processes_of, send
+from jobqueue import NotFound
 from seeds import get_seed
 from servers import HOST, start_process, unused_port, wait_for
 from sizes import HISTORY, STORES
@@ -132,7 +133,8 @@ class Supervisor:
             return
         if fault == "restart":
             self.log("restart", worker=name)
-            self.workload.queue.restart_workers(name=name)
+            with suppress(NotFound):  # it may not have registered yet
+                self.workload.queue.restart_workers(name=name)
             return
         # Give it a long job to lose.
         self.workload.single.push(self.workload.queue, "slow", seconds=3, queue=name)

@@ -358,7 +358,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function restartPools(): void
     {
         foreach (array_unique(array_column($this->native()->workers(), 'name')) as $name) {
-            str_starts_with((string) $name, $this->poolName('')) && $this->native()->restartWorkers(name: $name);
+            try {
+                if (str_starts_with((string) $name, $this->poolName(''))) {
+                    $this->native()->restartWorkers(name: $name);
+                }
+            } catch (NotFound) {
+                // The pool has seen Laravel's flag and has exited already.
+            }
         }
     }
 

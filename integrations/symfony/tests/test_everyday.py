@@ -63,3 +63,9 @@ def test_a_restart_request_in_the_store_reaches_a_transport_of_another_kind(pool
     wait_until(lambda: len(pool.events("Started")) == 4)
     worker.terminate()
     worker.output()
+
+
+def test_stop_workers_fails_if_it_cannot_reach_a_store(pool):
+    pool.console("messenger:stop-workers").output()
+    pool.env["TEST_DSN"] = "jobqueue:redis://127.0.0.1:1?queue="
+    assert "Cannot restart the workers" in pool.console("messenger:stop-workers").output(1)

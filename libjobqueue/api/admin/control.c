@@ -92,6 +92,22 @@ int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t 
     return until_ms >= 0;
 }
 
+/* The workers are listed first, because they may exit right after the request. It is stored even
+ * without a match, for a worker that is still loading the old code and is not listed yet. */
+static int restart_matching(jobq_queue *queue, jobq_slice queue_name, jobq_slice worker_name)
+{
+    jobq_workers *workers;
+    int rc = jobq_queue_workers(queue, &workers);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__count_if_failed(queue, jobq__restart_request(queue->store, queue_name, worker_name));
+    if (rc == 0)
+        rc = jobq__restart_check_match(workers, queue_name, worker_name);
+    jobq_workers_free(workers);
+    return rc;
+}
+
 int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_t queue_n,
                                 const char *worker_name, size_t worker_n)
 {
@@ -108,9 +124,8 @@ int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_
                                    "name must be 1 to 255 bytes of UTF-8 without control "
                                    "characters, got \"%.*s\"",
                                    (int)(worker_n < 64 ? worker_n : 64), worker_name);
-    rc = jobq__restart_request(queue->store, queue_name ? jobq__slice(queue_name, queue_n) : any,
-                               worker_name ? jobq__slice(worker_name, worker_n) : any);
-    return jobq__count_if_failed(queue, rc);
+    return restart_matching(queue, queue_name ? jobq__slice(queue_name, queue_n) : any,
+                            worker_name ? jobq__slice(worker_name, worker_n) : any);
 }
 
 jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue)

@@ -5,6 +5,8 @@
 #include "api/admin/restarts.h"
 
 #include "orchestration/coordinator/txn/index.h"
+#include "util/error.h"
+#include "util/str.h"
 
 typedef struct {
     jobq_slice queue, name;
@@ -65,6 +67,33 @@ int jobq__restart_request(jobq__store *store, jobq_slice queue, jobq_slice name)
     if (rc >= 0)
         rc = next_version(store);
     return rc < 0 ? (int)rc : 0;
+}
+
+static bool is_selected(const jobq_worker_info *worker, jobq_slice queue, jobq_slice name)
+{
+    bool serves_queue = queue.n == 0;
+
+    for (const char *const *served = worker->queues; *served && !serves_queue; served++)
+        serves_queue = jobq__slice_equal(queue, jobq__slice_text(*served));
+    return serves_queue && (name.n == 0 || jobq__slice_equal(name, jobq__slice_text(worker->name)));
+}
+
+int jobq__restart_check_match(const jobq_workers *workers, jobq_slice queue, jobq_slice name)
+{
+    char has_name[300] = "", serves_queue[200] = "";
+
+    for (size_t i = 0; i < jobq_workers_count(workers); i++)
+        if (is_selected(jobq_workers_get(workers, i), queue, name))
+            return 0;
+    if (name.n)
+        jobq__format(has_name, sizeof(has_name), "has the name \"%.*s\"%s", (int)name.n,
+                     (const char *)name.p, queue.n ? " and " : "");
+    if (queue.n)
+        jobq__format(serves_queue, sizeof(serves_queue), "serves the queue \"%.*s\"", (int)queue.n,
+                     (const char *)queue.p);
+    return jobq__error_set(JOBQ_ENOTFOUND,
+                           "restart: no live worker %s%s; \"jobqueue workers\" lists them",
+                           has_name, serves_queue);
 }
 
 int64_t jobq__restart_latest(jobq__store *store, const jobq_slice *queues, size_t count,

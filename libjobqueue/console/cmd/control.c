@@ -131,9 +131,10 @@ int jobq__cmd_resume(jobq__cli *cli)
 static int restart_selected(jobq__cli *cli, const char *queue)
 {
     const char *name = cli->parsed.name;
+    const int rc = jobq_queue_restart_selected(cli->queue, queue, queue ? strlen(queue) : 0, name,
+                                               name ? strlen(name) : 0);
 
-    return jobq_queue_restart_selected(cli->queue, queue, queue ? strlen(queue) : 0, name,
-                                       name ? strlen(name) : 0);
+    return rc < 0 ? jobq__cli_fail(cli) : JOBQ__EXIT_OK;
 }
 
 /* The generation is the number of requests to restart all workers. */
@@ -141,14 +142,19 @@ int jobq__cmd_restart(jobq__cli *cli)
 {
     int code = jobq__cli_open(cli);
     int64_t generation;
-    int rc;
 
     if (code)
         return code;
-    rc = cli->parsed.queues.count ? 0 : restart_selected(cli, NULL);
-    for (size_t i = 0; i < cli->parsed.queues.count && rc >= 0; i++)
-        rc = restart_selected(cli, cli->parsed.queues.items[i]);
-    if (rc < 0 || (generation = jobq_queue_restart_mark(cli->queue).generation) < 0)
+    code = cli->parsed.queues.count ? 0 : restart_selected(cli, NULL);
+    /* A queue without workers does not keep those of the other queues from restarting. */
+    for (size_t i = 0; i < cli->parsed.queues.count && code <= JOBQ__EXIT_FAILED; i++) {
+        const int result = restart_selected(cli, cli->parsed.queues.items[i]);
+
+        code = result ? result : code;
+    }
+    if (code)
+        return code;
+    if ((generation = jobq_queue_restart_mark(cli->queue).generation) < 0)
         return jobq__cli_fail(cli);
     jobq__json_int(cli->json, "generation", generation);
     if (jobq__cli_prints_text(cli))

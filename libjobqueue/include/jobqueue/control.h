@@ -33,7 +33,10 @@ JOBQ_API int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n,
  * the new code itself.
  *
  * Only the workers that serve the queue `queue_name` and whose option `name` is `worker_name` are
- * asked. NULL matches any queue or name. Returns 0 or an error code. @since 0.1 */
+ * asked. NULL matches any queue or name. The call does not wait for the workers.
+ *
+ * Returns 0, JOBQ_ENOTFOUND if a queue or name is given and no live worker matches, or another
+ * error code. After JOBQ_ENOTFOUND, a worker that was still starting restarts too. @since 0.1 */
 JOBQ_API int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_t queue_n,
                                          const char *worker_name, size_t worker_n);
 

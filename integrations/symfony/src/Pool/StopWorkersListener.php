@@ -5,9 +5,13 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Pool;
 
+use JobQueue\NotFound;
+use JobQueue\QueueException;
 use JobQueue\Symfony\Transports;
 use Psr\Log\LoggerInterface;
+use Symfony\Component\Console\Command\Command;
 use Symfony\Component\Console\Event\ConsoleTerminateEvent;
+use Symfony\Component\Console\Style\SymfonyStyle;
 
 /**
  * Sends messenger:stop-workers through the stores to the pools with --rolling-restart. Messenger's own signal is a
@@ -34,7 +38,15 @@ final class StopWorkersListener
                     $restarted[$transport->storeKey] = true;
                     $transport->store->restartWorkers(name: self::WORKER_NAME);
                 }
+            } catch (NotFound) {
+                // No such pool takes jobs from this store. The request is stored for those that poll it.
+            } catch (QueueException $e) {
+                (new SymfonyStyle($event->getInput(), $event->getOutput()))
+                    ->getErrorStyle()
+                    ->error("Cannot restart the workers of the transport \"$name\": {$e->getMessage()}");
+                $event->setExitCode($event->getExitCode() ?: Command::FAILURE);
             } catch (\Exception $e) {
+                // A transport that cannot be created, possibly of another kind, has no workers.
                 $this->logger->warning(
                     'Cannot restart the workers of the transport "{name}" through its store: {error}',
                     ['name' => $name, 'error' => $e->getMessage()],
