@@ -76,6 +76,7 @@ typedef struct jobq_record {
     int64_t dedup_ms;   /* see jobq_push */
     const struct jobq__hold *hold; /* used by the core; drivers leave it NULL */
     /* Set only by find and list: */
+    int64_t sequence;         /* the push order of a group's jobs with the same enqueued_at_ms */
     jobq_slice reserved_by;   /* worker id */
     jobq_slice error;         /* last error record */
     jobq_slice stored_result; /* the latest progress while reserved, then the result */

@@ -149,10 +149,9 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
  * number that is never reset). */
 static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 {
-    int64_t sequence = 0; /* only the scripts use it */
     int64_t *const fields[] = {&record->counters.deliveries,     &record->fence,
                                &record->enqueued_at_ms,          &record->deadline_base_ms,
-                               &record->available_at_ms,         &sequence,
+                               &record->available_at_ms,         &record->sequence,
                                &record->counters.failures,       &record->counters.crashes,
                                &record->counters.releases,       &record->counters.stalls,
                                &record->counters.snoozes,        &record->counters.snoozed_since_ms,
@@ -165,6 +164,7 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
         record->counters.deliveries = record->fence = stored->deliveries;
         record->enqueued_at_ms = record->deadline_base_ms = record->available_at_ms =
             (int64_t)entry.ms;
+        record->sequence = (int64_t)entry.seq;
         return;
     }
     /* The flag byte holds the cancel request in bits 1 and 2, and the admission flags above. */

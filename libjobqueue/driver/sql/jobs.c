@@ -43,6 +43,7 @@ enum {
     JOB_GOES_FIRST,
     JOB_HAS_ATTACHMENTS,
     JOB_AWAITED,
+    JOB_SEQ,
     JOB_SORT_KEY
 };
 
@@ -98,6 +99,7 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
     job->unique_role = (uint8_t)rows->integer(rows, JOB_UNIQUE_ROLE);
     job->goes_first = rows->integer(rows, JOB_GOES_FIRST) != 0;
     job->has_attachments = rows->integer(rows, JOB_HAS_ATTACHMENTS) != 0;
+    job->sequence = rows->integer(rows, JOB_SEQ);
     return rows->history(rows, JOB_HISTORY, out, job);
 }
 

@@ -17,7 +17,7 @@ CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due
                        WHEN {STATE_DEAD} THEN j.keep_until END,
 j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
 CASE j.key_state WHEN {KEY_OWNER} THEN {UNIQUE_OWNER} WHEN {KEY_SUCCESSOR} THEN {UNIQUE_SUCCESSOR}
-END, j.block_key = j.group_name, j.has_attachments, j.awaited
+END, j.block_key = j.group_name, j.has_attachments, j.awaited, j.seq
 
 -- fragment: join_live_worker
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}

@@ -31,7 +31,7 @@ CREATE OR REPLACE FUNCTION @.job_info(
     reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea,
     error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea,
     admission smallint, journaled boolean, tracked boolean, dedup_ms bigint,
-    unique_role int, goes_first boolean, has_attachments boolean, awaited bytea,
+    unique_role int, goes_first boolean, has_attachments boolean, awaited bytea, job_seq bigint,
     key_rank int, key_time bigint, key_seq bigint
 ) LANGUAGE plpgsql STABLE ROWS 1 {ENTRY_POINT} AS $$
 BEGIN
@@ -50,7 +50,7 @@ BEGIN
         CASE WHEN j.state <> {LIVE} OR j.unique_key IS NULL THEN {UNIQUE_NONE}
             WHEN j.predecessor IS NULL THEN {UNIQUE_OWNER}
             WHEN @.is_successor(j.predecessor) THEN {UNIQUE_SUCCESSOR} END,
-        k.rank < 0, j.has_attachments, j.awaited, k.rank, k.time, k.seq
+        k.rank < 0, j.has_attachments, j.awaited, j.seq, k.rank, k.time, k.seq
     FROM unnest(seqs, ranks, times) k(seq, rank, time)
     -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so it
     -- stays one index lookup per row.

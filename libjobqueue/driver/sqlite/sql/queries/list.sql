@@ -33,7 +33,7 @@ CASE WHEN NOT :keys_only THEN j.body END,
 j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
 CASE WHEN {is_successor(j)} THEN {UNIQUE_SUCCESSOR} WHEN {claims_key(j)} THEN {UNIQUE_OWNER} END,
 (SELECT e.rank < 0 FROM jobqueue_blocked e WHERE {is_blocked_entry(e, j)}),
-j.has_attachments, j.awaited
+j.has_attachments, j.awaited, j.seq
 
 -- fragment: job_joins
 -- w is NULL unless the lease is valid. Leases use :uptime, the time since the boot whose id is
