@@ -81,6 +81,7 @@ static inline jobq_slice jobq__running_bytes(const jobq_exchange *x)
     X(driver, read_activity, void *store, jobq_activity_range *range)                \
     X(driver, trim_activity, void *store, const jobq_activity_range *range)          \
     X(driver, kv_read, void *store, jobq_kv_read *read)                              \
+    X(driver, peek, void *store, jobq_peek *peek)                                    \
     X(driver, kv_commit, void *store, jobq_kv_commit *commit)                        \
     X(driver, restore, void *store, const jobq_restore *params)                      \
     X(driver, attachments, void *store, jobq_attachments *params)

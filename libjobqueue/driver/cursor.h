@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Paging cursors. A cursor is the sort key of a page's last job: three integers separated by dots.
- * Blocked jobs are listed by group, so their cursors continue with a colon and the group's name.
+ * Blocked jobs are listed by lane, so their cursors continue with a colon and the lane. That is in
+ * hexadecimal digits, because users copy cursors and a lane may contain control characters.
  */
 #ifndef JOBQ_DRIVER_CURSOR_H
 #define JOBQ_DRIVER_CURSOR_H
@@ -40,8 +41,25 @@ static inline int jobq__cursor_read(jobq_slice text, jobq__cursor *out)
     return 0;
 }
 
-/* Decodes the cursor of a listing. *group_out points into it, and is absent unless the listing
- * continues after a blocked job. */
+static inline int jobq__cursor_read_group(const char *hex, size_t n, jobq_batch *out,
+                                          jobq_slice *group_out)
+{
+    unsigned char group[JOBQ_LANE_MAX];
+
+    if (n == 0 || n % 2 != 0 || n / 2 > sizeof(group))
+        return jobq__error_invalid_cursor();
+    for (size_t i = 0; i < n / 2; i++) {
+        const int high = jobq__hex_digit(hex[2 * i]), low = jobq__hex_digit(hex[2 * i + 1]);
+
+        if (high < 0 || low < 0)
+            return jobq__error_invalid_cursor();
+        group[i] = (unsigned char)(high * 16 + low);
+    }
+    *group_out = jobq_batch_copy(out, group, n / 2);
+    return group_out->p ? 0 : jobq__error_nomem();
+}
+
+/* Decodes the cursor of a listing. Sets *group_out only if that continues after a blocked job. */
 static inline int jobq__cursor_read_with_group(const jobq_list_params *l, jobq__cursor *out,
                                                jobq_slice *group_out)
 {
@@ -50,11 +68,11 @@ static inline int jobq__cursor_read_with_group(const jobq_list_params *l, jobq__
     const size_t key_length = colon ? (size_t)(colon - text) : l->after.n;
     const int rc = jobq__cursor_read(jobq__slice(text, key_length), out);
 
-    *group_out = colon ? jobq__slice(colon + 1, l->after.n - key_length - 1) : jobq__slice(NULL, 0);
-    if (rc == 0 && text && l->state == JOBQ_BLOCKED &&
-        (group_out->n == 0 || group_out->n > JOBQ_GROUP_MAX))
+    if (rc < 0 || !text || l->state != JOBQ_BLOCKED)
+        return rc;
+    if (!colon)
         return jobq__error_invalid_cursor();
-    return rc;
+    return jobq__cursor_read_group(colon + 1, l->after.n - key_length - 1, l->out, group_out);
 }
 
 static inline int jobq__cursor_write(const int64_t part[3], jobq_batch *out, jobq_slice *text_out)
@@ -70,14 +88,14 @@ static inline int jobq__cursor_write(const int64_t part[3], jobq_batch *out, job
 /* Appends a colon and a group's name to a cursor. */
 static inline int jobq__cursor_add_group(jobq_slice *cursor, jobq_slice group, jobq_batch *out)
 {
-    char *text = jobq_batch_alloc(out, cursor->n + 1 + group.n + /* NUL */ 1);
+    char *text = jobq_batch_alloc(out, cursor->n + 1 + 2 * group.n + /* NUL */ 1);
 
     if (!text)
         return jobq__error_nomem();
     memcpy(text, cursor->p, cursor->n);
     text[cursor->n] = ':';
-    memcpy(text + cursor->n + 1, group.p, group.n);
-    *cursor = jobq__slice(text, cursor->n + 1 + group.n);
+    jobq__put_hex(text + cursor->n + 1, group.p, group.n);
+    *cursor = jobq__slice(text, cursor->n + 1 + 2 * group.n);
     return 0;
 }
 

@@ -83,6 +83,8 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r);
 int jobq__store_identify(jobq__store *store, jobq_database *database);
 int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r);
+/* Each job has an id, a name and a lane, which are followed by a NUL. */
+int jobq__store_peek(jobq__store *store, jobq_peek *p);
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c);
 int jobq__store_attachments(jobq__store *store, jobq_attachments *a);
 int jobq__store_restore(jobq__store *store, const jobq_restore *r);

@@ -42,8 +42,16 @@ enum {
     JOBQ_ADMISSION_ADMITTED = 1,     /* the job may be ready or reserved */
     JOBQ_ADMISSION_ORDERED = 2,      /* the job keeps its turn while it waits for a retry */
     JOBQ_ADMISSION_RATE_LIMITED = 4, /* opaque to drivers: the admission is good for one start */
-    JOBQ_ADMISSION_STARTED = 8       /* set by JOBQ_OP_STARTED */
+    JOBQ_ADMISSION_STARTED = 8,      /* set by JOBQ_OP_STARTED */
+    /* The only flag that a blocked job can have; see jobq_move. Like any other, it makes the
+     * removal or replacement of the job write a journal entry. */
+    JOBQ_ADMISSION_WATCHED = 16
 };
+
+/* A stored job's `group` is its lane: the group that it was pushed with, optionally followed by
+ * this byte and a suffix of printable ASCII. To a driver, each lane is a group of its own, except
+ * that a manual retry removes the suffix, and that listing a group includes all of its lanes. */
+enum { JOBQ_LANE_SEPARATOR = 2 };
 
 /* A key and its value. Keys are compared as unsigned bytes. An absent value means that the key does
  * not exist; an empty value is different. */
@@ -367,6 +375,8 @@ typedef struct {
 /* The only reason that drivers interpret, and the filter that matches all other reasons. */
 enum { JOBQ_REASON_CANCELLED = 11, JOBQ_REASON_ANY_FAILURE = 255 };
 
+enum { JOBQ_LIST_CURSOR_MAX = 800 }; /* bytes */
+
 /* Lists one page of the jobs in a state. Only dead jobs can be listed across queues. */
 typedef struct {
     jobq_slice queue;      /* absent = all (dead only) */
@@ -567,7 +577,8 @@ enum {
     JOBQ_KV_MAX_KEYS = 16384, /* keys read, or keys written */
     JOBQ_KV_MAX_RANGES = 8,   /* ranges read */
     JOBQ_KV_MAX_ITEMS = 1000, /* any other list or limit, and the total of admitted jobs */
-    JOBQ_GROUP_MAX = 128      /* bytes in the name of a group */
+    JOBQ_GROUP_MAX = 128,     /* bytes in the name of a group */
+    JOBQ_LANE_MAX = 248       /* bytes in the name of a lane */
 };
 
 /* Reads the keys from `from` (inclusive) to `to` (exclusive) in ascending order. */
@@ -640,6 +651,51 @@ typedef struct {
     size_t entry_count, arrival_count;
 } jobq_kv_read;
 
+/* What the coordinator needs to know about a waiting job in order to choose the next one. */
+typedef struct {
+    jobq_slice id, name, header, lane;
+    uint8_t admission;  /* JOBQ_ADMISSION_* */
+    bool was_attempted; /* it has failures, crashes, releases or suspensions */
+    int64_t enqueued_at_ms;
+    /* These fields order the blocked jobs of a lane, and are comparable between lanes: */
+    bool goes_first;
+    uint8_t priority;
+    int64_t available_at_ms, sequence;
+} jobq_peeked_job;
+
+/* Selects the first `limit` blocked jobs of one lane, in the order in which they would be admitted.
+ * If `lane` is absent, it instead selects up to `limit` ready jobs that are admitted, were not
+ * rescued, and have a priority below `below_priority`, lowest priority first. */
+typedef struct {
+    jobq_slice lane;
+    uint8_t below_priority;
+    size_t limit; /* 1 to JOBQ_KV_MAX_ITEMS */
+    /* Output, allocated in the batch. A count below `limit` means that there are no other jobs. */
+    jobq_peeked_job *jobs;
+    size_t count;
+} jobq_peek_range;
+
+/* Reads waiting jobs without their bodies, with many lanes per round trip. It takes no locks, and
+ * sees every change that was committed before it began. */
+typedef struct {
+    jobq_slice queue;
+    jobq_peek_range *ranges; /* distinct lanes, or a single range without a lane */
+    size_t range_count;      /* 1 to JOBQ_KV_MAX_ITEMS */
+    jobq_batch *out;
+} jobq_peek;
+
+/* Makes a peeked job a blocked job of `lane`, at exactly the given position, and writes an arrival.
+ * A job that was ready loses its admission, which is reported for its old lane with new flags of 0.
+ * Nothing else about the job changes. The move is skipped if the job is locked, or no longer has
+ * the state, lane and available_at_ms with which it was peeked. */
+typedef struct {
+    const jobq_peeked_job *job;
+    jobq_slice lane; /* may be the job's current lane */
+    int64_t available_at_ms;
+    bool goes_first;
+    uint8_t admission; /* its new flags: 0 or JOBQ_ADMISSION_WATCHED */
+} jobq_move;
+
 /* Makes the first `count` blocked jobs of a group ready. If there are fewer, the driver admits
  * those and writes a JOBQ_JOURNAL_SHORTFALL entry for the rest. With a count of 0, it writes that
  * entry if the group has no blocked jobs. */
@@ -693,6 +749,9 @@ typedef struct {
     /* The commit advances work that is already stored, so a store that is out of memory should
      * accept it. A claim implies this, unless `must_fit` is set. */
     bool helps_to_drain;
+    /* At most JOBQ_KV_MAX_KEYS distinct jobs, only with a claim. The admissions see the result. */
+    const jobq_move *moves;
+    size_t move_count;
     const jobq_admission *admissions; /* the groups are distinct */
     size_t admission_count;
     uint8_t replicas; /* JOBQ_REPLICAS_* */
@@ -839,6 +898,7 @@ typedef struct jobq_driver {
     /* Reports problems as findings. Fails only if the store cannot be queried at all. */
     int (*diagnose)(void *store, jobq_diagnose_params *e);
     int (*kv_read)(void *store, jobq_kv_read *r);
+    int (*peek)(void *store, jobq_peek *p); /* the outputs of the ranges are initially zero */
     int (*kv_commit)(void *store, jobq_kv_commit *c);
     int (*attachments)(void *store, jobq_attachments *a);
     int (*restore)(void *store, const jobq_restore *r);

@@ -60,6 +60,24 @@ int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *rea
     return rc;
 }
 
+int jobq__reply_check_peek(const jobq_driver *driver, const jobq_peek *peek)
+{
+    for (size_t i = 0; i < peek->range_count; i++) {
+        const jobq_peek_range *range = &peek->ranges[i];
+
+        if (range->count > range->limit)
+            return reply_error(driver, "it has more jobs than were requested");
+        for (size_t k = 0; k < range->count; k++) {
+            const jobq_slice lane = range->jobs[k].lane;
+
+            if (lane.n == 0 || lane.n > JOBQ_LANE_MAX ||
+                (range->lane.p && !jobq__slice_equal(lane, range->lane)))
+                return reply_error(driver, "it has a job outside the requested group");
+        }
+    }
+    return 0;
+}
+
 int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *a)
 {
     if (a->result != 0)
@@ -79,7 +97,7 @@ int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachme
 
 /* ---- sanitizing ------------------------------------------------------------------------------ */
 
-enum { ID_MAX_BYTES = 128, NAME_MAX_BYTES = 255, ADMISSION_FLAGS = 15 };
+enum { ID_MAX_BYTES = 128, NAME_MAX_BYTES = 255, ADMISSION_FLAGS = 31 };
 #define LAST_TIME_MS INT64_C(253402128000000) /* 9999-12-30, which is valid in every time zone */
 
 static void clamp(int64_t *value, int64_t min, int64_t max)
@@ -157,13 +175,37 @@ int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t state
         sanitize_job_numbers(job);
         if (job->state >= JOBQ_STATES)
             job->state = state;
-        truncate_bytes(&job->group, JOBQ_GROUP_MAX);
+        truncate_bytes(&job->group, JOBQ_LANE_MAX);
         if (!sanitize_name(batch, &job->id, ID_MAX_BYTES) ||
             !sanitize_name(batch, &job->queue, ID_MAX_BYTES + 1) ||
             !sanitize_name(batch, &job->name, NAME_MAX_BYTES) ||
             !sanitize_name(batch, &job->reserved_by, ID_MAX_BYTES))
             return jobq__error_nomem();
     }
+    return 0;
+}
+
+static bool sanitize_peeked_job(jobq_batch *batch, jobq_peeked_job *job)
+{
+    jobq__reply_sanitize_time(&job->enqueued_at_ms);
+    jobq__reply_sanitize_time(&job->available_at_ms);
+    if (job->priority > JOBQ__TOP_PRIORITY)
+        job->priority = 0;
+    job->admission &= ADMISSION_FLAGS;
+    if (!job->id.p)
+        job->id = jobq__slice_text("");
+    if (!job->name.p)
+        job->name = jobq__slice_text("");
+    return sanitize_name(batch, &job->id, ID_MAX_BYTES) &&
+           sanitize_name(batch, &job->name, NAME_MAX_BYTES);
+}
+
+int jobq__reply_sanitize_peek(jobq_peek *peek)
+{
+    for (size_t i = 0; i < peek->range_count; i++)
+        for (size_t k = 0; k < peek->ranges[i].count; k++)
+            if (!sanitize_peeked_job(peek->out, &peek->ranges[i].jobs[k]))
+                return jobq__error_nomem();
     return 0;
 }
 
@@ -195,7 +237,7 @@ static void sanitize_entry(jobq_journal_entry *entry)
     entry->new_admission &= ADMISSION_FLAGS;
     if (entry->event > JOBQ_JOB_EVENT_DEAD_DELETED)
         entry->event = JOBQ_JOB_EVENT_NONE;
-    truncate_bytes(&entry->group, JOBQ_GROUP_MAX);
+    truncate_bytes(&entry->group, JOBQ_LANE_MAX);
     truncate_bytes(&entry->id, ID_MAX_BYTES);
 }
 

@@ -18,11 +18,13 @@
 int jobq__reply_check_clock(const jobq_driver *driver, int64_t now_ms);
 int jobq__reply_check_pushes(const jobq_driver *driver, const jobq_push *items, size_t n);
 int jobq__reply_check_kv_read(const jobq_driver *driver, const jobq_kv_read *read);
+int jobq__reply_check_peek(const jobq_driver *driver, const jobq_peek *peek);
 int jobq__reply_check_attachments(const jobq_driver *driver, const jobq_attachments *a);
 
 /* `job` and those that follow it are in `batch`. `state` replaces an invalid state. */
 int jobq__reply_sanitize_jobs(jobq_batch *batch, jobq_record *job, uint8_t state);
 int jobq__reply_sanitize_workers(jobq_batch *batch);
+int jobq__reply_sanitize_peek(jobq_peek *peek);
 void jobq__reply_sanitize_journal(jobq_kv_read *read);
 void jobq__reply_sanitize_counts(jobq_counts *counts);
 void jobq__reply_sanitize_activity(jobq_activity_range *range);

@@ -436,6 +436,36 @@ int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r)
     return rc;
 }
 
+int jobq__store_peek(jobq__store *store, jobq_peek *p)
+{
+    int rc = check_length("queue", p->queue, 1, QUEUE_MAX_BYTES);
+
+    rc = rc ? rc : check_count("ranges", p->range_count, JOBQ_KV_MAX_ITEMS);
+    for (size_t i = 0; i < p->range_count && rc == 0; i++) {
+        jobq_peek_range *range = &p->ranges[i];
+
+        range->jobs = NULL;
+        range->count = 0;
+        rc = check_count("jobs in a range", range->limit, JOBQ_KV_MAX_ITEMS);
+        if (rc == 0 && (range->lane.p || p->range_count > 1))
+            rc = check_length("lane", range->lane, 1, JOBQ_LANE_MAX);
+    }
+    if (rc || p->range_count == 0)
+        return rc;
+    rc = CALL_DRIVER(store, peek, p);
+    rc = rc ? rc : jobq__reply_check_peek(store->driver, p);
+    return rc ? rc : jobq__reply_sanitize_peek(p);
+}
+
+static int check_moves(const jobq_kv_commit *c)
+{
+    int rc = check_count("moves", c->move_count, c->claim ? JOBQ_KV_MAX_KEYS : 0);
+
+    for (size_t i = 0; i < c->move_count && rc == 0; i++)
+        rc = check_length("lane", c->moves[i].lane, 1, JOBQ_LANE_MAX);
+    return rc;
+}
+
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c)
 {
     size_t admitted = 0;
@@ -446,6 +476,7 @@ int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c)
     rc = rc ? rc : check_keys(c->writes, c->write_count);
     rc = rc ? rc : check_count("messages", c->message_count, JOBQ_KV_MAX_ITEMS);
     rc = rc ? rc : check_count("pushes", c->push_count, JOBQ_KV_MAX_ITEMS);
+    rc = rc ? rc : check_moves(c);
     rc = rc ? rc : check_count("admitted jobs", admitted, JOBQ_KV_MAX_ITEMS);
     for (size_t i = 0; i < c->push_count && rc == 0; i++)
         rc = check_push(store->driver, &c->pushes[i]);

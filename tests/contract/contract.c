@@ -1556,6 +1556,7 @@ int contract_main(const contract_driver *tested_driver, const struct CMUnitTest 
     static const struct CMUnitTest *const lists[] = {common_tests,
                                                      coordination_tests,
                                                      coordination_job_tests,
+                                                     coordination_lane_tests,
                                                      coordination_process_tests,
                                                      coordination_replay_tests,
                                                      attachment_tests,

@@ -12,14 +12,15 @@
 /* The test cases of each coordination*.c file, attachments.c, updates.c and restore.c. An element
  * whose name is NULL ends each array. */
 extern const struct CMUnitTest coordination_tests[], coordination_job_tests[],
-    coordination_process_tests[], coordination_replay_tests[], attachment_tests[], update_tests[],
-    restore_tests[];
+    coordination_lane_tests[], coordination_process_tests[], coordination_replay_tests[],
+    attachment_tests[], update_tests[], restore_tests[];
 
 enum {
     ADMITTED = JOBQ_ADMISSION_ADMITTED,
     ORDERED = JOBQ_ADMISSION_ORDERED,
     RATE_LIMITED = JOBQ_ADMISSION_RATE_LIMITED,
-    STARTED = JOBQ_ADMISSION_STARTED
+    STARTED = JOBQ_ADMISSION_STARTED,
+    WATCHED = JOBQ_ADMISSION_WATCHED
 };
 
 /* Returns the parameters that read the whole journal without a claim. The output of a read is valid
@@ -36,6 +37,19 @@ void discard_journal(void);
 jobq_queue_status store_status(uint8_t flags, int64_t wake_at_ms);
 /* Admits jobs in a commit that leaves the journal alone. */
 void admit(const char *group, int64_t count, uint8_t flags);
+
+/* Returns the first `limit` blocked jobs of a lane. They are valid until the next peek. */
+jobq_peek_range peek_lane(const char *lane, size_t limit);
+jobq_peek_range peek_admitted(uint8_t below_priority, size_t limit);
+/* Returns a move that keeps the job's position. */
+jobq_move move_to(const jobq_peeked_job *job, const char *lane, uint8_t flags);
+/* Moves jobs in a commit that leaves the journal alone. */
+void commit_moves(const jobq_move *moves, size_t count);
+void move_first(const char *from, const char *to, uint8_t flags);
+/* Blocks one of the ready jobs that are admitted again, in `lane`. */
+void move_admitted(const char *lane);
+/* `count_rows` counts the rows of the view jobqueue_jobs that match a condition. */
+void expect_view_hides_lanes(int64_t (*count_rows)(const char *where));
 
 /* `group` may be NULL. A journaled job gets its id as its header. */
 jobq_push grouped_item(const char *id, const char *group, bool journaled);

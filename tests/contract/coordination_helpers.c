@@ -89,6 +89,69 @@ void admit(const char *group, int64_t count, uint8_t flags)
     assert_int_equal(run_commit(&commit), 0);
 }
 
+static jobq_peek_range peek_range(jobq_peek_range range)
+{
+    static jobq_batch output;
+    jobq_peek peek = {.queue = TEXT("q"), .ranges = &range, .range_count = 1, .out = &output};
+
+    jobq__batch_reset(&output);
+    assert_ok(jobq__store_peek(store, &peek));
+    return range;
+}
+
+jobq_peek_range peek_lane(const char *lane, size_t limit)
+{
+    return peek_range((jobq_peek_range){.lane = TEXT(lane), .limit = limit});
+}
+
+jobq_peek_range peek_admitted(uint8_t below_priority, size_t limit)
+{
+    return peek_range((jobq_peek_range){.below_priority = below_priority, .limit = limit});
+}
+
+jobq_move move_to(const jobq_peeked_job *job, const char *lane, uint8_t flags)
+{
+    assert_non_null(job);
+    return (jobq_move){.job = job,
+                       .lane = TEXT(lane),
+                       .available_at_ms = job->available_at_ms,
+                       .goes_first = job->goes_first,
+                       .admission = flags};
+}
+
+void commit_moves(const jobq_move *moves, size_t count)
+{
+    jobq_kv_commit commit = {.claim = take_claim().claim, .moves = moves, .move_count = count};
+
+    assert_int_equal(run_commit(&commit), 0);
+}
+
+void move_first(const char *from, const char *to, uint8_t flags)
+{
+    const jobq_move move = move_to(peek_lane(from, 1).jobs, to, flags);
+
+    commit_moves(&move, 1);
+}
+
+void move_admitted(const char *lane)
+{
+    const jobq_move move = move_to(peek_admitted(9, 10).jobs, lane, 0);
+
+    commit_moves(&move, 1);
+}
+
+void expect_view_hides_lanes(int64_t (*count_rows)(const char *where))
+{
+    push_grouped("a", "shop");
+    push_grouped("b", "shop");
+    push_grouped("c", "\001");
+    push_grouped("d", "\001");
+    move_first("shop", "shop\002x", WATCHED);
+    move_first("\001", "\001\002x", 0);
+    assert_int_equal(count_rows("state = 'blocked' AND group_name = 'shop'"), 2);
+    assert_int_equal(count_rows("state = 'blocked' AND group_name IS NULL"), 2);
+}
+
 jobq_push grouped_item(const char *id, const char *group, bool journaled)
 {
     jobq_push item = job_item(id, "q");

@@ -193,7 +193,8 @@ static inline void check_job_states(void)
         "WHERE (state_or_worker BETWEEN 7 AND 15) OR `rank` NOT BETWEEN 0 AND 19 "
         "OR (state_or_worker NOT IN (3, 4) AND (`rank`&1)=(admission&1)) "
         /* Exactly the blocked jobs have a block_key. A job with a group runs only if admitted. */
-        "OR (state_or_worker=6)<>(block_key<>'') OR (state_or_worker IN (3, 4, 6) AND admission) "
+        "OR (state_or_worker=6)<>(block_key<>'') OR (state_or_worker IN (3, 4) AND admission) "
+        "OR IF(state_or_worker=6, admission NOT IN (0, 16), admission&16) "
         "OR (state_or_worker NOT BETWEEN 2 AND 6 AND (group_name IS NOT NULL)<>(admission&1)) "
         /* A job is reserved if and only if it has a nonce, and its worker must exist. */
         "OR (state_or_worker>=16 AND w.worker IS NULL) OR (state_or_worker>=16)<>(nonce<>0) "

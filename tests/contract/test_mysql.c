@@ -3,6 +3,7 @@
  * Runs the driver contract suite on MariaDB or MySQL, and tests connecting, the schema, the view
  * and the storage of strings.
  */
+#include "contract/coordination.h"
 #include "contract/mysql_fixture.h"
 
 #include <arpa/inet.h>
@@ -469,6 +470,12 @@ static void test_reasons_in_the_view(void **state)
     expect_reason_names(count_view_rows);
 }
 
+static void test_lanes_in_the_view(void **state)
+{
+    (void)state;
+    expect_view_hides_lanes(count_view_rows);
+}
+
 /* rules N6, F6: the view omits internal queues, even those with the longest possible name. An
  * internal queue holds the failure callbacks of a queue, and its name starts with byte 1. */
 static void test_view_omits_internal_queues(void **state)
@@ -636,6 +643,7 @@ int main(void)
         cmocka_unit_test(test_databases_are_independent),
         cmocka_unit_test(test_view_shows_jobs_in_every_state),
         cmocka_unit_test(test_reasons_in_the_view),
+        cmocka_unit_test(test_lanes_in_the_view),
         cmocka_unit_test(test_view_omits_internal_queues),
         cmocka_unit_test(test_strings_compare_bytewise),
         cmocka_unit_test(test_bodies_of_boundary_sizes_stay_intact),

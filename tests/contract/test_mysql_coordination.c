@@ -42,6 +42,19 @@ static void test_coordination_locked_job_holds_up_only_its_group(void **state)
     reserve_one("w", "q", "locked");
 }
 
+static void test_coordination_move_skips_a_locked_job(void **state)
+{
+    MYSQL *client = connect_client(database);
+
+    (void)state;
+    push_grouped("locked", "g");
+    run_sql(client, "START TRANSACTION");
+    run_sql(client, "SELECT * FROM jobqueue_job WHERE id = 'locked' FOR UPDATE");
+    move_first("g", "h", 0);
+    mysql_close(client);
+    expect_journal("g:1", "", "");
+}
+
 /* Returns a process that is stopped in the middle of a commit that deletes journal entries or
  * keys. */
 static pid_t freeze_in_commit(jobq_kv_commit commit)
@@ -243,7 +256,7 @@ static void list_blocked(jobq_slice group, jobq_slice after)
 /* The operations run with outdated table statistics, and again after ANALYZE TABLE. */
 static void test_coordination_cost_is_independent_of_backlog(void **state)
 {
-    const jobq_slice none = {0}, queue = TEXT("q"), cursor = TEXT("19.70.0:g");
+    const jobq_slice none = {0}, queue = TEXT("q"), cursor = TEXT("19.70.0:67");
     jobq_queue_status status;
     jobq_exchange x = {.worker = TEXT("w"),
                        .lease_ms = 60000,
@@ -274,6 +287,23 @@ static void test_coordination_cost_is_independent_of_backlog(void **state)
         jobq__batch_reset(&got);
         assert_reads_few_rows(assert_ok(jobq__store_queues(store, &got)));
         query_int("ANALYZE TABLE jobqueue_job, jobqueue_journal, jobqueue_kv");
+    }
+}
+
+static void test_coordination_cost_of_moves_is_independent_of_backlog(void **state)
+{
+    (void)state;
+    count_jobs("q");
+    query_int("ALTER TABLE jobqueue_job STATS_AUTO_RECALC=0");
+    add_backlog();
+    query_int("TRUNCATE jobqueue_journal");
+    query_int("UPDATE jobqueue_job SET state_or_worker = 0, group_name = NULL, block_key = '' "
+              "WHERE group_name = 'z'");
+    for (int round = 0; round < 2; round++) {
+        assert_reads_few_rows(move_first("g", "h", 0));
+        admit("h", 1, ADMITTED);
+        assert_reads_few_rows(move_admitted("g"));
+        query_int("ANALYZE TABLE jobqueue_job");
     }
 }
 
@@ -436,6 +466,8 @@ int main(void)
         cmocka_unit_test(test_coordination_packet_limit),
         cmocka_unit_test(test_coordination_expired_id_is_reused),
         cmocka_unit_test(test_coordination_cost_is_independent_of_backlog),
+        cmocka_unit_test(test_coordination_cost_of_moves_is_independent_of_backlog),
+        cmocka_unit_test(test_coordination_move_skips_a_locked_job),
         cmocka_unit_test(test_jobs_with_their_own_data_share_statements),
         cmocka_unit_test(test_empty_queues_cost_no_statement_each),
         cmocka_unit_test(test_coordination_start_and_completion_take_one_statement),

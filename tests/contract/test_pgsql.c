@@ -68,6 +68,12 @@ static void test_reasons_in_the_view(void **state)
     expect_reason_names(count_view_rows);
 }
 
+static void test_lanes_in_the_view(void **state)
+{
+    (void)state;
+    expect_view_hides_lanes(count_view_rows);
+}
+
 /* rule F6: failure hooks appear in neither the view nor the counts. A failure hook is the job that
  * runs a dead job's `failed` callback. It is in an internal queue, whose name starts with byte
  * 1. */
@@ -1154,6 +1160,7 @@ int main(void)
     static const struct CMUnitTest driver_tests[] = {
         cmocka_unit_test(test_view_shows_jobs_in_every_state),
         cmocka_unit_test(test_reasons_in_the_view),
+        cmocka_unit_test(test_lanes_in_the_view),
         cmocka_unit_test(test_failure_hooks_are_hidden),
         cmocka_unit_test(test_sql_push_stores_its_arguments),
         cmocka_unit_test(test_rollback_discards_a_pushed_job),

@@ -138,6 +138,19 @@ static void test_round_does_not_wait_for_a_replacing_push(void **state)
     reserve_one("w", "q", "a");
 }
 
+static void test_move_skips_a_locked_job(void **state)
+{
+    (void)state;
+    push_grouped("a", "g");
+    push_grouped("b", "g");
+    admit("g", 1, ADMITTED);
+    run_sql(application, "BEGIN; SELECT FROM jobqueue_ready FOR UPDATE; "
+                         "SELECT FROM jobqueue_job WHERE id = 'b' FOR UPDATE");
+    move_admitted("h");
+    move_first("g", "h", 0);
+    expect_journal("g:2", "", "");
+}
+
 /* The server keeps the queue's lock while it sends a large reply to a frozen process, for example.
  * Other workers must then go on with their jobs, instead of waiting and reporting an outage. */
 static void test_stuck_round_makes_the_claim_busy(void **state)
@@ -264,8 +277,30 @@ static void test_job_in_a_gap_is_admitted(void **state)
     assert_int_equal(query_int("SELECT count(*) FROM jobqueue_blocked_gap"), 1);
     run_sql(producer, "COMMIT");
     PQfinish(producer);
+    assert_string_equal(peek_lane("g", 1).jobs->id.p, "old");
     discard_journal();
     admit("g", 1, ADMITTED);
+    reserve_one("w", "q", "old");
+}
+
+static void test_job_that_moves_into_a_gap_is_admitted(void **state)
+{
+    const jobq_admission admission = {.group = TEXT("g"), .count = 1, .flags = ADMITTED};
+    jobq_move move;
+    jobq_kv_commit commit = {
+        .moves = &move, .move_count = 1, .admissions = &admission, .admission_count = 1};
+
+    (void)state;
+    push_grouped("old", "h");
+    accumulate_deleted_rows();
+    push_grouped("a", "g");
+    push_grouped("b", "g");
+    discard_journal();
+    move_first("g", "other", 0);
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_blocked_gap"), 1);
+    move = move_to(peek_lane("h", 1).jobs, "g", 0);
+    commit.claim = take_claim().claim;
+    assert_int_equal(run_commit(&commit), 0);
     reserve_one("w", "q", "old");
 }
 
@@ -276,6 +311,8 @@ static const char *const operations[] = {
     ("jobqueue_kv_commit('q', 0, 0, 0, '{k}', '{v}', '{}', '{}', '{}', '{m}', '{g}', "
      "'{1}', '{0}', '{1}', "
      "0, '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, '{}', '{}', '{}')"),
+    "jobqueue_peek('q', '{g,h}', '{1,1}', 0)",
+    "jobqueue_peek('q', '{NULL}', '{10}', 9)",
     "jobqueue_push('q', 'n', '1', group_name => 'g')",
     "jobqueue_job_info(ARRAY[jobqueue_find_seq('b', 'q')], NULL, NULL, false, 0)",
     "jobqueue_cancel('b', 1, 11, NULL, NULL, NULL, 0, 0, 0)",
@@ -316,11 +353,12 @@ static void test_costs_do_not_grow(void **state)
 
     execute("INSERT INTO jobqueue_blocked SELECT 4000000000000, -i, 19, 'q', "
             "CASE WHEN i % 2 = 0 THEN 'g' ELSE int4send(i) END FROM generate_series(1, 30000) i; "
+            "INSERT INTO jobqueue_ready SELECT 1, -i, 1, 19, 'q' FROM generate_series(1, 30000) i; "
             "INSERT INTO jobqueue_kv SELECT 'q', 'f'::bytea || int4send(i), '' "
             "FROM generate_series(1, 30000) i");
     expect_similar_costs(client, baseline, "many jobs, groups and keys");
     run_sql(client, "ANALYZE jobqueue_job, jobqueue_blocked, jobqueue_blocked_gap, jobqueue_kv, "
-                    "jobqueue_journal, jobqueue_coordinator");
+                    "jobqueue_journal, jobqueue_coordinator, jobqueue_ready");
     expect_similar_costs(client, baseline, "fresh statistics");
     PQfinish(client);
 }
@@ -341,6 +379,8 @@ int main(void)
         TEST(test_session_settings),
         TEST(test_key_in_a_gap_is_found),
         TEST(test_job_in_a_gap_is_admitted),
+        TEST(test_job_that_moves_into_a_gap_is_admitted),
+        TEST(test_move_skips_a_locked_job),
         TEST(test_costs_do_not_grow),
     };
 

@@ -284,6 +284,12 @@ static void test_reasons_in_the_view(void **state)
     expect_reason_names(count_view_rows);
 }
 
+static void test_lanes_in_the_view(void **state)
+{
+    (void)state;
+    expect_view_hides_lanes(count_view_rows);
+}
+
 /* ---- outages --------------------------------------------------------------------------------- */
 
 static void test_locked_beyond_the_deadline(void **state)
@@ -1395,7 +1401,7 @@ static void test_coordination_cost(void **state)
     assert_int_equal(find_job("old5001")->state, JOB_BLOCKED);
     assert_int_equal(cancel_job("old5001", 0), 0);
     assert_ok(jobq__store_list(store, &page));
-    page.after = TEXT("9.1.5001:g");
+    page.after = TEXT("9.1.5001:67");
     assert_ok(jobq__store_list(store, &page));
     page.group = TEXT("g");
     assert_ok(jobq__store_list(store, &page));
@@ -1403,6 +1409,23 @@ static void test_coordination_cost(void **state)
     maintain_all();
     sqlite3_reset_auto_extension();
     assert_int_equal(costly_statements, 0);
+}
+
+static void test_coordination_cost_of_moves(void **state)
+{
+    (void)state;
+    add_coordination_backlog();
+    execute("DELETE FROM jobqueue_journal; DELETE FROM jobqueue_arrival;"
+            "INSERT INTO jobqueue_ready SELECT queue, 19, 1, -seq FROM jobqueue_job");
+    jobq__store_disconnect(store);
+    costly_statements = 0;
+    sqlite3_auto_extension((void (*)(void))trace_connection);
+    move_first("g", "h", 0);
+    admit("h", 1, ADMITTED);
+    move_admitted("g");
+    sqlite3_reset_auto_extension();
+    assert_int_equal(costly_statements, 0);
+    execute("DELETE FROM jobqueue_ready");
 }
 
 /* An entry whose job was deleted by hand must not make the group look empty. */
@@ -1673,6 +1696,7 @@ int main(void)
         cmocka_unit_test(test_view_shows_jobs_in_every_state),
         cmocka_unit_test(test_no_hooks_in_the_view),
         cmocka_unit_test(test_reasons_in_the_view),
+        cmocka_unit_test(test_lanes_in_the_view),
         cmocka_unit_test(test_locked_beyond_the_deadline),
         cmocka_unit_test(test_lock_held_beyond_a_lease),
         cmocka_unit_test(test_push_waited_for_the_lock),
@@ -1702,6 +1726,7 @@ int main(void)
         cmocka_unit_test(test_truncated_and_dropped_tables),
         cmocka_unit_test(test_unused_queues_are_deleted),
         cmocka_unit_test(test_coordination_cost),
+        cmocka_unit_test(test_coordination_cost_of_moves),
         cmocka_unit_test(test_coordination_stale_blocked_entry),
         cmocka_unit_test(test_coordination_claim_ends_when_clock_is_set_back),
         cmocka_unit_test(test_cost_without_statistics),

@@ -362,6 +362,23 @@ static int commit_round(void)
     return jobq__store_kv_commit(store, &commit);
 }
 
+static int peek_move_and_admit(void)
+{
+    jobq_peek_range range = {.lane = TEXT("g"), .limit = 1};
+    jobq_peek peek = {.queue = fixture.queue, .ranges = &range, .range_count = 1, .out = &got};
+    const int rc = jobq__store_peek(store, &peek);
+    const jobq_move move = {.job = range.jobs, .lane = TEXT("h"), .available_at_ms = 1};
+    const jobq_admission admission = {TEXT("h"), .count = 1, .flags = JOBQ_ADMISSION_ADMITTED};
+    jobq_kv_commit commit = {.queue = fixture.queue,
+                             .claim = fixture.claim.claim,
+                             .moves = &move,
+                             .move_count = range.count,
+                             .admissions = &admission,
+                             .admission_count = 1};
+
+    return rc ? rc : jobq__store_kv_commit(store, &commit);
+}
+
 static int store_steps(void)
 {
     const jobq_kv writes[] = {{TEXT("a"), TEXT("1")}, {TEXT("b"), TEXT("2")}};
@@ -411,6 +428,7 @@ static const operation operations[] = {
     {"acknowledge and fetch", acknowledge_and_fetch, .reports_unknown = true},
     {"push", push, .reports_unknown = true, .is_atomic = true},
     {"commit a round", commit_round, take_claim, .reports_unknown = true, .is_atomic = true},
+    {"move a job", peek_move_and_admit, take_claim, .reports_unknown = true, .is_atomic = true},
     {"retry a dead job", retry_dead, .reports_unknown = true, .is_atomic = true},
     {"store steps", store_steps, .is_atomic = true},
     {"cancel", cancel, .is_atomic = true},

@@ -43,7 +43,7 @@ struct jobq_scan {
 
     /* The position. The queue "" comes before the first, and `stage` is STAGES at the end. */
     size_t stage;
-    char queue[JOBQ_SCAN_QUEUE_SIZE], store_cursor[256];
+    char queue[JOBQ_SCAN_QUEUE_SIZE], store_cursor[JOBQ_LIST_CURSOR_MAX + 1];
     size_t page_size; /* of the next page */
     jobq_list *page;
     size_t index; /* of the next job in the page */

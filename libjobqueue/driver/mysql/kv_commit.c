@@ -264,7 +264,7 @@ typedef struct {
 static bool has_changes(const jobq_kv_commit *c)
 {
     return c->write_count + c->entry_count + c->arrival_count + c->message_count + c->push_count +
-               c->admission_count >
+               c->move_count + c->admission_count >
            0;
 }
 
@@ -345,6 +345,7 @@ static int apply_changes(mysql_store *store, const jobq_kv_commit *c)
     rc = rc ? rc : delete_keys(store, c);
     rc = rc ? rc : jobq__mysql_delete_entries(store, c);
     rc = rc ? rc : add_messages(store, c);
+    rc = rc ? rc : jobq__mysql_move_jobs(store, c->moves, c->move_count);
     return rc == 0 && c->admission_count ? admit(store, c) : rc;
 }
 

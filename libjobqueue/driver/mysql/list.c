@@ -56,7 +56,6 @@ static int list(mysql_store *store, void *context)
 {
     jobq_list_params *params = context;
     const int listing = choose_listing(params);
-    const jobq_slice after_group = jobq__sql_cursor_group(params->after);
     jobq__sql_sort_key after;
     jobq__sql_rows *rows;
     int rc = jobq__sql_begin_page(params, &after);
@@ -64,8 +63,8 @@ static int list(mysql_store *store, void *context)
         ARGS(int_arg(store->server_start_ms), bytes_arg(params->queue),
              int_arg((int64_t)params->limit + 1 /* reveals a next page */), int_arg(after.rank),
              int_arg(after.time), int_arg(after.seq), int_arg(params->reason),
-             int_arg(params->older_than_ms > 0 ? params->older_than_ms : 0),
-             bytes_arg(after_group.p ? after_group : jobq__slice("", 0)), bytes_arg(params->group));
+             int_arg(params->older_than_ms > 0 ? params->older_than_ms : 0), bytes_arg(after.lane),
+             bytes_arg(params->group));
 
     rc = rc ? rc : jobq__mysql_select(store, page_queries[listing][params->keys_only], args, &rows);
     return rc ? rc : jobq__sql_read_page(rows, params);

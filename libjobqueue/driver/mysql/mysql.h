@@ -219,6 +219,11 @@ void jobq__mysql_compact_all_deltas(mysql_store *store);
 /* Deletes the attachments of a job that remains. The current transaction must have locked it. */
 int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq);
 
+/* ---- lanes.c --------------------------------------------------------------------------------- */
+
+/* Applies or skips the moves in the current transaction. */
+int jobq__mysql_move_jobs(mysql_store *store, const jobq_move *moves, size_t count);
+
 /* ---- journal.c ------------------------------------------------------------------------------- */
 
 /* What the journal needs to know about a job. The slices are in store->scratch. */

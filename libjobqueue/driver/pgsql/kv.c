@@ -153,6 +153,26 @@ int jobq__pgsql_kv_read(void *store, jobq_kv_read *read)
     return rc ? rc : jobq__pgsql_free_rows(&rows, read_result(rows.res, read));
 }
 
+/* ---- peek ------------------------------------------------------------------------------------ */
+
+int jobq__pgsql_peek(void *store, jobq_peek *peek)
+{
+    pgsql_params args = {0};
+    pgsql_rows rows;
+    int rc;
+
+    jobq__pgsql_add_text(&args, peek->queue);
+    jobq__pgsql_add_array(&args, PG_BYTEA, peek->range_count);
+    for (size_t i = 0; i < peek->range_count; i++)
+        jobq__pgsql_append_slice(&args, peek->ranges[i].lane);
+    jobq__pgsql_add_array(&args, PG_INT8, peek->range_count);
+    for (size_t i = 0; i < peek->range_count; i++)
+        jobq__pgsql_append_int(&args, (int64_t)peek->ranges[i].limit);
+    jobq__pgsql_add_int(&args, peek->ranges[0].below_priority);
+    rc = jobq__pgsql_call(store, SQL_PEEK, &args, PG_SAFE_TO_RETRY, &rows);
+    return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_peeked_jobs(&rows.base, peek));
+}
+
 /* ---- kv_commit ------------------------------------------------------------------------------- */
 
 void jobq__pgsql_add_writes(pgsql_params *args, const jobq_kv *writes, size_t count)
@@ -179,6 +199,34 @@ static void add_admissions(pgsql_params *args, const jobq_admission *admissions,
     jobq__pgsql_add_array(args, PG_INT8, count);
     for (size_t i = 0; i < count; i++)
         jobq__pgsql_append_int(args, admissions[i].flags);
+}
+
+static void add_moves(pgsql_params *args, const jobq_move *moves, size_t count)
+{
+    jobq__pgsql_add_array(args, PG_INT8, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_int(args, moves[i].job->sequence);
+    jobq__pgsql_add_array(args, PG_BYTEA, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_slice(args, moves[i].job->lane);
+    jobq__pgsql_add_array(args, PG_INT8, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_int(args, moves[i].job->available_at_ms);
+    jobq__pgsql_add_array(args, PG_INT8, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_int(args, moves[i].job->admission);
+    jobq__pgsql_add_array(args, PG_BYTEA, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_slice(args, moves[i].lane);
+    jobq__pgsql_add_array(args, PG_INT8, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_int(args, moves[i].available_at_ms);
+    jobq__pgsql_add_array(args, PG_INT8, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_int(args, moves[i].admission);
+    jobq__pgsql_add_array(args, PG_INT8, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_int(args, moves[i].goes_first);
 }
 
 /* Returns the number of jobs that the queue must have room for. */
@@ -209,6 +257,8 @@ static void add_commit_params(pgsql_params *args, const jobq_kv_commit *commit)
     jobq__pgsql_add_bytes(args, commit->expected.key);
     jobq__pgsql_add_bytes(args, commit->expected.value);
     jobq__pgsql_add_bool(args, commit->no_wait);
+    if (commit->move_count > 0)
+        add_moves(args, commit->moves, commit->move_count);
 }
 
 static int read_commit_result(const PGresult *res, jobq_kv_commit *commit)
@@ -241,6 +291,7 @@ int jobq__pgsql_kv_commit(void *handle, jobq_kv_commit *commit)
     store->empty_us = 0;
     store->fetch_missed = false;
     add_commit_params(&args, commit);
-    rc = jobq__pgsql_call(store, SQL_KV_COMMIT, &args, PG_REPORT_UNKNOWN, &rows);
+    rc = jobq__pgsql_call(store, commit->move_count ? SQL_KV_COMMIT_WITH_MOVES : SQL_KV_COMMIT,
+                          &args, PG_REPORT_UNKNOWN, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, read_commit_result(rows.res, commit));
 }

@@ -37,7 +37,7 @@ int jobq__pgsql_list(void *store, jobq_list_params *params)
     jobq__pgsql_add_int(&args, after.time);
     jobq__pgsql_add_int(&args, after.seq);
     if (is_blocked) {
-        jobq__pgsql_add_bytes(&args, jobq__sql_cursor_group(params->after));
+        jobq__pgsql_add_bytes(&args, after.lane);
         jobq__pgsql_add_bytes(&args, params->group);
     } else {
         jobq__pgsql_add_int(&args, params->reason);

@@ -33,6 +33,7 @@ static const char routines[] =
 #include "driver/pgsql/sql/functions/reserve.sql.inc"
 #include "driver/pgsql/sql/functions/exchange.sql.inc"
 #include "driver/pgsql/sql/functions/gaps.sql.inc"
+#include "driver/pgsql/sql/functions/lanes.sql.inc"
 #include "driver/pgsql/sql/functions/kv.sql.inc"
 #include "driver/pgsql/sql/functions/lease.sql.inc"
 #include "driver/pgsql/sql/functions/maintain.sql.inc"

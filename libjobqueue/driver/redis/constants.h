@@ -101,4 +101,6 @@ enum {
 enum { RDS_CANCEL_DONE, RDS_CANCEL_REQUESTED, RDS_CANCEL_NOT_FOUND };
 enum { RDS_COMMIT_OK, RDS_COMMIT_CLAIM_LOST, RDS_COMMIT_DOES_NOT_FIT };
 
+enum { RDS_MOVE_ARGS = 8 }; /* see scripts/includes/moves.lua */
+
 #endif

@@ -144,16 +144,28 @@ static void add_admission(rds_store *store, const jobq_admission *admission)
     jobq__redis_add_buf(&store->conn, &store->scratch);
 }
 
+static void add_move(rds_conn *conn, const jobq_move *move)
+{
+    jobq__redis_add_slice(conn, move->job->id);
+    jobq__redis_add_slice(conn, move->job->lane);
+    jobq__redis_add_int(conn, move->job->available_at_ms);
+    jobq__redis_add_int(conn, move->job->admission);
+    jobq__redis_add_slice(conn, move->lane);
+    jobq__redis_add_int(conn, move->available_at_ms);
+    jobq__redis_add_int(conn, move->admission);
+    jobq__redis_add_int(conn, move->goes_first);
+}
+
 static void add_commit_script(rds_store *store, const jobq_kv_commit *commit, bool registered)
 {
     const size_t deletions = count_deletions(commit);
     rds_conn *conn = &store->conn;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_KV_COMMIT, &commit->queue, 1,
-                             FIXED_ARGS + LIST_COUNT + 2 * commit->write_count - deletions +
-                                 commit->entry_count + 2 * commit->arrival_count +
-                                 commit->message_count + PUSH_ARGS * commit->push_count +
-                                 ADMISSION_ARGS * commit->admission_count);
+    jobq__redis_begin_script(
+        store, RDS_SCRIPT_KV_COMMIT, &commit->queue, 1,
+        FIXED_ARGS + LIST_COUNT + 2 * commit->write_count - deletions + commit->entry_count +
+            2 * commit->arrival_count + commit->message_count + PUSH_ARGS * commit->push_count +
+            ADMISSION_ARGS * commit->admission_count + RDS_MOVE_ARGS * commit->move_count);
     jobq__redis_add_int(conn, commit->claim);
     jobq__redis_add_int(conn, commit->wake_at_ms);
     jobq__redis_add_int(conn, commit->flags);
@@ -173,6 +185,8 @@ static void add_commit_script(rds_store *store, const jobq_kv_commit *commit, bo
     jobq__redis_add_int(conn, ADMISSION_ARGS * (int64_t)commit->admission_count);
     for (size_t i = 0; i < commit->admission_count; i++)
         add_admission(store, &commit->admissions[i]);
+    for (size_t i = 0; i < commit->move_count; i++)
+        add_move(conn, &commit->moves[i]);
 }
 
 static int read_push_results(rds_store *store, const rds_reply *reply, jobq_kv_commit *commit)

@@ -116,21 +116,17 @@ int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out)
 {
     const int64_t lowest = INT64_C(-4000000000000000000); /* can be negated without overflow */
     jobq__cursor cursor;
-    jobq_slice group;
-    const int rc = jobq__cursor_read_with_group(list, &cursor, &group);
+    jobq_slice lane = jobq__slice_text("");
+    const int rc = jobq__cursor_read_with_group(list, &cursor, &lane);
 
     list->next = list->last = jobq__slice(NULL, 0);
-    *after_out = cursor.set ? (jobq__sql_sort_key){cursor.part[0], cursor.part[1], cursor.part[2]}
-                            : (jobq__sql_sort_key){lowest, lowest, lowest};
+    if (list->state == JOBQ_BLOCKED && list->group.p && jobq__slice_compare(lane, list->group) < 0)
+        *after_out = (jobq__sql_sort_key){lowest, lowest, lowest, list->group};
+    else if (cursor.set)
+        *after_out = (jobq__sql_sort_key){cursor.part[0], cursor.part[1], cursor.part[2], lane};
+    else
+        *after_out = (jobq__sql_sort_key){lowest, lowest, lowest, lane};
     return rc;
-}
-
-jobq_slice jobq__sql_cursor_group(jobq_slice cursor)
-{
-    const char *text = cursor.p, *colon = text ? memchr(text, ':', cursor.n) : NULL;
-
-    return colon ? jobq__slice(colon + 1, cursor.n - (size_t)(colon + 1 - text))
-                 : jobq__slice(NULL, 0);
 }
 
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list)
@@ -169,6 +165,45 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
         job->cancel = (uint8_t)rows->integer(rows, CANCEL);
         job->token = jobq__sql_token(rows->integer(rows, SEQ), rows->integer(rows, NONCE),
                                      rows->integer(rows, USES_JOURNAL));
+    }
+    return rc;
+}
+
+static int add_peeked_job(const jobq__sql_rows *row, jobq_batch *out, jobq__buf *jobs)
+{
+    enum { ID = 1, NAME, HEADER, LANE, ADMISSION, ATTEMPTED, ENQUEUED_AT, FIRST, RANK, TIME, SEQ };
+    jobq_peeked_job job = {.admission = (uint8_t)row->integer(row, ADMISSION),
+                           .was_attempted = row->integer(row, ATTEMPTED) != 0,
+                           .enqueued_at_ms = row->integer(row, ENQUEUED_AT),
+                           .goes_first = row->integer(row, FIRST) != 0,
+                           .priority = jobq__sql_priority(row->integer(row, RANK)),
+                           .available_at_ms = row->integer(row, TIME),
+                           .sequence = row->integer(row, SEQ)};
+
+    if (!row->copy(row, ID, out, &job.id) || !row->copy(row, NAME, out, &job.name) ||
+        !row->copy(row, HEADER, out, &job.header) || !row->copy(row, LANE, out, &job.lane))
+        return jobq__error_nomem();
+    jobq__buf_add(jobs, &job, sizeof(job));
+    return 0;
+}
+
+int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek)
+{
+    enum { RANGE };
+    int rc = rows->next(rows);
+
+    while (rc > 0) {
+        const int64_t index = rows->integer(rows, RANGE);
+        jobq__buf jobs = {0};
+
+        if (index < 0 || (uint64_t)index >= peek->range_count)
+            return jobq__error_set(JOBQ_EPROTO, "the store sent jobs that were not requested");
+        do {
+            rc = add_peeked_job(rows, peek->out, &jobs);
+            rc = rc ? rc : rows->next(rows);
+        } while (rc > 0 && rows->integer(rows, RANGE) == index);
+        peek->ranges[index].count = jobs.n / sizeof(jobq_peeked_job);
+        peek->ranges[index].jobs = jobq__sql_move_to_batch(&jobs, peek->out, &rc);
     }
     return rc;
 }

@@ -94,6 +94,7 @@ int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out);
  * is its primary key. Unused parts are 0. */
 typedef struct {
     int64_t rank, time, seq;
+    jobq_slice lane; /* blocked jobs are sorted by this first */
 } jobq__sql_sort_key;
 
 /* Resets the output of a listing and decodes its cursor. The driver then selects up to
@@ -101,14 +102,16 @@ typedef struct {
  * the first page, the parts of *after_out are lower than any real value. A query that sorts in
  * descending order can negate them without overflow. */
 int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out);
-/* Blocked jobs are sorted by group first. Returns the group of the job at which the cursor points,
- * or an absent slice if there is none. */
-jobq_slice jobq__sql_cursor_group(jobq_slice cursor);
 /* Columns: those of jobq__sql_read_job, then the three parts of the sort key. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 
 /* Reads a worker's reservations. Columns: id, queue, seq, nonce, uses_journal, cancel. */
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
+
+/* Reads the jobs of some or all ranges of a peek. The rows of one range are adjacent. Columns: the
+ * range's index, id, name, header, lane, admission, was_attempted, enqueued_at, goes_first, rank,
+ * available_at, seq. */
+int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek);
 
 /* Reads a journal entry from the current row. Columns: seq, kind, group_name, old_admission,
  * new_admission, event, reason, job_count, mark, id, header, data. */

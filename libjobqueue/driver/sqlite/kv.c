@@ -155,6 +155,8 @@ static int apply_changes(sqlite_store *store, int64_t queue, jobq_kv_commit *com
                                   ARGS(INTEGER(queue), BLOB(write->key), BLOB(write->value)));
     }
     rc = rc ? rc : jobq__sqlite_update_journal(store, queue, commit);
+    for (size_t i = 0; i < commit->move_count && rc == 0; i++)
+        rc = jobq__sqlite_move(store, &commit->moves[i]);
     for (size_t i = 0; i < commit->admission_count && rc == 0; i++)
         rc = jobq__sqlite_admit(store, queue, &commit->admissions[i], commit->now_ms);
     return rc;
@@ -199,7 +201,7 @@ static int check_and_commit(sqlite_store *store, jobq_kv_commit *commit)
 int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
 {
     const size_t change_count = commit->write_count + commit->entry_count + commit->arrival_count +
-                                commit->message_count + commit->push_count +
+                                commit->message_count + commit->push_count + commit->move_count +
                                 commit->admission_count;
     int rc = jobq__sqlite_enter(store);
 

@@ -33,15 +33,6 @@ static const char *list_query(const jobq_list_params *params)
     return params->queue.p ? SQL_LIST_DEAD : SQL_LIST_DEAD_IN_ALL_QUEUES;
 }
 
-/* Returns the group at which a page of blocked jobs starts. */
-static jobq_slice first_group(const jobq_list_params *params)
-{
-    const jobq_slice group =
-        params->group.p ? params->group : jobq__sql_cursor_group(params->after);
-
-    return group.p ? group : jobq__slice_text("");
-}
-
 static int list_jobs(sqlite_store *store, jobq_list_params *params)
 {
     jobq__sql_sort_key after;
@@ -59,7 +50,7 @@ static int list_jobs(sqlite_store *store, jobq_list_params *params)
                                    INTEGER((int64_t)params->limit + 1 /* reveals a next page */),
                                    INTEGER(after.rank), INTEGER(after.time), INTEGER(after.seq),
                                    INTEGER(params->reason), INTEGER(params->older_than_ms),
-                                   STRING(params->group), STRING(first_group(params))));
+                                   STRING(params->group), STRING(after.lane)));
     return jobq__sqlite_end_query(&rows, jobq__sql_read_page(&rows.base, params));
 }
 

@@ -105,9 +105,9 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
         !jobq__sqlite_copy(stmt, COLUMN_HEADER, out, &job->header) ||
         !jobq__sqlite_copy(stmt, COLUMN_BODY, out, &job->body))
         return jobq__error_nomem();
-    scan->last = (jobq__sql_sort_key){sqlite3_column_int64(stmt, COLUMN_RANK),
-                                      sqlite3_column_int64(stmt, COLUMN_AVAILABLE_AT),
-                                      sqlite3_column_int64(stmt, COLUMN_SEQ)};
+    scan->last = (jobq__sql_sort_key){.rank = sqlite3_column_int64(stmt, COLUMN_RANK),
+                                      .time = sqlite3_column_int64(stmt, COLUMN_AVAILABLE_AT),
+                                      .seq = sqlite3_column_int64(stmt, COLUMN_SEQ)};
     job->queue = queue;
     job->state = JOBQ_RESERVED;
     job->priority = jobq__sql_priority(scan->last.rank);

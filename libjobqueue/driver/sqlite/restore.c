@@ -3,6 +3,7 @@
  * Restores jobs and journal entries from another store (jobq_restore in driver/interface.h).
  */
 #include "driver/sqlite/sql/queries/attachments.sql.inc"
+#include "driver/sqlite/sql/queries/job.sql.inc"
 #include "driver/sqlite/sql/queries/restore.sql.inc"
 #include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -20,7 +21,7 @@ static int add_index_entry(sqlite_store *store, int64_t queue, int64_t seq, cons
         return jobq__sqlite_schedule(store, seq, ENTRY_DELAYED);
     if (job->state != JOBQ_BLOCKED)
         return 0;
-    rc = jobq__sqlite_execute(store, SQL_RESTORE_BLOCKED,
+    rc = jobq__sqlite_execute(store, SQL_SCHEDULE_BLOCKED,
                               ARGS(INTEGER(seq), INTEGER(job->goes_first)));
     return rc ? rc : jobq__sqlite_update_journal(store, queue, &deletion);
 }

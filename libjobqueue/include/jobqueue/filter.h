@@ -50,7 +50,7 @@ JOBQ_API void jobq_info_failure_key(const jobq_info *job, char key_out[JOBQ_FAIL
 typedef struct jobq_scan jobq_scan;
 
 #define JOBQ_SCAN_QUEUE_SIZE 129
-#define JOBQ_SCAN_CURSOR_SIZE 400
+#define JOBQ_SCAN_CURSOR_SIZE 1024
 
 /* All members may be NULL or 0. */
 typedef struct {

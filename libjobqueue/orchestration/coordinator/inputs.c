@@ -33,7 +33,7 @@ static void rotate_arrivals(jobq__txn *txn, jobq_kv_read *read)
                          .out = read->out};
 
     if (read->arrival_count < MAX_ARRIVALS || next.arrivals_after.n == 0 ||
-        next.arrivals_after.n > JOBQ_GROUP_MAX)
+        next.arrivals_after.n > JOBQ_LANE_MAX)
         return;
     jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &next));
     if (!txn->error && next.arrival_count > 0) {
@@ -50,7 +50,7 @@ static bool open_entry(const jobq_journal_entry *entry, jobq_journal_entry *copy
 
     *copy_out = *entry;
     if (entry->kind > JOBQ_JOURNAL_MESSAGE || entry->event > JOBQ_JOB_EVENT_DEAD_DELETED ||
-        entry->group.n > JOBQ_GROUP_MAX || entry->count < 0 || entry->count > INT32_MAX ||
+        entry->group.n > JOBQ_LANE_MAX || entry->count < 0 || entry->count > INT32_MAX ||
         entry->mark < 0 || entry->mark > JOBQ__RECORD_NUMBER_MAX)
         return false;
     if (entry->kind != JOBQ_JOURNAL_MESSAGE)

@@ -162,6 +162,17 @@ static int fake_kv_read(void *store, jobq_kv_read *read)
     return 0;
 }
 
+static int fake_peek(void *store, jobq_peek *peek)
+{
+    static jobq_peeked_job job;
+
+    (void)store;
+    job = (jobq_peeked_job){.lane = calls.range_key, .priority = 10, .available_at_ms = -1};
+    peek->ranges[0].jobs = &job;
+    peek->ranges[0].count = 1;
+    return 0;
+}
+
 static int fake_kv_commit(void *store, jobq_kv_commit *commit)
 {
     (void)store;
@@ -217,6 +228,7 @@ static const jobq_driver fake = {
     .trim_activity = fake_trim_activity,
     .diagnose = fake_diagnose,
     .kv_read = fake_kv_read,
+    .peek = fake_peek,
     .kv_commit = fake_kv_commit,
     .attachments = fake_attachments,
     .now = fake_now,
@@ -448,6 +460,24 @@ static void test_key_outside_its_range_is_an_error(void **state)
     assert_ok(jobq__store_kv_read(&store, &read));
 }
 
+static void test_peeked_jobs_are_checked(void **state)
+{
+    jobq_peek_range range = {.limit = 1};
+    jobq_peek peek = {.queue = jobq__slice_text("q"), .ranges = &range, .range_count = 1};
+
+    (void)state;
+    calls.range_key = jobq__slice_text(NULL);
+    assert_code(jobq__store_peek(&store, &peek), JOBQ_EPROTO);
+    range.lane = jobq__slice_text("g");
+    calls.range_key = jobq__slice_text("h");
+    assert_code(jobq__store_peek(&store, &peek), JOBQ_EPROTO);
+    calls.range_key = range.lane;
+    assert_ok(jobq__store_peek(&store, &peek));
+    assert_string_equal(range.jobs->name.p, "?");
+    assert_int_equal(range.jobs->priority, 0);
+    assert_int_equal(range.jobs->available_at_ms, 0);
+}
+
 static void test_malformed_attachments_are_an_error(void **state)
 {
     jobq_kv items[] = {{{"a", 1}, {"", 0}}, {{"b", 1}, {"", 0}}};
@@ -488,6 +518,7 @@ int main(void)
         cmocka_unit_test_setup(test_rejects_invalid_arguments, set_up),
         cmocka_unit_test_setup(test_conflict_without_key_owner_is_an_error, set_up),
         cmocka_unit_test_setup(test_key_outside_its_range_is_an_error, set_up),
+        cmocka_unit_test_setup(test_peeked_jobs_are_checked, set_up),
         cmocka_unit_test_setup(test_malformed_attachments_are_an_error, set_up),
         cmocka_unit_test_setup(test_impossible_time_is_an_error, set_up),
     };

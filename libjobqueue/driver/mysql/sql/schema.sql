@@ -25,8 +25,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     cancel          TINYINT NOT NULL DEFAULT 0,
     -- Why the job is dead. JOBQ__REASON_LIST has the values.
     reason          TINYINT NOT NULL DEFAULT 0,
-    -- The JOBQ_ADMISSION_* flags. They are 0 unless the job occupies a slot of its group.
-    admission       TINYINT NOT NULL DEFAULT 0 CHECK (admission BETWEEN 0 AND 15),
+    -- The JOBQ_ADMISSION_* flags.
+    admission       TINYINT NOT NULL DEFAULT 0 CHECK (admission BETWEEN 0 AND 31),
     -- 1 if the end of the job is reported in jobqueue_journal.
     journaled       TINYINT NOT NULL DEFAULT 0,
     -- The push options `track` and `idempotent_for`. NULL means 0, and takes no space.
@@ -68,11 +68,11 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     queue           VARBINARY(129) NOT NULL,
     name            VARBINARY(255) NOT NULL,
     unique_key      VARBINARY(1024),
-    group_name      VARBINARY(128),
+    group_name      VARBINARY({LANE_MAX}),
     -- Empty unless the job is blocked. Then it is the group's name followed by a zero byte, or the
     -- name alone if the job goes ahead of the rest of its group. With this column, blocked jobs
     -- need no index of their own, which all other jobs would have to update too.
-    block_key       VARBINARY(129) NOT NULL DEFAULT '',
+    block_key       VARBINARY(255) NOT NULL DEFAULT '',
     -- The name of the attachment whose writing ends the job's delay.
     awaited         VARBINARY(255),
     header          LONGBLOB,
@@ -215,8 +215,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_journal (
     kind          TINYINT NOT NULL,
     -- An arrival has its group here instead of in group_name. The index therefore sorts arrivals
     -- by group, and all other entries by age.
-    arrival_group VARBINARY(128) NOT NULL DEFAULT '',
-    group_name    VARBINARY(128),
+    arrival_group VARBINARY({LANE_MAX}) NOT NULL DEFAULT '',
+    group_name    VARBINARY({LANE_MAX}),
     old_admission TINYINT NOT NULL DEFAULT 0,
     new_admission TINYINT NOT NULL DEFAULT 0,
     event         TINYINT NOT NULL DEFAULT 0,

@@ -30,7 +30,8 @@ SELECT
         ELSE CAST(j.reason AS CHAR)
     END AS reason,
     CONVERT(j.unique_key USING utf8mb4) COLLATE utf8mb4_bin AS unique_key,
-    CONVERT(j.group_name USING utf8mb4) COLLATE utf8mb4_bin AS group_name,
+    -- 0x01 is the internal group in which jobs without a group wait for a limit.
+    CONVERT(NULLIF({group_without_suffix}, X'01') USING utf8mb4) COLLATE utf8mb4_bin AS group_name,
     -- MessagePack is shown in hexadecimal. Only JSON can have more bytes after an ASCII first byte.
     CASE
         WHEN OCTET_LENGTH(j.body) > 1 AND j.body < X'80'

@@ -81,7 +81,7 @@ CREATE TABLE @.job (
     body bytea,
     -- Both values are copied to `blocked`, whose constraints would otherwise fail other jobs too.
     CHECK (group_name IS NULL
-        OR (length(group_name) BETWEEN 1 AND 128 AND rank BETWEEN 0 AND {RANKS} - 1))
+        OR (length(group_name) BETWEEN 1 AND {LANE_MAX} AND rank BETWEEN 0 AND {RANKS} - 1))
 ) WITH (autovacuum_vacuum_scale_factor = 0.05, autovacuum_analyze_scale_factor = 0.2);
 CREATE UNIQUE INDEX jobqueue_job_id ON @.job (id);
 CREATE UNIQUE INDEX jobqueue_job_unique ON @.job (queue, unique_key)
@@ -148,7 +148,7 @@ CREATE TABLE @.blocked (
     seq bigint NOT NULL,
     place smallint NOT NULL CHECK (place BETWEEN -{RANKS} AND {RANKS} - 1),
     queue text COLLATE "C" NOT NULL,
-    group_name bytea NOT NULL CHECK (length(group_name) BETWEEN 1 AND 128),
+    group_name bytea NOT NULL CHECK (length(group_name) BETWEEN 1 AND {LANE_MAX}),
     PRIMARY KEY (queue, group_name, place, available_at, seq)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
@@ -288,7 +288,7 @@ CREATE TABLE @.journal (
     data bytea,
     PRIMARY KEY (queue, is_arrival, txid, seq),
     CHECK (is_arrival = (kind = {JOURNAL_ARRIVAL})),
-    CHECK (NOT is_arrival OR coalesce(length(group_name), 0) BETWEEN 1 AND 128)
+    CHECK (NOT is_arrival OR coalesce(length(group_name), 0) BETWEEN 1 AND {LANE_MAX})
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 CREATE INDEX jobqueue_journal_order ON @.journal (queue, seq, txid)
     WHERE kind <> {JOURNAL_ARRIVAL};

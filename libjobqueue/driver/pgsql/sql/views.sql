@@ -54,7 +54,8 @@ SELECT j.id, j.queue, j.name,
         {REASON_CASES}
         ELSE j.reason::text END AS reason,
     @.as_text(j.unique_key) AS unique_key,
-    @.as_text(j.group_name) AS group_name,
+    -- chr(1) is the internal group in which jobs without a group wait for a limit.
+    nullif(@.as_text({group_without_suffix}), chr(1)) AS group_name,
     @.as_json(j.body) AS payload
 FROM @.job j
 CROSS JOIN @.now_ms() t(now_ms)

@@ -19,6 +19,7 @@
 --                - messages
 --                - pushes: a push item (includes/push_item.lua), 1 to ignore the capacity
 --                - admissions: group, number of jobs, admission flags, mark (8 bytes)
+--              The remaining arguments are moves (includes/moves.lua).
 --
 -- Returns nil if the queue must be registered first. Otherwise returns a list:
 --   - the current time
@@ -31,6 +32,7 @@
 --- @include "includes/blocked"
 --- @include "includes/journal"
 --- @include "includes/metadata"
+--- @include "includes/moves"
 --- @include "includes/notify"
 --- @include "includes/push_item"
 --- @include "includes/queue_status"
@@ -216,6 +218,9 @@ for i, item in ipairs(items) do
     if result ~= RDS_PUSH_STORED then
         append_all(push_results, {i - 1, result, owner or ''})
     end
+end
+if ARGV[next_arg] then
+    move_jobs(queue, next_arg, #ARGV)
 end
 for arg = admissions.first, admissions.last, 4 do
     admit(ARGV[arg], tonumber(ARGV[arg + 1]), tonumber(ARGV[arg + 2]), ARGV[arg + 3])

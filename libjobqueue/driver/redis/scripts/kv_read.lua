@@ -27,7 +27,7 @@
 --- @include "includes/base"
 
 -- Values can be large, so they are read in small pages until the byte limit is reached.
-local PAGE_SIZE, FIRST_RANGE_ARG, MAX_GROUP_BYTES = 32, 9, 128
+local PAGE_SIZE, FIRST_RANGE_ARG = 32, 9
 local queue, token, claim_ms, force = KEYS[1], ARGV[1], tonumber(ARGV[2]), ARGV[3] == '1'
 local max_entries, max_arrivals, arrivals_after = tonumber(ARGV[4]), tonumber(ARGV[5]), ARGV[6]
 local max_bytes, range_count, now = tonumber(ARGV[7]), tonumber(ARGV[8]), current_time()
@@ -113,7 +113,7 @@ local function read_arrivals()
     local counts = read_fields(':arrival_counts', groups, 1)
     local arrivals = {}
     for i, group in ipairs(groups) do
-        if #group > 0 and #group <= MAX_GROUP_BYTES then
+        if #group > 0 and #group <= JOBQ_LANE_MAX then
             append_all(arrivals, {group, counts[i] or 0})
         else -- no job has such a group, and no commit could name it
             call('ZREM', queue .. ':arrivals', group)

@@ -9,7 +9,7 @@
 --   ARGV[3]  page size
 --   ARGV[4]  1 to omit bodies and details
 --   ARGV[5]  cursor of the previous job, "rank.section.position" (see below), or '' to start
---   ARGV[6]  for blocked jobs, their group ('': any)
+--   ARGV[6]  for blocked jobs, their group, which includes its lanes ('': any)
 --
 -- Returns a list of job descriptions (includes/job_info.lua).
 
@@ -191,7 +191,7 @@ end
 local function list_blocked(group)
     local from, to = '-', '+'
     if group ~= '' then
-        from, to = group_bounds(group)
+        from, to = '[' .. group, '(' .. group .. string.char(JOBQ_LANE_SEPARATOR + 1)
     end
     local after = after_position and after_position:gsub('%x%x', function(digits)
         return string.char(tonumber(digits, 16))
@@ -199,22 +199,10 @@ local function list_blocked(group)
     if after and sorts_after(after, group) then
         from = '(' .. after
     end
-    while #infos < limit do
-        local page = call('ZRANGE', queue .. ':blocked', from, to, 'BYLEX', 'LIMIT', 0,
-            math.min(limit - #infos, SCAN_SIZE))
-        if #page == 0 then
-            return
-        end
-        for _, member in ipairs(page) do
-            local id = id_of_member(member)
-            local record = read_record(queue, id)
-            if record and is_member_of(member, id, record) then
-                local position = string.format(string.rep('%02x', #member), member:byte(1, -1))
-                infos[#infos + 1] = record_info(source, make_cursor(0, 0, position), id, record)
-            end
-        end
-        from = '(' .. page[#page]
-    end
+    visit_blocked(queue, from, to, limit, function(record, id, member)
+        local position = string.format(string.rep('%02x', #member), member:byte(1, -1))
+        infos[#infos + 1] = record_info(source, make_cursor(0, 0, position), id, record)
+    end)
 end
 
 if state == JOBQ_READY then

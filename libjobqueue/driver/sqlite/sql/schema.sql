@@ -127,7 +127,7 @@ CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
 -- Jobs that wait for a concurrency limit, a rate limit or their group's turn.
 CREATE TABLE jobqueue_blocked(
     queue INTEGER NOT NULL,
-    group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND 128),
+    group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND {LANE_MAX}),
     -- The job's rank, minus RANKS if it goes ahead of the other jobs of its group.
     rank INTEGER NOT NULL CHECK(typeof(rank) = 'integer'),
     available_at INTEGER NOT NULL CHECK(typeof(available_at) = 'integer'),
@@ -259,7 +259,7 @@ CREATE INDEX jobqueue_journal_job ON jobqueue_journal(job_id) WHERE kind = {JOUR
 -- at a time, so sharing a row delays nobody.
 CREATE TABLE jobqueue_arrival(
     queue INTEGER NOT NULL,
-    group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND 128),
+    group_name TEXT NOT NULL CHECK(length(CAST(group_name AS BLOB)) BETWEEN 1 AND {LANE_MAX}),
     job_count INTEGER NOT NULL CHECK(typeof(job_count) = 'integer' AND job_count < 1 << 47),
     PRIMARY KEY(queue, group_name)
 ) WITHOUT ROWID;

@@ -45,7 +45,9 @@ SELECT j.id, q.name AS queue, j.name,
         {REASON_CASES}
         ELSE CAST(j.reason AS TEXT)
     END AS reason,
-    j.unique_key, j.group_name,
+    j.unique_key,
+    -- char(1) is the internal group in which jobs without a group wait for a limit.
+    nullif({group_without_suffix}, char(1)) AS group_name,
     -- MessagePack is shown in hexadecimal. Only JSON can have more bytes after an ASCII first byte.
     CASE WHEN length(j.body) > 1 AND j.body < x'80' THEN CAST(j.body AS TEXT) ELSE hex(j.body) END
         AS payload

@@ -98,6 +98,10 @@ queue = {queue} AND block_key = X''
 -- Selects the blocked jobs of a group. Names contain no zero byte, so no other group is in between.
 block_key BETWEEN {name} AND CONCAT({name}, X'00')
 
+-- fragment: group_without_suffix
+-- The group with which the job was pushed, given its lane.
+SUBSTRING_INDEX(group_name, CHAR({LANE_SEPARATOR}), 1)
+
 -- fragment: ready_or_blocked
 IF(group_name IS NULL, {STATE_READY}, {STATE_BLOCKED})
 

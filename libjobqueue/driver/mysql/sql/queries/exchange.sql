@@ -205,7 +205,7 @@ END IF;
 BEGIN
     DECLARE v_index, v_admission, v_new_admission, v_journaled, v_has_attachments INT DEFAULT 0;
     DECLARE v_seq, v_nonce BIGINT;
-    DECLARE v_queue, v_id, v_group VARBINARY(129);
+    DECLARE v_queue, v_id, v_group VARBINARY({LANE_MAX});
     DECLARE v_header LONGBLOB;
     DECLARE CONTINUE HANDLER FOR NOT FOUND SET v_queue = NULL;
 

@@ -128,7 +128,7 @@ ORDER BY j.group_name, sort_rank, sort_time, sort_seq
 -- name: page_from_blocked_in_group
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
 -- params: after_group, group
-{page_from_blocked(block_key BETWEEN :group AND CONCAT(:group, X'00'))};
+{page_from_blocked(block_key < CONCAT(:group, CHAR({LANE_SEPARATOR} + 1)))};
 
 -- name: page_from_reserved
 -- params: server_start, queue, limit, after_rank, after_time, after_seq

@@ -18,7 +18,7 @@ BEGIN
     DECLARE v_seq BIGINT DEFAULT p_seq;
     DECLARE v_own_transaction, v_has_successor, v_has_attachments, v_journaled BOOLEAN;
     DECLARE v_queue, v_key VARBINARY(1024);
-    DECLARE v_id, v_group, v_successor_group VARBINARY(128);
+    DECLARE v_id, v_group, v_successor_group VARBINARY({LANE_MAX});
     DECLARE v_admission, v_successor_state, v_successor_rank INT;
     DECLARE v_successor_time BIGINT;
     DECLARE v_history, v_header LONGBLOB;

@@ -43,7 +43,7 @@ store: BEGIN
     -- The row that has the same id.
     DECLARE v_seq, v_snapshot_seq, v_old_keep_until, v_old_expires_at BIGINT;
     DECLARE v_old_needs_entry, v_old_has_attachments BOOLEAN;
-    DECLARE v_old_queue, v_old_group VARBINARY(129);
+    DECLARE v_old_queue, v_old_group VARBINARY({LANE_MAX});
     DECLARE v_old_header LONGBLOB;
     DECLARE v_capacity, v_remaining BIGINT;
 

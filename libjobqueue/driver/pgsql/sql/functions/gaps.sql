@@ -86,14 +86,17 @@ END $$;
 
 -- ---- blocked jobs -------------------------------------------------------------------------------
 
--- Returns the first max_rows (NULL for all) rows of `blocked` of a group, in order. The planner
+-- Returns the first max_rows (NULL for all) rows of `blocked` of a group, in order. A caller that
+-- cannot shrink the gap first passes the earliest available_at of the group's arrivals. The planner
 -- inlines this function.
-CREATE OR REPLACE FUNCTION @.scan_blocked(queue_name text, job_group bytea, max_rows bigint)
-RETURNS TABLE (row_id tid, place smallint, available_at bigint, seq bigint)
+CREATE OR REPLACE FUNCTION @.scan_blocked(
+    queue_name text, job_group bytea, max_rows bigint, arrived_at bigint DEFAULT NULL
+) RETURNS TABLE (row_id tid, place smallint, available_at bigint, seq bigint)
 LANGUAGE sql STABLE AS $$
     SELECT e.* FROM (SELECT) one_row
     LEFT JOIN LATERAL (
-        SELECT * FROM @.blocked_gap x WHERE x.queue = queue_name AND x.group_name = job_group
+        SELECT x.place, least(x.available_at, arrived_at - 1) AS available_at, x.seq
+        FROM @.blocked_gap x WHERE x.queue = queue_name AND x.group_name = job_group
         LIMIT 1) gap ON true,
     LATERAL (
         (SELECT x.ctid, x.place, x.available_at, x.seq FROM @.blocked x
@@ -130,6 +133,17 @@ BEGIN
     END IF;
 END $$;
 
+-- Returns the earliest available_at of each group's arrivals. is_incomplete means that there were
+-- too many arrivals to read. The planner inlines this function.
+CREATE OR REPLACE FUNCTION @.earliest_arrivals(
+    queue_name text, floor_txid bigint, pending_txids bigint[], max_arrivals int DEFAULT 2000
+) RETURNS TABLE (group_name bytea, available_at bigint, is_incomplete boolean)
+LANGUAGE sql STABLE AS $$
+    SELECT e.group_name, min(e.first_available_at), sum(count(*)) OVER () >= max_arrivals
+    FROM @.scan_journal(queue_name, true, floor_txid, pending_txids, max_arrivals) e
+    GROUP BY e.group_name
+$$;
+
 -- Shrinks the gaps in which jobs have become blocked. The transactions that block jobs cannot do
 -- so, because they must not lock shared rows. Their arrivals tell where the jobs are, so a commit
 -- calls this before it deletes arrivals or admits jobs. If there are too many arrivals to read, the
@@ -137,19 +151,13 @@ END $$;
 CREATE OR REPLACE FUNCTION @.shrink_blocked_gaps(state @.coordinator) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
-    max_arrivals CONSTANT int := 2000;
     arrival record;
 BEGIN
     IF NOT EXISTS (SELECT FROM @.blocked_gap x WHERE x.queue = state.queue) THEN
         RETURN;
     END IF;
     FOR arrival IN
-        SELECT a.* FROM (
-            SELECT e.group_name, min(e.first_available_at) AS available_at,
-                sum(count(*)) OVER () >= max_arrivals AS is_incomplete
-            FROM @.scan_journal(
-                state.queue, true, state.floor_txid, state.pending_txids, max_arrivals) e
-            GROUP BY e.group_name) a
+        SELECT a.* FROM @.earliest_arrivals(state.queue, state.floor_txid, state.pending_txids) a
         WHERE a.is_incomplete OR a.available_at <= (
             SELECT x.available_at FROM @.blocked_gap x
             WHERE x.queue = state.queue AND x.group_name = a.group_name)

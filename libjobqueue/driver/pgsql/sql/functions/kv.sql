@@ -252,7 +252,11 @@ CREATE OR REPLACE FUNCTION @.kv_commit(
     times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
     group_names bytea[], push_flags smallint[], dedups_ms bigint[],
     expected_key bytea DEFAULT NULL, expected_value bytea DEFAULT NULL,
-    no_wait boolean DEFAULT false
+    no_wait boolean DEFAULT false,
+    move_seqs bigint[] DEFAULT NULL, move_old_lanes bytea[] DEFAULT NULL,
+    move_old_times bigint[] DEFAULT NULL, move_old_flags bigint[] DEFAULT NULL,
+    move_lanes bytea[] DEFAULT NULL, move_times bigint[] DEFAULT NULL,
+    move_flags bigint[] DEFAULT NULL, move_first bigint[] DEFAULT NULL
 ) RETURNS TABLE (result int, owner_id text, item int, summary bigint[])
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -307,6 +311,11 @@ BEGIN
             bodies, max_waits, group_names, push_flags, dedups_ms, check_keys_first => true) p;
     END IF;
     SET LOCAL lock_timeout TO DEFAULT;
+    IF move_seqs IS NOT NULL THEN
+        PERFORM @.move_jobs(queue_name, move_seqs, move_old_lanes, move_old_times, move_old_flags,
+            move_lanes, move_times, move_flags, move_first);
+        PERFORM @.shrink_blocked_gaps(state);
+    END IF;
     IF admit_groups <> '{}' THEN
         PERFORM @.find_blocked_gaps(queue_name, admit_groups);
         admitted := @.admit(queue_name, admit_groups, admit_counts, admit_marks, admit_flags);
@@ -322,6 +331,7 @@ BEGIN
         -- synchronous standbys: the client may be repeating a change that is committed here but has
         -- not reached them (await_standbys() in common.sql).
         IF keys = '{}' AND entry_seqs = '{}' AND messages = '{}' AND ids = '{}'
+            AND move_seqs IS NULL
             AND admit_groups = '{}' AND (new_wake_at, new_flags) = (state.wake_at, state.flags)
             AND current_setting('synchronous_standby_names') = ''
         THEN

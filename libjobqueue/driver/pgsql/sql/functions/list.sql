@@ -151,22 +151,19 @@ BEGIN
 END $$;
 
 -- Returns one page of blocked jobs, ordered by group and then in their group's order. The page
--- starts after the job with the given group and sort key. only_group is NULL for all groups.
+-- starts after the job with the given group and sort key. only_group includes its lanes, and is
+-- NULL for all groups.
 CREATE OR REPLACE FUNCTION @.list_blocked(
     queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint,
     after_group bytea, only_group bytea
 ) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 DECLARE
-    last_group bytea := coalesce(only_group, decode(repeat('ff', {GROUP_MAX}), 'hex'));
+    end_group bytea := coalesce(only_group || set_byte(' ', 0, {LANE_SEPARATOR} + 1),
+        decode(repeat('ff', {LANE_MAX} + 1), 'hex'));
 BEGIN
-    after_group := coalesce(after_group, '');
-    IF after_group < only_group THEN
-        after_group := only_group;
-        after_place := -{RANKS} - 1;
-    END IF;
     RETURN QUERY SELECT e.place::int, e.available_at, e.seq FROM @.blocked e
-    WHERE e.queue = queue_name AND e.group_name <= last_group
+    WHERE e.queue = queue_name AND e.group_name < end_group
         AND (e.group_name, e.place, e.available_at, e.seq)
             > (after_group, after_place, after_time, after_seq)
     ORDER BY e.group_name, e.place, e.available_at, e.seq LIMIT max_jobs;

@@ -39,3 +39,10 @@ CASE WHEN j.state <> {LIVE} THEN j.state
         SELECT FROM @.blocked_entry(j.queue, j.group_name, j.rank, j.available_at, j.seq) OFFSET 0)
     THEN {BLOCKED}
     ELSE {READY} END
+
+-- fragment: lane_separator
+set_byte(' ', 0, {LANE_SEPARATOR})
+
+-- fragment: group_without_suffix
+-- The group with which the job j was pushed, given its lane.
+substr(j.group_name, 1, position({lane_separator} IN j.group_name || {lane_separator}) - 1)

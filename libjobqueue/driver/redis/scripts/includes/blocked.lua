@@ -38,6 +38,27 @@ local function group_bounds(group)
     return '[' .. group .. '\0', '(' .. group .. '\1'
 end
 
+-- Calls visit(record, id, member) for the first `count` blocked jobs between two bounds. The loop
+-- repeats only if the index has members whose records were deleted manually.
+local function visit_blocked(queue, from, to, count, visit)
+    while count > 0 do
+        local page = call('ZRANGE', queue .. ':blocked', from, to, 'BYLEX', 'LIMIT', 0, count)
+        local is_last_page = #page < count
+        for _, member in ipairs(page) do
+            local id = id_of_member(member)
+            local record = read_record(queue, id)
+            if record and is_member_of(member, id, record) then
+                visit(record, id, member)
+                count = count - 1
+            end
+        end
+        if is_last_page then
+            return
+        end
+        from = '(' .. page[#page]
+    end
+end
+
 -- Returns the latest available time of a group's blocked jobs of one priority if that is in the
 -- future, which means that the clock has stepped back. Otherwise returns 0.
 local function future_of_group(queue, group, priority)

@@ -72,6 +72,10 @@ CASE WHEN j.state <> {LIVE} THEN j.state
 WHERE b.queue = {job}.queue AND b.group_name = {job}.group_name AND b.rank = {job}.rank
     AND b.available_at > {now})
 
+-- fragment: group_without_suffix
+-- The group with which the job was pushed, given its lane.
+substr(group_name, 1, instr(group_name || char({LANE_SEPARATOR}), char({LANE_SEPARATOR})) - 1)
+
 -- fragment: has_journal(queue)
 (EXISTS (SELECT 1 FROM jobqueue_journal WHERE queue = {queue}.id)
     OR EXISTS (SELECT 1 FROM jobqueue_arrival WHERE queue = {queue}.id))

@@ -31,6 +31,12 @@ INSERT INTO jobqueue_rescued (queue, rank, available_at, seq) {entry_of_job};
 -- params: seq
 INSERT INTO jobqueue_delayed (queue, rank, due, seq) {entry_of_job};
 
+-- name: schedule_blocked
+-- params: seq, goes_first
+INSERT INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
+SELECT queue, group_name, rank - :goes_first * {RANKS}, available_at, seq
+FROM jobqueue_job WHERE seq = :seq;
+
 -- name: unschedule_ready
 -- params: seq
 DELETE FROM jobqueue_ready WHERE (queue, rank, available_at, seq) = ({entry_of_job});

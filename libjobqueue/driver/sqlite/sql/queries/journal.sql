@@ -52,7 +52,7 @@ WHERE queue = :queue AND group_name = :group_name AND rank = :rank
 -- params: queue, group_name, rank, available_at, seq, flags, now
 UPDATE jobqueue_job SET admission = :flags, rank = rank & ~1, available_at = :now
 WHERE seq = :seq AND queue = :queue AND group_name = :group_name AND available_at = :available_at
-    AND state = {LIVE} AND admission = 0;
+    AND state = {LIVE} AND admission IN (0, {ADMISSION_WATCHED});
 
 -- name: insert_shortfall
 -- params: queue, group_name, flags, job_count, mark

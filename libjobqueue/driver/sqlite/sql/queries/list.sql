@@ -122,13 +122,13 @@ WITH keys (rank, time, tiebreaker, seq) AS (
 ) {page};
 
 -- name: list_blocked
--- Lists the groups from :after_group to :group_name. Every string sorts before the blob x''.
+-- Lists from :after_group to the last lane of :group_name. Every string sorts before the blob x''.
 -- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
 -- params: reason, min_age, group_name, after_group
 SELECT {job_columns}, b.rank, b.available_at, b.seq
 FROM jobqueue_blocked b
 CROSS JOIN jobqueue_job j ON j.seq = b.seq {job_joins}
-WHERE b.queue = :queue AND b.group_name <= ifnull(:group_name, x'')
+WHERE b.queue = :queue AND b.group_name < ifnull(:group_name || char({LANE_SEPARATOR} + 1), x'')
     AND (b.group_name, b.rank, b.available_at, b.seq)
         > (:after_group, :after_rank, :after_time, :after_seq)
 ORDER BY b.group_name, b.rank, b.available_at, b.seq LIMIT :limit;

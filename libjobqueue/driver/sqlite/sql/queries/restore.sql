@@ -25,12 +25,6 @@ INSERT INTO jobqueue_job (
         WHEN :unique_role = {UNIQUE_OWNER} OR :unique_key IS NULL THEN {KEY_OWNED}
         ELSE {KEY_RELEASED} END);
 
--- name: restore_blocked
--- params: seq, goes_first
-INSERT INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
-SELECT queue, group_name, rank - :goes_first * {RANKS}, available_at, seq
-FROM jobqueue_job WHERE seq = :seq;
-
 -- name: restore_entry
 -- params: group_name, id, header, data, kind, old_admission, new_admission, event, reason
 -- params: job_count, mark, queue

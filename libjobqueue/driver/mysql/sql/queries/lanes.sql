@@ -1,0 +1,46 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Peeking at waiting jobs and moving them between lanes (lanes.c). A job's lane is its group_name.
+-- ../schema.sql describes the columns, and common.sql defines the other names in braces.
+
+-- fragment: peeked_jobs(index)
+SELECT CAST({index} AS SIGNED) AS range_index, id, name, header, group_name, admission,
+    failures OR crashes OR releases OR suspensions AS was_attempted, enqueued_at,
+    block_key = group_name AS goes_first, `rank`, available_at, seq
+FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+
+-- name: blocked_peek
+-- params: queue, indexes, lanes, limits
+{peeked_jobs(0)} WHERE FALSE
+[ UNION ALL (
+    {peeked_jobs(:indexes)}
+    WHERE state_or_worker = {STATE_BLOCKED} AND queue = :queue AND {in_group(:lanes)}
+    ORDER BY block_key, `rank`, available_at, seq LIMIT :limits
+)];
+
+-- name: admitted_peek
+-- params: queue, ranks, limit
+{peeked_jobs(0)} WHERE FALSE
+[ UNION ALL (
+    {peeked_jobs(0)}
+    WHERE state_or_worker = {STATE_READY} AND {in_queue(:queue)} AND `rank` = :ranks
+        AND group_name IS NOT NULL
+    LIMIT :limit
+)] LIMIT :limit;
+
+-- name: movable_lock
+-- params: seqs
+SELECT seq, available_at, {journal_columns} FROM jobqueue_job FORCE INDEX (PRIMARY)
+WHERE seq IN (:seqs) AND state_or_worker IN ({STATE_READY}, {STATE_BLOCKED})
+FOR UPDATE SKIP LOCKED;
+
+-- fragment: of_job(list)
+ELT(FIELD(seq, :seqs), {list})
+
+-- name: jobs_move
+-- params: seqs, lanes, times, flags, go_first
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET state_or_worker = {STATE_BLOCKED}, `rank` = `rank` | 1, group_name = {of_job(:lanes)},
+    available_at = {of_job(:times)}, admission = {of_job(:flags)},
+    block_key = CONCAT(group_name, IF({of_job(:go_first)} = 1, X'', X'00'))
+WHERE seq IN (:seqs);

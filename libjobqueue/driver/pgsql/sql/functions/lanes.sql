@@ -1,0 +1,109 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Peeks at waiting jobs and moves them between lanes (doc/internals/coordination.md). A job's lane
+-- is its group_name. `rank` encodes the priority, and is even if the job is admitted. gaps.sql
+-- explains the gaps.
+--
+-- `OFFSET 0` keeps the planner from turning a subquery into a join, so it stays one index lookup
+-- per row.
+
+-- Returns no row if the job was deleted manually. The planner inlines this function.
+CREATE OR REPLACE FUNCTION @.peeked_job(job_seq bigint) RETURNS TABLE (
+    id text, name text, header bytea, lane bytea, admission smallint, was_attempted boolean,
+    enqueued_at bigint
+) LANGUAGE sql STABLE AS $$
+    SELECT j.id, j.name, j.header, j.group_name, j.admission,
+        greatest(j.failures, j.crashes, j.releases, j.suspensions) > 0, j.enqueued_at
+    FROM @.job j WHERE j.seq = job_seq OFFSET 0
+$$;
+
+-- Takes the ranges of a jobq_peek, and returns the columns of jobq__sql_read_peeked_jobs(). The
+-- function is STABLE so that it reads the gaps, the arrivals and the jobs from one snapshot.
+CREATE OR REPLACE FUNCTION @.peek(
+    queue_name text, lanes bytea[], limits bigint[], below_priority bigint
+) RETURNS TABLE (
+    range_index bigint, id text, name text, header bytea, lane bytea, admission smallint,
+    was_attempted boolean, enqueued_at bigint, goes_first boolean, rank int, available_at bigint,
+    seq bigint
+) LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+DECLARE
+    arrival_lanes bytea[];
+    arrival_times bigint[];
+    ignores_gaps boolean;
+BEGIN
+    IF lanes[1] IS NULL THEN
+        RETURN QUERY SELECT 0::bigint, j.*, false, e.rank::int, e.available_at, e.seq
+        FROM generate_series(0, below_priority::int - 1) p(priority), LATERAL (
+            SELECT * FROM @.ready x
+            WHERE x.queue = queue_name AND x.rank = 2 * ({TOP_PRIORITY} - p.priority)
+            ORDER BY x.available_at, x.seq OFFSET 0) e, @.peeked_job(e.seq) j
+        WHERE j.lane IS NOT NULL LIMIT limits[1];
+        RETURN;
+    END IF;
+    IF EXISTS (SELECT FROM @.blocked_gap x WHERE x.queue = queue_name) THEN
+        SELECT array_agg(a.group_name), array_agg(a.available_at), bool_or(a.is_incomplete)
+        INTO arrival_lanes, arrival_times, ignores_gaps
+        FROM @.get_coordinator(queue_name) c,
+            @.earliest_arrivals(queue_name, c.floor_txid, c.pending_txids) a;
+    END IF;
+    RETURN QUERY SELECT r.ordinal - 1, head.*
+    FROM unnest(lanes, limits) WITH ORDINALITY r(lane, max_jobs, ordinal), LATERAL (
+        SELECT j.*, e.place < 0, (e.place + {RANKS}) % {RANKS}, e.available_at, e.seq
+        FROM @.scan_blocked(queue_name, r.lane, NULL, CASE WHEN ignores_gaps THEN 0
+                ELSE arrival_times[array_position(arrival_lanes, r.lane)] END) e,
+            @.peeked_job(e.seq) j
+        LIMIT r.max_jobs) head;
+END $$;
+
+-- Applies jobq_move records, given as one array per field. The caller has the queue's lock, and
+-- must shrink the gaps before it admits jobs.
+CREATE OR REPLACE FUNCTION @.move_jobs(
+    queue_name text, seqs bigint[], old_lanes bytea[], old_times bigint[], old_flags bigint[],
+    lanes bytea[], times bigint[], flags bigint[], go_first bigint[]
+) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    moved bigint[];
+    were_ready bigint[];
+BEGIN
+    -- Like admissions, moves leave deleted rows at the start of a lane.
+    PERFORM @.find_blocked_gaps(queue_name, ARRAY(SELECT DISTINCT unnest(old_lanes)));
+    -- As everywhere, the job's row is locked before its row in `ready` or `blocked`.
+    WITH jobs AS MATERIALIZED (
+        SELECT m.*, j.rank, m.flags & {ADMISSION_ADMITTED} <> 0 AS was_ready
+        FROM unnest(seqs, old_lanes, old_times, old_flags) m(seq, lane, available_at, flags),
+        LATERAL (
+            SELECT x.rank FROM @.job x
+            WHERE x.seq = m.seq AND x.group_name = m.lane AND x.available_at = m.available_at
+            FOR NO KEY UPDATE SKIP LOCKED) j
+    ), from_ready AS (
+        DELETE FROM @.ready e WHERE e.ctid = ANY (ARRAY(
+            SELECT (SELECT x.ctid FROM @.ready x
+                WHERE (x.queue, x.rank, x.available_at, x.seq)
+                    = (queue_name, j.rank, j.available_at, j.seq)
+                FOR UPDATE SKIP LOCKED)
+            FROM jobs j WHERE j.was_ready))
+        RETURNING e.seq
+    ), from_blocked AS (
+        DELETE FROM @.blocked e WHERE e.ctid = ANY (ARRAY(
+            SELECT (SELECT x.ctid FROM @.blocked x WHERE x.ctid = b.row_id FOR UPDATE SKIP LOCKED)
+            FROM jobs j, @.blocked_entry(queue_name, j.lane, j.rank, j.available_at, j.seq) b
+            WHERE NOT j.was_ready))
+        RETURNING e.seq)
+    SELECT ARRAY(TABLE from_ready), ARRAY(TABLE from_ready) || ARRAY(TABLE from_blocked)
+    INTO were_ready, moved;
+    IF were_ready <> '{}' THEN
+        PERFORM @.journal_changes(were_ready, {JOB_EVENT_NONE});
+    END IF;
+    WITH updated AS (
+        UPDATE @.job j SET rank = j.rank | 1, (group_name, available_at, admission) = (
+            SELECT lanes[i], times[i], flags[i] FROM array_position(seqs, j.seq) i)
+        WHERE j.seq = ANY (moved)
+        RETURNING j.group_name, j.rank - {RANKS} * go_first[array_position(seqs, j.seq)] AS place,
+            j.available_at, j.seq
+    ), entries AS (
+        INSERT INTO @.blocked (queue, group_name, place, available_at, seq)
+        SELECT queue_name, u.* FROM updated u ON CONFLICT DO NOTHING)
+    INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count, first_available_at)
+    SELECT queue_name, {JOURNAL_ARRIVAL}, true, u.group_name, count(*), min(u.available_at)
+    FROM updated u GROUP BY u.group_name;
+END $$;

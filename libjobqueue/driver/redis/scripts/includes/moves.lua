@@ -1,0 +1,87 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Moves waiting jobs between lanes (jobq_move in driver/interface.h). A move has these arguments:
+--
+--   job id; the lane, available time and admission flags with which the job was peeked; its new
+--   lane, available time and admission flags; 1 if it goes ahead of the rest of its new lane
+
+--- @include "includes/base"
+--- @include "includes/blocked"
+--- @include "includes/delete_job"
+--- @include "includes/detail"
+--- @include "includes/job"
+--- @include "includes/journal"
+--- @include "includes/metadata"
+--- @include "includes/records"
+--- @include "includes/streams"
+
+-- Applies the moves in ARGV[first..last]. The helpers are nested, so that a commit without moves
+-- does not create them.
+local function move_jobs(queue, first, last)
+    local old_members, members, fields, arrivals = {}, {}, {}, {}
+
+    local function is_as_peeked(job, encoded_meta, lane, time)
+        return group_of(job) == lane and encoded_meta ~= '' and
+            available_time_of(encoded_meta) == time
+    end
+
+    -- These remove a job from its position and return its record, or nil if it has changed.
+    local function take_blocked(id, lane, time)
+        local record = read_record(queue, id)
+        if record and record.state == JOBQ_BLOCKED and
+            is_as_peeked(record.job, record.meta, lane, time) then
+            old_members[#old_members + 1] = blocked_member(id, record)
+            return record
+        end
+    end
+
+    local function take_ready(id, lane, time)
+        local location = call('HGET', queue .. ':ids', id)
+        if not location then
+            return nil
+        end
+        local priority, entry_id = split_location(location)
+        local job, encoded_meta = read_entry(queue .. ':p' .. priority, entry_id)
+        if not (job and is_as_peeked(job, encoded_meta, lane, time)) then
+            return nil
+        end
+        local consumer, delivery_count = read_pending(queue .. ':p' .. priority, entry_id)
+        if consumer and consumer ~= REQUEUED then
+            return nil
+        end
+        local meta = decode_meta(encoded_meta, entry_id, delivery_count)
+        local cancel = cancel_request(queue, location, encoded_meta)
+        local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
+        if progress then
+            call('HSET', queue .. ':detail', RESULT_PREFIX .. id, progress)
+            meta.has_detail = true
+        end
+        journal_change(queue, job, admission_of(current_meta(queue, location, encoded_meta)), 0)
+        delete_entry(queue, location)
+        call('HDEL', queue .. ':ids', id)
+        return {job = job, meta = encode_meta(meta, cancel), priority = priority % RDS_PRIORITIES}
+    end
+
+    for arg = first, last, RDS_MOVE_ARGS do
+        local id, old_lane, old_time, old_flags, lane, time, flags, goes_first =
+            unpack(ARGV, arg, arg + RDS_MOVE_ARGS - 1)
+        local was_ready = has_flag(tonumber(old_flags), JOBQ_ADMISSION_ADMITTED)
+        local record = (was_ready and take_ready or take_blocked)(id, old_lane, tonumber(old_time))
+        if record then
+            record.job = with_group(record.job, id, lane)
+            record.meta =
+                with_admission(with_available_time(record.meta, tonumber(time)), tonumber(flags))
+            record.time = goes_first == '1' and GOES_FIRST or 0
+            append_pair(fields, id, encode_record(record.meta, record.priority, JOBQ_BLOCKED, 0,
+                record.time, record.job))
+            append_pair(members, '0', blocked_member(id, record))
+            arrivals[lane] = (arrivals[lane] or 0) + 1
+        end
+    end
+    call_in_chunks('ZREM', queue .. ':blocked', old_members)
+    call_in_chunks('ZADD', queue .. ':blocked', members)
+    call_in_chunks('HSET', queue .. ':jobs', fields)
+    for lane, count in pairs(arrivals) do
+        journal_arrival(queue, lane, count)
+    end
+end

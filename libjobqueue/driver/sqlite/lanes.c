@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Peeks at waiting jobs and moves them between lanes (doc/internals/coordination.md).
+ */
+#include "driver/sqlite/sql/queries/job.sql.inc"
+#include "driver/sqlite/sql/queries/lanes.sql.inc"
+#include "driver/sqlite/sqlite.h"
+
+static int peek_ranges(sqlite_store *store, jobq_peek *peek)
+{
+    int64_t queue;
+    int rc = jobq__sqlite_queue_id(store, peek->queue, /* create */ false, &queue);
+
+    for (size_t i = 0; i < peek->range_count && rc == 0; i++) {
+        const jobq_peek_range *range = &peek->ranges[i];
+        sqlite_rows rows = jobq__sqlite_query(
+            store, range->lane.p ? SQL_PEEK_BLOCKED : SQL_PEEK_ADMITTED,
+            ARGS(INTEGER(queue), INTEGER((int64_t)i), INTEGER((int64_t)range->limit),
+                 STRING(range->lane), INTEGER(range->below_priority)));
+
+        rc = jobq__sqlite_end_query(&rows, jobq__sql_read_peeked_jobs(&rows.base, peek));
+    }
+    return rc;
+}
+
+int jobq__sqlite_peek(void *store, jobq_peek *peek)
+{
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__sqlite_begin_read(store);
+    return jobq__sqlite_leave_transaction(store, rc ? rc : peek_ranges(store, peek));
+}
+
+int jobq__sqlite_move(sqlite_store *store, const jobq_move *move)
+{
+    const jobq_peeked_job *job = move->job;
+    const jobq_param seq = INTEGER(job->sequence);
+    const bool was_ready = job->admission & JOBQ_ADMISSION_ADMITTED;
+    int64_t is_as_peeked = false;
+    int rc = jobq__sqlite_select_integer(
+        store, SQL_IS_AS_PEEKED,
+        ARGS(seq, STRING(job->id), STRING(job->lane), INTEGER(job->available_at_ms)),
+        &is_as_peeked);
+
+    if (rc < 0 || !is_as_peeked)
+        return rc;
+    rc = jobq__sqlite_execute(store, was_ready ? SQL_UNSCHEDULE_READY : SQL_UNSCHEDULE_BLOCKED,
+                              ARGS(seq));
+    if (rc < 0 || sqlite3_changes(store->db) == 0)
+        return rc;
+    if (was_ready)
+        rc = jobq__sqlite_change_job(store, job->sequence, (sqlite_change){0});
+    if (rc == 0)
+        rc = jobq__sqlite_execute(store, SQL_MOVE_JOB,
+                                  ARGS(seq, STRING(move->lane), INTEGER(move->available_at_ms),
+                                       INTEGER(move->admission)));
+    if (rc < 0)
+        return rc;
+    return jobq__sqlite_execute(store, SQL_SCHEDULE_BLOCKED, ARGS(seq, INTEGER(move->goes_first)));
+}

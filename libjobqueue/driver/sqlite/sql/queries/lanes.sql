@@ -1,0 +1,38 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Peeking at waiting jobs and moving them between lanes (doc/internals/coordination.md). A job's
+-- lane is its group_name. `rank` encodes the priority, and is even if the job is admitted.
+
+-- fragment: peeked_columns(lane)
+:range, j.id, j.name, j.header, {lane}, j.admission,
+    j.failures OR j.crashes OR j.releases OR j.suspensions, j.enqueued_at,
+    e.rank < 0, j.rank, e.available_at, e.seq
+
+-- name: peek_blocked
+-- params: queue, range, limit, lane
+SELECT {peeked_columns(e.group_name)}
+FROM jobqueue_blocked e CROSS JOIN jobqueue_job j ON j.seq = e.seq
+WHERE e.queue = :queue AND e.group_name = :lane
+ORDER BY e.rank, e.available_at, e.seq LIMIT :limit;
+
+-- name: peek_admitted
+-- params: queue, range, limit, lane, below_priority
+WITH RECURSIVE priorities (priority) AS (
+    SELECT 0 UNION ALL SELECT priority + 1 FROM priorities WHERE priority < {TOP_PRIORITY})
+SELECT {peeked_columns(j.group_name)}
+FROM priorities p
+CROSS JOIN jobqueue_ready e ON e.queue = :queue AND e.rank = 2 * ({TOP_PRIORITY} - p.priority)
+CROSS JOIN jobqueue_job j ON j.seq = e.seq
+WHERE p.priority < :below_priority AND j.group_name IS NOT NULL LIMIT :limit;
+
+-- name: is_as_peeked
+-- The id is compared because a new job can get the seq of a deleted one.
+-- params: seq, id, lane, available_at
+SELECT 1 FROM jobqueue_job
+WHERE seq = :seq AND id = :id AND group_name = :lane AND available_at = :available_at;
+
+-- name: move_job
+-- params: seq, lane, available_at, admission
+UPDATE jobqueue_job
+SET group_name = :lane, available_at = :available_at, admission = :admission, rank = rank | 1
+WHERE seq = :seq;
