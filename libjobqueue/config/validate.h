@@ -12,11 +12,9 @@
 
 #define JOBQ__FLOW_ID_PREFIX "flow~" /* no job id contains "~" */
 
-/* A job without a group is put into a hidden group if it has to wait: into this one for the limit
- * of its queue, and into one with this prefix for a rule about its name or tag. Users cannot name
- * these groups, because this is a control character. */
+/* A job without a group is put into this group if it has to wait for a pause or limit. Users cannot
+ * name it, because this is a control character. */
 #define JOBQ__DEFAULT_GROUP "\x01"
-enum { JOBQ__HIDDEN_GROUP_SIZE = 18 };
 
 static inline bool jobq__group_is_visible(jobq_slice group)
 {

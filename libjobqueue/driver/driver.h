@@ -151,4 +151,9 @@ static inline int64_t jobq__min(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
+static inline int64_t jobq__max(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
 #endif

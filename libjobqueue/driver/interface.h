@@ -250,7 +250,11 @@ typedef struct {
 enum {
     JOBQ_QUEUE_HAS_RUNNABLE = 1, /* blocked jobs would be admitted if a worker asked for them */
     JOBQ_QUEUE_LIMITED = 2,      /* opaque to drivers: jobs without a group need an admission too */
-    JOBQ_QUEUE_SELECTIVE = 4 /* likewise: fetched jobs must be compared with the queue's rules */
+    JOBQ_QUEUE_SELECTIVE = 4, /* likewise: fetched jobs must be compared with the queue's rules */
+    JOBQ_QUEUE_HAS_ADMITTED = 8, /* likewise: admitted jobs are ready or reserved */
+    /* Likewise: the remaining bits are the `min_priority` for which a round has nothing left to do
+     * (orchestration/coordinator/demand.h), or 0. */
+    JOBQ_QUEUE_PRIORITY_SHIFT = 4
 };
 
 /* Tells whether the coordinator has work to do for a queue (doc/internals/coordination.md). */

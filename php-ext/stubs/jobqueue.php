@@ -778,8 +778,9 @@ final class JobInfo
     /** The group given to push(). */
     public readonly ?string $group;
     /**
-     * What a blocked job waits for: group_concurrency, group_rate, queue_concurrency, queue_rate,
-     * ordered_retry (the retry of an earlier job in its ordered group), paused or turn.
+     * What a blocked job waits for: group_concurrency or group_rate, and likewise with name, tag or
+     * queue; paused; ordered_retry or ordered_held (an earlier job of its ordered group waits for a
+     * retry, or for a pause or limit); or turn.
      */
     public readonly ?string $blockedBy;
     /** When the rate limit that blocks the job next lets a job start, if that is known. */

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Tests pauses and limits of job names, tags and groups, and Job.throttle() (rules U8, U9)."""
+"""Tests pauses and limits of job names, tags and groups, and Job.throttle() (rules U8, U9, U10)."""
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
@@ -49,11 +49,15 @@ def drain(request: pytest.FixtureRequest, queue: Queue) -> Drain:
     [
         ({"name": "mail"}, {}),
         ({"tag": "shop:1"}, {"tags": ["a", "shop:1"]}),
+        ({"name": "mail"}, {"group": "shop:1"}),
+        ({"tag": "a"}, {"group": "g" * 128, "tags": ["a"]}),
         ({"group": "shop:1"}, {"group": "shop:1"}),
         ({"group": "shop:*"}, {"group": "shop:1"}),
     ],
 )
-def test_pause_holds_waiting_jobs(queue: Queue, drain: Drain, selector: Any, options: Any) -> None:
+def test_pause_holds_waiting_jobs(
+    queue: Queue, drain: Drain, selector: Any, options: Any
+) -> None:
     ids = [queue.push("laravel:mail", i, tries=1, **options) for i in range(3)]
     queue.push("other", "other", tags=["shop:10"])
     queue.pause("default", **selector)
@@ -100,17 +104,152 @@ def test_pause_covers_jobs_that_wait_for_a_limit(queue: Queue, drain: Drain) -> 
     assert drain() == list(range(1, 25))
 
 
-def test_paused_name_postpones_a_job_with_a_group(queue: Queue, drain: Drain) -> None:
-    id = queue.push("mail", 1, group="shop")
-    queue.push("other", 2, group="shop")
+def test_paused_jobs_are_not_fetched_and_let_their_group_continue(
+    queue: Queue, drain: Drain
+) -> None:
+    queue.limit("default", "shop", concurrency=1)
+    queue.push_many(("mail", i, {"group": "shop"}) for i in range(100))
+    queue.push("other", "other", group="shop")
     queue.pause("default", name="mail")
-    assert drain() == [2]
-    info = queue.find(id)
-    assert info and (info.group, info.failures, info.releases) == ("shop", 0, 0)
+    assert drain() == ["other"]
+    waiting = queue.jobs("default", "blocked", 1000, group="shop")
+    assert [(job.group, job.deliveries) for job in waiting] == [("shop", 0)] * 100
+
+
+def test_resumed_jobs_keep_their_place_in_the_group(queue: Queue, drain: Drain) -> None:
+    queue.limit("default", "shop", concurrency=1)
+    for tag in "ab":
+        queue.pause("default", tag=tag)
+    queue.push_many(
+        ("mail", i, {"group": "shop", "tags": ["ab"[i % 2]]}) for i in range(6)
+    )
+    assert drain() == []
+    queue.push("mail", 6, group="shop")
+    for tag in "ab":
+        queue.resume("default", tag=tag)
+    assert drain() == list(range(7))
+
+
+def test_pause_covers_a_job_that_is_already_admitted(
+    queue: Queue, drain: Drain
+) -> None:
+    queue.push_many(("mail", i, {"group": "shop"}) for i in range(4))
+    running = queue.reserve()
+    assert running and queue.jobs("default", "ready")
+    queue.pause("default", name="mail")
+    running.done()
+    assert drain() == []
+    queue.resume("default", name="mail")
+    assert drain() == [1, 2, 3]
+
+
+@pytest.mark.parametrize("action", ["resume", "cancel", "forget", "replace"])
+def test_ordered_group_waits_for_its_paused_job(
+    queue: Queue, drain: Drain, action: str
+) -> None:
+    queue.limit("default", "shop", ordered=True)
+    queue.pause("default", name="mail")
+    queue.push("other", 0, group="shop")
+    held = queue.push("mail", 1, group="shop", unique="key")
+    last = queue.push("other", 2, group="shop")
+    assert drain() == [0]
+    info = queue.find(last)
+    assert info and info.blocked_by == "ordered_held"
+    if action == "resume":
+        queue.resume("default", name="mail")
+    elif action == "cancel":
+        queue.cancel(held)
+    elif action == "forget":
+        queue.forget(name="mail", state="waiting")
+    else:
+        queue.push("mail", 1, group="elsewhere", unique="key", on_duplicate="replace")
+    assert drain() == ([1, 2] if action == "resume" else [2])
+
+
+@pytest.mark.parametrize("tightest", ["queue", "group", "name", "tag"])
+def test_job_obeys_all_of_its_limits(queue: Queue, tightest: str) -> None:
+    tags = [f"tag:{i}" for i in range(16)]
+    selectors: dict[str, Any] = {
+        "queue": {},
+        "group": {"group": "g*"},
+        "name": {"name": "mail"},
+        "tag": {"tag": tags[7]},
+    }
+    for selector in [*selectors.values(), *({"tag": tag} for tag in tags)]:
+        queue.limit("default", concurrency=4, **selector)
+    queue.limit("default", concurrency=2, **selectors[tightest])
+    ids = [queue.push("mail", i, group="g" * 128, tags=tags) for i in range(5)]
+    first, second = reserve_all(queue)
+    info = queue.find(ids[-1])
+    assert info and info.blocked_by == f"{tightest}_concurrency"
+    first.done()
+    assert [job.payload for job in reserve_all(queue)] == [2]
+
+
+def test_limit_of_a_name_covers_the_total_of_all_groups(
+    queue: Queue, drain: Drain
+) -> None:
+    queue.limit("default", name="mail", rate=2, per=3600)
+    for group in (None, "a", "b", "c"):
+        queue.push("mail", "mail", group=group)
+        queue.push("other", "other", group=group)
+    assert sorted(drain()) == ["mail"] * 2 + ["other"] * 4
+
+
+@pytest.mark.parametrize("ordered", [False, True])
+def test_groups_take_turns_under_the_limit_of_a_name(
+    queue: Queue, drain: Drain, ordered: bool
+) -> None:
+    queue.limit("default", "*", ordered=ordered)
+    queue.limit("default", name="mail", concurrency=1)
+    queue.push_many(
+        ("mail", group, {"group": group}) for group in "abcd" for _ in range(3)
+    )
+    assert "".join(drain()) == "abcd" * 3
+
+
+@pytest.mark.parametrize(
+    ("limit", "low", "urgent"),
+    [
+        ({"group": "shop"}, "shop", "shop"),
+        ({"group": "shop", "ordered": True}, "shop", "shop"),
+        ({"name": "mail"}, "shop", "another shop"),
+        ({"name": "mail"}, None, None),
+    ],
+)
+def test_job_that_cannot_start_gives_up_its_slot(
+    queue: Queue, drain: Drain, limit: Any, low: Any, urgent: Any
+) -> None:
+    queue.limit("default", concurrency=1, **limit)
+    queue.push_many(("mail", f"low {i}", {"group": low}) for i in range(2))
+    queue.push(
+        "other", "first", group=None if low else "shop", priority=0 if low else 1
+    )
+    first = queue.reserve()
+    assert first and first.payload == "first"
+    first.done()
+    queue.push_many([("other", "backlog", {"priority": 5})] * 20)
+    queue.push("mail", "urgent", group=urgent, priority=9)
+    order = drain()
+    assert order.index("urgent") <= 3
+    assert order[-2:] == ["low 0", "low 1"]
+
+
+@pytest.mark.parametrize("group", [None, "shop"])
+@pytest.mark.parametrize("limit", [{"name": "mail"}, {}])
+def test_urgent_jobs_under_a_limit_run_first(
+    queue: Queue, drain: Drain, limit: Any, group: Any
+) -> None:
+    queue.limit("default", concurrency=1, **limit)
+    queue.push_many([("other", "low", {"group": group})] * 5)
+    queue.push_many([("mail", "urgent", {"priority": 9})] * 5)
+    assert drain() == ["urgent"] * 5 + ["low"] * 5
 
 
 def test_limit_lets_other_jobs_pass_a_backlog(queue: Queue, drain: Drain) -> None:
-    queue.push_many([("mail", "flood", {"tags": ["shop"]})] * 1200 + [("other", "other")])
+    queue.push_many(
+        [("mail", "flood", {"tags": ["shop"]})] * 1200 + [("other", "other")]
+    )
     queue.limit("default", tag="shop", rate=2, per=3600)
     assert sorted(drain()) == ["flood", "flood", "other"]
 
@@ -120,18 +259,24 @@ def test_limits_the_concurrency_of_a_name(queue: Queue) -> None:
         queue.push(name, None)
     queue.limit("default", name="mail", concurrency=2)
     assert sorted(job.name for job in reserve_all(queue)) == ["mail", "mail", "other"]
-    assert [(row["job"], row["concurrency_used"]) for row in queue.limits()] == [("mail", 2)]
+    assert [(row["job"], row["concurrency_used"]) for row in queue.limits()] == [
+        ("mail", 2)
+    ]
 
 
 def test_changing_a_limit_keeps_the_pause(queue: Queue) -> None:
     queue.pause("default", name="mail")
     queue.limit("default", name="mail", concurrency=2)
     assert queue.remove_limit("default", name="mail")
-    assert queue.pauses() == [dict(queue="default", group=None, job="mail", tag=None, until=None)]
+    assert queue.pauses() == [
+        dict(queue="default", group=None, job="mail", tag=None, until=None)
+    ]
 
 
 @pytest.mark.parametrize(("group", "name"), [(None, "mail"), ("shop", None)])
-def test_throttle_pauses_the_group_or_else_the_name(queue: Queue, group: Any, name: Any) -> None:
+def test_throttle_pauses_the_group_or_else_the_name(
+    queue: Queue, group: Any, name: Any
+) -> None:
     ids = [queue.push("mail", None, group=group, tries=1) for _ in range(2)]
     worker = Worker(queue, processes=0)
     worker.handle("mail", lambda job, payload: job.throttle(3600))
@@ -155,5 +300,7 @@ def test_rejects_invalid_selections() -> None:
         queue.pause(name="mail")
     with pytest.raises(ValueError, match="either"):
         queue.pause("default", name="mail", tag="a")
+    with pytest.raises(ValueError, match="applies to groups"):
+        queue.limit("default", name="mail", weight=2)
     with pytest.raises(NotFound, match="no such pause"):
         queue.resume("default", name="mail")

@@ -76,17 +76,17 @@ load helpers
     jobqueue push mail --group=shop
     run_jobqueue 0 pause default --name=mial
     assert_stderr_contains 'name mial matches none'
-    run_jobqueue 0 limit default --name=mail --concurrency=1
-    assert_stderr_contains 'only the limit of group'
+    run_jobqueue 0 limit default --name=mial --concurrency=1
+    assert_stderr_contains 'name mial matches none'
     assert_error 1 'no such pause' resume default --name=mail
 }
 
-@test "limit says when the selected jobs obey another limit (rule U8)" {
-    push a --tags=user:4 --group=shop
-    run_jobqueue 0 limit default --tag=user:4 --concurrency=1
-    assert_stderr_contains 'only the limit of group shop'
-    push b --tags=user:5
-    jobqueue limit default --name=b --concurrency=3
-    run_jobqueue 0 limit default --tag=user:5 --concurrency=1
-    assert_stderr_contains 'only the limit of name b'
+@test "a limit of a tag holds back a job with a group, and show names it (rule U8)" {
+    jobqueue push a --tags=user:4 --group=shop
+    jobqueue push a --tags=user:4 --group=shop --id=second
+    run_jobqueue 0 limit default --tag=user:4 --rate=1 --per=3600
+    [ ! -s stderr.txt ]
+    run_jobqueue 0 work --exec=true --stop-when-empty
+    run_jobqueue 0 show second
+    assert_stdout_contains 'blocked: the rate limit of one of its tags is reached'
 }

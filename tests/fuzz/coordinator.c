@@ -152,6 +152,7 @@ static unsigned kinds_of_key(jobq_slice key)
     switch (key.n > owner_offset && p[0] == JOBQ__KEY_TIMER ? p[owner_offset] : p[0]) {
     case JOBQ__KEY_GROUP:
     case JOBQ__KEY_RUNNABLE:
+    case JOBQ__KEY_WAIT_LIST:
     case JOBQ__KEY_QUEUE_STATE:
     case JOBQ__KEY_GROUP_RULE: /* also JOBQ__OWNER_LIMITS */
     case JOBQ__KEY_SHARED_RULES:
@@ -757,7 +758,7 @@ static void run_rounds_until_rest(const char *queue)
 
     do {
         expect_ok(jobq__coordinator_run_round(run.queue->store, &round));
-    } while (jobq__round_has_work(&round.status, round.demand, round.now_ms) &&
+    } while (jobq__round_has_work(&round.status, round.demand, round.min_priority, round.now_ms) &&
              ++rounds < ROUNDS_TO_REST);
     expect(rounds < ROUNDS_TO_REST || run.is_forged, "coming to rest");
 }

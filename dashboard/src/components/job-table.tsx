@@ -14,9 +14,14 @@ import { Time } from "./time";
 const BLOCKED_BY = {
     group_concurrency: "its group's concurrency limit",
     group_rate: "its group's rate limit",
+    name_concurrency: "its name's concurrency limit",
+    name_rate: "its name's rate limit",
+    tag_concurrency: "a tag's concurrency limit",
+    tag_rate: "a tag's rate limit",
     queue_concurrency: "the queue's concurrency limit",
     queue_rate: "the queue's rate limit",
     ordered_retry: "the retry of an earlier job in its group",
+    ordered_held: "a paused or limited job ahead of it in its group",
     paused: "a pause to end",
     turn: "its turn",
 };

@@ -8,31 +8,76 @@
 #include "core/workers.h"
 #include "orchestration/limits/state.h"
 
-/* The group's own limits come first, because they are the more specific explanation. */
-static void explain(jobq_info *info, const jobq__usage *group, const jobq__usage *queue)
+/* The causes for a limit that has no free slot, and for one that has no free permit. */
+typedef struct {
+    const char *concurrency, *rate;
+} causes;
+
+/* A job waits for the last of its pauses, and a pause is reported instead of any limit. */
+static void explain_pause(jobq_info *info, jobq__queue_lanes *lanes, const jobq__group_state *group,
+                          jobq_slice suffix)
 {
-    if (group->rule.paused_until_ms) {
-        info->blocked_by = "paused";
-        if (group->rule.paused_until_ms < JOBQ__UNTIL_RESUMED)
-            info->blocked_until_ms = group->rule.paused_until_ms;
-    } else if (!jobq__usage_has_slot(group)) {
-        info->blocked_by = group->retrying > 0 ? "ordered_retry" : "group_concurrency";
-    } else if (!jobq__usage_has_permit(group)) {
-        info->blocked_by = "group_rate";
-        info->blocked_until_ms = jobq__usage_next_permit_at(group);
-    } else if (!jobq__usage_has_slot(queue)) {
-        info->blocked_by = "queue_concurrency";
-    } else if (!jobq__usage_has_permit(queue)) {
-        info->blocked_by = "queue_rate";
-        info->blocked_until_ms = jobq__usage_next_permit_at(queue);
-    } else {
-        info->blocked_by = "turn";
+    int64_t until_ms = group->usage.rule.paused_until_ms;
+
+    for (jobq_slice id; jobq__suffix_next(&suffix, &id);)
+        until_ms = jobq__max(until_ms, jobq__selector_usage_get(lanes, id).rule.paused_until_ms);
+    if (until_ms <= lanes->txn->now_ms)
+        return;
+    info->blocked_by = "paused";
+    info->blocked_until_ms = until_ms < JOBQ__UNTIL_RESUMED ? until_ms : 0;
+}
+
+/* Keeps a cause that was found earlier. */
+static void explain_limit(jobq_info *info, jobq__usage usage, causes names)
+{
+    if (info->blocked_by)
+        return;
+    if (!jobq__usage_has_slot(&usage)) {
+        info->blocked_by = usage.retrying > 0 ? "ordered_retry" : names.concurrency;
+    } else if (!jobq__usage_has_permit(&usage)) {
+        info->blocked_by = names.rate;
+        info->blocked_until_ms = jobq__usage_next_permit_at(&usage);
     }
+}
+
+static void explain_selectors(jobq_info *info, jobq__queue_lanes *lanes, jobq_slice suffix)
+{
+    const jobq__shared_rule name = {.kind = JOBQ__BY_NAME,
+                                    .subject =
+                                        jobq__slice_text(jobq_display_name(info->record->name.p))};
+    const jobq_slice name_id = jobq__selector_id(lanes->txn, &name);
+
+    if (jobq__suffix_includes(suffix, name_id))
+        explain_limit(info, jobq__selector_usage_get(lanes, name_id),
+                      (causes){"name_concurrency", "name_rate"});
+    for (jobq_slice id; jobq__suffix_next(&suffix, &id);)
+        explain_limit(info, jobq__selector_usage_get(lanes, id),
+                      (causes){"tag_concurrency", "tag_rate"});
+}
+
+/* The more specific explanations come first. */
+static void explain(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group,
+                    jobq_info *info)
+{
+    const jobq_record *job = info->record;
+    const jobq_slice suffix = jobq__suffix_for_job(txn, &queue->rules, job->name, job->header);
+    const jobq__lane *lane = jobq__lane_get(txn, &group->base, jobq__lane_suffix(job->group));
+
+    explain_pause(info, &queue->lanes, group, suffix);
+    explain_limit(info, group->usage, (causes){"group_concurrency", "group_rate"});
+    explain_selectors(info, &queue->lanes, suffix);
+    /* Only in an ordered group does a lane wait for other selectors than its own. */
+    if (!info->blocked_by && jobq__suffix_room(&queue->lanes, lane->stored_condition.suffix) == 0)
+        info->blocked_by = "ordered_held";
+    explain_limit(info, queue->usage, (causes){"queue_concurrency", "queue_rate"});
+    if (!info->blocked_by)
+        info->blocked_by = "turn";
 }
 
 int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count)
 {
     jobq__queue_state state;
+    jobq__group_state group = {0};
     jobq__txn txn;
     int rc;
 
@@ -41,13 +86,14 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     jobq__txn_init(&txn, queue->store, infos[0]->record->queue);
     jobq__queue_state_prefetch(&txn);
     for (size_t i = 0; i < count; i++)
-        jobq__group_state_prefetch(&txn, infos[i]->record->group);
+        jobq__group_state_prefetch(&txn, jobq__lane_group(infos[i]->record->group));
     jobq__queue_state_load(&txn, &state);
     for (size_t i = 0; i < count; i++) {
-        const jobq__group_state group =
-            jobq__group_state_load(&txn, &state, infos[i]->record->group);
+        const jobq_slice name = jobq__lane_group(infos[i]->record->group);
 
-        explain(infos[i], &group.usage, &state.usage);
+        if (i == 0 || !jobq__slice_equal(name, group.name))
+            group = jobq__group_state_load(&txn, &state, name);
+        explain(&txn, &state, &group, infos[i]);
     }
     rc = txn.error;
     jobq__txn_free(&txn);

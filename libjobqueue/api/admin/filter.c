@@ -307,7 +307,7 @@ bool jobq__selection_matches(const jobq__selection *s, const jobq_info *job, job
     const jobq_filter *f = &s->filter;
 
     return (!s->until_ms || has_age(s, job->record)) && (!f->name || has_name(job, f->name)) &&
-           (!f->group || jobq__slice_equal(job->record->group, jobq__slice_text(f->group))) &&
+           (!f->group || jobq__slice_equal(job->group, jobq__slice_text(f->group))) &&
            (!f->tag || has_tag(job, f->tag)) && (!f->key || has_failure_key(job, f->key)) &&
            (!f->search || job_contains(job, f->search, reader));
 }

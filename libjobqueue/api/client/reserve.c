@@ -14,6 +14,7 @@
 #include "api/admin/prune.h"
 #include "api/client/reservation.h"
 #include "core/pauses.h"
+#include "driver/lane.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/demand.h"
 #include "orchestration/coordinator/on_reserve.h"
@@ -32,8 +33,7 @@ enum {
     MAINTAIN_EVERY_MS = 1000,
     MAX_CONTACT_GAP_MS = 2000, /* a longer gap between calls may have hidden an outage */
     QUEUES_MAX = 100000,
-    MAX_POSTPONED = 1000, /* paused jobs per call, which could otherwise come due again forever */
-    MAX_REFETCHES = 16    /* in a row, after rounds of the coordinator */
+    MAX_REFETCHES = 16 /* in a row, after rounds of the coordinator */
 };
 
 typedef struct {
@@ -50,7 +50,7 @@ typedef struct {
     uint8_t flow_check; /* of the fetched job */
     bool maintained, overdue; /* whether maintenance ran in this call, or else is overdue */
     jobq__disposition block;  /* for must_block */
-    int refetches, postponed;
+    int refetches;
 } reserve_context;
 
 /* Ensures that the handle has an idle worker record with at least half of its lease left. */
@@ -237,7 +237,7 @@ static int fetch_job(reserve_context *ctx)
     jobq__steps_correct_counters(queue->store, queue->batch.first, &queue->batch.first->counters);
     ctx->block = jobq__block_disposition(queue->batch.first);
     rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, exchange.now_ms);
-    ctx->res->group = queue->batch.first->group;
+    ctx->res->group = jobq__lane_group(queue->batch.first->group);
     if (ctx->res->group.p)
         ctx->res->group =
             jobq__arena_slice(&ctx->res->job.arena, ctx->res->group.p, ctx->res->group.n);
@@ -400,7 +400,6 @@ static int block_job(reserve_context *ctx)
     int rc = settle_undelivered(ctx, &ctx->block, JOBQ_OUTCOME_UNSTARTED);
 
     ctx->refetches = 0;
-    ctx->postponed += ctx->block.op == JOBQ_OP_RETRY;
     rc = rc < 0 ? rc : !ctx->res->admission;
     while (rc > 0 && (rc = ensure_idle_lease(queue, ctx->lease_ms)) == 0)
         rc = jobq__block_ready_jobs(queue->store, jobq__slice_text(queue->idle_lease.id),
@@ -460,7 +459,7 @@ static int fetch_deliverable_job(reserve_context *ctx)
          * then runs maintenance, which makes them ready, and fetches again. */
         if (ctx->overdue)
             return requeue_job(ctx);
-        if ((rc = deliver_or_settle(ctx)) != 0 || ctx->postponed >= MAX_POSTPONED)
+        if ((rc = deliver_or_settle(ctx)) != 0)
             return rc;
     }
 }

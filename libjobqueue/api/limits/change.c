@@ -81,15 +81,14 @@ static int reject_option(const jobq_conf *options, const char *option, const cha
 static int check_rule(const jobq_conf *options, const jobq__shared_rule *item, const char *group)
 {
     const jobq__rule *rule = &item->rule;
-    const bool is_queue_weight = rule->weight && !item->subject.p;
 
     if (jobq__conf_is_set(options, per_ms) && !rule->rate)
         return reject_option(options, "per", "requires a rate");
     if (jobq__rule_is_empty(rule))
         return jobq__error_invalid("options", "a limit must set at least one of concurrency, rate, "
                                               "weight and ordered");
-    if (is_queue_weight || (!group && rule->ordered == JOBQ__ORDERED_YES))
-        return reject_option(options, is_queue_weight ? "weight" : "ordered",
+    if (!group && (rule->weight || rule->ordered == JOBQ__ORDERED_YES))
+        return reject_option(options, rule->weight ? "weight" : "ordered",
                              "applies to groups, so it requires a group or a prefix such as \"*\"");
     if (rule->ordered == JOBQ__ORDERED_YES && rule->concurrency > 1)
         return reject_option(options, "ordered",
@@ -280,11 +279,16 @@ int jobq_job_throttle(jobq_job *job, int64_t delay_ms)
     job->is_throttled = true;
     if (delay_ms > 0 && jobq__job_acquire_store(job, &access) == 0) {
         jobq_selector jobs = {.job = job->name.p};
+        char group[JOBQ_GROUP_MAX + 1];
         int rc =
             jobq__store_find(access.store, job->queue, jobq__slice_text(job->id), &job->scratch);
 
-        if (rc == 0 && jobq__group_is_visible(job->scratch.first->group))
-            jobs = (jobq_selector){.group = job->scratch.first->group.p};
+        if (rc == 0 && jobq__group_is_visible(job->scratch.first->group)) {
+            const jobq_slice name = jobq__lane_group(job->scratch.first->group);
+
+            jobq__format(group, sizeof(group), "%.*s", (int)name.n, (const char *)name.p);
+            jobs = (jobq_selector){.group = group};
+        }
         rc = rc < 0 ? rc : store_pause(access.store, job->queue, jobs, change);
         jobq__job_release_store(job, &access, /* for_done */ false, rc);
     }

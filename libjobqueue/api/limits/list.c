@@ -66,7 +66,7 @@ static void add_limit(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule
     jobq__buf_add(&list->items, &limit, sizeof(limit));
 }
 
-static void add_shared_rules(jobq_limits *list, jobq__txn *txn, const jobq__queue_state *state)
+static void add_shared_rules(jobq_limits *list, jobq__txn *txn, jobq__queue_state *state)
 {
     jobq__shared_rules rules;
 
@@ -80,7 +80,7 @@ static void add_shared_rules(jobq_limits *list, jobq__txn *txn, const jobq__queu
         if (item->rule.paused_until_ms)
             continue;
         if (item->kind != JOBQ__BY_PREFIX)
-            usage = jobq__group_state_load(txn, state, jobq__rule_group(txn, item)).usage;
+            usage = jobq__selector_usage_get(&state->lanes, jobq__selector_id(txn, item));
         add_limit(list, txn, item, item->kind != JOBQ__BY_PREFIX ? &usage : NULL);
     }
 }

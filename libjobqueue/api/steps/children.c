@@ -8,6 +8,7 @@
 
 #include "api/flows/create.h"
 #include "api/flows/flows.h"
+#include "driver/lane.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/coordinator/txn/outbox.h"
@@ -100,7 +101,7 @@ static jobq_slice read_held_group(jobq__txn *txn, const jobq_job *parent)
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         jobq__txn_fail(txn, rc);
     if (rc >= 0 && found.first && found.first->group.n > 0) {
-        const jobq_slice group = jobq__txn_copy(txn, found.first->group);
+        const jobq_slice group = jobq__txn_copy(txn, jobq__lane_group(found.first->group));
 
         if (jobq__shared_rules_load(txn, &shared) &&
             jobq__rule_for_group(txn, &shared, group, &rule) && rule.ordered == JOBQ__ORDERED_YES)

@@ -90,7 +90,7 @@ static int change_pause(jobq__cli *cli, const char *queue, bool pause)
     if (jobq__cli_prints_text(cli))
         print_pause(cli, queue, pause);
     if (pause)
-        jobq__selector_warn_unmatched(cli, queue, NULL);
+        jobq__selector_warn_unmatched(cli, queue);
     return pause ? 0 : warn_if_globally_paused(cli, queue);
 }
 

@@ -44,7 +44,6 @@ int jobq__cmd_limit(jobq__cli *cli)
     const jobq__arg_list *args = &cli->parsed.args;
     const char *queue = args->items[0];
     jobq_selector jobs = cli->parsed.selector;
-    jobq_limits *limits = NULL;
     int code;
 
     if (args->count > 1 && jobs.group)
@@ -64,10 +63,7 @@ int jobq__cmd_limit(jobq__cli *cli)
     if (jobq_queue_limit(cli->queue, queue, strlen(queue), jobs, cli->conf) < 0)
         return jobq__cli_fail(cli);
     print_change(cli, queue, jobs, "set");
-    if (jobs.job || jobs.tag)
-        jobq_queue_limits(cli->queue, queue, strlen(queue), &limits);
-    jobq__selector_warn_unmatched(cli, queue, limits);
-    jobq_limits_free(limits);
+    jobq__selector_warn_unmatched(cli, queue);
     return JOBQ__EXIT_OK;
 }
 

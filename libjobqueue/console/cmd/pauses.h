@@ -9,9 +9,8 @@
 
 /* Returns the group, "name NAME" or "tag TAG" for display, or NULL if nothing is selected. */
 const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs);
-/* Warns if a sample of the queue's jobs has none that the command's selector matches. Given the
- * queue's `limits`, also warns about matching jobs that obey another limit. */
-void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue, const jobq_limits *limits);
+/* Warns if a sample of the queue's jobs has none that the command's selector matches. */
+void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue);
 /* Prints a line for each of the `pauses` from jobq_queue_pauses. */
 void jobq__print_job_pauses(jobq__cli *cli, const jobq_limits *pauses);
 

@@ -148,9 +148,14 @@ static const char *describe_blockage(jobq__cli *cli, const jobq_info *info)
         const char *cause, *text;
     } causes[] = {{"group_concurrency", "its group's concurrency limit is reached"},
                   {"group_rate", "its group's rate limit is reached"},
+                  {"name_concurrency", "its name's concurrency limit is reached"},
+                  {"name_rate", "its name's rate limit is reached"},
+                  {"tag_concurrency", "the concurrency limit of one of its tags is reached"},
+                  {"tag_rate", "the rate limit of one of its tags is reached"},
                   {"queue_concurrency", "the queue's concurrency limit is reached"},
                   {"queue_rate", "the queue's rate limit is reached"},
                   {"ordered_retry", "an earlier job of its ordered group waits for a retry"},
+                  {"ordered_held", "a pause or limit holds an earlier job of its ordered group"},
                   {"paused", "its name, tag or group is paused"},
                   {"turn", "waiting for its turn and a free worker"}};
     const char *cause = jobq__job_string(cli, info, JOBQ_INFO_BLOCKED_BY);

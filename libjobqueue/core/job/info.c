@@ -15,6 +15,7 @@
 #include "core/job/result.h"
 #include "core/job/retry.h"
 #include "driver/common.h"
+#include "driver/lane.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -54,7 +55,8 @@ jobq__page *jobq__page_new(void)
 
 jobq_info *jobq__info_new(jobq__page *p, const jobq_record *record)
 {
-    jobq_info *info = jobq__zalloc(sizeof(*info));
+    const jobq_slice group = jobq__lane_group(record->group);
+    jobq_info *info = jobq__zalloc(sizeof(*info) + group.n + 1); /* followed by the group's name */
 
     if (!info) {
         jobq__error_nomem();
@@ -62,6 +64,8 @@ jobq_info *jobq__info_new(jobq__page *p, const jobq_record *record)
     }
     info->page = p;
     info->record = record;
+    if (jobq__group_is_visible(group))
+        info->group = jobq__slice(memcpy(info + 1, group.p, group.n), group.n);
     p->refcount++;
     return info;
 }
@@ -127,7 +131,7 @@ const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, si
         [JOBQ_INFO_REASON] = jobq__slice_text(r->reason ? jobq__reason_name(r->reason) : NULL),
         [JOBQ_INFO_UNIQUE] = r->unique,
         [JOBQ_INFO_CURSOR] = info->cursor ? jobq__slice_text(info->cursor) : r->cursor,
-        [JOBQ_INFO_GROUP] = jobq__group_is_visible(r->group) ? r->group : jobq__slice(NULL, 0),
+        [JOBQ_INFO_GROUP] = info->group,
         [JOBQ_INFO_BLOCKED_BY] = jobq__slice_text(info->blocked_by),
         [JOBQ_INFO_FLOW_ID] =
             which == JOBQ_INFO_FLOW_ID ? decode_header(info)->header.flow.id : (jobq_slice){0},

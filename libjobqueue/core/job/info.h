@@ -22,6 +22,7 @@ typedef struct jobq__info_option jobq__info_option;
 struct jobq_info {
     jobq__page *page;
     const jobq_record *record;
+    jobq_slice group;  /* as the job was pushed, unlike the record's lane; absent = none */
     jobq__arena arena; /* owns the decoded fields */
     bool header_read, result_read;
     bool deleted;           /* the job was deleted and is reconstructed from its failure hook */

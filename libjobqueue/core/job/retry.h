@@ -74,7 +74,7 @@ typedef struct {
     bool has_result;        /* DONE: the settlement includes the result */
     jobq_counters counters; /* the updated counters */
     bool is_skipped;        /* DONE: the job is a member of a stopped flow, and did not run */
-    char group[JOBQ__HIDDEN_GROUP_SIZE]; /* BLOCK: the job's new group, or "" */
+    jobq_slice lane;        /* BLOCK: the job's new lane; absent = unchanged */
 } jobq__disposition;
 
 /* The history message of a job that was cancelled while waiting. */

@@ -109,10 +109,9 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
                              .keep_ms = disposition->keep_ms,
                              .keep_tombstone = disposition->keep_tombstone,
                              .awaits = disposition->awaits,
+                             .group = disposition->lane,
                              .counters = disposition->counters,
                              .stored_result = select_result(ended, disposition)};
-    if (out->op == JOBQ_OP_BLOCK && disposition->group[0])
-        out->group = jobq__slice_text(disposition->group);
     if (ended->error.n > 0)
         jobq__job_error_read(ended->error, arena, &error);
     if (ended->class_only)

@@ -47,9 +47,10 @@ typedef enum {
     /* Listed jobs only. Pass it as `after` to continue the same listing, on any handle. It stays
      * valid when the job leaves the list. */
     JOBQ_INFO_CURSOR,
-    /* What a blocked job waits for: "group_concurrency", "group_rate", "queue_concurrency",
-     * "queue_rate", "ordered_retry" (the retry of an earlier job in its ordered group), "paused",
-     * or "turn" (a free worker, and the jobs ahead of it). Set by jobq_queue_find and in lists. */
+    /* What a blocked job waits for: "group_concurrency" or "group_rate", and likewise with "name",
+     * "tag" or "queue"; "paused"; "ordered_retry" or "ordered_held" (an earlier job of its ordered
+     * group waits for a retry, or for a pause or limit); or "turn" (a free worker, and the jobs
+     * ahead of it). Set by jobq_queue_find and in lists. */
     JOBQ_INFO_BLOCKED_BY,
     JOBQ_INFO_FLOW_ID /* the flow of which the job is a member or callback */
 } jobq_info_text_field;

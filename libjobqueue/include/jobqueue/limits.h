@@ -20,14 +20,14 @@ typedef struct {
     /* One group, or with "shop:*" each group with that prefix separately. If several limits match
      * a group, each option comes from the longest match that sets it. */
     const char *group;
-    /* A job name, which is compared as by jobq_display_name, or a tag. A job obeys one such limit,
-     * preferably that of its name, and none if it has a group. It obeys every pause. */
+    /* A job name, which is compared as by jobq_display_name, or a tag. A limit covers the total of
+     * these jobs, whatever their groups. A job obeys every pause and limit that matches it. */
     const char *job, *tag;
 } jobq_selector;
 
 /* Sets a limit, and replaces all options of an earlier limit with the same `name` and `jobs`.
- * `options` has the scope JOBQ_SCOPE_LIMIT and must set at least one option. `weight` requires a
- * selection and `ordered` a group. Jobs that are already running are not affected.
+ * `options` has the scope JOBQ_SCOPE_LIMIT and must set at least one option. `weight` and
+ * `ordered` require a group. Jobs that are already running are not affected.
  *
  * An unchanged limit costs one read and no write, so an application may set its limits whenever it
  * starts. Returns 0, JOBQ_EINVAL (also for the 101st prefix, name or tag) or a store error.

@@ -73,7 +73,8 @@ static int may_be_replaced(jobq__store *store, const jobq_exchange *fetch)
     int rc;
 
     for (size_t i = 0; fetch->status && i < fetch->queue_count; i++)
-        is_due |= jobq__round_has_work(&fetch->status[i], /* demand */ 0, fetch->now_ms) &&
+        is_due |= jobq__round_has_work(&fetch->status[i], /* demand */ 0, /* min_priority */ 0,
+                                       fetch->now_ms) &&
                   has_keyed_job(fetch, fetch->queues[i]);
     rc = is_due ? jobq__store_deferred_queues(store, &queues) : 0;
     for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)

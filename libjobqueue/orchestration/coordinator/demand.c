@@ -5,20 +5,13 @@
  */
 #include "orchestration/coordinator/demand.h"
 
-#include <jobqueue/inspect.h>
-#include <string.h>
-
-#include "orchestration/limits/rules.h"
+#include "orchestration/limits/selectors.h"
 #include "util/error.h"
 
 enum { BLOCK_BATCH_JOBS = 500, BLOCK_BATCH_BYTES = 4 << 20 };
-/* The delay of a paused job that cannot be blocked grows with each delivery, so that a short pause
- * ends promptly and a long one costs little. */
-enum { RECHECK_STEP_MS = 2000, MAX_RECHECK_STEPS = 15 };
 
 struct jobq__hold {
-    int64_t delay_ms;                    /* 0: the job is blocked */
-    char group[JOBQ__HIDDEN_GROUP_SIZE]; /* its new group, or "" */
+    jobq_slice lane; /* in which the job waits if it has no group yet */
 };
 
 void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out)
@@ -28,9 +21,12 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
 
     /* The records are in the order of their queues. */
     for (size_t i = 0; i < exchange->queue_count; i++) {
+        const jobq_record *last = NULL;
+
         out[i] = (jobq__queue_demand){0};
         for (; record && jobq__slice_equal(record->queue, exchange->queues[i]);
              record = record->next) {
+            last = record;
             out[i].fetched++;
             out[i].unadmitted += !record->admission;
             out[i].to_block +=
@@ -43,54 +39,45 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
             out[i].demand = 2 * exchange->want;
         else if (!(exchange->status[i].flags & JOBQ_QUEUE_LIMITED))
             out[i].demand = out[i].unadmitted;
+        if (total >= exchange->want && last && !jobq__group_is_visible(last->group))
+            out[i].min_priority = last->priority;
     }
 }
 
-bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, int64_t now_ms)
+bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
+                          int64_t now_ms)
 {
-    return (status->due_at_ms > 0 && status->due_at_ms <= now_ms) ||
-           (demand > 0 && status->flags & JOBQ_QUEUE_HAS_RUNNABLE);
+    /* All admitted jobs are at least this urgent, and unless it is 0, no runnable job is. */
+    const int boundary = status->flags >> JOBQ_QUEUE_PRIORITY_SHIFT;
+    const bool may_admit = demand > 0 && status->flags & JOBQ_QUEUE_HAS_RUNNABLE &&
+                           (boundary == 0 || min_priority < boundary);
+    const bool may_revoke = status->flags & JOBQ_QUEUE_HAS_ADMITTED && min_priority > boundary;
+
+    return (status->due_at_ms > 0 && status->due_at_ms <= now_ms) || may_admit || may_revoke;
 }
 
-static bool matches(jobq__txn *txn, const jobq__shared_rule *item, const jobq_record *record,
-                    const char *tags)
+/* A job may start if no pause covers it, and it was admitted under every selector that it matches.
+ * The rules may have changed since its admission. */
+static bool is_held(const jobq__txn *txn, const jobq__shared_rules *rules,
+                    const jobq_record *record, jobq_slice suffix)
 {
-    if (item->kind == JOBQ__BY_NAME)
-        return jobq__slice_equal(item->subject,
-                                 jobq__slice_text(jobq_display_name(record->name.p)));
-    if (item->kind != JOBQ__BY_TAG)
-        return jobq__rule_covers_group(txn, item, record->group);
-    for (size_t n; tags && *tags; tags += n + (tags[n] == ',')) {
-        n = strcspn(tags, ",");
-        if (jobq__slice_equal(item->subject, jobq__slice(tags, n)))
-            return true;
-    }
-    return false;
-}
-
-/* The first rule that matches decides. A job cannot leave a group that the application chose. */
-static bool find_hold(jobq__txn *txn, const jobq__shared_rules *rules, const jobq_record *record,
-                      const char *tags, struct jobq__hold *out)
-{
-    const bool has_group = jobq__group_is_visible(record->group);
-
-    for (const jobq__shared_rule *item = rules->items; item < rules->items + rules->count; item++) {
-        const int64_t until_ms = item->rule.paused_until_ms;
-        jobq_slice group;
-
-        if ((until_ms ? until_ms <= txn->now_ms : has_group) || !matches(txn, item, record, tags))
-            continue;
-        if (jobq__rule_covers_group(txn, item, record->group))
-            return until_ms > 0;
-        if (has_group)
-            out->delay_ms = jobq__min(
-                until_ms - txn->now_ms,
-                RECHECK_STEP_MS * jobq__min(record->counters.deliveries, MAX_RECHECK_STEPS));
-        else if ((group = jobq__rule_group(txn, item)).p)
-            memcpy(out->group, group.p, group.n);
+    if (!jobq__suffix_includes(jobq__lane_suffix(record->group), suffix))
         return true;
-    }
-    return false;
+    for (jobq_slice id; jobq__suffix_next(&suffix, &id);)
+        if (jobq__rule_for_selector(txn, rules, id).paused_until_ms)
+            return true;
+    return jobq__group_is_paused(txn, rules, jobq__lane_group(record->group));
+}
+
+static void hold_job(jobq__txn *txn, jobq_batch *fetched, jobq_record *record, jobq_slice suffix)
+{
+    const jobq_slice lane = jobq__lane_name(txn, jobq__slice_text(JOBQ__DEFAULT_GROUP), suffix);
+    struct jobq__hold *hold = jobq_batch_alloc(fetched, sizeof(*hold));
+
+    if (hold && jobq__batch_copy_slice(fetched, &hold->lane, lane))
+        record->hold = hold;
+    else
+        jobq__txn_fail(txn, jobq__error_nomem());
 }
 
 static void match_queue(jobq__txn *txn, jobq_batch *fetched)
@@ -99,18 +86,15 @@ static void match_queue(jobq__txn *txn, jobq_batch *fetched)
     int is_readable = -1; /* not read yet */
 
     for (jobq_record *record = fetched->first; record && !txn->error; record = record->next) {
-        jobq__header header = {0};
-        struct jobq__hold *hold;
+        jobq_slice suffix;
 
         if (!jobq__slice_equal(record->queue, txn->queue))
             continue;
         if (is_readable < 0)
             is_readable = jobq__shared_rules_load(txn, &rules);
-        hold = jobq_batch_alloc(fetched, sizeof(*hold));
-        if (!hold || jobq__header_read(record->header, &fetched->arena, &header) == JOBQ_ENOMEM)
-            jobq__txn_fail(txn, jobq__error_nomem());
-        else if (!is_readable || find_hold(txn, &rules, record, header.tags.p, hold))
-            record->hold = hold;
+        suffix = jobq__suffix_for_job(txn, &rules, record->name, record->header);
+        if (!is_readable || is_held(txn, &rules, record, suffix))
+            hold_job(txn, fetched, record, suffix);
     }
 }
 
@@ -131,23 +115,18 @@ int jobq__match_rules(jobq__store *store, const jobq_exchange *fetch)
     return rc;
 }
 
-static const char *choose_group(const jobq_record *record)
+/* A job that has a lane returns to the front of it. The coordinator moves it if necessary. */
+static jobq_slice choose_lane(const jobq_record *record)
 {
-    if (record->hold && record->hold->group[0])
-        return record->hold->group;
-    return record->group.p ? NULL : JOBQ__DEFAULT_GROUP;
+    if (record->group.p)
+        return jobq__slice(NULL, 0);
+    return record->hold ? record->hold->lane : jobq__slice_text(JOBQ__DEFAULT_GROUP);
 }
 
 jobq__disposition jobq__block_disposition(const jobq_record *record)
 {
-    const char *group = choose_group(record);
-    jobq__disposition out = {.counters = record->counters,
-                             .delay_ms = record->hold ? record->hold->delay_ms : 0};
-
-    out.op = out.delay_ms ? JOBQ_OP_RETRY : JOBQ_OP_BLOCK;
-    if (group)
-        memcpy(out.group, group, strlen(group) + 1);
-    return out;
+    return (jobq__disposition){
+        .op = JOBQ_OP_BLOCK, .counters = record->counters, .lane = choose_lane(record)};
 }
 
 bool jobq__job_must_block(const jobq_record *record, uint8_t queue_flags)
@@ -176,7 +155,7 @@ int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t qu
                                     .id = record->id,
                                     .queue = record->queue,
                                     .op = block ? JOBQ_OP_BLOCK : JOBQ_OP_REQUEUE,
-                                    .group = jobq__slice_text(choose_group(record)),
+                                    .group = choose_lane(record),
                                     .counters = record->counters};
     }
     return jobq__store_exchange(store, &exchange);

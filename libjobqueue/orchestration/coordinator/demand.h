@@ -20,12 +20,16 @@ typedef struct {
      * the exchange asked for. Otherwise it is one for each job without a group, so that those jobs
      * cannot starve the groups. */
     size_t demand;
+    /* If a job without a group filled the exchange, its priority, and otherwise 0. More such jobs
+     * may be ready, and a less urgent job could not start before them. */
+    uint8_t min_priority;
 } jobq__queue_demand;
 
 /* Fills one element of `out` for each queue of a successful exchange. */
 void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out);
 /* Whether a round has work to do at `now_ms`, regardless of who has the queue's claim. */
-bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, int64_t now_ms);
+bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
+                          int64_t now_ms);
 
 /* Sets `hold` in the fetched jobs that a pause, or a limit of their name or tag, keeps from
  * starting. This takes one read for each queue that has such rules. Returns 0 or an error code. */
@@ -34,7 +38,7 @@ int jobq__match_rules(jobq__store *store, const jobq_exchange *fetch);
  * `hold`, if its queue has a limit (`queue_flags`) and the job was never admitted, or if its
  * admission under a rate limit was already used by an earlier delivery. */
 bool jobq__job_must_block(const jobq_record *record, uint8_t queue_flags);
-/* Returns how to settle such a job. */
+/* Returns how to settle such a job. The result points into the record's batch. */
 jobq__disposition jobq__block_disposition(const jobq_record *record);
 /* Requeues the fetched jobs, or blocks those that must wait for an admission. */
 int jobq__return_jobs(jobq__store *store, const jobq_exchange *fetch, uint8_t queue_flags);

@@ -195,6 +195,7 @@ void jobq__inputs_begin(const jobq__inputs *inputs, size_t count, const jobq__in
 
     *round = (jobq__round){.txn = txn,
                            .demand = round->demand,
+                           .min_priority = round->min_priority,
                            .has_backlog = inputs->has_backlog || count < inputs->count,
                            .inputs = jobq__txn_alloc(txn, count * sizeof(*round->inputs)),
                            .entries = jobq__txn_alloc(txn, count * sizeof(*round->entries)),

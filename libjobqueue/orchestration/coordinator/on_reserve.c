@@ -6,10 +6,11 @@
 
 #include "orchestration/coordinator/demand.h"
 #include "orchestration/coordinator/round.h"
+#include "util/clock.h"
 #include "util/error.h"
 #include "util/fd.h"
 
-enum { CLAIM_WAIT_MS = 5 };
+enum { CLAIM_WAIT_MS = 5, MAX_SKIP_MS = 1000 };
 
 /* A failed round must not keep the caller from its other jobs. `doctor` reports the cause. */
 static bool run_round(jobq_queue *queue, jobq__round_params *round)
@@ -25,31 +26,56 @@ static bool run_round(jobq_queue *queue, jobq__round_params *round)
     return rc == 0;
 }
 
+static bool has_more_work(const jobq__round_params *round)
+{
+    return jobq__round_has_work(&round->status, round->demand, round->min_priority, round->now_ms);
+}
+
+/* A caller that has no job must not be told that there is none, only because many held jobs were in
+ * front of it. The rounds stop after MAX_SKIP_MS, since a locked job cannot be moved. */
+static bool run_rounds(jobq_queue *queue, jobq__round_params *round, bool needs_job)
+{
+    const int64_t until_ms = jobq__clock_mono_ms() + MAX_SKIP_MS;
+
+    while (run_round(queue, round))
+        if (!needs_job || round->added > 0 || !round->has_skipped_jobs || !has_more_work(round) ||
+            jobq__clock_mono_ms() >= until_ms)
+            return true;
+    return false;
+}
+
 int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
 {
     jobq__queue_demand *demands =
         jobq_batch_alloc(fetch->out, fetch->queue_count * sizeof(*demands));
+    const jobq_record *job = fetch->out->first;
     bool precedes_job = true, fetch_again = false, is_claimed = false;
 
     if (!demands)
         return jobq__error_nomem();
     jobq__demand_measure(fetch, demands);
     for (size_t i = 0; i < fetch->queue_count; i++) {
-        jobq__round_params round = {.queue = fetch->queues[i], .demand = demands[i].demand};
+        jobq__round_params round = {.queue = fetch->queues[i],
+                                    .demand = demands[i].demand,
+                                    .min_priority = demands[i].min_priority};
 
         precedes_job &= demands[i].fetched == 0;
-        if (!jobq__round_has_work(&fetch->status[i], round.demand, fetch->now_ms))
+        if (!jobq__round_has_work(&fetch->status[i], round.demand, round.min_priority,
+                                  fetch->now_ms))
             continue;
-        if (fetch->status[i].claimed_until_ms <= fetch->now_ms && !run_round(queue, &round))
+        if (fetch->status[i].claimed_until_ms <= fetch->now_ms &&
+            !run_rounds(queue, &round, /* needs_job */ !job))
             continue;
         is_claimed |= !round.committed;
         fetch_again |= precedes_job && round.added > 0;
-        if (!fetch->out->first && round.committed && !round.found_lock)
-            fetch_again |= jobq__round_has_work(&round.status, round.demand, round.now_ms);
+        if (job && demands[i].fetched > 0)
+            fetch_again |= round.admitted_priority > job->priority;
+        if (!job && round.committed && !round.found_lock)
+            fetch_again |= has_more_work(&round);
     }
     /* Another process is running a round. Reporting an empty queue would make the caller sleep for
      * much longer than that round takes. */
-    if (is_claimed && !fetch_again && !fetch->out->first)
+    if (is_claimed && !fetch_again && !job)
         return jobq__fd_wait(/* only sleep */ -1, CLAIM_WAIT_MS) >= 0;
     return fetch_again;
 }

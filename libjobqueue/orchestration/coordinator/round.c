@@ -320,7 +320,10 @@ static void deliver_messages(jobq__outbox *outbox, jobq__round_params *round)
 int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
 {
     const int64_t started_ms = jobq__clock_mono_ms();
-    runner self = {.params = params, .round = {.txn = &self.txn, .demand = params->demand}};
+    runner self = {.params = params,
+                   .round = {.txn = &self.txn,
+                             .demand = params->demand,
+                             .min_priority = params->min_priority}};
     jobq__txn *txn = &self.txn;
     int rc;
 
@@ -339,6 +342,8 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     if (params->committed &&
         jobq__schedules_report(txn, self.ticks, params->on_skip, params->user_data))
         params->status.due_at_ms = params->now_ms;
+    params->has_skipped_jobs = params->committed && self.round.has_skipped_jobs;
+    params->admitted_priority = params->committed ? self.round.admitted_priority : 0;
     params->unreplicated = txn->commit.unreplicated;
     params->unfinished = self.round.has_backlog || params->unreplicated ||
                          (txn->wake_at_ms > 0 && txn->wake_at_ms <= txn->now_ms);

@@ -12,6 +12,9 @@
 typedef struct jobq__round_params {
     jobq_slice queue;
     size_t demand; /* the maximum number of blocked jobs to admit */
+    /* Less urgent jobs could not start now. None is admitted, and those that were lose their
+     * admission, so that they occupy no slot which an urgent job needs. */
+    uint8_t min_priority;
     /* How long this process's last round for the queue took, or 0. The claim is sized from it, and
      * the round updates it. */
     int64_t duration_ms;
@@ -30,9 +33,12 @@ typedef struct jobq__round_params {
     /* A locked job has kept the deferred pushes and signals in the journal. `status` then says that
      * a round is due, but the next one should wait for JOBQ__LOCK_RETRY_MS. */
     bool found_lock;
-    size_t added;             /* jobs that were admitted, pushed or woken, and sent messages */
-    int64_t now_ms;           /* the store's clock */
-    jobq_queue_status status; /* set if the round was committed */
+    /* The round has moved past held or removed jobs, behind which the next may find one to admit. */
+    bool has_skipped_jobs;
+    uint8_t admitted_priority; /* the highest among the admitted jobs without a group, or 0 */
+    size_t added;              /* jobs that were admitted, pushed or woken, and sent messages */
+    int64_t now_ms;            /* the store's clock */
+    jobq_queue_status status;  /* set if the round was committed */
     /* After an error: how long the queue's rounds should pause, and whether a claim makes all
      * processes do so. */
     int64_t backoff_ms;

@@ -8,26 +8,23 @@
 
 #include <stdlib.h>
 
+#include "orchestration/limits/candidates.h"
 #include "orchestration/limits/state.h"
+#include "orchestration/limits/turns.h"
+#include "util/error.h"
 
 enum {
-    MAX_NEXT_GROUPS = 250, /* runnable groups read per round */
-    SCAN_PAGE = 100,       /* groups examined per round after a prefix rule has changed */
-    /* The virtual time between two turns of a group of weight 1. Small weights divide it exactly,
-     * and the clock lasts for more than 10^12 admissions. */
-    TURN_LENGTH = 720720
+    MAX_NEXT_GROUPS = 250, /* runnable groups read per round, and likewise from all wait lists */
+    MAX_REVOKED = 250,     /* admissions revoked per round */
+    SCAN_PAGE = 100        /* groups examined per round after a prefix rule has changed */
 };
-
-typedef struct {
-    jobq__group_state state;
-    int64_t admitting; /* jobs that this round admits */
-    bool is_probed;    /* the commit checks whether the group still has blocked jobs */
-} loaded_group;
 
 typedef struct {
     jobq__txn *txn;
     jobq__queue_state queue;
-    loaded_group *groups; /* sorted by name */
+    jobq_kv_range next_groups; /* the keys of the first runnable groups */
+    jobq_peek_range overtaken; /* admitted jobs that cannot start before more urgent ones */
+    jobq__group_state *groups; /* sorted by name */
     size_t group_count;
 } admitter;
 
@@ -72,7 +69,7 @@ static void expire_pauses(jobq__txn *txn, jobq__shared_rules *rules)
     for (size_t i = 0; i < count; i++) {
         const int64_t until_ms = rules->items[i].rule.paused_until_ms;
 
-        if (until_ms > 0 && until_ms <= txn->now_ms)
+        if (jobq__rule_has_ended(txn, &rules->items[i].rule))
             jobq__limits_announce_change(txn, jobq__rule_group(txn, &rules->items[i]));
         else
             rules->items[rules->count++] = rules->items[i];
@@ -112,43 +109,109 @@ static jobq_kv_range scan_groups(admitter *self, const jobq__round *round)
 
 /* ---- loading --------------------------------------------------------------------------------- */
 
-/* Lists the groups that the round needs, with duplicates and empty names. Returns their number. */
-static size_t list_group_names(const jobq__round *round, const jobq_kv_range *next_groups,
-                               const jobq_kv_range *scanned, jobq_slice *names)
+static bool is_worth_reading(admitter *self, const jobq__round *round, const jobq__wait_list *list)
 {
-    size_t count = 0;
+    return jobq__condition_holds(&self->queue.lanes, list->condition, round->min_priority);
+}
+
+/* Prefetches the first keys of each wait list whose condition holds. */
+static void prefetch_wait_lists(admitter *self, const jobq__round *round, int64_t demand)
+{
+    jobq__queue_lanes *lanes = &self->queue.lanes;
+    int64_t total = 0, read = 0;
+
+    for (const jobq__wait_list *list = lanes->lists; list; list = list->next)
+        total += is_worth_reading(self, round, list);
+    total = jobq__min(total, MAX_NEXT_GROUPS);
+    for (jobq__wait_list *list = lanes->lists; list && read < total; list = list->next) {
+        const int64_t wanted = jobq__min(demand, jobq__suffix_room(lanes, list->condition.suffix)) +
+                               self->queue.lookahead;
+
+        if (!is_worth_reading(self, round, list))
+            continue;
+        list->page = jobq__wait_list_range(self->txn, list,
+                                           1 + (size_t)jobq__min(wanted, MAX_NEXT_GROUPS / total));
+        jobq__txn_prefetch_range(self->txn, &list->page);
+        read++;
+    }
+}
+
+/* Reads the keys of the groups whose turn is next, unless the claim's read has returned them. */
+static void read_next_groups(admitter *self, const jobq__round *round)
+{
+    const int64_t demand = jobq__queue_admissible(&self->queue, round->demand);
+    const size_t wanted = (size_t)jobq__min(demand + self->queue.lookahead, MAX_NEXT_GROUPS);
+
+    if (demand == 0)
+        return;
+    if (self->next_groups.more && wanted > self->next_groups.limit) {
+        self->next_groups = jobq__runnable_range(self->txn, wanted);
+        jobq__txn_prefetch_range(self->txn, &self->next_groups);
+    }
+    prefetch_wait_lists(self, round, demand);
+    jobq__txn_fetch(self->txn);
+}
+
+static void read_overtaken_jobs(admitter *self, const jobq__round *round)
+{
+    self->overtaken =
+        (jobq_peek_range){.below_priority = round->min_priority, .limit = MAX_REVOKED};
+    if (round->min_priority > 0 && self->queue.usage.admitted > 0)
+        jobq__txn_peek(self->txn, &self->overtaken, 1);
+}
+
+/* `names` is an array of jobq_slice. */
+static void add_group_of(jobq__buf *names, jobq_slice lane)
+{
+    const jobq_slice group = jobq__lane_group(lane);
+
+    if (group.n > 0)
+        jobq__buf_add(names, &group, sizeof(group));
+}
+
+/* Lists the groups that the round needs, with duplicates. */
+static void list_group_names(admitter *self, const jobq__round *round, jobq__buf *names)
+{
+    const jobq_kv_range scanned = scan_groups(self, round);
 
     for (size_t i = 0; i < round->entry_count; i++) {
         const jobq_journal_entry *entry = &round->entries[i];
 
-        names[count++] = entry->group.p ? entry->group : announced_group(entry);
+        add_group_of(names, entry->group.p ? entry->group : announced_group(entry));
     }
     for (size_t i = 0; i < round->arrival_count; i++)
-        names[count++] = round->arrivals[i].group;
+        add_group_of(names, round->arrivals[i].group);
     for (size_t i = 0; i < round->timer_count; i++)
         if (round->timers[i].owner == JOBQ__OWNER_LIMITS)
-            names[count++] = round->timers[i].subject;
-    for (size_t i = 0; i < next_groups->count; i++)
-        names[count++] = jobq__runnable_key_group(next_groups->items[i].key);
-    for (size_t i = 0; i < scanned->count; i++)
-        names[count++] = jobq__key_group(scanned->items[i].key);
-    return count;
+            add_group_of(names, round->timers[i].subject);
+    for (size_t i = 0; i < self->next_groups.count; i++)
+        add_group_of(names, jobq__runnable_key_group(self->next_groups.items[i].key));
+    for (const jobq__wait_list *list = self->queue.lanes.lists; list; list = list->next)
+        for (size_t i = 0; i < list->page.count; i++)
+            add_group_of(names, jobq__wait_list_lane(list, i, NULL));
+    for (size_t i = 0; i < self->overtaken.count; i++)
+        add_group_of(names, self->overtaken.jobs[i].lane);
+    for (size_t i = 0; i < scanned.count; i++)
+        add_group_of(names, jobq__key_group(scanned.items[i].key));
+    if (self->queue.has_default_group)
+        add_group_of(names, jobq__slice_text(JOBQ__DEFAULT_GROUP));
 }
 
-static void load_groups(admitter *self, const jobq__round *round, const jobq_kv_range *next_groups)
+static void load_groups(admitter *self, const jobq__round *round)
 {
-    const jobq_kv_range scanned = scan_groups(self, round);
-    const size_t max_names = round->entry_count + round->arrival_count + round->timer_count +
-                             next_groups->count + scanned.count;
-    jobq_slice *names = jobq__txn_alloc(self->txn, max_names * sizeof(*names));
+    jobq__buf list = {0};
+    jobq_slice *names;
     size_t count, distinct = 0;
 
-    if (!names)
-        return;
-    count = list_group_names(round, next_groups, &scanned, names);
-    qsort(names, count, sizeof(*names), jobq__compare_slices);
+    list_group_names(self, round, &list);
+    if (list.failed)
+        jobq__txn_fail(self->txn, jobq__error_nomem());
+    names = (void *)list.p;
+    count = list.n / sizeof(*names);
+    if (count > 0)
+        qsort(names, count, sizeof(*names), jobq__compare_slices);
     for (size_t i = 0; i < count; i++) {
-        if (names[i].n == 0 || (distinct > 0 && jobq__slice_equal(names[i], names[distinct - 1])))
+        if (distinct > 0 && jobq__slice_equal(names[i], names[distinct - 1]))
             continue;
         names[distinct++] = names[i];
         jobq__group_state_prefetch(self->txn, names[i]);
@@ -156,25 +219,22 @@ static void load_groups(admitter *self, const jobq__round *round, const jobq_kv_
     self->groups = jobq__txn_alloc(self->txn, distinct * sizeof(*self->groups));
     self->group_count = self->groups ? distinct : 0;
     for (size_t i = 0; i < self->group_count; i++)
-        self->groups[i].state = jobq__group_state_load(self->txn, &self->queue, names[i]);
+        self->groups[i] = jobq__group_state_load(self->txn, &self->queue, names[i]);
+    jobq__buf_free(&list);
 }
 
 static int compare_name_with_group(const void *name, const void *group)
 {
-    return jobq__compare_slices(name, &((const loaded_group *)group)->state.name);
+    return jobq__compare_slices(name, &((const jobq__group_state *)group)->name);
 }
 
-static loaded_group *find_loaded(const admitter *self, jobq_slice name)
+/* Returns the loaded group of a lane, or NULL. */
+static jobq__group_state *find_group(const admitter *self, jobq_slice lane)
 {
+    const jobq_slice name = jobq__lane_group(lane);
+
     return bsearch(&name, self->groups, self->group_count, sizeof(*self->groups),
                    compare_name_with_group);
-}
-
-static jobq__group_state *find_group(const admitter *self, jobq_slice name)
-{
-    loaded_group *found = find_loaded(self, name);
-
-    return found ? &found->state : NULL;
 }
 
 /* ---- damaged records ------------------------------------------------------------------------- */
@@ -225,10 +285,19 @@ static void examine_later(jobq__txn *txn, jobq_slice group)
     jobq__timer_set(txn, (jobq__timer){txn->now_ms, JOBQ__OWNER_LIMITS, group});
 }
 
-/* Deletes the keys of runnable groups that cannot take their turn, because those would stay first
- * forever. If a key was damaged or is missing, a scan of all groups restores it. */
-static void check_runnable_keys(admitter *self, const jobq_kv_range *next_groups)
+/* Starts a scan of all groups, which writes their missing keys. */
+static void restore_keys_later(admitter *self)
 {
+    self->queue.may_lack_keys = true;
+    self->queue.scan_from = jobq__slice_text("");
+    jobq__txn_wake_by(self->txn, self->txn->now_ms);
+}
+
+/* Deletes the keys of runnable groups that cannot take their turn, because those would stay first
+ * forever. */
+static void check_runnable_keys(admitter *self)
+{
+    const jobq_kv_range *next_groups = &self->next_groups;
     jobq__txn *txn = self->txn;
     jobq__queue_state *queue = &self->queue;
     const int64_t count = (int64_t)next_groups->count;
@@ -251,228 +320,185 @@ static void check_runnable_keys(admitter *self, const jobq_kv_range *next_groups
         queue->runnable_groups--;
         is_damaged = true;
     }
-    if (!is_damaged)
-        return;
-    queue->may_lack_keys = true;
-    queue->scan_from = jobq__slice_text("");
-    jobq__txn_wake_by(txn, txn->now_ms);
+    if (is_damaged)
+        restore_keys_later(self);
+}
+
+/* Likewise deletes the keys in a list's page that their groups do not know. */
+static void check_wait_list(admitter *self, jobq__wait_list *list)
+{
+    for (size_t i = 0; i < list->page.count; i++) {
+        const jobq_slice key = list->page.items[i].key, name = jobq__wait_list_lane(list, i, NULL);
+        jobq__group_state *group = find_group(self, name);
+
+        if (group && group->unreadable) {
+            examine_later(self->txn, group->name);
+        } else if (group) {
+            const jobq__lane *lane =
+                jobq__lane_get(self->txn, &group->base, jobq__lane_suffix(name));
+
+            if (jobq__slice_equal(key, lane->key))
+                continue;
+        }
+        jobq__txn_delete(self->txn, key);
+        restore_keys_later(self);
+    }
+    /* Saving the groups sets this again if one of them stays in the list. */
+    if (list->page.limit > 0)
+        list->has_keys = list->page.more;
+}
+
+/* Returns false if the key has been read and does not exist. */
+static bool may_exist(jobq__txn *txn, jobq_slice key, bool is_read)
+{
+    jobq__txn_prefetch(txn, key);
+    return !is_read || jobq__txn_get(txn, key).p;
 }
 
 static void forget_missing_keys(admitter *self)
 {
     for (int is_read = 0; is_read <= 1 && self->queue.may_lack_keys; is_read++)
         for (size_t i = 0; i < self->group_count; i++) {
-            jobq__group_state *group = &self->groups[i].state;
+            jobq__group_state *group = &self->groups[i];
             const jobq_slice key = jobq__runnable_key(self->txn, group->runnable_turn, group->name);
 
-            if (!is_read)
-                jobq__txn_prefetch(self->txn, key);
-            else if (!jobq__txn_get(self->txn, key).p)
+            if (!may_exist(self->txn, key, is_read))
                 group->runnable_turn = 0;
+            for (jobq__lane *lane = &group->base; lane; lane = lane->next)
+                if (lane->key.p && !may_exist(self->txn, lane->key, is_read))
+                    lane->key = jobq__slice(NULL, 0);
         }
 }
 
 /* ---- the journal ----------------------------------------------------------------------------- */
 
-static void change_usage(admitter *self, jobq__group_state *group, uint8_t old_flags,
-                         uint8_t new_flags, int64_t count)
+/* Returns the number of jobs whose admission flags the entry changes. */
+static int64_t count_changed_jobs(const jobq_journal_entry *entry)
 {
-    /* A job that waits for a retry holds up its ordered group, but not the rest of the queue. */
-    const uint8_t queue_mask = (uint8_t)~JOBQ_ADMISSION_ORDERED;
-
-    jobq__usage_change(&group->usage, old_flags, new_flags, count);
-    jobq__usage_change(&self->queue.usage, old_flags & queue_mask, new_flags & queue_mask, count);
+    if (entry->kind == JOBQ_JOURNAL_SHORTFALL)
+        return entry->count;
+    return entry->kind == JOBQ_JOURNAL_CHANGE && entry->group.n > 0;
 }
 
-static void apply_entry(admitter *self, const jobq_journal_entry *entry)
+/* This precedes the loading of groups, because it decides which wait lists are read. */
+static void apply_to_queue(admitter *self, const jobq_journal_entry *entry)
 {
+    if (entry->reason != REASON_GROUP_ONLY)
+        jobq__queue_change_usage(&self->queue, jobq__lane_suffix(entry->group),
+                                 entry->old_admission, entry->new_admission,
+                                 count_changed_jobs(entry));
+    /* Blocked jobs are cancelled and cleared without notice, often in many groups at once. Finding
+     * that out by admissions would take a round per group if the queue has one slot. */
+    if (entry->kind == JOBQ_JOURNAL_SHORTFALL)
+        self->queue.lookahead = JOBQ__MAX_LOOKAHEAD;
+}
+
+static void apply_to_group(admitter *self, const jobq_journal_entry *entry)
+{
+    const jobq_slice suffix = jobq__lane_suffix(entry->group);
     jobq__group_state *group = find_group(self, entry->group);
-    const jobq__usage queue_usage = self->queue.usage;
 
     if (!group)
         return;
-    if (entry->kind == JOBQ_JOURNAL_ARRIVAL) {
-        group->arrived += entry->count;
-    } else if (entry->kind == JOBQ_JOURNAL_CHANGE) {
-        change_usage(self, group, entry->old_admission, entry->new_admission, 1);
+    jobq__usage_change(&group->usage, entry->old_admission, entry->new_admission,
+                       count_changed_jobs(entry));
+    if (suffix.n > 0) {
+        /* A job that gives up the slot of an ordered group may have returned to its lane. The next
+         * job must not overtake it, even if a later round reads that arrival. */
+        if (entry->kind == JOBQ_JOURNAL_ARRIVAL || entry->old_admission & JOBQ_ADMISSION_ORDERED)
+            jobq__lane_get(self->txn, &group->base, suffix)->has_jobs = true;
+    } else if (entry->kind == JOBQ_JOURNAL_ARRIVAL) {
+        jobq__group_set_counts(group, group->arrived + entry->count, group->taken);
     } else if (entry->kind == JOBQ_JOURNAL_SHORTFALL) {
-        /* The admission emptied the group, so the first `mark` arrivals are all gone. */
-        change_usage(self, group, entry->old_admission, 0, entry->count);
-        if (group->taken < entry->mark)
-            group->taken = entry->mark;
-    }
-    if (entry->reason == REASON_GROUP_ONLY)
-        self->queue.usage = queue_usage;
-}
-
-/* ---- taking turns ---------------------------------------------------------------------------- */
-
-static int64_t turn_length(const jobq__group_state *group)
-{
-    return TURN_LENGTH / group->usage.rule.weight;
-}
-
-/* A group earns no credit for the time in which it could not run. A new group joins at the back,
- * because a stream of short-lived groups could otherwise stop the clock and starve the others. */
-static void catch_up_with_clock(jobq__group_state *group, int64_t clock)
-{
-    if (!group->was_active)
-        group->turn = clock + turn_length(group);
-    else if (!group->runnable_turn && group->turn < clock)
-        group->turn = clock;
-}
-
-/* This is the order of the runnable groups' keys. */
-static bool goes_before(const jobq__group_state *a, const jobq__group_state *b)
-{
-    return a->turn != b->turn ? a->turn < b->turn : jobq__slice_compare(a->name, b->name) < 0;
-}
-
-/* Moves element `i` down to its place in a binary heap whose root has the earliest turn. */
-static void sift_down(loaded_group **heap, size_t count, size_t i)
-{
-    for (size_t child = 2 * i + 1; child < count; i = child, child = 2 * i + 1) {
-        loaded_group *parent = heap[i];
-
-        if (child + 1 < count && goes_before(&heap[child + 1]->state, &heap[child]->state))
-            child++;
-        if (!goes_before(&heap[child]->state, &parent->state))
-            return;
-        heap[i] = heap[child];
-        heap[child] = parent;
-    }
-}
-
-static uint8_t admission_flags(const admitter *self, const jobq__group_state *group)
-{
-    const jobq__rule *rule = &group->usage.rule;
-
-    return JOBQ_ADMISSION_ADMITTED |
-           (rule->ordered == JOBQ__ORDERED_YES ? JOBQ_ADMISSION_ORDERED : 0) |
-           (rule->rate || self->queue.usage.rule.rate ? JOBQ_ADMISSION_RATE_LIMITED : 0);
-}
-
-static bool queue_has_room(const admitter *self)
-{
-    return jobq__usage_has_slot(&self->queue.usage) && jobq__usage_has_permit(&self->queue.usage);
-}
-
-/* Returns the last turn that this round may grant. Any later one might overtake a runnable group
- * that the round has not read. */
-static jobq__group_state last_known_turn(const admitter *self, const jobq_kv_range *next_groups)
-{
-    const jobq__group_state *last = NULL;
-
-    if (next_groups->count > 0 && (int64_t)next_groups->count < self->queue.runnable_groups)
-        last = find_group(self,
-                          jobq__runnable_key_group(next_groups->items[next_groups->count - 1].key));
-    return last ? *last : (jobq__group_state){.turn = INT64_MAX};
-}
-
-static void grant_turns(admitter *self, const jobq_kv_range *next_groups, size_t demand)
-{
-    const jobq__group_state last = last_known_turn(self, next_groups);
-    loaded_group **heap = jobq__txn_alloc(self->txn, self->group_count * sizeof(loaded_group *));
-    size_t count = 0;
-
-    if (!heap)
-        return;
-    for (size_t i = 0; i < self->group_count; i++)
-        if (jobq__group_is_runnable(&self->groups[i].state))
-            heap[count++] = &self->groups[i];
-    for (size_t i = count / 2; i-- > 0;)
-        sift_down(heap, count, i);
-    for (; demand > 0 && count > 0 && queue_has_room(self); demand--) {
-        jobq__group_state *group = &heap[0]->state;
-
-        if (goes_before(&last, group))
-            return;
-        heap[0]->admitting++;
-        group->taken++;
-        change_usage(self, group, 0, admission_flags(self, group), 1);
-        self->queue.clock = group->turn;
-        group->turn += turn_length(group);
-        if (!jobq__group_is_runnable(group))
-            heap[0] = heap[--count];
-        sift_down(heap, count, 0);
-    }
-}
-
-/* ---- groups whose jobs were removed ---------------------------------------------------------- */
-
-/* Blocked jobs are cancelled and cleared without notice, often in many groups at once. Finding that
- * out by admissions would take a round per group if the queue has one slot. After a failed
- * admission, a round therefore probes a whole page of the next groups. */
-static bool should_probe(const jobq__round *round)
-{
-    for (size_t i = 0; i < round->entry_count; i++)
-        if (round->entries[i].kind == JOBQ_JOURNAL_SHORTFALL && round->entries[i].count > 0)
-            return true;
-    return false;
-}
-
-static void probe_groups(admitter *self, const jobq_kv_range *page)
-{
-    for (size_t i = 0; i < page->count; i++) {
-        loaded_group *group = find_loaded(self, jobq__runnable_key_group(page->items[i].key));
-
-        if (group)
-            group->is_probed = jobq__group_is_runnable(&group->state);
+        /* The admission emptied the lane, so the first `mark` arrivals are all gone. */
+        jobq__group_set_counts(group, group->arrived, jobq__max(group->taken, entry->mark));
     }
 }
 
 /* ---- the round ------------------------------------------------------------------------------- */
 
-static void save_groups(admitter *self)
+/* Their slots become free when the next round reads the resulting journal entries. */
+static void revoke_overtaken_jobs(admitter *self)
 {
-    for (size_t i = 0; i < self->group_count; i++) {
-        jobq__group_state *group = &self->groups[i].state;
-        const jobq_admission admission = {.group = group->name,
-                                          .count = self->groups[i].admitting,
-                                          .mark = group->arrived,
-                                          .flags = admission_flags(self, group)};
+    for (size_t i = 0; i < self->overtaken.count; i++) {
+        const jobq_peeked_job *job = &self->overtaken.jobs[i];
+        jobq__group_state *group = find_group(self, job->lane);
 
-        if (admission.count > 0 || self->groups[i].is_probed)
-            jobq__txn_admit(self->txn, &admission);
-        jobq__group_state_save(self->txn, &self->queue, group);
+        if (group && jobq__admission_revoke(self->txn, job))
+            jobq__turn_refund(group);
     }
 }
 
-void jobq__limits_run(const jobq__round *round, const jobq_kv_range *next_groups)
+/* Returns the place up to which the round has loaded every runnable group. */
+static jobq__place last_known_place(const admitter *self)
+{
+    const jobq_kv_range *next = &self->next_groups;
+    const jobq__group_state *last = NULL;
+
+    if (next->count > 0 && (int64_t)next->count < self->queue.runnable_groups)
+        last = find_group(self, jobq__runnable_key_group(next->items[next->count - 1].key));
+    return last ? (jobq__place){last->turn, last->name} : (jobq__place){.turn = INT64_MAX};
+}
+
+static void load(admitter *self, const jobq__round *round)
+{
+    jobq__queue_state_load(self->txn, &self->queue);
+    expire_pauses(self->txn, &self->queue.rules);
+    if (self->queue.unreadable)
+        return;
+    for (size_t i = 0; i < round->entry_count; i++)
+        apply_to_queue(self, &round->entries[i]);
+    read_next_groups(self, round);
+    read_overtaken_jobs(self, round);
+    load_groups(self, round);
+}
+
+static void update_groups(admitter *self, const jobq__round *round)
+{
+    check_runnable_keys(self);
+    for (jobq__wait_list *list = self->queue.lanes.lists; list; list = list->next)
+        check_wait_list(self, list);
+    forget_missing_keys(self);
+    for (size_t i = 0; i < round->entry_count; i++)
+        apply_to_group(self, &round->entries[i]);
+    for (size_t i = 0; i < round->arrival_count; i++)
+        apply_to_group(self, &round->arrivals[i]);
+    revoke_overtaken_jobs(self);
+    for (size_t i = 0; i < self->group_count; i++)
+        jobq__turn_catch_up(&self->groups[i], self->queue.clock);
+}
+
+/* Returns the flags that tell workers whether another round would achieve anything. */
+static uint8_t describe_remaining_work(admitter *self, uint8_t min_priority)
+{
+    jobq__queue_state *queue = &self->queue;
+    const bool has_room = jobq__usage_room(&queue->usage) > 0;
+    uint8_t flags = queue->usage.admitted > 0 ? JOBQ_QUEUE_HAS_ADMITTED : 0;
+
+    if (has_room && jobq__queue_has_runnable(queue, /* min_priority */ 0))
+        flags |= JOBQ_QUEUE_HAS_RUNNABLE;
+    if (flags && !(has_room && jobq__queue_has_runnable(queue, min_priority)) &&
+        self->overtaken.count < self->overtaken.limit)
+        flags |= (uint8_t)(min_priority << JOBQ_QUEUE_PRIORITY_SHIFT);
+    return flags;
+}
+
+void jobq__limits_run(jobq__round *round, const jobq_kv_range *next_groups)
 {
     jobq__txn *txn = round->txn;
-    admitter self = {.txn = txn};
-    jobq_kv_range probed = {0};
+    admitter self = {.txn = txn, .next_groups = *next_groups};
 
-    if (should_probe(round)) {
-        probed = jobq__runnable_range(txn, MAX_NEXT_GROUPS);
-        jobq__txn_prefetch_range(txn, &probed);
-        jobq__txn_fetch(txn);
-        next_groups = &probed;
-    }
-    jobq__queue_state_load(txn, &self.queue);
-    expire_pauses(txn, &self.queue.rules);
-    if (!self.queue.unreadable)
-        load_groups(&self, round, next_groups);
+    load(&self, round);
     set_aside_inputs(&self, round);
     if (self.queue.unreadable && txn->flags & JOBQ_QUEUE_HAS_RUNNABLE)
         examine_later(txn, jobq__slice_text(""));
-    txn->flags &= (uint8_t)~JOBQ_QUEUE_HAS_RUNNABLE;
+    txn->flags &= JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE;
     if (txn->error || !self.groups)
         return;
-    check_runnable_keys(&self, next_groups);
-    forget_missing_keys(&self);
-    for (size_t i = 0; i < round->entry_count; i++)
-        apply_entry(&self, &round->entries[i]);
-    for (size_t i = 0; i < round->arrival_count; i++)
-        apply_entry(&self, &round->arrivals[i]);
+    update_groups(&self, round);
+    jobq__turns_grant(round, &self.queue, self.groups, self.group_count, last_known_place(&self));
     for (size_t i = 0; i < self.group_count; i++)
-        catch_up_with_clock(&self.groups[i].state, self.queue.clock);
-    grant_turns(&self, next_groups,
-                round->demand < JOBQ_KV_MAX_ITEMS ? round->demand : JOBQ_KV_MAX_ITEMS);
-    probe_groups(&self, &probed);
-    save_groups(&self);
+        jobq__group_state_save(txn, &self.queue, &self.groups[i]);
     jobq__queue_state_save(txn, &self.queue);
-    if (self.queue.runnable_groups > 0 && queue_has_room(&self))
-        txn->flags |= JOBQ_QUEUE_HAS_RUNNABLE;
+    txn->flags |= describe_remaining_work(&self, round->min_priority);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The part of a coordinator's round that admits blocked jobs, which makes them ready. It enforces
- * the limits of the queue and of its groups, and lets the groups take turns.
+ * the pauses and limits of the queue, its groups, job names and tags, and lets the groups take turns.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
 #define JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
@@ -12,12 +12,12 @@
  * `next_groups`, which must then be passed to jobq__limits_run. */
 void jobq__limits_prefetch(const jobq__round *round, jobq_kv_range *next_groups);
 /* Updates the groups from the round's journal entries, admits up to `demand` jobs, and sets
- * JOBQ_QUEUE_HAS_RUNNABLE. It cannot postpone its writes, so it must run before the modules that
+ * the queue's flags. It cannot postpone its writes, so it must run before the modules that
  * ask jobq__txn_has_room. */
-void jobq__limits_run(const jobq__round *round, const jobq_kv_range *next_groups);
+void jobq__limits_run(jobq__round *round, const jobq_kv_range *next_groups);
 
 /* Makes the next round apply a changed limit to the jobs that are waiting. `group` is a group's
- * name, a prefix followed by "*", or empty for the queue's own limit. */
+ * name, a prefix followed by "*", or empty for any other limit. */
 void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group);
 
 #endif

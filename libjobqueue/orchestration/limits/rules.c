@@ -8,7 +8,6 @@
 
 #include "config/settings.h"
 #include "config/validate.h"
-#include "util/hash.h"
 
 enum { MAX_WEIGHT = 1000 }; /* as for the option */
 
@@ -16,6 +15,16 @@ bool jobq__rule_is_empty(const jobq__rule *rule)
 {
     return !rule->concurrency && !rule->rate && !rule->weight && !rule->ordered &&
            !rule->paused_until_ms;
+}
+
+bool jobq__rule_has_ended(const jobq__txn *txn, const jobq__rule *rule)
+{
+    return rule->paused_until_ms > 0 && rule->paused_until_ms <= txn->now_ms;
+}
+
+bool jobq__rule_has_selector(const jobq__shared_rule *item)
+{
+    return item->kind == JOBQ__BY_NAME || item->kind == JOBQ__BY_TAG;
 }
 
 static void encode_rule(jobq__buf *out, const jobq__rule *rule)
@@ -115,7 +124,7 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
         jobq__encode_bytes(value, item->subject);
         encode_rule(value, &item->rule);
         jobq__encode_int(value, item->rule.paused_until_ms);
-        if (item->kind <= JOBQ__BY_TAG || item->rule.paused_until_ms)
+        if (jobq__rule_has_selector(item) || item->rule.paused_until_ms)
             txn->flags |= JOBQ_QUEUE_SELECTIVE;
     }
     jobq__txn_update(txn, key, jobq__txn_sealed(txn));
@@ -124,27 +133,33 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules)
 jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item)
 {
     const jobq_slice subject = item->subject;
-    const unsigned long long hash = jobq__hash64(JOBQ__HASH64_START, subject.p, subject.n);
 
-    if (item->kind == JOBQ__BY_GROUP)
-        return subject;
-    if (item->kind == JOBQ__BY_PREFIX)
-        jobq__buf_addf(jobq__txn_encoder(txn), "%.*s*", (int)subject.n, (const char *)subject.p);
-    else /* a name can be longer than a group */
-        jobq__buf_addf(jobq__txn_encoder(txn), JOBQ__DEFAULT_GROUP "%llx", hash << 1 | item->kind);
+    if (item->kind != JOBQ__BY_PREFIX)
+        return item->kind == JOBQ__BY_GROUP ? subject : jobq__slice_text("");
+    jobq__buf_addf(jobq__txn_encoder(txn), "%.*s*", (int)subject.n, (const char *)subject.p);
     return jobq__txn_encoded(txn);
 }
 
-bool jobq__rule_covers_group(jobq__txn *txn, const jobq__shared_rule *item, jobq_slice group)
+/* Not even "*" covers the default group. */
+static bool covers_group(const jobq__shared_rule *item, jobq_slice group)
 {
-    if (!jobq__group_is_visible(group)) /* not even "*" matches it */
-        return item->kind <= JOBQ__BY_TAG && jobq__slice_equal(group, jobq__rule_group(txn, item));
+    if (jobq__rule_has_selector(item) || !jobq__group_is_visible(group))
+        return false;
     if (item->kind == JOBQ__BY_PREFIX && group.n > item->subject.n)
         group.n = item->subject.n;
-    return item->kind > JOBQ__BY_TAG && jobq__slice_compare(item->subject, group) == 0;
+    return jobq__slice_compare(item->subject, group) == 0;
 }
 
-static void override_options(jobq__rule *rule, const jobq__rule *specific)
+bool jobq__group_is_paused(const jobq__txn *txn, const jobq__shared_rules *shared, jobq_slice group)
+{
+    for (size_t i = 0; i < shared->count; i++)
+        if (shared->items[i].rule.paused_until_ms > txn->now_ms &&
+            covers_group(&shared->items[i], group))
+            return true;
+    return false;
+}
+
+void jobq__rule_override(jobq__rule *rule, const jobq__rule *specific)
 {
     if (specific->concurrency)
         rule->concurrency = specific->concurrency;
@@ -168,11 +183,11 @@ bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq
     *out = (jobq__rule){.weight = 1};
     /* Among the prefixes of one name, the sorted order is from the shortest to the longest. */
     for (size_t i = 0; i < shared->count; i++)
-        if (jobq__rule_covers_group(txn, &shared->items[i], group))
-            override_options(out, &shared->items[i].rule);
+        if (covers_group(&shared->items[i], group))
+            jobq__rule_override(out, &shared->items[i].rule);
     if (!jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &exact))
         return false;
-    override_options(out, &exact);
+    jobq__rule_override(out, &exact);
     if (out->ordered == JOBQ__ORDERED_YES)
         out->concurrency = 1;
     return true;

@@ -39,6 +39,12 @@ typedef struct {
 } jobq__shared_rules;
 
 bool jobq__rule_is_empty(const jobq__rule *rule);
+/* Whether the rule is a pause that is over. The next round removes it. */
+bool jobq__rule_has_ended(const jobq__txn *txn, const jobq__rule *rule);
+/* Whether the rule is for a job name or a tag. */
+bool jobq__rule_has_selector(const jobq__shared_rule *item);
+/* Replaces the options that `specific` sets, and keeps the longer pause. */
+void jobq__rule_override(jobq__rule *rule, const jobq__rule *specific);
 /* Decodes the value of a key from jobq__group_rule_key. Returns false if it is unreadable. The rule
  * is then empty, as it is for an absent value. */
 bool jobq__rule_decode(jobq_slice value, jobq__rule *out);
@@ -53,9 +59,10 @@ bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out);
 /* Also sets the queue's flags. */
 void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules);
 
-/* Returns the rule's group, its prefix followed by "*", or the hidden group of its name or tag. */
+/* Returns the rule's group, its prefix followed by "*", or "" for a name or tag. */
 jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item);
-bool jobq__rule_covers_group(jobq__txn *txn, const jobq__shared_rule *item, jobq_slice group);
+bool jobq__group_is_paused(const jobq__txn *txn, const jobq__shared_rules *shared,
+                           jobq_slice group);
 
 /* Finds the options that apply to a group. Each comes from the most specific rule that sets it.
  * The result always has a weight, and has a concurrency of 1 if the group is ordered. Returns false

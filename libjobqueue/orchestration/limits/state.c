@@ -4,7 +4,8 @@
  */
 #include "orchestration/limits/state.h"
 
-#define MAX_TURN (INT64_MAX / 2)
+#include <jobqueue/inspect.h>
+
 #define MAX_COUNT JOBQ__RECORD_NUMBER_MAX
 
 /* ---- the queue ------------------------------------------------------------------------------- */
@@ -21,28 +22,33 @@ void jobq__queue_state_prefetch(jobq__txn *txn)
 }
 
 /* out->rules must be set. Returns false if the record is unreadable. */
-static bool decode_queue(jobq_slice value, int64_t now_ms, jobq__queue_state *out)
+static bool decode_queue(jobq__txn *txn, jobq_slice value, jobq__queue_state *out)
 {
     jobq__decoder in = jobq__record_open(value);
 
-    out->clock = jobq__decode_int_in(&in, 0, MAX_TURN);
+    out->clock = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN);
     out->active_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);
     out->runnable_groups = jobq__decode_int_in(&in, -MAX_COUNT, MAX_COUNT);
     out->scan_from = jobq__decode_bytes(&in);
     out->may_lack_keys = jobq__decode_byte(&in);
-    out->usage = jobq__usage_decode(&in, &out->rules.queue, now_ms);
+    out->has_default_group = jobq__decode_byte(&in);
+    out->lookahead = jobq__decode_int_in(&in, 0, JOBQ_KV_MAX_ITEMS);
+    out->lanes = (jobq__queue_lanes){.txn = txn, .rules = &out->rules};
+    jobq__queue_lanes_decode(&out->lanes, &in);
+    out->usage = jobq__usage_decode(&in, &out->rules.queue, txn->now_ms);
     return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE && out->scan_from.n < JOBQ_KV_MAX_KEY;
 }
 
 void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out)
 {
     out->unreadable = jobq__shared_rules_load(txn, &out->rules) ? NULL : "the queue's limit";
-    if (!decode_queue(jobq__txn_get(txn, queue_key(txn)), txn->now_ms, out))
+    if (!decode_queue(txn, jobq__txn_get(txn, queue_key(txn)), out))
         out->unreadable = "the state of the queue's groups";
 }
 
 static void put_queue(jobq__txn *txn, const jobq__queue_state *queue)
 {
+    const jobq_slice lanes = jobq__queue_lanes_encode(&queue->lanes);
     jobq__buf *value = jobq__txn_encoder(txn);
 
     jobq__encode_int(value, queue->clock);
@@ -50,17 +56,47 @@ static void put_queue(jobq__txn *txn, const jobq__queue_state *queue)
     jobq__encode_int(value, queue->runnable_groups);
     jobq__encode_bytes(value, queue->scan_from);
     jobq__buf_addc(value, (char)queue->may_lack_keys);
+    jobq__buf_addc(value, (char)queue->has_default_group);
+    jobq__encode_int(value, queue->lookahead);
+    jobq__buf_add(value, lanes.p, lanes.n);
     jobq__usage_encode(value, &queue->usage);
     jobq__txn_update(txn, queue_key(txn), jobq__txn_sealed(txn));
 }
 
 void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
 {
-    jobq__usage_end_round(txn, &queue->usage, jobq__slice_text(""), queue->runnable_groups > 0);
-    if (queue->active_groups <= 0 && jobq__usage_is_zero(&queue->usage))
+    bool uses_selectors;
+
+    if (queue->active_groups <= 0)
+        queue->lanes.lists = NULL;
+    uses_selectors = jobq__queue_lanes_end_round(&queue->lanes);
+    jobq__usage_end_round(txn, &queue->usage, jobq__slice_text(""),
+                          jobq__queue_has_runnable(queue, /* min_priority */ 0));
+    if (queue->active_groups <= 0 && jobq__usage_is_zero(&queue->usage) && !uses_selectors)
         jobq__txn_delete(txn, queue_key(txn));
     else
         put_queue(txn, queue);
+}
+
+void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice suffix, uint8_t old_flags,
+                              uint8_t new_flags, int64_t count)
+{
+    /* A job that waits for a retry holds up its ordered group, but not the rest of the queue. */
+    const uint8_t mask = (uint8_t)~JOBQ_ADMISSION_ORDERED;
+
+    jobq__usage_change(&queue->usage, old_flags & mask, new_flags & mask, count);
+    jobq__suffix_change_usage(&queue->lanes, suffix, old_flags & mask, new_flags & mask, count);
+}
+
+int64_t jobq__queue_admissible(const jobq__queue_state *queue, size_t demand)
+{
+    return jobq__min(demand < JOBQ_KV_MAX_ITEMS ? (int64_t)demand : JOBQ_KV_MAX_ITEMS,
+                     jobq__usage_room(&queue->usage));
+}
+
+bool jobq__queue_has_runnable(jobq__queue_state *queue, uint8_t min_priority)
+{
+    return queue->runnable_groups > 0 || jobq__wait_lists_are_runnable(&queue->lanes, min_priority);
 }
 
 /* ---- runnable groups ------------------------------------------------------------------------- */
@@ -91,16 +127,11 @@ jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit)
     return jobq__txn_prefix_range(txn, prefix, limit);
 }
 
-bool jobq__group_is_runnable(const jobq__group_state *group)
-{
-    return !group->unreadable && !group->usage.rule.paused_until_ms &&
-           group->arrived > group->taken && jobq__usage_has_slot(&group->usage) &&
-           jobq__usage_has_permit(&group->usage);
-}
-
 static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
 {
-    const int64_t turn = jobq__group_is_runnable(group) ? group->turn : 0;
+    const bool is_runnable = jobq__group_has_room(group) && group->base.has_jobs &&
+                             !jobq__lane_is_conditional(&group->base);
+    const int64_t turn = is_runnable ? group->turn : 0;
 
     if (turn == group->runnable_turn)
         return;
@@ -128,8 +159,26 @@ void jobq__group_state_prefetch(jobq__txn *txn, jobq_slice name)
     jobq__txn_prefetch(txn, jobq__group_rule_key(txn, name));
 }
 
-/* Returns false if the record is unreadable. */
-static bool decode_group(jobq_slice value, const jobq__rule *rule, int64_t now_ms,
+bool jobq__group_has_room(const jobq__group_state *group)
+{
+    return !group->unreadable && jobq__usage_room(&group->usage) > 0;
+}
+
+void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t taken)
+{
+    group->arrived = arrived;
+    group->taken = taken;
+    group->base.has_jobs = arrived > taken;
+}
+
+void jobq__group_recount(jobq__group_state *group, int64_t count)
+{
+    if (group->arrived - group->taken != count)
+        jobq__group_set_counts(group, group->arrived + count, group->arrived);
+}
+
+/* out->name must be set. Returns false if the record is unreadable. */
+static bool decode_group(jobq__txn *txn, jobq_slice value, const jobq__rule *rule,
                          jobq__group_state *out)
 {
     jobq__decoder in = jobq__record_open(value);
@@ -137,9 +186,11 @@ static bool decode_group(jobq_slice value, const jobq__rule *rule, int64_t now_m
     out->was_active = value.p != NULL;
     out->arrived = jobq__decode_int_in(&in, 0, MAX_COUNT);
     out->taken = jobq__decode_int_in(&in, 0, MAX_COUNT);
-    out->turn = jobq__decode_int_in(&in, 0, MAX_TURN);
-    out->runnable_turn = jobq__decode_int_in(&in, 0, MAX_TURN);
-    out->usage = jobq__usage_decode(&in, rule, now_ms);
+    out->turn = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN);
+    out->runnable_turn = jobq__decode_int_in(&in, 0, JOBQ__MAX_TURN);
+    jobq__lanes_decode(txn, &in, out->name, &out->base);
+    out->base.has_jobs = out->arrived > out->taken;
+    out->usage = jobq__usage_decode(&in, rule, txn->now_ms);
     return jobq__record_close(&in) != JOBQ__RECORD_UNREADABLE;
 }
 
@@ -152,7 +203,7 @@ jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state
 
     if (!jobq__rule_for_group(txn, &queue->rules, name, &rule))
         group.unreadable = "the group's limit";
-    if (!decode_group(value, &rule, txn->now_ms, &group))
+    if (!decode_group(txn, value, &rule, &group))
         group.unreadable = "the group's state";
     return group;
 }
@@ -165,19 +216,32 @@ static void put_group(jobq__txn *txn, jobq_slice key, const jobq__group_state *g
     jobq__encode_int(value, group->taken);
     jobq__encode_int(value, group->turn);
     jobq__encode_int(value, group->runnable_turn);
+    jobq__lanes_encode(value, &group->base);
     jobq__usage_encode(value, &group->usage);
     jobq__txn_update(txn, key, jobq__txn_sealed(txn));
+}
+
+static bool has_blocked_jobs(const jobq__group_state *group)
+{
+    for (const jobq__lane *lane = &group->base; lane; lane = lane->next)
+        if (lane->has_jobs)
+            return true;
+    return false;
 }
 
 void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group)
 {
     const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_GROUP, group->name);
-    const bool has_waiting = group->arrived > group->taken;
+    const bool has_waiting = has_blocked_jobs(group);
     const bool is_active = has_waiting || !jobq__usage_is_zero(&group->usage);
 
     if (group->unreadable)
         return;
     update_runnable_key(txn, queue, group);
+    jobq__lanes_update_keys(&queue->lanes, &group->base, group->name, group->turn,
+                            jobq__group_has_room(group));
+    if (!jobq__group_is_visible(group->name))
+        queue->has_default_group = is_active;
     jobq__usage_end_round(txn, &group->usage, group->name, has_waiting);
     queue->active_groups += is_active - group->was_active;
     if (is_active)
@@ -192,14 +256,19 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
 {
     jobq_kv_range page = jobq__txn_prefix_range(
         txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)), JOBQ_KV_MAX_ITEMS);
-    jobq__queue_state queue = {.may_lack_keys = true, .usage = {.is_rebuilt = true}};
-    jobq__group_state group;
+    /* The scan of all groups finds their wait lists again. */
+    jobq__queue_state queue = {.scan_from = jobq__slice_text(""),
+                               .may_lack_keys = true,
+                               .lanes = {.txn = txn},
+                               .usage = {.is_rebuilt = true}};
 
     jobq__txn_delete(txn, key);
     while (jobq__txn_next_page(txn, &page))
         for (size_t i = 0; i < page.count; i++) {
+            jobq__group_state group = {.name = jobq__key_group(page.items[i].key)};
+
             queue.active_groups++;
-            if (!decode_group(page.items[i].value, &(jobq__rule){0}, txn->now_ms, &group))
+            if (!decode_group(txn, page.items[i].value, &(jobq__rule){0}, &group))
                 continue;
             queue.runnable_groups += group.runnable_turn > 0;
             if (group.runnable_turn > 0 && (!queue.clock || group.runnable_turn < queue.clock))
@@ -211,12 +280,41 @@ static void rebuild_queue(jobq__txn *txn, jobq_slice key)
         put_queue(txn, &queue);
 }
 
+/* Only the group's blocked jobs tell which lanes it has. */
+static void find_lanes(jobq__txn *txn, jobq__group_state *group)
+{
+    jobq_batch page = {0};
+    jobq_list_params list = {.queue = txn->queue,
+                             .group = group->name,
+                             .state = JOBQ_BLOCKED,
+                             .limit = JOBQ_KV_MAX_ITEMS,
+                             .keys_only = true,
+                             .out = &page};
+
+    do {
+        jobq__batch_reset(&page);
+        jobq__txn_fail(txn, jobq__store_list(txn->store, &list));
+        for (const jobq_record *job = page.first; job && !txn->error; job = job->next) {
+            const jobq_slice suffix = jobq__txn_copy(txn, jobq__lane_suffix(job->group));
+
+            jobq__lane_get(txn, &group->base, suffix)->has_jobs = true;
+        }
+        list.after = txn->error ? jobq__slice(NULL, 0) : jobq__txn_copy(txn, list.next);
+    } while (list.after.p);
+    jobq__batch_free(&page);
+}
+
 /* The first admission that finds too few jobs corrects the count. */
 static void rebuild_group(jobq__txn *txn, jobq_slice key)
 {
-    put_group(
-        txn, key,
-        &(jobq__group_state){.arrived = MAX_COUNT / 2, .turn = 1, .usage = {.is_rebuilt = true}});
+    jobq__group_state group = {.name = jobq__key_group(key),
+                               .arrived = MAX_COUNT / 2,
+                               .turn = 1,
+                               .usage = {.is_rebuilt = true}};
+
+    jobq__lane_init(&group.base, jobq__slice_text(""));
+    find_lanes(txn, &group);
+    put_group(txn, key, &group);
 }
 
 void jobq__state_reset_if_unreadable(jobq__txn *txn, jobq_slice group)
@@ -225,10 +323,10 @@ void jobq__state_reset_if_unreadable(jobq__txn *txn, jobq_slice group)
         jobq__txn_key(txn, group.p ? JOBQ__KEY_GROUP : JOBQ__KEY_QUEUE_STATE, group);
     const jobq_slice value = jobq__txn_get(txn, key);
     jobq__queue_state queue_state = {0};
-    jobq__group_state group_state;
+    jobq__group_state group_state = {.name = group};
 
-    if (group.p && !decode_group(value, &(jobq__rule){0}, /* now_ms */ 0, &group_state))
+    if (group.p && !decode_group(txn, value, &(jobq__rule){0}, &group_state))
         rebuild_group(txn, key);
-    else if (!group.p && !decode_queue(value, /* now_ms */ 0, &queue_state))
+    else if (!group.p && !decode_queue(txn, value, &queue_state))
         rebuild_queue(txn, key);
 }

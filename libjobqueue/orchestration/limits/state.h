@@ -5,7 +5,8 @@
  * A group is active, and has a key, while it has blocked jobs or uses a slot or permit (usage.h).
  * It is runnable if it has blocked jobs and its own limits allow another one to be admitted (made
  * ready). Each runnable group has a second key that sorts by the group's next turn, so that a round
- * finds the groups to serve without reading the others.
+ * finds the groups to serve without reading the others. Jobs that wait for something else, such as
+ * the limit of their name, are found through a wait list instead (lanes.h).
  *
  * Turns are points on a virtual clock. Each admission moves the clock to the group's turn, and
  * postpones the group's next turn by an amount that is inversely proportional to its weight.
@@ -13,13 +14,18 @@
 #ifndef JOBQ_ORCHESTRATION_LIMITS_STATE_H
 #define JOBQ_ORCHESTRATION_LIMITS_STATE_H
 
-#include "orchestration/limits/usage.h"
+#include "orchestration/limits/lanes.h"
 
 typedef struct {
     jobq__shared_rules rules;
     jobq__usage usage; /* of all groups together */
     int64_t clock;     /* the turn of the latest admission */
     int64_t active_groups, runnable_groups;
+    bool has_default_group; /* JOBQ__DEFAULT_GROUP is active */
+    jobq__queue_lanes lanes;
+    /* How many more groups and jobs than it could admit the next round examines, because the last
+     * one found held or removed jobs in front. */
+    int64_t lookahead;
     /* After a prefix rule has changed, the active groups are examined page by page. This is the
      * name at which the next page starts. It is absent if no such scan is in progress. */
     jobq_slice scan_from;
@@ -31,8 +37,9 @@ typedef struct {
 typedef struct {
     jobq_slice name;
     jobq__usage usage;
-    /* The jobs that have become blocked, and those known to have left that state. The difference is
-     * an upper bound, because blocked jobs are cancelled and cleared without notice. */
+    jobq__lane base; /* the first of its lanes */
+    /* The jobs that have become blocked in that lane, and those known to have left. The difference
+     * is an upper bound, because blocked jobs are cancelled and cleared without notice. */
     int64_t arrived, taken;
     int64_t turn;
     /* What the store has: */
@@ -46,13 +53,26 @@ typedef struct {
 void jobq__queue_state_prefetch(jobq__txn *txn);
 void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out);
 void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue);
+/* Like jobq__usage_change, for the queue and for the selectors of the jobs' lane. */
+void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice suffix, uint8_t old_flags,
+                              uint8_t new_flags, int64_t count);
+/* Whether a group may have a job of at least that priority which only the queue's own limit could
+ * hold back. Call it after the groups have been saved. */
+bool jobq__queue_has_runnable(jobq__queue_state *queue, uint8_t min_priority);
+/* Returns how much of `demand` the queue's own limit and the size of a commit allow. */
+int64_t jobq__queue_admissible(const jobq__queue_state *queue, size_t demand);
 
 void jobq__group_state_prefetch(jobq__txn *txn, jobq_slice name);
 jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state *queue,
                                          jobq_slice name);
 /* Also updates the queue's counts of groups. Call it at most once per loaded group. */
 void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group);
-bool jobq__group_is_runnable(const jobq__group_state *group);
+/* Whether the group's own limits allow another job. */
+bool jobq__group_has_room(const jobq__group_state *group);
+/* Neither count may decrease, because a shortfall in the journal refers to an earlier `arrived`. */
+void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t taken);
+/* Records that the base lane has at most `count` jobs, apart from arrivals in the journal. */
+void jobq__group_recount(jobq__group_state *group, int64_t count);
 
 /* Replaces the state of a group, or of the queue if `group` is absent. The queue's counts become
  * the sums of its groups. A group forgets its admitted jobs, and assumes that it has blocked ones.

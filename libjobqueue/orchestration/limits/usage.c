@@ -120,7 +120,7 @@ static void count_jobs(jobq__usage *usage, uint8_t flags, int64_t count)
 {
     if (flags & JOBQ_ADMISSION_ADMITTED)
         usage->admitted += count;
-    else if (flags)
+    else if (flags & JOBQ_ADMISSION_ORDERED)
         usage->retrying += count;
     if (flags & JOBQ_ADMISSION_RATE_LIMITED && !(flags & JOBQ_ADMISSION_STARTED))
         usage->unstarted += count;
@@ -149,6 +149,18 @@ bool jobq__usage_has_slot(const jobq__usage *usage)
 bool jobq__usage_has_permit(const jobq__usage *usage)
 {
     return !usage->rule.rate || usage->unstarted + usage->started < usage->rule.rate;
+}
+
+int64_t jobq__usage_room(const jobq__usage *usage)
+{
+    const jobq__rule *rule = &usage->rule;
+    int64_t room = rule->paused_until_ms ? 0 : INT32_MAX;
+
+    if (rule->concurrency)
+        room = jobq__min(room, rule->concurrency - usage->admitted - usage->retrying);
+    if (rule->rate)
+        room = jobq__min(room, rule->rate - usage->unstarted - usage->started);
+    return jobq__max(room, 0);
 }
 
 bool jobq__usage_is_zero(const jobq__usage *usage)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts how much of its limits a group or a whole queue is using.
+ * Counts how much of its limits a group, a job name, a tag or a whole queue is using.
  *
  * To admit a blocked job is to make it ready. From then until its attempt ends, the job occupies a
  * slot of the concurrency limit. Under a rate limit it also takes one of `rate` permits. The permit
@@ -37,6 +37,8 @@ void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags
 
 bool jobq__usage_has_slot(const jobq__usage *usage);
 bool jobq__usage_has_permit(const jobq__usage *usage);
+/* Returns how many more jobs may be admitted: 0 during a pause, and INT32_MAX without a limit. */
+int64_t jobq__usage_room(const jobq__usage *usage);
 bool jobq__usage_is_zero(const jobq__usage *usage);
 /* For a usage without a free permit: returns when it will have one, or 0 if that depends on when
  * the admitted jobs start. */

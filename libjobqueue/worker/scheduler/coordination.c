@@ -77,6 +77,14 @@ static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
     return fetches ? scheduler->coordination->queues[i].demand : 0;
 }
 
+static bool has_work(const jobq__scheduler *scheduler, size_t i, int64_t now_ms)
+{
+    const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
+
+    return jobq__round_has_work(&queue->status, current_demand(scheduler, i), queue->min_priority,
+                                now_ms);
+}
+
 /* A timer that was set while the store's clock was ahead can be arbitrarily far away, and only a
  * round corrects it. A queue with a timer therefore gets a round when that timer is further away
  * than it was after this worker's last round, and at regular intervals. No exchange reports the
@@ -99,9 +107,9 @@ static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t
 {
     const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
     const jobq_queue_status *status = &queue->status;
-    const bool has_work = jobq__round_has_work(status, current_demand(scheduler, i), now_ms);
-    const int64_t at_ms =
-        has_work ? now_ms : timer_round_at(queue, scheduler->control->paused[i], now_ms);
+    const int64_t at_ms = has_work(scheduler, i, now_ms)
+                              ? now_ms
+                              : timer_round_at(queue, scheduler->control->paused[i], now_ms);
     const int64_t retry_ms = now_ms + (queue->retry_at_ms - scheduler->now_ms);
     const int64_t earliest_ms =
         retry_ms > status->claimed_until_ms ? retry_ms : status->claimed_until_ms;
@@ -112,7 +120,7 @@ static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t
 bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler)
 {
     return scheduler->children && scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE &&
-           scheduler->jobs->prefetched.count > 0;
+           scheduler->jobs->prefetched.count > 0 && !scheduler->coordination->expects_urgent_job;
 }
 
 void jobq__coordination_update_input(jobq__scheduler *scheduler)
@@ -136,8 +144,7 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
             jobq__keep_earliest(&input->deadlines.status_at_ms,
                                 queue->reported_ms + STATUS_POLL_MS);
         input->fetch.round_pending |=
-            queue->failures <= MAX_AWAITED_FAILURES &&
-            jobq__round_has_work(&queue->status, current_demand(scheduler, i), now_ms);
+            queue->failures <= MAX_AWAITED_FAILURES && has_work(scheduler, i, now_ms);
     }
 }
 
@@ -196,8 +203,12 @@ void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
 
     /* The settlement wrote to the journal without waking another worker, so this one must run the
      * next round, even if the exchange did not report the queue's status. */
-    if (queue)
-        queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
+    if (!queue)
+        return;
+    queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
+    if (queue->status.flags & JOBQ_QUEUE_SELECTIVE && inflight->record &&
+        inflight->record->priority > 0 && !jobq__group_is_visible(inflight->record->group))
+        scheduler->coordination->expects_urgent_job = true;
 }
 
 bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_exchange *exchange)
@@ -213,7 +224,10 @@ bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_e
 
         if (!queue)
             continue;
-        queue->demand = exchange->want > 0 ? state->demands[i].demand : queue->demand;
+        if (exchange->want > 0) {
+            queue->demand = state->demands[i].demand;
+            queue->min_priority = state->demands[i].min_priority;
+        }
         if (report->reported || exchange->want == 0)
             queue->reported_ms = scheduler->now_ms;
         if (!report->reported)
@@ -288,6 +302,43 @@ static void back_off(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
     jobq__error_clear();
 }
 
+/* Without its limit, a job that was just admitted would have been fetched before these. A job under
+ * a rate limit stays, because its start may already have been counted. */
+static void requeue_less_urgent_jobs(jobq__scheduler *scheduler, jobq_slice queue, uint8_t priority)
+{
+    jobq__inflight *next;
+
+    for (jobq__inflight *job = scheduler->jobs->prefetched.first; job && priority > 0; job = next) {
+        const jobq__delivery *delivery = job->delivery;
+
+        next = job->next;
+        if (delivery->priority < priority && !(delivery->admission & JOBQ_ADMISSION_RATE_LIMITED) &&
+            jobq__slice_equal(jobq__slice(delivery->queue, delivery->queue_n), queue))
+            jobq__jobs_end(scheduler, job, JOBQ_OUTCOME_UNSTARTED);
+    }
+}
+
+static void record_commit(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
+                          const jobq__round_params *round)
+{
+    /* If runnable jobs remain, only a fetch creates the demand that admits them. If none remain,
+     * the queues after this one, which were omitted from fetches, may have jobs. */
+    if (round->added > 0 || (queue->status.flags | round->status.flags) & JOBQ_QUEUE_HAS_RUNNABLE)
+        jobq__scheduler_request_fetch(scheduler);
+    if (round->added > 0 || round->status.flags & JOBQ_QUEUE_HAS_RUNNABLE ||
+        round->min_priority > 0)
+        queue->demand = queue->min_priority = 0; /* the next fetch measures them again */
+    requeue_less_urgent_jobs(scheduler, round->queue, round->admitted_priority);
+    queue->status = round->status;
+    if (queue->has_unadmitted_backlog)
+        queue->status.due_at_ms = round->now_ms;
+    queue->round_store_ms = round->now_ms;
+    queue->timer_distance_ms =
+        round->status.due_at_ms > round->now_ms ? round->status.due_at_ms - round->now_ms : 0;
+    queue->reported_ms = scheduler->now_ms;
+    queue->failures = 0;
+}
+
 /* Returns false if the round failed. */
 static bool run_round(jobq__scheduler *scheduler, size_t i)
 {
@@ -296,6 +347,7 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
         scheduler->input.outage.failures > 0; /* it has its own log and backoff */
     jobq__round_params round = {.queue = scheduler->queues[i],
                                 .demand = current_demand(scheduler, i),
+                                .min_priority = queue->min_priority,
                                 .duration_ms = queue->round_duration_ms,
                                 .failures = is_outage ? 0 : queue->failures,
                                 .on_skip = log_skipped_runs,
@@ -320,20 +372,7 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
         queue->status.claimed_until_ms = round.now_ms + CLAIM_RETRY_MS;
         return true;
     }
-    /* If runnable jobs remain, only a fetch creates the demand that admits them. If none remain,
-     * the queues after this one, which were omitted from fetches, may have jobs. */
-    if (round.added > 0 || (queue->status.flags | round.status.flags) & JOBQ_QUEUE_HAS_RUNNABLE)
-        jobq__scheduler_request_fetch(scheduler);
-    if (round.added > 0 || round.status.flags & JOBQ_QUEUE_HAS_RUNNABLE)
-        queue->demand = 0; /* the next fetch measures it again */
-    queue->status = round.status;
-    if (queue->has_unadmitted_backlog)
-        queue->status.due_at_ms = round.now_ms;
-    queue->round_store_ms = round.now_ms;
-    queue->timer_distance_ms =
-        round.status.due_at_ms > round.now_ms ? round.status.due_at_ms - round.now_ms : 0;
-    queue->reported_ms = scheduler->now_ms;
-    queue->failures = 0;
+    record_commit(scheduler, queue, &round);
     return true;
 }
 
@@ -341,6 +380,7 @@ void jobq__coordination_run(jobq__scheduler *scheduler)
 {
     int rc = 0;
 
+    scheduler->coordination->expects_urgent_job = false;
     for (size_t i = 0; i < scheduler->worker->queue_count && rc == 0; i++) {
         const int64_t now_ms = jobq__scheduler_store_now(scheduler);
 

@@ -16,6 +16,7 @@ typedef struct {
     jobq_queue_status status;                  /* the latest that is known */
     int64_t reported_ms;                       /* monotonic time of that status */
     size_t demand;                             /* blocked jobs to admit in the next round */
+    uint8_t min_priority;                      /* of those; see jobq__queue_demand */
     int64_t round_duration_ms, round_ended_ms; /* of the last round; the end is monotonic */
     int64_t round_store_ms;      /* the store's clock at this worker's last commit; 0 = none */
     int64_t timer_distance_ms;   /* from then to the next timer, or 0 */
@@ -30,6 +31,9 @@ typedef struct jobq__coordination {
     /* Monotonic. Until then a queue is backing off although the store reports work for it. */
     int64_t poll_until_ms;
     int64_t last_fetch_ms; /* monotonic; 0 if all queues were polled since */
+    /* A job that has a priority and no group has become blocked or has freed a slot. The next round
+     * may admit one that goes before the fetched jobs. */
+    bool expects_urgent_job;
     /* For the current exchange, in the order of its queues: */
     jobq_queue_status *reports;
     jobq__queue_demand *demands;

@@ -7,6 +7,7 @@
  */
 #include "worker/scheduler/report.h"
 
+#include "driver/lane.h"
 #include "worker/scheduler/event_queue.h"
 
 static bool is_failure(jobq_outcome outcome)
@@ -25,7 +26,8 @@ static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *infl
         .id = jobq__slice_text(delivery->id),
         .name = jobq__slice(delivery->name, delivery->name_n),
         .header = inflight->record ? inflight->record->header : jobq__slice(NULL, 0),
-        .group = inflight->record ? inflight->record->group : jobq__slice(NULL, 0),
+        .group =
+            inflight->record ? jobq__lane_group(inflight->record->group) : jobq__slice(NULL, 0),
         .counters = delivery->counters,
         .version = delivery->version,
         .priority = delivery->priority,

@@ -61,8 +61,9 @@ class JobInfo:
     cancel: str | None = None  # "soft" or "hard" while a request to cancel the job is pending
     unique: str | None = None  # the unique key
     group: str | None = None
-    # What a blocked job waits for: "group_concurrency", "group_rate", "queue_concurrency",
-    # "queue_rate", "ordered_retry" (the retry of a job in its ordered group), "paused" or "turn".
+    # What a blocked job waits for: "group_concurrency" or "group_rate", and likewise with "name",
+    # "tag" or "queue"; "paused"; "ordered_retry" or "ordered_held" (an earlier job of its ordered
+    # group waits for a retry, or for a pause or limit); or "turn".
     blocked_by: str | None = None
     blocked_until: datetime | None = None  # when that rate limit next lets a job start, if known
     flow_id: str | None = None  # the flow of which the job is a member or callback

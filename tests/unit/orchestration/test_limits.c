@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests limits and fairness through the public API, on the memory store with a frozen clock (rules
- * U1 to U7 in doc/reference/behaviour.md). Each job is named after its group, and a group named
+ * U1 to U10 in doc/reference/behaviour.md). Each job is named after its group, and a group named
  * "-" stands for none.
  */
 #include "core/queue.h"
@@ -418,6 +418,125 @@ static void test_group_can_opt_out_of_ordering(void **state)
     assert_int_equal(run_at_once(*state), 4);
 }
 
+/* ---- held jobs ------------------------------------------------------------------------------- */
+
+static size_t store_work; /* the coordinator's calls, plus the keys and jobs that they concern */
+
+static int measure_read(void *handle, jobq_kv_read *read)
+{
+    store_work += 1 + read->key_count + read->range_count;
+    return real_driver->kv_read(handle, read);
+}
+
+static int measure_peek(void *handle, jobq_peek *peek)
+{
+    store_work += 1 + peek->range_count;
+    return real_driver->peek(handle, peek);
+}
+
+static int measure_commit(void *handle, jobq_kv_commit *commit)
+{
+    store_work += 1 + commit->write_count + commit->move_count;
+    return count_commit(handle, commit);
+}
+
+static void measure_store_work(jobq_queue *queue)
+{
+    static jobq_driver measuring;
+
+    real_driver = queue->store->driver;
+    measuring = *real_driver;
+    measuring.kv_read = measure_read;
+    measuring.peek = measure_peek;
+    measuring.kv_commit = measure_commit;
+    queue->store->driver = &measuring;
+}
+
+/* Runs a job every minute, and returns the coordinator's work. */
+static size_t measure_ten_minutes(jobq_queue *queue)
+{
+    store_work = 0;
+    for (int i = 0; i < 10; i++) {
+        assert_ok(jobq_queue_advance_time(queue, 60000));
+        push_jobs(queue, "g0", 1);
+        assert_string_equal(run_jobs(queue, 9), "g");
+    }
+    return store_work;
+}
+
+static void push_to_groups(jobq_queue *queue, const char *name, int count, int group_count)
+{
+    char group[16];
+
+    for (int i = 0; i < count; i++) {
+        snprintf(group, sizeof(group), "g%d", i % group_count);
+        push(queue, name, "group", group, NULL);
+    }
+}
+
+/* Rule U8. */
+static void test_paused_jobs_cost_nothing_while_they_wait(void **state)
+{
+    const int count = jobq_test_is_selected(/* slow */ true) ? 100000 : 4000;
+    size_t work_without_them;
+
+    measure_store_work(*state);
+    limit(*state, "g*", "concurrency=2");
+    limit(*state, "g1*", "ordered=true");
+    assert_ok(jobq_queue_pause_jobs(*state, "q", 1, (jobq_selector){.job = "paused"}, 0));
+    work_without_them = measure_ten_minutes(*state);
+    push_to_groups(*state, "paused", count / 2, /* group_count */ 1);
+    push_to_groups(*state, "paused", count / 2, /* group_count */ count / 10);
+    commit_count = 0;
+    assert_null(reserve(*state));
+    assert_in_range(commit_count, 1, count / 100);
+    assert_in_range(measure_ten_minutes(*state), 1, work_without_them);
+}
+
+/* Rule U8. */
+static void test_free_slot_does_not_wake_all_waiting_groups(void **state)
+{
+    assert_ok(try_limit_jobs(*state, "q", (jobq_selector){.job = "mail"}, "concurrency=1"));
+    push_to_groups(*state, "mail", 2000, /* group_count */ 1000);
+    /* Each job is first moved to its lane, and each of those arrivals is read. */
+    assert_int_equal(run_at_once(*state), 1);
+    run_jobs(*state, 10);
+    measure_store_work(*state);
+    store_work = 0;
+    assert_int_equal(strlen(run_jobs(*state, 10)), 10);
+    assert_in_range(store_work, 1, 500);
+}
+
+/* The turns of its other jobs must not push a group to the back of the wait list. Rule U8. */
+static void test_busy_group_gets_its_share_of_a_rate(void **state)
+{
+    char id[JOBQ_ID_SIZE];
+
+    assert_ok(try_limit_jobs(*state, "q", (jobq_selector){.job = "mail"}, "rate=1 per=60"));
+    push_to_groups(*state, "mail", 30, /* group_count */ 3);
+    push(*state, "mail", "group", "z", id);
+    push_jobs(*state, "z", 100);
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(count_letter(run_jobs(*state, 10), 'm'), 1);
+        assert_ok(jobq_queue_advance_time(*state, 61000));
+    }
+    assert_code(jobq_queue_cancel(*state, id, strlen(id), false), JOBQ_ENOTFOUND); /* it has run */
+}
+
+/* Rule U10. */
+static void test_less_urgent_jobs_cause_no_rounds(void **state)
+{
+    push_jobs(*state, "a", 3);
+    for (int i = 0; i < 30; i++)
+        push(*state, "urgent", "priority", "5", NULL);
+    assert_string_equal(run_jobs(*state, 2), "uu");
+    measure_store_work(*state);
+    store_work = 0;
+    assert_int_equal(count_letter(run_jobs(*state, 28), 'u'), 28);
+    assert_int_equal(store_work, 0);
+    assert_string_equal(run_jobs(*state, 9), "aaa");
+}
+
 /* ---- changes --------------------------------------------------------------------------------- */
 
 /* Rule U6. */
@@ -617,6 +736,10 @@ int main(void)
         on_memory(test_backlog_reaches_the_rate),
         on_memory(test_nothing_overtakes_a_retry),
         on_memory(test_group_can_opt_out_of_ordering),
+        on_memory(test_paused_jobs_cost_nothing_while_they_wait),
+        on_memory(test_free_slot_does_not_wake_all_waiting_groups),
+        on_memory(test_busy_group_gets_its_share_of_a_rate),
+        on_memory(test_less_urgent_jobs_cause_no_rounds),
         on_memory(test_changed_prefix_reaches_all_waiting_groups),
         on_memory(test_shorter_period_applies_at_once),
         on_memory(test_new_limit_counts_running_jobs),

@@ -5,10 +5,11 @@
  * while jobs are pushed, cancelled and cleared and limits change. Each worker is a coordinator. At
  * any store call of a round it may crash, lose the request or the reply, or freeze while the others
  * continue. Workers lose their leases, and with even seeds the wall clock steps in both directions.
- * Flows have jobs in a second queue too.
+ * Flows have jobs in a second queue too. With three seeds out of four, jobs also have priorities,
+ * and tags that are paused and limited.
  *
  * A ledger that shares no code with the coordinator checks every start against the limits (rules U2
- * to U6 in doc/reference/behaviour.md). It also counts the jobs that a schedule and flows push
+ * to U8 in doc/reference/behaviour.md). It also counts the jobs that a schedule and flows push
  * (rules T1, T9, V1, V4). At the end every job must have finished, and the store must have no state
  * left. JOBQUEUE_TEST_SEEDS=N runs N consecutive seeds instead of the default number.
  */
@@ -31,8 +32,11 @@ enum { WORKERS = 4, MAX_HELD = 4, LEASE_MS = 2000, MAX_FROZEN = 3, MAX_CLOCK_STE
 enum { TICK_MS = 1000, MAX_FLOWS = 100, MEMBERS = 3, KEEP_FLOW_S = 2 };
 
 /* Rules 0 to GROUPS - 1 are for single groups. NO_GROUP is also the index of the queue's rule. */
-enum { ORDERED_GROUP = 4, GROUPS = 5, NO_GROUP = GROUPS, PREFIX_RULE, RULES };
-static const char *const rule_names[RULES] = {"g0", "g1", "g2", "g3", "ordered", NULL, "g*"};
+enum { ORDERED_GROUP = 4, GROUPS = 5, NO_GROUP = GROUPS, PREFIX_RULE, TAG_A, TAG_B, RULES };
+static const char *const rule_names[RULES] = {"g0", "g1", "g2", "g3", "ordered",
+                                              NULL, "g*", "a",  "b"};
+/* A set of tags is an index of this array. */
+static const char *const tag_lists[] = {NULL, "a", "b", "b,a"};
 static const jobq_slice queue_name = {"q", 1};
 /* In place of a group, REMOTE selects the second queue, which has no limits. */
 enum { REMOTE = RULES };
@@ -52,14 +56,15 @@ typedef struct {
 typedef struct {
     char id[JOBQ_ID_SIZE];
     flow_entry *member_of;
-    int group;
+    int group, tags;
     bool is_finished;
     int running_on; /* the number of the worker plus 1, or 0; only counts under a valid lease */
     bool was_admitted;
+    int64_t admitted_ms;
 } job_entry;
 
 typedef struct {
-    int group;
+    const job_entry *job;
     int64_t admitted_ms, started_ms; /* admitted_ms is 0 for a job that needed no admission */
 } start_entry;
 
@@ -69,6 +74,7 @@ typedef struct {
     uint8_t admission;
     int64_t admitted_ms;
     bool must_block, is_started;
+    char new_lane[JOBQ_LANE_MAX + 1]; /* for must_block; "" = unchanged */
 } held_job;
 
 typedef struct {
@@ -92,7 +98,8 @@ static struct {
     int steps_back;
     /* The ledger: */
     limit_values rules[RULES];
-    int64_t changed_ms[GROUPS + 1]; /* when the limits of each group and the queue last changed */
+    int64_t changed_ms[RULES]; /* when the limits of each scope last changed */
+    int paused_tags;
     job_entry jobs[MAX_JOBS];
     int64_t admitted_ms[MAX_JOBS + 1]; /* by the store's number of the job */
     start_entry starts[MAX_STARTS];
@@ -105,6 +112,7 @@ static struct {
 static struct {
     int lost_claims, lost_leases, at_concurrency, at_rate, then_callbacks, catch_callbacks;
     int crashes, lost_replies, several_frozen, steps_back, steps_forward, remote_starts;
+    int at_tag_limit, revocations, held_ordered_groups;
 } reached;
 
 #define check(condition)                                                                  \
@@ -131,6 +139,11 @@ static int64_t now(void)
     return jobq__clock_wall_ms() + sim.stepped_back_ms;
 }
 
+static bool uses_tags(void)
+{
+    return sim.seed % 8 >= 2;
+}
+
 static jobq_slice queue_of(int group)
 {
     return group == REMOTE ? remote_queue : queue_name;
@@ -154,10 +167,12 @@ static limit_values limits_of(int group)
     return limits;
 }
 
-/* `scope` is a group, or NO_GROUP for the whole queue. */
-static bool is_in_scope(int group, int scope)
+/* `scope` is a group, a tag, or NO_GROUP for the whole queue. */
+static bool is_in_scope(const job_entry *job, int scope)
 {
-    return scope == NO_GROUP ? group != REMOTE : group == scope;
+    if (scope >= TAG_A)
+        return job->tags & 1 << (scope - TAG_A);
+    return scope == NO_GROUP ? job->group != REMOTE : job->group == scope;
 }
 
 /* A job that was admitted before a limit changed may still start, so it is not checked. */
@@ -169,14 +184,16 @@ static void check_limits(int scope, const start_entry *start)
     if (start->admitted_ms <= sim.changed_ms[scope])
         return;
     for (const job_entry *job = sim.jobs; job < sim.jobs + sim.job_count; job++)
-        running += job->running_on && job->was_admitted && is_in_scope(job->group, scope);
+        running += job->running_on && job->was_admitted && is_in_scope(job, scope) &&
+                   (scope < TAG_A || job->admitted_ms > sim.changed_ms[scope]);
     for (int i = sim.start_count - 1;
          i >= 0 && sim.starts[i].started_ms >= start->started_ms - limits.per_ms; i--)
-        started += is_in_scope(sim.starts[i].group, scope) &&
+        started += is_in_scope(sim.starts[i].job, scope) &&
                    sim.starts[i].admitted_ms > sim.changed_ms[scope];
     check(!limits.concurrency || running <= limits.concurrency);
     check(!limits.rate || started <= limits.rate);
     reached.at_concurrency += running == limits.concurrency;
+    reached.at_tag_limit += scope >= TAG_A && running == limits.concurrency;
     reached.at_rate += started == limits.rate;
 }
 
@@ -190,12 +207,16 @@ static void record_start(const worker *w, const held_job *held)
     check(held->admission || job->group >= NO_GROUP);
     job->running_on = 1 + (int)(w - sim.workers);
     job->was_admitted = held->admission != 0;
-    *start = (start_entry){job->group, job->was_admitted ? held->admitted_ms : 0, now()};
+    job->admitted_ms = job->was_admitted ? held->admitted_ms : 0;
+    *start = (start_entry){job, job->admitted_ms, now()};
     reached.remote_starts += job->group == REMOTE;
     if (job->group != REMOTE)
         check_limits(NO_GROUP, start);
     if (job->group < NO_GROUP)
         check_limits(job->group, start);
+    for (int tag = TAG_A; tag <= TAG_B; tag++)
+        if (is_in_scope(job, tag))
+            check_limits(tag, start);
     for (const job_entry *earlier = sim.jobs; job->group == ORDERED_GROUP && earlier < job;
          earlier++)
         check(earlier->group != ORDERED_GROUP || earlier->is_finished);
@@ -374,6 +395,13 @@ static int faulty_read(void *store, jobq_kv_read *read)
     return finish_call(fault, rc);
 }
 
+static int faulty_peek(void *store, jobq_peek *peek)
+{
+    const fault_kind fault = choose_fault();
+
+    return finish_call(fault, fault == LOST_REQUEST ? 0 : sim.memory->peek(store, peek));
+}
+
 /* The last commit that finds a job blocked is the one that admits it. */
 static void record_admission_times(sqlite_store *store)
 {
@@ -400,6 +428,10 @@ static int faulty_commit(void *store, jobq_kv_commit *commit)
         record_committed_push(&commit->pushes[i]);
     for (size_t i = 0; rc == 0 && commit->result == 0 && i < commit->admission_count; i++)
         sim.admitted_count += commit->admissions[i].count;
+    for (size_t i = 0; i < commit->move_count; i++) {
+        reached.revocations += commit->moves[i].job->admission & JOBQ_ADMISSION_ADMITTED;
+        reached.held_ordered_groups += commit->moves[i].admission == JOBQ_ADMISSION_WATCHED;
+    }
     return finish_call(fault, rc);
 }
 
@@ -417,9 +449,8 @@ static void start_worker(worker *w)
 }
 
 /* Faults are injected if `w` is not NULL. */
-static jobq__round_params run_round(worker *w, jobq_slice queue, size_t demand)
+static jobq__round_params run_round_with(worker *w, jobq__round_params round)
 {
-    jobq__round_params round = {.queue = queue, .demand = demand};
     int rc;
 
     sim.coordinator = w;
@@ -429,16 +460,25 @@ static jobq__round_params run_round(worker *w, jobq_slice queue, size_t demand)
     return round;
 }
 
+static jobq__round_params run_round(jobq_slice queue, size_t demand)
+{
+    return run_round_with(NULL, (jobq__round_params){.queue = queue, .demand = demand});
+}
+
 static void hold_job(worker *w, const jobq_record *record, uint8_t queue_flags)
 {
     held_job *held = &w->held[w->held_count++];
     const limit_values *queue_limits = &sim.rules[NO_GROUP];
+    const jobq_slice new_lane = jobq__block_disposition(record).lane;
 
     *held = (held_job){.token = record->token,
                        .admission = record->admission,
                        .admitted_ms = sim.admitted_ms[record->token.word[0]],
                        .must_block = jobq__job_must_block(record, queue_flags)};
     held->job = find_job(record->id);
+    if (new_lane.p)
+        memcpy(held->new_lane, new_lane.p, new_lane.n);
+    check(held->must_block || !(held->job->tags & sim.paused_tags));
     check(held->admission || held->must_block || held->job->group == REMOTE ||
           !(queue_limits->concurrency || queue_limits->rate));
 }
@@ -462,14 +502,17 @@ static void fetch_jobs(worker *w)
                               .out = &batch};
 
     assert_ok(jobq__store_exchange(sim.queue->store, &exchange));
+    assert_ok(jobq__match_rules(sim.queue->store, &exchange));
     jobq__demand_measure(&exchange, &demand);
     for (const jobq_record *record = batch.first; record; record = record->next)
         hold_job(w, record, status.flags);
     jobq__batch_free(&batch);
-    if (!jobq__round_has_work(&status, demand.demand, exchange.now_ms))
+    if (!jobq__round_has_work(&status, demand.demand, demand.min_priority, exchange.now_ms))
         return;
     w->is_in_round = true;
-    run_round(w, queue, demand.demand);
+    run_round_with(w, (jobq__round_params){.queue = queue,
+                                           .demand = demand.demand,
+                                           .min_priority = demand.min_priority});
     w->is_in_round = false;
     if (w->has_crashed)
         start_worker(w);
@@ -478,14 +521,14 @@ static void fetch_jobs(worker *w)
 /* Returns false if the lease was lost. */
 static bool send_settlement(const worker *w, const held_job *held, uint8_t op)
 {
-    jobq_settlement settlement = {
-        .token = held->token,
-        .id = jobq__slice_text(held->job->id),
-        .queue = queue_of(held->job->group),
-        .op = op,
-        .reason = op == JOBQ_OP_DEAD,
-        .delay_ms = op == JOBQ_OP_RETRY ? 150 * random_below(3) : 0,
-        .group = jobq__slice_text(held->admission ? NULL : JOBQ__DEFAULT_GROUP)};
+    jobq_settlement settlement = {.token = held->token,
+                                  .id = jobq__slice_text(held->job->id),
+                                  .queue = queue_of(held->job->group),
+                                  .op = op,
+                                  .reason = op == JOBQ_OP_DEAD,
+                                  .delay_ms = op == JOBQ_OP_RETRY ? 150 * random_below(3) : 0,
+                                  .group =
+                                      jobq__slice_text(held->new_lane[0] ? held->new_lane : NULL)};
     jobq_exchange exchange = {.worker = jobq__slice_text(w->id),
                               .lease_ms = LEASE_MS,
                               .settle = &settlement,
@@ -572,10 +615,17 @@ static void push_jobs(int group, int count)
 {
     for (; count > 0; count--) {
         jobq_message *m = jobq_message_new();
+        const int tags = uses_tags() ? random_below(4) : 0;
 
         fill_message(m, "job", group);
+        if (tags)
+            assert_ok(jobq_conf_set(jobq_message_options(m), "tags", tag_lists[tags],
+                                    strlen(tag_lists[tags])));
+        if (uses_tags() && sim.has_failures && group != ORDERED_GROUP)
+            assert_ok(jobq_conf_set_int(jobq_message_options(m), "priority", random_below(3)));
         assert_ok(jobq_queue_push(sim.queue, m));
-        record_push(jobq__slice_text(jobq_message_id(m)), jobq__slice_text(rule_names[group]));
+        record_push(jobq__slice_text(jobq_message_id(m)), jobq__slice_text(rule_names[group]))
+            ->tags = tags;
         jobq_message_free(m);
     }
 }
@@ -603,8 +653,8 @@ static void check_schedule(void)
     int64_t next_ms;
 
     do {
-        round = run_round(NULL, queue_name, 0);
-    } while (!round.committed || jobq__round_has_work(&round.status, 0, jobq__clock_wall_ms()));
+        round = run_round(queue_name, 0);
+    } while (!round.committed || jobq__round_has_work(&round.status, 0, 0, jobq__clock_wall_ms()));
     check(sim.tick_count == count_due_ticks() || sim.steps_back > 0);
     assert_int_equal(jobq_queue_next_runs(sim.queue, "s", 1, 1, &next_ms), 1);
     check(next_ms > round.now_ms && next_ms <= round.now_ms + 2 * TICK_MS + JOBQ__CLOCK_STEP_MS);
@@ -671,7 +721,8 @@ static void clear_queue(void)
 
 static void set_rule(int rule, limit_values values)
 {
-    const char *group = rule_names[rule];
+    const jobq_selector jobs = rule >= TAG_A ? (jobq_selector){.tag = rule_names[rule]}
+                                             : (jobq_selector){.group = rule_names[rule]};
     jobq__buf options = {0};
 
     if (values.concurrency && rule != ORDERED_GROUP)
@@ -680,12 +731,11 @@ static void set_rule(int rule, limit_values values)
         jobq__buf_addf(&options, " rate=%d per=%de-3", values.rate, values.per_ms);
     if (rule == ORDERED_GROUP)
         jobq__buf_adds(&options, " ordered=true");
-    assert_ok(options.n
-                  ? try_limit(sim.queue, "q", group, jobq__buf_text(&options))
-                  : jobq_queue_remove_limit(sim.queue, "q", 1, (jobq_selector){.group = group}));
+    assert_ok(options.n ? try_limit_jobs(sim.queue, "q", jobs, jobq__buf_text(&options))
+                        : jobq_queue_remove_limit(sim.queue, "q", 1, jobs));
     jobq__buf_free(&options);
     sim.rules[rule] = values;
-    for (int scope = 0; scope <= NO_GROUP; scope++)
+    for (int scope = 0; scope < RULES; scope++)
         if (scope == rule || (rule == PREFIX_RULE && scope < ORDERED_GROUP))
             sim.changed_ms[scope] = now();
 }
@@ -694,31 +744,55 @@ static void change_rule(int rule)
 {
     const int scale = rule == NO_GROUP ? 8 : 3;
 
+    if (rule >= TAG_A && !uses_tags())
+        return;
     set_rule(rule, (limit_values){.concurrency = random_below(2) * (1 + random_below(scale)),
                                   .rate = random_below(2) * (1 + random_below(2 * scale)),
                                   .per_ms = 100 + random_below(900)});
 }
 
+static void set_paused_tags(int tags)
+{
+    for (int tag = 1; tag <= 2; tag++) {
+        const jobq_selector jobs = {.tag = tag_lists[tag]};
+
+        if (tags & tag)
+            assert_ok(jobq_queue_pause_jobs(sim.queue, "q", 1, jobs, /* ttl_ms */ 0));
+        else if (sim.paused_tags & tag)
+            assert_ok(jobq_queue_resume_jobs(sim.queue, "q", 1, jobs));
+    }
+    sim.paused_tags = tags;
+}
+
 /* ---- one run --------------------------------------------------------------------------------- */
 
-/* A wrong JOBQ_QUEUE_HAS_RUNNABLE would make workers spin or stall. */
+/* A wrong JOBQ_QUEUE_HAS_RUNNABLE would make workers spin or stall. Without the flag, a round admits
+ * nothing. With it, a round admits a job, gets past held or removed ones, or clears the flag. */
 static void check_runnable_flag(void)
 {
-    const jobq__round_params before = run_round(NULL, queue_name, 0);
+    const jobq__round_params before = run_round(queue_name, 0);
     const int64_t admitted = sim.admitted_count;
+    jobq__round_params after;
 
-    if (!before.committed || jobq__round_has_work(&before.status, 0, before.now_ms))
+    if (!before.committed || jobq__round_has_work(&before.status, 0, 0, before.now_ms))
         return;
-    run_round(NULL, queue_name, 1);
-    if (jobq__clock_wall_ms() == before.now_ms) /* waiting for another queue's claim takes time */
-        check(sim.admitted_count - admitted == !!(before.status.flags & JOBQ_QUEUE_HAS_RUNNABLE));
+    after = run_round(queue_name, 1);
+    if (jobq__clock_wall_ms() != before.now_ms) /* waiting for another queue's claim takes time */
+        return;
+    if (before.status.flags & JOBQ_QUEUE_HAS_RUNNABLE)
+        check(sim.admitted_count == admitted + 1 || after.has_skipped_jobs ||
+              !(after.status.flags & JOBQ_QUEUE_HAS_RUNNABLE));
+    else
+        check(sim.admitted_count == admitted);
 }
 
 static void disturb(void)
 {
     const int choice = random_below(100);
 
-    if (choice < 45)
+    if (choice < 5 && uses_tags())
+        set_paused_tags(random_below(2) * random_below(4));
+    else if (choice < 45)
         push_jobs(random_below(GROUPS + 1), 1 + random_below(5));
     else if (choice < 55)
         create_flow();
@@ -753,6 +827,7 @@ static void step(void)
 static void finish_all_jobs(void)
 {
     sim.has_failures = false;
+    set_paused_tags(0);
     for (int steps = 0, idle_steps = 0; idle_steps < 200; steps++) {
         check(steps < 100 * STEPS);
         step();
@@ -792,8 +867,8 @@ static void check_nothing_is_left(void)
         jobq_queue_apply(sim.queue, NULL, &(jobq_action){.kind = JOBQ_ACTION_DELETE, .all = true}));
     for (int i = 0; i < 40 + sim.stepped_back_ms / 200; i++) {
         pass_time(200);
-        run_round(NULL, queue_name, MAX_HELD);
-        run_round(NULL, remote_queue, MAX_HELD);
+        run_round(queue_name, MAX_HELD);
+        run_round(remote_queue, MAX_HELD);
     }
     check_queue_is_empty(queue_name);
     check_queue_is_empty(remote_queue);
@@ -806,10 +881,12 @@ static void check_fair_shares(void)
     enum { TURNS = 25, IN_FLIGHT = 2 * WORKERS * MAX_HELD };
     const int first_start = sim.start_count;
     int weights[ORDERED_GROUP], starts[ORDERED_GROUP] = {0}, total = 0;
-    char options[16];
+    char options[32];
 
     for (int rule = 0; rule < RULES; rule++)
         set_rule(rule, (limit_values){0});
+    if (uses_tags()) /* spreads each group over two lanes */
+        set_rule(TAG_A, (limit_values){.concurrency = MAX_JOBS});
     for (int group = 0; group < ORDERED_GROUP; group++) {
         total += weights[group] = 1 + random_below(3);
         snprintf(options, sizeof(options), "weight=%d", weights[group]);
@@ -818,7 +895,7 @@ static void check_fair_shares(void)
     }
     finish_all_jobs();
     for (int i = 0; i < TURNS * total; i++)
-        starts[sim.starts[first_start + i].group]++;
+        starts[sim.starts[first_start + i].job->group]++;
     for (int group = 0; group < ORDERED_GROUP; group++)
         check(abs(starts[group] - TURNS * weights[group]) <= TURNS / 3);
 }
@@ -835,6 +912,7 @@ static void simulate(uint64_t seed)
     sim.memory = sim.queue->store->driver;
     faulty = *sim.memory;
     faulty.kv_read = faulty_read;
+    faulty.peek = faulty_peek;
     faulty.kv_commit = faulty_commit;
     sim.queue->store->driver = &faulty;
     for (int i = 0; i < WORKERS; i++)
@@ -872,6 +950,7 @@ static void coordinator_keeps_its_guarantees(void **state)
     assert_true(reached.crashes && reached.lost_replies && reached.several_frozen);
     assert_true(reached.steps_back && reached.steps_forward && reached.remote_starts);
     assert_true(reached.at_concurrency && reached.at_rate);
+    assert_true(reached.at_tag_limit && reached.revocations && reached.held_ordered_groups);
     assert_true(reached.then_callbacks && reached.catch_callbacks);
 }
 

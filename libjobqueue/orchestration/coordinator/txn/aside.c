@@ -8,6 +8,7 @@
 #include <jobqueue/sys/array.h>
 
 #include "config/validate.h"
+#include "driver/lane.h"
 #include "util/str.h"
 
 enum { MIN_DELAY_MS = 1000, MAX_DELAY_MS = 60000 };
@@ -102,11 +103,11 @@ void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SI
         name = find_flow_id(timer.subject);
         if (timer.owner == JOBQ__OWNER_SCHEDULES || timer.owner == JOBQ__OWNER_LIMITS) {
             of = timer.owner == JOBQ__OWNER_SCHEDULES ? "schedule" : "group";
-            name = timer.subject;
+            name = jobq__lane_group(timer.subject);
         }
     } else if (!name.p) {
         of = entry->id.p ? "job" : "group";
-        name = entry->id.p ? entry->id : entry->group;
+        name = entry->id.p ? entry->id : jobq__lane_group(entry->group);
     }
     if (!jobq__group_is_visible(name)) {
         jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s", what);

@@ -35,6 +35,9 @@ typedef struct {
     size_t entry_count, arrival_count, timer_count;
     bool has_backlog; /* the journal may have more entries than these */
     size_t demand;    /* how many blocked jobs the worker would like to have admitted; may be 0 */
+    /* As in jobq__round_params. The last two are output. */
+    uint8_t min_priority, admitted_priority;
+    bool has_skipped_jobs;
 } jobq__round;
 
 #endif

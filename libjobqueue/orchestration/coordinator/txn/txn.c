@@ -40,6 +40,7 @@ void jobq__txn_free(jobq__txn *txn)
     jobq__buf_free(&txn->scratch);
     jobq__buf_free(&txn->pushes);
     jobq__buf_free(&txn->messages);
+    jobq__buf_free(&txn->moves);
     jobq__buf_free(&txn->admissions);
 }
 
@@ -69,6 +70,7 @@ void jobq__txn_rollback(jobq__txn *txn)
     txn->unread_range_count = txn->bytes = 0;
     jobq__buf_reset(&txn->pushes);
     jobq__buf_reset(&txn->messages);
+    jobq__buf_reset(&txn->moves);
     jobq__buf_reset(&txn->admissions);
 }
 
@@ -97,6 +99,11 @@ jobq_slice jobq__txn_copy(jobq__txn *txn, jobq_slice bytes)
         return copy;
     fail_out_of_memory(txn);
     return jobq__slice(NULL, 0);
+}
+
+jobq__arena *jobq__txn_arena(jobq__txn *txn)
+{
+    return &txn->batch.arena;
 }
 
 jobq__buf *jobq__txn_encoder(jobq__txn *txn)
@@ -279,6 +286,21 @@ jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key)
     return found->kv.value;
 }
 
+void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count)
+{
+    for (size_t done = 0; done < count && !txn->error; done += JOBQ_KV_MAX_ITEMS) {
+        jobq_peek peek = {.queue = txn->queue,
+                          .ranges = ranges + done,
+                          .range_count =
+                              (size_t)jobq__min((int64_t)(count - done), JOBQ_KV_MAX_ITEMS),
+                          .out = &txn->batch};
+
+        jobq__txn_fail(txn, jobq__store_peek(txn->store, &peek));
+    }
+    for (size_t i = 0; i < count && txn->error; i++)
+        ranges[i].count = 0;
+}
+
 int jobq__txn_try_claim(jobq__txn *txn, jobq_kv_read *read)
 {
     read->claim = (int64_t)(jobq__rng_u64() >> 1) | 1; /* positive, and never 0 */
@@ -422,6 +444,12 @@ void jobq__txn_append(jobq__txn *txn, jobq_slice message)
     txn->bytes += message.n;
 }
 
+void jobq__txn_move(jobq__txn *txn, const jobq_move *move)
+{
+    jobq__buf_add(&txn->moves, move, sizeof(*move));
+    txn->commit.move_count++;
+}
+
 void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission)
 {
     jobq__buf_add(&txn->admissions, admission, sizeof(*admission));
@@ -458,7 +486,7 @@ int jobq__txn_commit(jobq__txn *txn)
     jobq_kv_commit *commit = &txn->commit;
     jobq_kv *writes = jobq__txn_alloc(txn, commit->write_count * sizeof(*writes));
 
-    if (txn->pushes.failed || txn->messages.failed || txn->admissions.failed)
+    if (txn->pushes.failed || txn->messages.failed || txn->moves.failed || txn->admissions.failed)
         fail_out_of_memory(txn);
     if (txn->error || !writes)
         return txn->error;
@@ -467,6 +495,7 @@ int jobq__txn_commit(jobq__txn *txn)
         *writes++ = changed->kv;
     commit->pushes = (void *)txn->pushes.p;
     commit->messages = (void *)txn->messages.p;
+    commit->moves = (void *)txn->moves.p;
     commit->admissions = (void *)txn->admissions.p;
     commit->flags = txn->flags;
     commit->wake_at_ms = txn->wake_at_ms;

@@ -29,6 +29,7 @@ typedef enum {
     /* limits/ */
     JOBQ__KEY_GROUP = 'g',
     JOBQ__KEY_RUNNABLE = 'r',
+    JOBQ__KEY_WAIT_LIST = 'h',
     JOBQ__KEY_QUEUE_STATE = 'q',
     JOBQ__KEY_GROUP_RULE = 'l',
     JOBQ__KEY_SHARED_RULES = 'L',
@@ -69,7 +70,7 @@ typedef struct {
     struct jobq__txn_item **buckets, *unread, *changed;
     jobq_kv_range *unread_ranges[JOBQ_KV_MAX_RANGES];
     size_t unread_range_count, bytes;
-    jobq__buf pushes, messages, admissions; /* the arrays of `commit` */
+    jobq__buf pushes, messages, moves, admissions; /* the arrays of `commit` */
 } jobq__txn;
 
 void jobq__txn_init(jobq__txn *txn, jobq__store *store, jobq_slice queue);
@@ -87,6 +88,8 @@ void jobq__txn_rollback(jobq__txn *txn);
 /* Returns zeroed memory that lives as long as the transaction, or NULL after setting `error`. */
 void *jobq__txn_alloc(jobq__txn *txn, size_t n);
 jobq_slice jobq__txn_copy(jobq__txn *txn, jobq_slice bytes); /* absent stays absent */
+/* For decoders that allocate. The caller reports their failure. */
+jobq__arena *jobq__txn_arena(jobq__txn *txn);
 /* To build a key or value, write to the emptied buffer that the first function returns. The second
  * returns a lasting copy of it. Only one value can be under construction at a time. */
 jobq__buf *jobq__txn_encoder(jobq__txn *txn);
@@ -115,6 +118,8 @@ bool jobq__txn_next_page(jobq__txn *txn, jobq_kv_range *page);
 /* Returns the key's value, including this transaction's changes, or an absent slice. Calls
  * jobq__txn_fetch if the key has not been read yet. */
 jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key);
+/* Reads any number of ranges of waiting jobs (see jobq_peek). */
+void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count);
 
 /* Takes the claim, and reads what was prefetched. The caller sets claim_ms, `force` and the journal
  * limits in `read`, which receives the journal. Returns 1, 0 if another process has the claim, or
@@ -136,6 +141,7 @@ void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record);
 void jobq__txn_delete(jobq__txn *txn, jobq_slice key);
 void jobq__txn_push(jobq__txn *txn, const jobq_push *push);
 void jobq__txn_append(jobq__txn *txn, jobq_slice message); /* to the queue's journal */
+void jobq__txn_move(jobq__txn *txn, const jobq_move *move);
 void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission);
 /* Adds the writes, pushes and messages of `other`, which must outlive the commit. */
 void jobq__txn_merge(jobq__txn *txn, const jobq__txn *other);

@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the first blocked jobs of groups, and chooses among them (see candidates.h).
+ */
+#include "orchestration/limits/candidates.h"
+
+#include <stdlib.h>
+
+#include "driver/common.h"
+
+/* A round reads at most this many jobs, and one more per lane. */
+enum { MAX_JOBS = JOBQ_KV_MAX_ITEMS - 1 };
+
+static bool is_ordered(const jobq__candidates *self)
+{
+    return self->group->usage.rule.ordered == JOBQ__ORDERED_YES;
+}
+
+/* Whether the lane's jobs can affect which job of the group is next. */
+static bool is_relevant(const jobq__candidates *self, const jobq__lane *lane)
+{
+    return is_ordered(self) || jobq__suffix_room(self->queue, lane->suffix) > 0;
+}
+
+static bool has_unread_jobs(const jobq__lane *lane)
+{
+    return lane->peeked && lane->peeked->count == lane->peeked->limit;
+}
+
+/* ---- positions ------------------------------------------------------------------------------- */
+
+/* This is the order of the blocked jobs in a lane. */
+static int compare_jobs(const jobq_peeked_job *a, const jobq_peeked_job *b)
+{
+    if (a->goes_first != b->goes_first)
+        return a->goes_first ? -1 : 1;
+    if (a->priority != b->priority)
+        return a->priority > b->priority ? -1 : 1;
+    if (a->available_at_ms != b->available_at_ms)
+        return a->available_at_ms < b->available_at_ms ? -1 : 1;
+    if (a->sequence != b->sequence)
+        return a->sequence < b->sequence ? -1 : 1;
+    return jobq__slice_compare(a->id, b->id);
+}
+
+static int compare_candidates(const void *a, const void *b)
+{
+    return compare_jobs(&((const jobq__candidate *)a)->job, &((const jobq__candidate *)b)->job);
+}
+
+/* An admission overwrites the job's due time. The time of its push is no later than that was, so it
+ * puts the job ahead of those that it preceded, but not of more urgent ones. */
+static int64_t time_before_admission(const jobq_peeked_job *job)
+{
+    return jobq__min(job->enqueued_at_ms, job->available_at_ms);
+}
+
+bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job)
+{
+    const jobq_move move = {
+        .job = job, .lane = job->lane, .available_at_ms = time_before_admission(job)};
+
+    if (job->admission & JOBQ_ADMISSION_ORDERED && job->was_attempted)
+        return false;
+    jobq__txn_move(txn, &move);
+    return true;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+static size_t count_relevant_lanes(const jobq__candidates *self)
+{
+    size_t count = 0;
+
+    for (const jobq__lane *lane = &self->group->base; lane; lane = lane->next)
+        count += is_relevant(self, lane);
+    return count;
+}
+
+/* Fills a range for each relevant lane, and returns their number. A lane is read one job further
+ * than needed, which shows whether it will be empty. */
+static size_t add_ranges(const jobq__candidates *self, int64_t max_jobs, jobq_peek_range *ranges)
+{
+    const int64_t demand = jobq__min(self->demand, jobq__usage_room(&self->group->usage));
+    size_t count = 0;
+
+    for (jobq__lane *lane = &self->group->base; lane; lane = lane->next) {
+        const int64_t wanted =
+            jobq__min(demand, jobq__suffix_room(self->queue, lane->suffix)) + self->lookahead;
+
+        if (!is_relevant(self, lane))
+            continue;
+        ranges[count].lane = jobq__lane_name(self->queue->txn, self->group->name, lane->suffix);
+        ranges[count].limit = 1 + (size_t)jobq__min(is_ordered(self) ? 1 : wanted, max_jobs);
+        lane->peeked = &ranges[count++];
+    }
+    return count;
+}
+
+static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *source,
+                                      const jobq_peeked_job *job)
+{
+    jobq__txn *txn = self->queue->txn;
+    const jobq_slice suffix = jobq__suffix_for_job(txn, self->queue->rules, job->name, job->header);
+    jobq__candidate candidate = {.stored = job, .job = *job, .source = source, .lane = source};
+
+    if (!jobq__suffix_includes(source->suffix, suffix)) {
+        candidate.lane = jobq__lane_get(txn, &self->group->base, suffix);
+        if (candidate.lane->turn == 0) /* it waits from now, whatever this round admits */
+            candidate.lane->turn = self->group->turn;
+    }
+    /* A job that a worker has returned goes first. Only the retry of an ordered group needs that,
+     * and any other job would hide more urgent ones. */
+    if (job->goes_first && !(is_ordered(self) && job->was_attempted)) {
+        candidate.job.goes_first = false;
+        candidate.job.available_at_ms = time_before_admission(job);
+    }
+    return candidate;
+}
+
+static void collect_candidates(jobq__candidates *self)
+{
+    size_t total = 0;
+
+    for (const jobq__lane *lane = &self->group->base; lane; lane = lane->next)
+        total += lane->peeked ? lane->peeked->count : 0;
+    self->items = jobq__txn_alloc(self->queue->txn, total * sizeof(*self->items));
+    if (!self->items)
+        return;
+    for (jobq__lane *lane = &self->group->base; lane; lane = lane->next)
+        for (size_t i = 0; lane->peeked && i < lane->peeked->count; i++)
+            self->items[self->count++] = make_candidate(self, lane, &lane->peeked->jobs[i]);
+    qsort(self->items, self->count, sizeof(*self->items), compare_candidates);
+}
+
+void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size_t count)
+{
+    jobq_peek_range *ranges;
+    size_t lanes = 0, filled = 0;
+
+    for (size_t i = 0; i < count; i++)
+        lanes += count_relevant_lanes(groups[i]);
+    ranges = jobq__txn_alloc(txn, lanes * sizeof(*ranges));
+    if (txn->error || !ranges || lanes == 0)
+        return;
+    for (size_t i = 0; i < count; i++)
+        filled += add_ranges(groups[i], MAX_JOBS / (int64_t)lanes, ranges + filled);
+    jobq__txn_peek(txn, ranges, filled);
+    for (size_t i = 0; i < count && !txn->error; i++)
+        collect_candidates(groups[i]);
+}
+
+/* ---- choosing -------------------------------------------------------------------------------- */
+
+/* Whether a job that was not read may go before `candidate`, or may exist if that is NULL. */
+static bool may_follow_unread_job(const jobq__candidates *self, const jobq__candidate *candidate)
+{
+    for (const jobq__lane *lane = &self->group->base; lane; lane = lane->next) {
+        if (!has_unread_jobs(lane) || !is_relevant(self, lane))
+            continue;
+        if (!candidate ||
+            compare_jobs(&candidate->job, &lane->peeked->jobs[lane->peeked->count - 1]) > 0)
+            return true;
+    }
+    return false;
+}
+
+static jobq__condition condition_of(const jobq__candidates *self, const jobq__candidate *candidate)
+{
+    const uint8_t priority = candidate->job.priority;
+
+    /* The priority is recorded only if it holds the job back, which keeps the wait lists few. */
+    return (jobq__condition){candidate->lane->suffix,
+                             priority < self->min_priority ? priority : JOBQ__TOP_PRIORITY};
+}
+
+static bool can_start(const jobq__candidates *self, const jobq__candidate *candidate)
+{
+    return jobq__condition_holds(self->queue, condition_of(self, candidate), self->min_priority);
+}
+
+jobq__candidate *jobq__candidates_next(jobq__candidates *self, bool *is_unknown_out)
+{
+    jobq__candidate *first = NULL;
+
+    /* Limits only fill up during a round, so a job that was passed over need not be tried again. */
+    while (self->next < self->count && (self->items[self->next].is_admitted ||
+                                        !is_relevant(self, self->items[self->next].lane)))
+        self->next++;
+    if (self->next < self->count)
+        first = &self->items[self->next];
+    *is_unknown_out = may_follow_unread_job(self, first);
+    return first && !*is_unknown_out && can_start(self, first) ? first : NULL;
+}
+
+/* ---- recording ------------------------------------------------------------------------------- */
+
+static bool needs_move(const jobq__candidate *candidate)
+{
+    return candidate->lane != candidate->source ||
+           candidate->job.goes_first != candidate->stored->goes_first ||
+           candidate->job.admission != candidate->stored->admission;
+}
+
+/* The waiting jobs of an ordered group belong in its base lane, where the store keeps their order.
+ * If the first is held back, the group waits for what that job waits for. It must also continue if
+ * the job is removed, so the job is marked to report that before the group begins to wait. */
+static void finish_ordered_group(jobq__candidates *self)
+{
+    jobq__candidate *first = self->items;
+    const jobq__condition condition = condition_of(self, first);
+    const bool is_held =
+        !first->is_admitted && !can_start(self, first) && !may_follow_unread_job(self, first);
+
+    for (jobq__candidate *item = self->items; item < self->items + self->count; item++)
+        if (!item->is_admitted)
+            item->lane = &self->group->base;
+    if (!is_held)
+        return;
+    first->job.admission = JOBQ_ADMISSION_WATCHED;
+    if (needs_move(first))
+        return;
+    for (jobq__lane *lane = &self->group->base; lane; lane = lane->next)
+        lane->condition = condition;
+}
+
+/* The store skips the move of a locked job, so a moved job still counts for its old lane. Its
+ * arrival makes the next round examine the group again. */
+static void update_lane(jobq__candidates *self, jobq__lane *lane)
+{
+    const jobq__candidate *first = NULL;
+    int64_t remaining = 0;
+
+    for (const jobq__candidate *item = self->items; item < self->items + self->count; item++)
+        if (item->source == lane && (!item->is_admitted || needs_move(item))) {
+            first = first ? first : item;
+            remaining++;
+        }
+    if (first && !needs_move(first) && !is_ordered(self))
+        lane->condition = condition_of(self, first);
+    if (lane != &self->group->base)
+        lane->has_jobs = remaining > 0 || has_unread_jobs(lane);
+    else if (!has_unread_jobs(lane))
+        jobq__group_recount(self->group, remaining);
+}
+
+static void move_job(const jobq__candidates *self, const jobq__candidate *candidate)
+{
+    jobq__txn *txn = self->queue->txn;
+    const jobq_move move = {.job = candidate->stored,
+                            .lane =
+                                jobq__lane_name(txn, self->group->name, candidate->lane->suffix),
+                            .available_at_ms = candidate->job.available_at_ms,
+                            .goes_first = candidate->job.goes_first,
+                            .admission = candidate->job.admission};
+
+    jobq__txn_move(txn, &move);
+    candidate->lane->has_jobs = true;
+}
+
+/* Whether the lane will no longer be read as it was, although this round admits none of its jobs. */
+static bool was_skipped(const jobq__lane *lane)
+{
+    return lane->admitting == 0 &&
+           (!lane->has_jobs || lane->condition.priority < lane->stored_condition.priority ||
+            !jobq__suffix_includes(lane->stored_condition.suffix, lane->condition.suffix));
+}
+
+int64_t jobq__candidates_finish(jobq__candidates *self)
+{
+    int64_t skipped = 0;
+
+    if (is_ordered(self) && self->count > 0)
+        finish_ordered_group(self);
+    for (jobq__lane *lane = &self->group->base; lane; lane = lane->next) {
+        const bool had_jobs = lane->has_jobs;
+
+        if (!lane->peeked)
+            continue;
+        update_lane(self, lane);
+        skipped += had_jobs && was_skipped(lane);
+    }
+    for (const jobq__candidate *item = self->items; item < self->items + self->count; item++)
+        if (needs_move(item)) {
+            move_job(self, item);
+            skipped += !item->is_admitted;
+        }
+    return skipped;
+}

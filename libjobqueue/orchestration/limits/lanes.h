@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * What the coordinator stores about lanes (selectors.h): which lanes each group has, how much of
+ * each selector's limit is in use, and the wait lists.
+ *
+ * A lane's condition is what its next job needs besides the limits of its group and queue. A wait
+ * list has a key for each lane with the same condition, sorted by turn (state.h). A round reads
+ * only the lists whose condition holds. Lanes that are held back therefore cost nothing, and a
+ * limit that fills up or gains room changes none of their keys.
+ */
+#ifndef JOBQ_ORCHESTRATION_LIMITS_LANES_H
+#define JOBQ_ORCHESTRATION_LIMITS_LANES_H
+
+#include "orchestration/limits/selectors.h"
+#include "orchestration/limits/usage.h"
+
+#define JOBQ__MAX_TURN (INT64_MAX / 2)
+
+typedef struct {
+    jobq_slice suffix; /* each of these selectors must have room */
+    /* No job of the lane is more urgent than this. JOBQ__TOP_PRIORITY if that is not known. */
+    uint8_t priority;
+} jobq__condition;
+
+/* ---- the lanes of a queue -------------------------------------------------------------------- */
+
+typedef struct jobq__selector_usage {
+    struct jobq__selector_usage *next;
+    jobq_slice id;
+    jobq__usage usage;
+} jobq__selector_usage;
+
+typedef struct jobq__wait_list {
+    struct jobq__wait_list *next;
+    jobq__condition condition;
+    bool has_keys; /* may stay true after the last one is deleted, until the list is next read */
+    /* Not stored: */
+    bool has_default_lane; /* a lane of the default group waits here, which needs no key */
+    jobq_kv_range page;    /* the keys that this round has read */
+} jobq__wait_list;
+
+/* Part of the queue's state. Set `txn` and `rules` before calling any function. */
+typedef struct {
+    jobq__txn *txn;
+    const jobq__shared_rules *rules;
+    jobq__selector_usage *selectors;
+    jobq__wait_list *lists;
+} jobq__queue_lanes;
+
+void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in);
+/* Sets the timers of the selectors' rates. Returns whether any selector's limit is in use. */
+bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue);
+/* Returns the bytes that jobq__queue_lanes_decode reads. Call the function above first. */
+jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue);
+
+/* Returns the usage and the rule of one selector. */
+jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id);
+/* These apply to all selectors of a suffix; see jobq__usage_change and jobq__usage_room. */
+void jobq__suffix_change_usage(jobq__queue_lanes *queue, jobq_slice suffix, uint8_t old_flags,
+                               uint8_t new_flags, int64_t count);
+int64_t jobq__suffix_room(jobq__queue_lanes *queue, jobq_slice suffix);
+bool jobq__suffix_has_rate(jobq__queue_lanes *queue, jobq_slice suffix);
+
+/* Whether a round that admits no job below `min_priority` could admit one with this condition. */
+bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
+                           uint8_t min_priority);
+/* Whether that is so for any lane in a wait list. Call it after the groups have been saved. */
+bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priority);
+
+/* Returns the range of the list's first `limit` keys. */
+jobq_kv_range jobq__wait_list_range(jobq__txn *txn, const jobq__wait_list *list, size_t limit);
+/* Returns the lane's name in the i-th key of the list's page. `turn_out` may be NULL. */
+jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *turn_out);
+
+/* ---- the lanes of a group -------------------------------------------------------------------- */
+
+typedef struct jobq__lane {
+    struct jobq__lane *next;
+    jobq_slice suffix; /* empty for the base lane, into which the group's jobs are pushed */
+    /* The group's turn when the lane began to wait, or 0. The lane keeps this place in its list
+     * while the group's other lanes take turns, because it could otherwise starve. */
+    int64_t turn;
+    jobq_slice key;                   /* in a wait list, as the store has it; absent if none */
+    jobq__condition stored_condition; /* as the last round left it */
+    /* Not stored: */
+    bool has_jobs; /* it may have blocked jobs */
+    /* Initially the lane's own suffix and any priority, because jobs may have arrived. */
+    jobq__condition condition;
+    const jobq_peek_range *peeked; /* its first jobs, if this round has read them */
+    int64_t admitting;             /* jobs that this round admits */
+} jobq__lane;
+
+void jobq__lane_init(jobq__lane *lane, jobq_slice suffix);
+/* A group's lanes are a list that starts with its base lane, which this function initializes. */
+void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, jobq__lane *base);
+void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base);
+/* Finds a lane, or adds one without jobs. After an error, returns the base lane. */
+jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice suffix);
+/* Whether the lane belongs in a wait list. Otherwise its group's runnable key stands for it. */
+bool jobq__lane_is_conditional(const jobq__lane *lane);
+/* Updates the keys of a group's lanes. While the group's own limits hold it back, it has none. */
+void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_slice group,
+                             int64_t group_turn, bool group_has_room);
+
+#endif
