@@ -74,7 +74,7 @@ static inline jobq_slice jobq__running_bytes(const jobq_exchange *x)
     X(driver, queues, void *store, jobq_batch *out)                                  \
     X(driver, update_jobs, void *store, jobq_update_params *params)                  \
     X(driver, control, void *store, jobq_control *control)                           \
-    X(driver, cancel, void *store, jobq_cancel_params *params)                       \
+    X(driver, cancel, void *store, jobq_cancel_params *jobs, size_t count)           \
     X(driver, clear, void *store, jobq_clear_params *params)                         \
     X(driver, capacity, void *store, jobq_capacity_params *params)                   \
     X(driver, add_activity, void *store, const jobq_activity *entries, size_t count) \

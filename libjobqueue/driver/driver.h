@@ -71,6 +71,8 @@ int jobq__store_all_queues(jobq__store *store, jobq_batch *out); /* including in
 int jobq__store_update_jobs(jobq__store *store, jobq_update_params *m); /* splits batches */
 int jobq__store_control(jobq__store *store, jobq_control *c);
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c);
+/* Cancels the jobs in chunks of the driver's max_batch (see jobq_driver.cancel). */
+int jobq__store_cancel_many(jobq__store *store, jobq_cancel_params *jobs, size_t n);
 int jobq__store_clear(jobq__store *store, jobq_clear_params *c);
 int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l);
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n);

@@ -177,14 +177,15 @@ enum { JOBQ_CANCEL_NONE, JOBQ_CANCEL_SOFT, JOBQ_CANCEL_HARD };
 typedef struct {
     jobq_slice id;
     bool hard;
-    bool deletes;     /* delete a waiting job, as `clear` does, instead of making it dead */
-    bool skip_locked; /* treat a job that another transaction has locked as not found */
+    bool deletes;      /* delete a waiting job, as `clear` does, instead of making it dead */
+    bool skip_locked;  /* treat a job that another transaction has locked as not found */
+    bool only_waiting; /* record no request for a reserved job */
     uint8_t reason;
     int64_t keep_ms;                      /* see JOBQ_OP_DEAD */
     jobq_slice history;                   /* history entry to append, absent = none */
     const struct jobq_push *failure_hook; /* see jobq_settlement */
-    /* Output: 0 if the job is now dead or deleted, JOBQ_EEXISTS if it is reserved and the request
-     * was recorded, JOBQ_ENOTFOUND if it is neither waiting nor reserved. */
+    /* Output: 0 if the job is now dead or deleted, JOBQ_EEXISTS if it is reserved, JOBQ_ENOTFOUND
+     * if it is neither waiting nor reserved. */
     int result;
 } jobq_cancel_params;
 
@@ -890,7 +891,8 @@ typedef struct jobq_driver {
     int (*queues)(void *store, jobq_batch *out);            /* sets only `queue`; sorted by name */
     int (*update_jobs)(void *store, jobq_update_params *m); /* changes nothing on error */
     int (*control)(void *store, jobq_control *c);
-    int (*cancel)(void *store, jobq_cancel_params *c);
+    /* Takes 1 to max_batch distinct jobs, which differ only in id, keep_ms and failure_hook. */
+    int (*cancel)(void *store, jobq_cancel_params *jobs, size_t n);
     int (*clear)(void *store, jobq_clear_params *c);
     int (*capacity)(void *store, jobq_capacity_params *l);
     /* The entries are distinct, and sorted by kind, queue, time and label. */

@@ -678,11 +678,21 @@ int jobq__store_control(jobq__store *store, jobq_control *c)
     return rc ? rc : jobq__reply_check_clock(store->driver, c->now_ms);
 }
 
+int jobq__store_cancel_many(jobq__store *store, jobq_cancel_params *jobs, size_t n)
+{
+    const size_t max = store->driver->max_batch;
+    int rc = 0;
+
+    for (size_t i = 0; i < n && rc == 0; i++)
+        rc = check_length("id", jobs[i].id, 1, ID_MAX_BYTES);
+    for (size_t done = 0; done < n && rc == 0; done += max)
+        rc = CALL_DRIVER(store, cancel, jobs + done, n - done < max ? n - done : max);
+    return rc;
+}
+
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c)
 {
-    int rc = check_length("id", c->id, 1, ID_MAX_BYTES);
-
-    return rc ? rc : CALL_DRIVER(store, cancel, c);
+    return jobq__store_cancel_many(store, c, 1);
 }
 
 int jobq__store_clear(jobq__store *store, jobq_clear_params *c)

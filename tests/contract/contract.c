@@ -1482,6 +1482,7 @@ static const struct CMUnitTest common_tests[] = {
     cmocka_unit_test(test_restart_increases_the_generation),
     cmocka_unit_test(test_control_version_is_reported),
     cmocka_unit_test(test_cancel_waiting_job),
+    cmocka_unit_test(test_cancel_many_jobs),
     cmocka_unit_test(test_retention_of_cancelled_job),
     cmocka_unit_test(test_cancel_running_job),
     cmocka_unit_test(test_cancel_request_survives_redelivery),

@@ -179,6 +179,45 @@ void test_cancel_waiting_job(void **state)
     assert_int_equal(reserve_one("v", "q", "ready")->cancel, JOBQ_CANCEL_NONE);
 }
 
+/* Rule L3: each job of a batch has its own result, retention and failure hook. */
+void test_cancel_many_jobs(void **state)
+{
+    jobq_push owner = job_item("owner", "q"), successor = job_item("successor", "q");
+    const jobq_push hooks[] = {job_item("unused", "\x01r"), job_item("hook", "\x01r")};
+    jobq_cancel_params jobs[] = {{.id = TEXT("reserved"), .failure_hook = &hooks[0]},
+                                 {.id = TEXT("owner"), .keep_ms = 60000},
+                                 {.id = TEXT("unknown")},
+                                 {.id = TEXT("ready"), .failure_hook = &hooks[1]},
+                                 {.id = TEXT("successor")}};
+    const int results[] = {JOBQ_EEXISTS, 0, JOBQ_ENOTFOUND, 0, 0};
+
+    (void)state;
+    owner.unique = successor.unique = TEXT("key");
+    successor.on_duplicate = JOBQ_DUPLICATE_REPLACE;
+    push_item(&owner);
+    begin_worker("w", 60000);
+    reserve_one("w", "q", "owner");
+    push_item(&successor);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
+    push_job("reserved", "r");
+    reserve_one("w", "r", "reserved");
+    push_job("ready", "r");
+    for (size_t i = 0; i < 5; i++) {
+        jobs[i].reason = REASON_CANCELLED;
+        jobs[i].only_waiting = true;
+    }
+    assert_ok(jobq__store_cancel_many(store, jobs, 5));
+    for (size_t i = 0; i < 5; i++)
+        assert_int_equal(jobs[i].result, results[i]);
+    assert_int_equal(find_job("reserved")->cancel, JOBQ_CANCEL_NONE);
+    assert_true(find_job("owner")->keep_until_ms > 0);
+    assert_int_equal(find_job("successor")->keep_until_ms, 0);
+    assert_non_null(find_job("hook"));
+    assert_null(find_job("unused"));
+    assert_int_equal(count_jobs("q").cancelled, 2);
+    assert_int_equal(reserve_jobs("w", "q", 10), 0);
+}
+
 /* Rule F4: after its retention period, a cancelled job cannot be retried and is deleted. */
 void test_retention_of_cancelled_job(void **state)
 {

@@ -13,6 +13,7 @@ void test_paused_queue_accepts_pushes(void **state);
 void test_restart_increases_the_generation(void **state);
 void test_control_version_is_reported(void **state);
 void test_cancel_waiting_job(void **state);
+void test_cancel_many_jobs(void **state);
 void test_retention_of_cancelled_job(void **state);
 void test_cancel_running_job(void **state);
 void test_cancel_request_survives_redelivery(void **state);

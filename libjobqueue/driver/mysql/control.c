@@ -40,81 +40,153 @@ int jobq__mysql_control(void *handle, jobq_control *control)
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-/* The columns of SQL_UNFINISHED_JOB_LOCK. The unique key is NULL unless the job has a successor (a
+/* The columns of SQL_UNFINISHED_JOBS_LOCK. The unique key is NULL unless the job has a successor (a
  * job that waits for that key). */
-enum { JOB_SEQ, JOB_STATE, JOB_HISTORY, JOB_KEY, JOB_JOURNAL_COLUMNS };
+enum { JOB_INDEX, JOB_SEQ, JOB_STATE, JOB_HISTORY, JOB_KEY, JOB_JOURNAL_COLUMNS };
+/* The bounds of one statement. For each job, the server searches its list of histories. */
+enum { MAX_HISTORIES = 64, MAX_HISTORY_BYTES = 256 << 10 };
 
-static int delete_waiting_job(mysql_store *store, int64_t seq, mysql_journal_job *job,
-                              jobq_slice key)
+typedef struct {
+    jobq_cancel_params *jobs;
+    size_t count;
+} cancel_call;
+
+typedef struct {
+    jobq_slice ids[MYSQL_MAX_BATCH];
+    /* Of the waiting jobs: */
+    int64_t seqs[MYSQL_MAX_BATCH], keeps_ms[MYSQL_MAX_BATCH];
+    jobq_slice histories[MYSQL_MAX_BATCH], queues[MYSQL_MAX_BATCH], keys[MYSQL_MAX_BATCH];
+    jobq_push *hooks; /* the jobs that run the application's `failed` callbacks */
+    int64_t reserved_seqs[MYSQL_MAX_BATCH];
+    size_t waiting_count, hook_count, reserved_count;
+} locked_jobs;
+
+/* Also reports the coming change in the journal. */
+static int add_waiting_job(mysql_store *store, const jobq_cancel_params *params,
+                           const jobq__sql_rows *row, locked_jobs *locked)
 {
-    int rc;
+    const jobq_journal_entry cleared = {.event = JOBQ_JOB_EVENT_CLEARED};
+    const jobq_journal_entry dead = {.event = JOBQ_JOB_EVENT_DEAD, .reason = params->reason};
+    const size_t i = locked->waiting_count++;
+    mysql_journal_job job;
 
-    jobq__mysql_journal_change(store, job, (jobq_journal_entry){.event = JOBQ_JOB_EVENT_CLEARED});
-    rc = jobq__mysql_run(store, SQL_JOBS_DELETE, ARGS(int_list_arg(&seq, 1)));
-    return rc == 0 && key.p ? jobq__mysql_pass_key(store, job->queue, key, NULL) : rc;
+    if (!row->copy(row, JOB_HISTORY, &store->scratch, &locked->histories[i]) ||
+        jobq__mysql_read_journal_job(store, row, JOB_JOURNAL_COLUMNS, &job) < 0 ||
+        !row->copy(row, JOB_KEY, &store->scratch, &locked->keys[i]) ||
+        jobq__mysql_append_history(store, &locked->histories[i], params->history) < 0)
+        return jobq__error_nomem();
+    jobq__mysql_journal_change(store, &job, params->deletes ? cleared : dead);
+    locked->seqs[i] = row->integer(row, JOB_SEQ);
+    locked->keeps_ms[i] = params->keep_ms;
+    locked->queues[i] = job.queue;
+    if (params->failure_hook && !params->deletes)
+        locked->hooks[locked->hook_count++] = *params->failure_hook;
+    return 0;
 }
 
-static int cancel_waiting_job(mysql_store *store, const jobq_cancel_params *params,
-                              const jobq__sql_rows *job)
+/* Also sets the results. */
+static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, locked_jobs *locked)
 {
-    const mysql_arg seq = int_arg(job->integer(job, JOB_SEQ));
-    jobq_slice history, key;
-    mysql_journal_job cancelled;
-    jobq_push hook;
+    jobq__sql_rows *rows;
     int rc;
 
-    if (!job->copy(job, JOB_HISTORY, &store->scratch, &history) ||
-        jobq__mysql_read_journal_job(store, job, JOB_JOURNAL_COLUMNS, &cancelled) < 0 ||
-        !job->copy(job, JOB_KEY, &store->scratch, &key) ||
-        jobq__mysql_append_history(store, &history, params->history) < 0)
-        return jobq__error_nomem();
-    if (params->deletes)
-        return delete_waiting_job(store, job->integer(job, JOB_SEQ), &cancelled, key);
-    jobq__mysql_journal_change(
-        store, &cancelled,
-        (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD, .reason = params->reason});
-    rc = jobq__mysql_run(
-        store, SQL_WAITING_JOB_CANCEL,
-        ARGS(seq, int_arg(params->reason), int_arg(params->keep_ms), bytes_arg(history)));
-    if (rc == 0 && params->keep_ms > 0)
-        rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, ARGS(seq));
-    if (rc == 0 && key.p)
-        rc = jobq__mysql_pass_key(store, cancelled.queue, key, NULL);
-    if (rc < 0 || !params->failure_hook)
-        return rc;
-    /* The failure hook is the job that runs the application's `failed` callback. */
-    hook = *params->failure_hook;
-    return jobq__mysql_push_failure_hooks(store, &hook, 1);
+    for (size_t i = 0; i < call->count; i++) {
+        locked->ids[i] = call->jobs[i].id;
+        call->jobs[i].result = JOBQ_ENOTFOUND;
+    }
+    rc = jobq__mysql_select(store,
+                            call->jobs->skip_locked ? SQL_UNFINISHED_JOBS_LOCK " SKIP LOCKED"
+                                                    : SQL_UNFINISHED_JOBS_LOCK,
+                            ARGS(bytes_list_arg(locked->ids, call->count)), &rows);
+    while (rc == 0 && rows->next(rows)) {
+        const size_t i = (size_t)rows->integer(rows, JOB_INDEX);
+        const bool is_reserved = rows->integer(rows, JOB_STATE) >= SQL_FIRST_WORKER;
+
+        if (i >= call->count || call->jobs[i].result != JOBQ_ENOTFOUND)
+            return jobq__mysql_missing_result_error();
+        call->jobs[i].result = is_reserved ? JOBQ_EEXISTS : 0;
+        if (is_reserved)
+            locked->reserved_seqs[locked->reserved_count++] = rows->integer(rows, JOB_SEQ);
+        else
+            rc = add_waiting_job(store, &call->jobs[i], rows, locked);
+    }
+    return rc;
+}
+
+/* Returns how many waiting jobs from `first` on can share a statement. */
+static size_t count_similar_jobs(const locked_jobs *locked, size_t first)
+{
+    size_t end = first, bytes = 0;
+
+    while (end < locked->waiting_count && end - first < MAX_HISTORIES &&
+           bytes < MAX_HISTORY_BYTES && locked->keeps_ms[end] == locked->keeps_ms[first])
+        bytes += locked->histories[end++].n;
+    return end - first;
+}
+
+static int mark_dead(mysql_store *store, const locked_jobs *locked, uint8_t reason)
+{
+    int rc = 0;
+
+    for (size_t first = 0; first < locked->waiting_count && rc == 0;) {
+        const size_t count = count_similar_jobs(locked, first);
+        const mysql_call call = {.sql = SQL_WAITING_JOBS_CANCEL,
+                                 .args = ARGS(int_list_arg(locked->seqs + first, count),
+                                              int_arg(reason), int_arg(locked->keeps_ms[first]),
+                                              bytes_list_arg(locked->histories + first, count)),
+                                 .repeat = jobq__mysql_padded_length(count)};
+
+        rc = jobq__mysql_run_call(store, &call);
+        if (rc == 0 && locked->keeps_ms[first] > 0)
+            rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, call.args);
+        first += count;
+    }
+    return rc;
+}
+
+static int cancel_waiting_jobs(mysql_store *store, const jobq_cancel_params *params,
+                               const locked_jobs *locked)
+{
+    int rc = params->deletes
+                 ? jobq__mysql_run(store, SQL_JOBS_DELETE,
+                                   ARGS(int_list_arg(locked->seqs, locked->waiting_count)))
+                 : mark_dead(store, locked, params->reason);
+
+    for (size_t i = 0; i < locked->waiting_count && rc == 0; i++)
+        if (locked->keys[i].p)
+            rc = jobq__mysql_pass_key(store, locked->queues[i], locked->keys[i], NULL);
+    return rc < 0 ? rc : jobq__mysql_push_failure_hooks(store, locked->hooks, locked->hook_count);
 }
 
 static int cancel(mysql_store *store, void *context)
 {
-    jobq_cancel_params *params = context;
-    jobq__sql_rows *job;
-    int rc = jobq__mysql_select_row(store,
-                                    params->skip_locked ? SQL_UNFINISHED_JOB_LOCK " SKIP LOCKED"
-                                                        : SQL_UNFINISHED_JOB_LOCK,
-                                    ARGS(bytes_arg(params->id)), &job);
+    const cancel_call *call = context;
+    const jobq_cancel_params *params = call->jobs;
+    locked_jobs *locked = jobq_batch_alloc(&store->scratch, sizeof(*locked));
+    jobq_push *hooks = jobq_batch_alloc(&store->scratch, call->count * sizeof(*hooks));
+    int rc;
 
-    params->result = rc > 0 ? 0 : JOBQ_ENOTFOUND;
-    if (rc <= 0)
+    if (!locked || !hooks)
+        return jobq__error_nomem();
+    locked->hooks = hooks;
+    rc = lock_unfinished_jobs(store, call, locked);
+    if (rc == 0 && locked->waiting_count > 0)
+        rc = cancel_waiting_jobs(store, params, locked);
+    if (rc < 0 || locked->reserved_count == 0 || params->only_waiting)
         return rc;
-    if (job->integer(job, JOB_STATE) < SQL_FIRST_WORKER)
-        return cancel_waiting_job(store, params, job);
-    /* The job is reserved, so only its worker can stop it. */
-    params->result = JOBQ_EEXISTS;
-    rc = jobq__mysql_run(store, SQL_RESERVED_JOB_REQUEST_CANCEL,
-                         ARGS(int_arg(job->integer(job, JOB_SEQ)),
+    /* Only its worker can stop a reserved job. */
+    rc = jobq__mysql_run(store, SQL_RESERVED_JOBS_REQUEST_CANCEL,
+                         ARGS(int_list_arg(locked->reserved_seqs, locked->reserved_count),
                               int_arg(params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT)));
     return rc ? rc
               : jobq__mysql_run(store, SQL_CONTROL_VERSION_INCREMENT,
                                 ARGS(int_arg(/* is_restart */ false)));
 }
 
-int jobq__mysql_cancel(void *handle, jobq_cancel_params *params)
+int jobq__mysql_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
 {
     return jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, cancel,
-                                     params);
+                                     &(cancel_call){jobs, count});
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */

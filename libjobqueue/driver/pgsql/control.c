@@ -20,25 +20,32 @@ int jobq__pgsql_control(void *store, jobq_control *control)
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_control(&rows.base, control));
 }
 
-int jobq__pgsql_cancel(void *store, jobq_cancel_params *params)
+int jobq__pgsql_cancel(void *store, jobq_cancel_params *jobs, size_t count)
 {
+    const int request = jobs->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
     pgsql_params args = {0};
-    int64_t result;
+    pgsql_rows rows;
     int rc;
 
-    jobq__pgsql_add_text(&args, params->id);
-    jobq__pgsql_add_int(&args, params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
-    jobq__pgsql_add_int(&args, params->reason);
-    jobq__pgsql_add_bytes(&args, params->history);
-    /* The job that runs the application's `failed` callback, if there is one. */
-    jobq__pgsql_add_failure_hook(&args, params->failure_hook);
-    jobq__pgsql_add_int(&args, params->keep_ms);
-    jobq__pgsql_add_int(&args, params->deletes);
-    jobq__pgsql_add_int(&args, params->skip_locked);
-    rc = jobq__pgsql_call_integers(store, SQL_CANCEL, &args, PG_REPORT_UNKNOWN, &result, 1);
-    if (rc == 0)
-        params->result = (int)result;
-    return rc;
+    jobq__pgsql_add_array(&args, PG_TEXT, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_slice(&args, jobs[i].id);
+    jobq__pgsql_add_int(&args, jobs->only_waiting ? JOBQ_CANCEL_NONE : request);
+    jobq__pgsql_add_int(&args, jobs->reason);
+    jobq__pgsql_add_bytes(&args, jobs->history);
+    jobq__pgsql_add_failure_hooks(&args, jobs, count);
+    jobq__pgsql_add_array(&args, PG_INT8, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_int(&args, jobs[i].keep_ms);
+    jobq__pgsql_add_bool(&args, jobs->deletes);
+    jobq__pgsql_add_bool(&args, jobs->skip_locked);
+    rc = jobq__pgsql_call(store, SQL_CANCEL, &args, PG_REPORT_UNKNOWN, &rows);
+    if (rc < 0)
+        return rc;
+    for (int i = 0; i < (int)count; i++)
+        jobs[i].result =
+            i < PQntuples(rows.res) ? (int)jobq__pgsql_integer(rows.res, i, 0) : JOBQ_ENOTFOUND;
+    return jobq__pgsql_free_rows(&rows, 0);
 }
 
 int jobq__pgsql_clear(void *store, jobq_clear_params *params)

@@ -323,9 +323,10 @@ void jobq__pgsql_add_deleted_entries(pgsql_params *args, const jobq_kv_commit *c
 jobq_queue_status jobq__pgsql_read_status(pgsql_array *summary);
 /* settle.c. Adds the exchange's parameters from done_seqs to hook_strings. */
 void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchange);
-/* settle.c. Adds the parameters hook_numbers and hook_strings for the job that runs a dead job's
- * `failed` callback. `hook` may be NULL. */
-void jobq__pgsql_add_failure_hook(pgsql_params *args, const jobq_push *hook);
+/* settle.c. Adds the parameters hook_numbers and hook_strings for the jobs that run the `failed`
+ * callbacks of cancelled jobs. */
+void jobq__pgsql_add_failure_hooks(pgsql_params *args, const jobq_cancel_params *jobs,
+                                   size_t count);
 /* settle.c. Sets the result of each settlement from the end of the summary, the array in the first
  * row of the exchange's result. */
 int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange);

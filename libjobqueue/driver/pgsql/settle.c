@@ -42,17 +42,20 @@ static void append_hook_strings(pgsql_params *args, const jobq_push *hook)
         jobq__pgsql_append_slice(args, strings[i]);
 }
 
-void jobq__pgsql_add_failure_hook(pgsql_params *args, const jobq_push *hook)
+void jobq__pgsql_add_failure_hooks(pgsql_params *args, const jobq_cancel_params *jobs, size_t count)
 {
-    if (!hook) {
-        jobq__pgsql_add_null(args, PG_INT8_ARRAY);
-        jobq__pgsql_add_null(args, PG_BYTEA_ARRAY);
-        return;
-    }
-    jobq__pgsql_add_array(args, PG_INT8, HOOK_NUMBERS);
-    append_hook_numbers(args, /* position */ 1, hook);
-    jobq__pgsql_add_array(args, PG_BYTEA, HOOK_STRINGS);
-    append_hook_strings(args, hook);
+    size_t hooks = 0;
+
+    for (size_t i = 0; i < count; i++)
+        hooks += jobs[i].failure_hook != NULL;
+    jobq__pgsql_add_array(args, PG_INT8, hooks * HOOK_NUMBERS);
+    for (size_t i = 0; i < count; i++)
+        if (jobs[i].failure_hook)
+            append_hook_numbers(args, (int64_t)i + 1, jobs[i].failure_hook);
+    jobq__pgsql_add_array(args, PG_BYTEA, hooks * HOOK_STRINGS);
+    for (size_t i = 0; i < count; i++)
+        if (jobs[i].failure_hook)
+            append_hook_strings(args, jobs[i].failure_hook);
 }
 
 /* ---- encoding settlements -------------------------------------------------------------------- */

@@ -91,14 +91,13 @@ enum {
     RDS_OP_RANGE
 };
 
-/* The results of attachments.lua, cancel.lua, kv_commit.lua and update_jobs.lua. */
+/* The results of attachments.lua and kv_commit.lua. */
 enum {
     RDS_ATTACHMENTS_OK,
     RDS_ATTACHMENTS_LEASE_LOST,
     RDS_ATTACHMENTS_KEY_EXISTS,
     RDS_ATTACHMENTS_NOT_FOUND
 };
-enum { RDS_CANCEL_DONE, RDS_CANCEL_REQUESTED, RDS_CANCEL_NOT_FOUND };
 enum { RDS_COMMIT_OK, RDS_COMMIT_CLAIM_LOST, RDS_COMMIT_DOES_NOT_FIT };
 
 enum { RDS_MOVE_ARGS = 8 }; /* see scripts/includes/moves.lua */

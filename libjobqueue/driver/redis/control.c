@@ -71,69 +71,101 @@ static bool in_same_hash_slot(jobq_slice hook_queue, jobq_slice queue)
             jobq__slice_equal(jobq__slice(name + 1, hook_queue.n - 1), queue));
 }
 
-static void add_cancel_script(const rds_visit *visit)
+static bool has_storable_hook(const rds_store *store, const jobq_cancel_params *job,
+                              jobq_slice queue)
 {
-    const jobq_cancel_params *params = visit->context;
-    const bool with_failure_hook =
-        params->failure_hook && (!visit->store->cluster ||
-                                 in_same_hash_slot(params->failure_hook->queue, visit->queues[0]));
-    rds_conn *conn = &visit->store->conn;
-
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_CANCEL,
-                                   6 + (with_failure_hook ? RDS_ITEM_ARGS : 0));
-    jobq__redis_add_slice(conn, params->id);
-    jobq__redis_add_int(conn, params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
-    jobq__redis_add_int(conn, params->reason);
-    jobq__redis_add_slice(conn, params->history);
-    jobq__redis_add_int(conn, params->keep_ms > 0 ? params->keep_ms : 0);
-    jobq__redis_add_int(conn, params->deletes);
-    if (with_failure_hook)
-        jobq__redis_add_item(visit->store, params->failure_hook, /* may_replace */ false);
+    return job->failure_hook &&
+           (!store->cluster || in_same_hash_slot(job->failure_hook->queue, queue));
 }
 
-/* At most one of the candidate queues has the job. */
-static int read_cancel(const rds_visit *visit, const rds_reply *reply)
+static void add_cancel_script(rds_store *store, const void *context, jobq_slice queue,
+                              const size_t *positions, size_t count)
 {
-    jobq_cancel_params *params = visit->context;
+    const jobq_cancel_params *jobs = context;
+    const int request = jobs->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
+    rds_conn *conn = &store->conn;
+    size_t argc = 4;
 
-    if (reply->integer != RDS_CANCEL_NOT_FOUND)
-        params->result = reply->integer == RDS_CANCEL_REQUESTED ? JOBQ_EEXISTS : 0;
-    return 0;
+    for (size_t i = 0; i < count; i++)
+        argc += 3 + (has_storable_hook(store, &jobs[positions[i]], queue) ? RDS_ITEM_ARGS : 0);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CANCEL, &queue, 1, argc);
+    jobq__redis_add_int(conn, jobs->only_waiting ? JOBQ_CANCEL_NONE : request);
+    jobq__redis_add_int(conn, jobs->reason);
+    jobq__redis_add_slice(conn, jobs->history);
+    jobq__redis_add_int(conn, jobs->deletes);
+    for (size_t i = 0; i < count; i++) {
+        const jobq_cancel_params *job = &jobs[positions[i]];
+        const bool has_hook = has_storable_hook(store, job, queue);
+
+        jobq__redis_add_slice(conn, job->id);
+        jobq__redis_add_int(conn, job->keep_ms > 0 ? job->keep_ms : 0);
+        jobq__redis_add_int(conn, has_hook);
+        if (has_hook)
+            jobq__redis_add_item(store, job->failure_hook, /* may_replace */ false);
+    }
 }
 
-/* Increments the control version so that the job's worker notices the cancel request. */
-static int notify_worker(rds_store *store)
+/* Increments the control version so that the workers notice the cancel requests. */
+static int notify_workers(rds_store *store)
 {
     add_control_script(store, CANCEL_REQUESTED, jobq__slice(NULL, 0), /* ttl_ms */ 0);
     return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
-/* On a Cluster cancel.lua cannot write store-wide keys. The client therefore registers the
- * failure-hook job's id and schedules the maintenance that later deletes the cancelled job. */
-static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *params,
+/* On a Cluster cancel.lua cannot write store-wide keys. The client therefore registers the ids of
+ * the failure-hook jobs and schedules the maintenance that later deletes the cancelled jobs. */
+static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *jobs, size_t count,
                                   const rds_names *queues)
 {
-    if (params->failure_hook)
-        jobq__redis_register(store, params->failure_hook->queue, params->failure_hook->id);
+    size_t hooks = 0;
+
+    for (size_t i = 0; i < count; i++)
+        hooks += jobs[i].failure_hook != NULL;
+    if (hooks > 0)
+        jobq__redis_begin_register(store, hooks);
+    for (const jobq_cancel_params *job = jobs; job < jobs + count; job++)
+        if (job->failure_hook)
+            jobq__redis_add_registration(store, job->failure_hook->queue, job->failure_hook->id);
     for (size_t i = 0; i < queues->count; i++)
-        jobq__redis_schedule_maintenance(store, queues->names[i]);
+        if (i == 0 || !jobq__slice_equal(queues->names[i], queues->names[i - 1]))
+            jobq__redis_schedule_maintenance(store, queues->names[i]);
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
-int jobq__redis_cancel(void *handle, jobq_cancel_params *params)
+static int cancel(rds_store *store, jobq_cancel_params *jobs, size_t count)
 {
-    static const rds_visitor visitor = {
-        .add_script = add_cancel_script, .read = read_cancel, .idempotency = RDS_NOT_IDEMPOTENT};
-    rds_store *store = handle;
+    jobq_slice *ids = RDS_NEW_ARRAY(store, jobq_slice, count);
+    const rds_routed_call call = {.add_script = add_cancel_script,
+                                  .context = jobs,
+                                  .idempotency = RDS_NOT_IDEMPOTENT,
+                                  .results = RDS_NEW_ARRAY(store, int, count),
+                                  .count = count};
     rds_routes routes = {0};
+    int rc;
+
+    if (!ids || !call.results)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < count; i++)
+        ids[i] = jobs[i].id;
+    rc = jobq__redis_find_queues(store, ids, count, &routes);
+    if (rc == 0 && store->cluster)
+        rc = prepare_cluster_cancel(store, jobs, count, &routes.queues);
+    rc = rc ? rc : jobq__redis_call_routes(store, &routes, &call);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        jobs[i].result = call.results[i];
+    return rc;
+}
+
+int jobq__redis_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
+{
+    rds_store *store = handle;
+    bool has_requests = false;
     int rc = jobq__redis_begin_operation(store);
 
-    params->result = JOBQ_ENOTFOUND;
-    rc = rc ? rc : jobq__redis_find_queues(store, &params->id, 1, &routes);
-    if (rc == 0 && store->cluster)
-        rc = prepare_cluster_cancel(store, params, &routes.queues);
-    rc = rc ? rc : jobq__redis_visit_queues(store, &visitor, &routes.queues, params);
-    return rc == 0 && params->result == JOBQ_EEXISTS ? notify_worker(store) : rc;
+    rc = rc ? rc : cancel(store, jobs, count);
+    for (size_t i = 0; i < count && rc == 0; i++)
+        has_requests |= jobs[i].result == JOBQ_EEXISTS && !jobs[i].only_waiting;
+    return has_requests ? notify_workers(store) : rc;
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */

@@ -230,6 +230,18 @@ typedef struct {
 /* Finds the queues that may hold each id, normally one. The result is in the store's arena.
  * Commands that are already pipelined are sent in the same round trip. */
 int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out);
+/* A script that takes jobs of one queue, and returns a result for each. */
+typedef struct {
+    /* Adds the script for the jobs at these positions of the list of ids. */
+    void (*add_script)(rds_store *store, const void *context, jobq_slice queue,
+                       const size_t *positions, size_t count);
+    const void *context;
+    rds_idempotency idempotency;
+    int *results; /* output for each of the `count` ids; JOBQ_ENOTFOUND if no queue has the job */
+    size_t count;
+} rds_routed_call;
+/* Runs the script once for each queue of `routes`, which cannot be used again. */
+int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_routed_call *call);
 /* Pipelines register_queues.lua. The caller then adds `count` entries, with optional ids. */
 void jobq__redis_begin_register(rds_store *store, size_t count);
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id);

@@ -43,6 +43,53 @@ int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, r
     return 0;
 }
 
+/* Pipelines one script per queue. `order` receives the positions of the ids as they are sent. */
+static void add_scripts(rds_store *store, rds_routes *routes, const rds_routed_call *call,
+                        size_t *order)
+{
+    jobq_slice *queues = routes->queues.names;
+
+    for (size_t i = 0; i < routes->queues.count; i++) {
+        const jobq_slice queue = queues[i];
+        size_t count = 0;
+
+        if (!queue.p)
+            continue; /* already sent */
+        for (size_t k = i; k < routes->queues.count; k++)
+            if (queues[k].p && jobq__slice_equal(queues[k], queue)) {
+                order[count++] = routes->id_index[k];
+                queues[k].p = NULL;
+            }
+        call->add_script(store, call->context, queue, order, count);
+        order += count;
+    }
+}
+
+int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_routed_call *call)
+{
+    size_t *order = RDS_NEW_ARRAY(store, size_t, routes->queues.count);
+    size_t scripts, position = 0;
+    rds_reply **replies;
+    int rc;
+
+    if (!order)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < call->count; i++)
+        call->results[i] = JOBQ_ENOTFOUND;
+    add_scripts(store, routes, call, order);
+    scripts = store->conn.commands;
+    rc = jobq__redis_flush(store, &replies, call->idempotency);
+    for (size_t i = 0; i < scripts && rc == 0; i++)
+        for (size_t k = 0; k < replies[i]->count && position < routes->queues.count;
+             k++, position++) {
+            const int result = (int)replies[i]->item[k]->integer;
+
+            if (result != JOBQ_ENOTFOUND) /* at most one of its candidate queues has the job */
+                call->results[order[position]] = result;
+        }
+    return rc;
+}
+
 void jobq__redis_begin_register(rds_store *store, size_t count)
 {
     jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER_QUEUES, NULL, 0, 2 * count);

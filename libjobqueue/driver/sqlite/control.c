@@ -78,15 +78,21 @@ static int cancel(sqlite_store *store, jobq_cancel_params *params)
         return cancel_waiting(store, params, job[SEQ]);
     /* The job is reserved, so only its worker can stop it. */
     params->result = JOBQ_EEXISTS;
+    if (params->only_waiting)
+        return 0;
     rc = jobq__sqlite_execute(store, SQL_REQUEST_CANCEL, ARGS(INTEGER(job[SEQ]), INTEGER(request)));
     return rc ? rc : jobq__sqlite_execute(store, SQL_INCREMENT_CONTROL_VERSION, NO_ARGS);
 }
 
-int jobq__sqlite_cancel(void *store, jobq_cancel_params *params)
+int jobq__sqlite_cancel(void *store, jobq_cancel_params *jobs, size_t count)
 {
-    const int rc = jobq__sqlite_enter_transaction(store);
+    int rc = jobq__sqlite_enter_transaction(store);
 
-    return rc < 0 ? rc : jobq__sqlite_leave_transaction(store, cancel(store, params));
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < count && rc >= 0; i++)
+        rc = cancel(store, &jobs[i]);
+    return jobq__sqlite_leave_transaction(store, rc);
 }
 
 static int clear(sqlite_store *store, jobq_clear_params *params)

@@ -123,6 +123,14 @@ static int fake_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *o
 }
 
 /* Stubs for operations that this suite does not call. */
+static int fake_cancel(void *store, jobq_cancel_params *jobs, size_t n)
+{
+    (void)store;
+    (void)jobs;
+    (void)n;
+    return 0;
+}
+
 #define FAKE(name, argument)                         \
     static int fake_##name(void *store, argument *a) \
     {                                                \
@@ -136,7 +144,6 @@ FAKE(maintain, jobq_maintenance)
 FAKE(list, jobq_list_params)
 FAKE(update_jobs, jobq_update_params)
 FAKE(control, jobq_control)
-FAKE(cancel, jobq_cancel_params)
 FAKE(clear, jobq_clear_params)
 FAKE(capacity, jobq_capacity_params)
 FAKE(read_activity, jobq_activity_range)

@@ -1,18 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
--- Cancels a job. A waiting job becomes dead. For a reserved job the request is recorded.
+-- Cancels jobs. A waiting job becomes dead. For a reserved job the request is recorded.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
---   ARGV[1]    job id
---   ARGV[2]    1 soft, 2 hard (a running handler is interrupted)
---   ARGV[3]    reason code
---   ARGV[4]    history entry, or ''
---   ARGV[5]    retention of the dead job in milliseconds (0: unlimited)
---   ARGV[6]    1 to delete a waiting job instead of making it dead
---   ARGV[7..]  optional push item (includes/push_item.lua) of the job that runs the
---              failure callback
+--   ARGV[1]    the request for reserved jobs: 0 none, 1 soft, 2 hard (the handler is interrupted)
+--   ARGV[2]    reason code
+--   ARGV[3]    history entry, or ''
+--   ARGV[4]    1 to delete waiting jobs instead of making them dead
+--   ARGV[5..]  for each job:
+--                - its id
+--                - its retention as a dead job in milliseconds (0: unlimited)
+--                - 1 if a push item (includes/push_item.lua) follows, otherwise 0
+--                - that item, for the job that runs the failure callback
 --
--- Returns RDS_CANCEL_DONE, RDS_CANCEL_REQUESTED or RDS_CANCEL_NOT_FOUND.
+-- Returns one result per job: 0, JOBQ_EEXISTS if it is reserved, or JOBQ_ENOTFOUND.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -28,22 +29,19 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
-local queue, id, request, reason = KEYS[1], ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
-local history_entry, retention_ms, failure_hook_arg = ARGV[4], tonumber(ARGV[5]), 7
-local deletes = ARGV[6] == '1'
+local queue, request, reason = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2])
+local history_entry, deletes = ARGV[3], ARGV[4] == '1'
+local must_notify = has_waiters(queue)
 
-local location = locate(queue, id)
-if not location then
-    return RDS_CANCEL_NOT_FOUND
-end
-
-local function delete(job)
-    job.id = id
+-- A target has a job's `id`, `location`, `retention_ms` and optional `failure_hook_arg`.
+local function delete(target, job)
+    job.id = target.id
     delete_jobs(queue, {job})
-    return RDS_CANCEL_DONE
+    return 0
 end
 
-local function mark_dead(priority, meta, job, admission)
+local function mark_dead(target, priority, meta, job, admission)
+    local id = target.id
     journal_change(queue, job, admission, 0, JOBQ_JOB_EVENT_DEAD, reason)
     if history_entry ~= '' then
         meta.has_detail = true
@@ -51,57 +49,75 @@ local function mark_dead(priority, meta, job, admission)
     end
     release_unique_key(queue, unique_key_of(job), id)
     stop_awaiting(queue, id)
-    store_dead(queue, id, priority, encode_meta(meta), job, reason, current_time(), retention_ms)
-    if has_waiters(queue) then
-        notify_finished(queue, location, id)
+    store_dead(queue, id, priority, encode_meta(meta), job, reason, current_time(),
+        target.retention_ms)
+    if must_notify then
+        notify_finished(queue, target.location, id)
     end
-    if ARGV[failure_hook_arg] then
-        store_failure_hook(failure_hook_arg)
+    if target.failure_hook_arg then
+        store_failure_hook(target.failure_hook_arg)
     end
-    return RDS_CANCEL_DONE
+    return 0
 end
 
--- A delayed, blocked, done or dead job is a record in the hash :jobs. Other jobs are stream
--- entries.
-if location == IN_RECORDS then
-    local record = read_record(queue, id)
+-- A delayed, blocked, done or dead job is a record in the hash :jobs.
+local function cancel_record(target)
+    local record = read_record(queue, target.id)
     if not record or record.is_corrupt or not is_waiting(record) then
-        return RDS_CANCEL_NOT_FOUND
+        return JOBQ_ENOTFOUND
     elseif deletes then
-        return delete(record)
+        return delete(target, record)
     end
-    delete_waiting_record(queue, id, record)
+    delete_waiting_record(queue, target.id, record)
     local admission = admission_of(record.meta)
-    return mark_dead(record.priority, decode_meta(record.meta), record.job, admission)
+    return mark_dead(target, record.priority, decode_meta(record.meta), record.job, admission)
 end
 
-local priority, entry_id = split_location(location)
-local stream = queue .. ':p' .. priority
-local job, encoded_meta = read_entry(stream, entry_id)
-if not job then
-    return RDS_CANCEL_NOT_FOUND
+-- A ready or reserved job is a stream entry.
+local function cancel_entry(target)
+    local location = target.location
+    local priority, entry_id = split_location(location)
+    local stream = queue .. ':p' .. priority
+    local job, encoded_meta = read_entry(stream, entry_id)
+    if not job then
+        return JOBQ_ENOTFOUND
+    end
+
+    local consumer, delivery_count = read_pending(stream, entry_id)
+    if worker_of(consumer) then
+        if request > 0 then
+            local strongest = math.max(request, cancel_request(queue, location, encoded_meta))
+            allow_writes_at_maxmemory(queue)
+            call('HSET', queue .. ':delivery', location, strongest)
+        end
+        return JOBQ_EEXISTS
+    elseif deletes then
+        return delete(target, {location = location, job = job, meta = encoded_meta})
+    end
+
+    -- The job is ready. It may have progress and counters from a delivery whose lease expired.
+    local meta = decode_meta(encoded_meta, entry_id, delivery_count)
+    local rescue_counters = call('HGET', queue .. ':rescued', location)
+    local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
+    local admission = admission_of(current_meta(queue, location, encoded_meta))
+    delete_entry(queue, location)
+    if progress then
+        call('HSET', queue .. ':detail', RESULT_PREFIX .. target.id, progress)
+    end
+    if rescue_counters then
+        merge_rescue_counters(meta, rescue_counters)
+    end
+    return mark_dead(target, priority, meta, job, admission)
 end
 
-local consumer, delivery_count = read_pending(stream, entry_id)
-if worker_of(consumer) then
-    local strongest = math.max(request, cancel_request(queue, location, encoded_meta))
-    allow_writes_at_maxmemory(queue)
-    call('HSET', queue .. ':delivery', location, strongest)
-    return RDS_CANCEL_REQUESTED
-elseif deletes then
-    return delete({location = location, job = job, meta = encoded_meta})
+local results, arg = {}, 5
+while ARGV[arg] do
+    local target = {
+        id = ARGV[arg], location = locate(queue, ARGV[arg]), retention_ms = tonumber(ARGV[arg + 1]),
+        failure_hook_arg = ARGV[arg + 2] == '1' and arg + 3,
+    }
+    local cancel = target.location == IN_RECORDS and cancel_record or cancel_entry
+    results[#results + 1] = target.location and cancel(target) or JOBQ_ENOTFOUND
+    arg = arg + 3 + (target.failure_hook_arg and RDS_ITEM_ARGS or 0)
 end
-
--- The job is ready. It may have progress and counters from a delivery whose lease expired.
-local meta = decode_meta(encoded_meta, entry_id, delivery_count)
-local rescue_counters = call('HGET', queue .. ':rescued', location)
-local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
-local admission = admission_of(current_meta(queue, location, encoded_meta))
-delete_entry(queue, location)
-if progress then
-    call('HSET', queue .. ':detail', RESULT_PREFIX .. id, progress)
-end
-if rescue_counters then
-    merge_rescue_counters(meta, rescue_counters)
-end
-return mark_dead(priority, meta, job, admission)
+return results

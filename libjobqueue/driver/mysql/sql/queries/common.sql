@@ -125,6 +125,10 @@ queue, id, group_name, admission, journaled, IF(journaled, header, NULL)
 ((SELECT 1 FROM jobqueue_journal entry FORCE INDEX (jobqueue_journal_queue)
   WHERE entry.queue = {queue} LIMIT 1) IS NOT NULL)
 
+-- fragment: of_this_job(list)
+-- The element of a list that has the same position as the job has in :seqs.
+CASE seq [ WHEN :seqs THEN {list}] END
+
 -- fragment: mark_dead
 -- A :retention of 0 keeps the job forever. Otherwise the caller must also run expiry_add.
 reason = IF(cancel, {REASON_CANCELLED}, :reason),

@@ -29,19 +29,24 @@ ON DUPLICATE KEY UPDATE expires_at = IF(:ttl > 0, {now} + :ttl, 0);
 -- params: queue
 DELETE FROM jobqueue_pause WHERE queue = :queue;
 
--- name: unfinished_job_lock
--- params: id
-SELECT seq, state_or_worker, history, IF(has_successor, unique_key, NULL), {journal_columns}
-FROM jobqueue_job WHERE id = :id AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD})
+-- name: unfinished_jobs_lock
+-- params: ids
+SELECT FIELD(id, :ids) - 1, seq, state_or_worker, history, IF(has_successor, unique_key, NULL),
+    {journal_columns}
+FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
+WHERE id IN (:ids) AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD})
 FOR UPDATE;
 
--- name: waiting_job_cancel
--- params: seq, reason, retention, history
-UPDATE jobqueue_job SET {mark_dead}, history = IFNULL(:history, history) WHERE seq = :seq;
+-- name: waiting_jobs_cancel
+-- params: seqs, reason, retention, histories
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET {mark_dead}, history = IFNULL({of_this_job(:histories)}, history)
+WHERE seq IN (:seqs);
 
--- name: reserved_job_request_cancel
--- params: seq, cancel
-UPDATE jobqueue_job SET cancel = GREATEST(cancel, :cancel) WHERE seq = :seq;
+-- name: reserved_jobs_request_cancel
+-- params: seqs, cancel
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET cancel = GREATEST(cancel, :cancel)
+WHERE seq IN (:seqs);
 
 -- name: waiting_jobs_lock
 -- Locked rows are skipped, because another transaction is reserving or changing them.

@@ -54,10 +54,6 @@ SELECT seq, state_or_worker, nonce, history, IF(has_successor, unique_key, NULL)
 FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) ORDER BY seq
 FOR UPDATE;
 
--- fragment: of_this_job(list)
--- The element of a list that has the same position as the job has in :seqs.
-CASE seq [ WHEN :seqs THEN {list}] END
-
 -- fragment: end_delivery
 error = IFNULL({of_this_job(:errors)}, error),
 history = IFNULL({of_this_job(:histories)}, history), nonce = 0

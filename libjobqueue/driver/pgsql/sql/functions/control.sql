@@ -39,60 +39,95 @@ BEGIN
     FROM (SELECT) one_row LEFT JOIN @.pause p ON p.until = 0 OR p.until > now_ms ORDER BY p.queue;
 END $$;
 
--- Marks a waiting job as dead and returns 0. For a reserved job it records the request and returns
--- EEXISTS. The loop repeats while the job is moving between these states. The hook_ arrays describe
--- the job that runs the `failed` callback, if there is one.
-CREATE OR REPLACE FUNCTION @.cancel(
-    job_id text, request bigint, dead_reason bigint, history_entry bytea,
-    hook_numbers bigint[], hook_strings bytea[], keep_ms bigint, deletes bigint, skip_locked bigint
-) RETURNS int LANGUAGE plpgsql {ENTRY_POINT} AS $$
+-- Marks jobs of one queue as dead, after their entries have been removed.
+CREATE OR REPLACE FUNCTION @.mark_cancelled(
+    queue_name text, seqs bigint[], dead_reason bigint, history_entry bytea, keep_ms bigint
+) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    job record;
-    now_ms bigint;
+    now_ms bigint := @.now_ms();
+    ids text[];
 BEGIN
-    -- A worker that is acknowledging the job waits for this lock and then sees the request.
-    IF skip_locked <> 0 THEN
-        SELECT j.seq, j.queue, j.successor INTO job FROM @.job j
-        WHERE j.id = job_id AND j.state = {LIVE} FOR NO KEY UPDATE SKIP LOCKED;
-    ELSE
-        SELECT j.seq, j.queue, j.successor INTO job FROM @.job j
-        WHERE j.id = job_id AND j.state = {LIVE} FOR NO KEY UPDATE;
+    IF @.journal_changes(seqs, {JOB_EVENT_DEAD}, dead_reason) THEN
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms);
     END IF;
-    IF NOT FOUND THEN
-        -- The client may be repeating a cancel that was committed but has not reached the
-        -- synchronous standbys. Do not report the job as gone until it has reached them.
-        PERFORM @.await_standbys();
-        RETURN {ENOTFOUND};
-    END IF;
+    WITH updated AS (
+        UPDATE @.job j SET
+            state = {DEAD}, reason = dead_reason, died_at = now_ms, rescued = false, admission = 0,
+            cancel = NULL, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
+            has_detail = j.has_detail OR history_entry IS NOT NULL
+        WHERE j.seq = ANY (seqs) RETURNING j.id)
+    SELECT array_agg(u.id) INTO ids FROM updated u;
+    PERFORM @.append_history(seqs, array_fill(history_entry, ARRAY[cardinality(seqs)]));
+    PERFORM @.notify_jobs_ended(ids, now_ms);
+END $$;
+
+-- Removes the entries of those locked jobs that are waiting, and also returns the reserved ones.
+-- Workers need no lock on a job to move it between these states, so the loop may have to repeat.
+CREATE OR REPLACE FUNCTION @.remove_waiting_entries(
+    seqs bigint[], OUT removed bigint[], OUT reserved bigint[]
+) LANGUAGE plpgsql AS $$
+BEGIN
     FOR attempt IN 1 .. 100 LOOP
-        IF @.remove_entries(job.seq) <> '{}' THEN
-            now_ms := @.now_ms();
-            IF deletes <> 0 THEN
-                PERFORM @.discard_jobs(job.queue, ARRAY[job.seq], {JOB_EVENT_CLEARED});
-                RETURN 0;
-            END IF;
-            IF @.journal_changes(ARRAY[job.seq], {JOB_EVENT_DEAD}, dead_reason) THEN
-                PERFORM @.notify_queue(job.queue, now_ms, now_ms);
-            END IF;
-            UPDATE @.job j SET
-                state = {DEAD}, reason = dead_reason, died_at = now_ms, rescued = false,
-                admission = 0,
-                cancel = NULL, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
-                has_detail = j.has_detail OR history_entry IS NOT NULL
-            WHERE j.seq = job.seq;
-            PERFORM @.promote_successors(ARRAY[job.seq], ARRAY[job.successor], now_ms);
-            PERFORM @.append_history(ARRAY[job.seq], ARRAY[history_entry]);
-            PERFORM @.notify_jobs_ended(ARRAY[job_id], now_ms);
-            PERFORM @.push_failure_hooks(ARRAY[1], hook_numbers, hook_strings);
-            RETURN 0;
-        ELSIF EXISTS (SELECT FROM @.reserved r WHERE r.seq = job.seq) THEN
-            UPDATE @.job j SET cancel = greatest(j.cancel, request) WHERE j.seq = job.seq;
-            PERFORM @.notify_control(false);
-            RETURN {EEXISTS};
+        removed := removed || @.remove_entries(VARIADIC seqs);
+        reserved := reserved || ARRAY(SELECT r.seq FROM @.reserved r WHERE r.seq = ANY (seqs));
+        seqs := ARRAY(SELECT unnest(seqs) EXCEPT SELECT unnest(removed || reserved));
+        IF seqs = '{}' THEN
+            RETURN;
         END IF;
     END LOOP;
-    RAISE serialization_failure
-        USING MESSAGE = format('jobqueue: cannot cancel job %s: its state keeps changing', job_id);
+    RAISE serialization_failure USING MESSAGE = format(
+        'jobqueue: cannot cancel job %s: its state keeps changing',
+        (SELECT j.id FROM @.job j WHERE j.seq = seqs[1]));
+END $$;
+
+-- Executes an array of jobq_cancel_params, and returns one result per id. A request of 0 leaves
+-- reserved jobs alone. The hook_ arrays describe the jobs that run the `failed` callbacks.
+CREATE OR REPLACE FUNCTION @.cancel(
+    ids text[], request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[],
+    hook_strings bytea[], keeps_ms bigint[], deletes boolean, skip_locked boolean
+) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    -- A worker that is acknowledging a job waits for this lock and then sees the request.
+    seqs bigint[] := ARRAY(SELECT CASE WHEN skip_locked
+        THEN (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE}
+            FOR NO KEY UPDATE SKIP LOCKED)
+        ELSE (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE} FOR NO KEY UPDATE)
+        END FROM unnest(ids) u(id));
+    jobs record := @.remove_waiting_entries(array_remove(seqs, NULL));
+    part record;
+    positions int[];
+    successors bigint[];
+BEGIN
+    FOR part IN
+        SELECT j.queue, CASE WHEN NOT deletes THEN u.keep_ms END AS keep_ms,
+            array_agg(u.seq) AS seqs, array_agg(u.i::int) AS positions,
+            array_agg(j.successor) FILTER (WHERE j.successor IS NOT NULL) AS successors
+        FROM unnest(seqs, keeps_ms) WITH ORDINALITY u(seq, keep_ms, i),
+            LATERAL (SELECT * FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
+        WHERE u.seq = ANY (jobs.removed) GROUP BY 1, 2
+    LOOP
+        IF deletes THEN
+            PERFORM @.discard_jobs(part.queue, part.seqs, {JOB_EVENT_CLEARED});
+        ELSE
+            PERFORM @.mark_cancelled(
+                part.queue, part.seqs, dead_reason, history_entry, part.keep_ms);
+            positions := positions || part.positions;
+            successors := successors || part.successors;
+        END IF;
+    END LOOP;
+    -- This follows the loop, because a successor may be one of the cancelled jobs.
+    PERFORM @.promote_successors(jobs.removed, successors, @.now_ms()) WHERE successors IS NOT NULL;
+    PERFORM @.push_failure_hooks(positions, hook_numbers, hook_strings);
+    IF request > 0 AND jobs.reserved <> '{}' THEN
+        UPDATE @.job j SET cancel = greatest(j.cancel, request) WHERE j.seq = ANY (jobs.reserved);
+        PERFORM @.notify_control(false);
+    END IF;
+    -- The client may be repeating a cancel that was committed but has not reached the synchronous
+    -- standbys. Do not report a job as gone until it has reached them.
+    PERFORM @.await_standbys() WHERE array_position(seqs, NULL) IS NOT NULL;
+    RETURN QUERY SELECT CASE WHEN u.seq IS NULL THEN {ENOTFOUND}
+        WHEN u.seq = ANY (jobs.reserved) THEN {EEXISTS} ELSE 0 END
+    FROM unnest(seqs) u(seq);
 END $$;
 
 -- Deletes up to max_jobs waiting jobs, skipping locked ones, and returns their number.

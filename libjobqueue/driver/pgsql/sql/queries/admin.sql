@@ -48,9 +48,10 @@ SELECT * FROM @.update_jobs(:ids, :action, :states, :only_plain, :dry_run, :fres
 SELECT * FROM @.set_control(:action, :queue, :ttl);
 
 -- name: cancel
--- params: id, request, reason, history_entry, hook_numbers, hook_strings, keep_ms, deletes, skip_locked
-SELECT @.cancel(:id, :request, :reason, :history_entry, :hook_numbers, :hook_strings, :keep_ms,
-    :deletes, :skip_locked);
+-- params: ids, request, reason, history_entry, hook_numbers, hook_strings, keeps_ms, deletes
+-- params: skip_locked
+SELECT * FROM @.cancel(:ids, :request, :reason, :history_entry, :hook_numbers, :hook_strings,
+    :keeps_ms, :deletes, :skip_locked);
 
 -- name: clear
 -- params: queue, limit
