@@ -398,7 +398,7 @@ typedef struct {
 } jobq_list_params;
 
 /* Reads or sets a queue's capacity, which limits the sum of its ready, delayed, blocked, reserved
- * and dead jobs. Internal queues are unlimited. */
+ * and dead jobs, except those with JOBQ_REASON_CANCELLED. Internal queues are unlimited. */
 typedef struct {
     jobq_slice queue;
     int64_t value;     /* 0 = no limit */

@@ -74,10 +74,11 @@ def test_a_deletion_includes_them(mixed: Queue) -> None:
     assert mixed.stats("default").cancelled == 0
 
 
-def test_they_count_towards_the_capacity(mixed: Queue) -> None:
+def test_they_do_not_count_towards_the_capacity(mixed: Queue) -> None:
     mixed.set_capacity("default", 2)
+    mixed.push("third")
     with pytest.raises(QueueFull):
-        mixed.push("third")
+        mixed.push("fourth")
 
 
 def test_a_job_that_fails_before_it_notices_the_request_is_cancelled(queue: Queue) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from stores import STORES, fresh_store
 
-from jobqueue import JobInfo, NotFound, Queue, StoreError, Worker
+from jobqueue import JobInfo, NotFound, Queue, QueueFull, StoreError, Worker
 
 STATES = ["dead", "reserved", "ready", "blocked", "delayed", "done"]
 
@@ -151,3 +151,26 @@ def test_an_invalid_selection_changes_nothing(
     with pytest.raises((ValueError, TypeError), match=message):
         getattr(queue, action)(**arguments)
     assert states(queue.jobs()) == ["delayed"]
+
+
+def fill(queue: Queue) -> int:
+    """Returns how many jobs still fitted."""
+    for count in range(100):
+        try:
+            queue.push("filler")
+        except QueueFull:
+            return count
+    raise AssertionError("the queue has no capacity")
+
+
+@pytest.mark.smoke
+def test_cancelled_jobs_occupy_no_capacity(store: Queue) -> None:
+    """Checks rule B4."""
+    store.set_capacity("default", 30)
+    assert fill(store) == 30
+    assert store.cancel_all(name="filler") == 30
+    store.push("mail")
+    cancelled = ids(store.dead(reason="cancelled"))
+    assert store.retry(cancelled[:5]) == 5
+    assert store.forget(cancelled[5:10]) == 5
+    assert fill(store) == 24

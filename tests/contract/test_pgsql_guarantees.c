@@ -279,7 +279,7 @@ static void test_capacity_survives_a_crash(void **state)
     assert_int_equal(push_with_fresh_id("d", "q"), 0);
 }
 
-/* Completing or deleting a job frees capacity. Rule B4. */
+/* Completing or cancelling a job frees its capacity, once. Rule B4. */
 static void test_removed_jobs_free_capacity(void **state)
 {
     jobq_cancel_params c = {.id = TEXT("b"), .reason = REASON_CANCELLED};
@@ -294,10 +294,9 @@ static void test_removed_jobs_free_capacity(void **state)
     }
     assert_int_equal(push_with_fresh_id("a", "q"), 0);
     assert_int_equal(push_with_fresh_id("b", "q"), 0);
-    assert_ok(jobq__store_cancel(store, &c)); /* dead jobs still count */
-    assert_int_equal(push_with_fresh_id("c", "q"), JOBQ_EFULL);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "b", /* dry_run */ false), 0);
+    assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(push_with_fresh_id("c", "q"), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DELETE, "b", /* dry_run */ false), 0);
     assert_int_equal(push_with_fresh_id("d", "q"), JOBQ_EFULL);
 }
 

@@ -269,7 +269,7 @@ static int check_handlers(doctor *d, const char *queue)
 /* A full queue is only a note, because the backpressure may be intended. */
 static void check_capacity(doctor *d, const char *name, const int64_t *stats)
 {
-    const int64_t total = stats[JOBQ_STAT_TOTAL];
+    const int64_t total = stats[JOBQ_STAT_BACKLOG] + stats[JOBQ_STAT_DEAD];
 
     if (stats[JOBQ_STAT_CAPACITY] && total >= stats[JOBQ_STAT_CAPACITY])
         report_finding(d, JOBQ_FINDING_NOTE, "capacity",

@@ -95,7 +95,8 @@ static void print_check(jobq__cli *cli, const queue_check *check)
         printf(", max %s: %s", jobq__cli_duration(cli, cli->parsed.max_age_ms),
                check->over_age ? "OVER" : "ok");
     if (stats[JOBQ_STAT_CAPACITY])
-        printf("; capacity %lld of %lld used", (long long)stats[JOBQ_STAT_TOTAL],
+        printf("; capacity %lld of %lld used",
+               (long long)(stats[JOBQ_STAT_BACKLOG] + stats[JOBQ_STAT_DEAD]),
                (long long)stats[JOBQ_STAT_CAPACITY]);
     printf("%s%s\n", stats[JOBQ_STAT_PAUSED] ? "; paused" : "",
            jobq__terminal_style(color, JOBQ__STYLE_OFF));

@@ -89,7 +89,8 @@ int jobq__capacity_check(jobq__store *store, jobq_slice name, int64_t added)
     if ((rc = jobq__store_capacity(store, &params)) < 0 || params.capacity == 0 ||
         (rc = jobq__store_counts(store, name, &counts)) < 0)
         return rc;
-    added += counts.ready + counts.delayed + counts.blocked + counts.reserved + counts.dead;
+    added += counts.ready + counts.delayed + counts.blocked + counts.reserved + counts.dead -
+             counts.cancelled;
     return added > params.capacity ? fail_full(name, params.capacity) : 0;
 }
 

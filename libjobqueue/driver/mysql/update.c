@@ -84,6 +84,7 @@ static int update_jobs(mysql_store *store, void *context)
     const jobq_update_params *params = context;
     const mysql_arg ids = bytes_list_arg(params->ids, params->count);
     job_set set = {0};
+    mysql_arg seqs;
     jobq__sql_rows *rows;
     int rc = jobq__mysql_select_ints(store, SQL_UNRESERVED_JOBS_FIND, ARGS(ids), set.seqs,
                                      params->count);
@@ -92,10 +93,14 @@ static int update_jobs(mysql_store *store, void *context)
         params->results[i] = JOBQ_ENOTFOUND;
     if (rc <= 0)
         return rc;
+    seqs = int_list_arg(set.seqs, (size_t)rc);
+    if (params->action == JOBQ_UPDATE_RETRY && !params->dry_run &&
+        (rc = jobq__mysql_run(store, SQL_CANCELLED_JOBS_USE_CAPACITY, ARGS(seqs))) < 0)
+        return rc;
     rc = jobq__mysql_select(
         store, params->dry_run ? SQL_JOBS_TO_UPDATE_GET : SQL_JOBS_TO_UPDATE_GET " FOR UPDATE",
-        ARGS(ids, int_list_arg(set.seqs, (size_t)rc), int_arg(params->action),
-             int_arg(params->states), int_arg(params->only_plain)),
+        ARGS(ids, seqs, int_arg(params->action), int_arg(params->states),
+             int_arg(params->only_plain)),
         &rows);
     while (rc == 0 && set.count < params->count && rows->next(rows)) {
         const size_t i = (size_t)rows->integer(rows, INDEX);

@@ -12,6 +12,7 @@ static int retry_job(sqlite_store *store, int64_t seq, bool fresh, int64_t now_m
     const sqlite_change change = {.event = JOBQ_JOB_EVENT_RETRIED};
     int rc = fresh ? jobq__sqlite_delete_attachments(store, seq) : 0;
 
+    rc = rc ? rc : jobq__sqlite_execute(store, SQL_USE_CAPACITY, ARGS(INTEGER(seq)));
     rc = rc ? rc
             : jobq__sqlite_execute(store, SQL_RETRY_DEAD_JOB, ARGS(INTEGER(seq), INTEGER(now_ms)));
     rc = rc ? rc : jobq__sqlite_change_job(store, seq, change);

@@ -229,7 +229,7 @@ typedef enum {
     JOBQ_STAT_RESERVED,
     JOBQ_STAT_DEAD, /* without the cancelled jobs */
     JOBQ_STAT_CANCELLED,
-    JOBQ_STAT_TOTAL,   /* backlog + dead + cancelled, which is what the capacity limits */
+    JOBQ_STAT_TOTAL,   /* backlog + dead + cancelled; the capacity limits the first two */
     JOBQ_STAT_BACKLOG, /* ready + delayed + blocked + reserved */
     /* -1 if no job is ready. In a queue with no live worker, the first blocked job counts too. */
     JOBQ_STAT_OLDEST_READY_AGE_MS,

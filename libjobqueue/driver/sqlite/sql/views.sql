@@ -68,7 +68,8 @@ SELECT q.id AS queue,
     + (SELECT count(*) FROM jobqueue_blocked WHERE queue = q.id)
     + (SELECT count(*) FROM jobqueue_worker w
        CROSS JOIN jobqueue_reserved r ON r.worker = w.key AND r.queue = q.id)
-    + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND state = {DEAD})
+    + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND state = {DEAD}
+       AND reason <> {REASON_CANCELLED})
     + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND unique_key IS NOT NULL
        AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_AWAITED}) AS size
 FROM jobqueue_queue q;

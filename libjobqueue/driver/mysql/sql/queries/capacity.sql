@@ -46,6 +46,7 @@ UPDATE jobqueue_capacity SET remaining = :remaining WHERE queue = :queue;
     {STATE_DEAD}, {STATE_SUCCESSOR}, {STATE_BLOCKED}))
 + (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
    WHERE queue = :queue AND state_or_worker >= {FIRST_WORKER})
+- {count_cancelled(:queue)}
 
 -- name: queue_size
 -- params: queue

@@ -44,6 +44,11 @@
 -- Changes whenever the capacity of any queue changes.
 IFNULL((SELECT capacity FROM jobqueue_capacity WHERE queue = ''), 0)
 
+-- fragment: count_cancelled(name)
+-- The dead jobs of a queue that were cancelled. They occupy no capacity.
+(SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
+ WHERE queue = {name} AND died_at > 0 AND reason = {REASON_CANCELLED})
+
 -- fragment: lease_expiry(worker)
 -- When the worker's jobs may be rescued. After the server starts, every worker gets a full lease
 -- period to reconnect.

@@ -87,6 +87,16 @@ SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}), {reset_counters}, ava
     reason = 0, died_at = 0, keep_until = NULL
 WHERE seq = :seq;
 
+-- name: cancelled_jobs_use_capacity
+-- Cancelled jobs occupy capacity again when they are retried. A size delta (capacity.c) that is too
+-- large, because a retry is refused, only makes a push count the queue earlier.
+-- params: seqs
+INSERT INTO jobqueue_size_delta (queue, added)
+SELECT j.queue, COUNT(*) FROM jobqueue_job j FORCE INDEX (PRIMARY)
+STRAIGHT_JOIN jobqueue_capacity c ON c.queue = j.queue AND c.capacity > 0
+WHERE j.seq IN (:seqs) AND j.reason = {REASON_CANCELLED}
+GROUP BY j.queue;
+
 -- name: expiry_delete
 -- params: seq, keep_until
 DELETE FROM jobqueue_expiry WHERE keep_until = :keep_until AND seq = :seq;

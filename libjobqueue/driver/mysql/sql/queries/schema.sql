@@ -112,10 +112,16 @@ WHERE table_schema = DATABASE() AND table_name = 'jobqueue_control';
 SELECT capacity FROM ~.jobqueue_capacity WHERE queue = ?;
 
 -- name: tx_size_get
-SELECT COUNT(*) FROM ~.jobqueue_job FORCE INDEX (jobqueue_job_state)
-WHERE queue = ? AND (state_or_worker >= {FIRST_WORKER} OR state_or_worker IN (
-    {STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED}, {STATE_DEAD}, {STATE_SUCCESSOR},
-    {STATE_BLOCKED}));
+-- Cancelled jobs occupy no capacity.
+SELECT total - (SELECT COUNT(*) FROM ~.jobqueue_job FORCE INDEX (jobqueue_job_queue)
+    WHERE queue = counted.queue_name AND died_at > 0 AND reason = {REASON_CANCELLED})
+FROM (
+    SELECT COUNT(*) AS total, MIN(queue) AS queue_name
+    FROM ~.jobqueue_job FORCE INDEX (jobqueue_job_state)
+    WHERE queue = ? AND (state_or_worker >= {FIRST_WORKER} OR state_or_worker IN (
+        {STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED}, {STATE_DEAD}, {STATE_SUCCESSOR},
+        {STATE_BLOCKED}))
+) counted;
 
 -- name: tx_key_get
 SELECT HEX(value) FROM ~.jobqueue_kv WHERE queue = ? AND name = UNHEX(SUBSTRING(?, 3));

@@ -29,8 +29,7 @@ SELECT {now},
     NULL, -- filled in by oldest_ready
     (SELECT capacity FROM jobqueue_capacity WHERE queue = :queue),
     (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker = {STATE_BLOCKED}),
-    (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
-     WHERE queue = :queue AND died_at > 0 AND reason = {REASON_CANCELLED})
+    {count_cancelled(:queue)}
 FROM (SELECT COUNT(*) AS total FROM {reserved_jobs} WHERE {lease_expiry(w)} > {now}) leased;
 
 -- fragment: oldest_of(state, rank)

@@ -93,7 +93,7 @@ store: BEGIN
         SELECT v_remaining - IFNULL(SUM(added), 0) INTO v_remaining
         FROM jobqueue_size_delta WHERE queue = p_queue;
         IF v_remaining <= 0 THEN
-            SELECT v_capacity - COUNT(*) INTO v_remaining
+            SELECT v_capacity - COUNT(*) + {count_cancelled(p_queue)} INTO v_remaining
             FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
             WHERE queue = p_queue AND (state_or_worker >= {FIRST_WORKER} OR state_or_worker IN (
                 {STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED}, {STATE_DEAD}, {STATE_SUCCESSOR},

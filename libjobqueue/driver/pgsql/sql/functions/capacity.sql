@@ -44,7 +44,8 @@ BEGIN
         + (SELECT count(*) FROM @.delayed e WHERE e.queue = queue_name)
         + (SELECT count(*) FROM @.blocked e WHERE e.queue = queue_name)
         + (SELECT count(*) FROM @.queue_reservations(queue_name))
-        + (SELECT count(*) FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL);
+        + (SELECT count(*) FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL
+            AND j.reason <> {REASON_CANCELLED});
 END $$;
 
 -- Merges a queue's size_delta rows into one. Does nothing at isolation levels above READ COMMITTED,
@@ -64,10 +65,11 @@ BEGIN
     END IF;
 END $$;
 
+-- A negative job_count takes capacity, even if the queue is full.
 CREATE OR REPLACE FUNCTION @.free_capacity(queue_name text, job_count bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    IF job_count > 0
+    IF job_count <> 0
         AND EXISTS (SELECT FROM @.capacity c WHERE c.queue = queue_name AND c.value > 0)
     THEN
         INSERT INTO @.size_delta (queue, delta) VALUES (queue_name, -job_count);

@@ -58,6 +58,7 @@ BEGIN
         WHERE j.seq = ANY (seqs) RETURNING j.id)
     SELECT array_agg(u.id) INTO ids FROM updated u;
     PERFORM @.append_history(seqs, array_fill(history_entry, ARRAY[cardinality(seqs)]));
+    PERFORM @.free_capacity(queue_name, cardinality(seqs)) WHERE dead_reason = {REASON_CANCELLED};
     PERFORM @.notify_jobs_ended(ids, now_ms);
 END $$;
 

@@ -171,7 +171,7 @@ BEGIN
     WITH deleted AS (
         DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND coalesce(j.keep_until <= now_ms, false)
         RETURNING j.seq, j.queue, j.state, j.journaled, j.group_name, j.id, j.header,
-            j.has_attachments
+            j.has_attachments, j.reason
     ), reported AS (
         -- journal_changes() cannot be used, because only the DELETE tells which jobs have expired.
         INSERT INTO @.journal (queue, kind, event, group_name, id, header)
@@ -179,7 +179,8 @@ BEGIN
         FROM deleted d WHERE d.journaled AND d.state = {DEAD}
         RETURNING queue
     )
-    SELECT array_agg(d.seq), array_agg(d.queue) FILTER (WHERE d.state = {DEAD}),
+    SELECT array_agg(d.seq),
+        array_agg(d.queue) FILTER (WHERE d.state = {DEAD} AND d.reason <> {REASON_CANCELLED}),
         ARRAY(SELECT DISTINCT r.queue FROM reported r),
         array_agg(d.queue) FILTER (WHERE d.has_attachments),
         array_agg(d.seq) FILTER (WHERE d.has_attachments)

@@ -140,10 +140,14 @@ BEGIN
                 snoozed_since = new_snoozed_since, snoozed_for = new_snoozed_for,
                 fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
-            WHERE j.seq = ANY (seqs) RETURNING j.seq, j.id, j.successor)
+            WHERE j.seq = ANY (seqs) RETURNING j.seq, j.id, j.successor, j.reason)
         SELECT array_agg(u.seq) AS seqs, array_agg(u.id) AS ids,
-            array_agg(u.successor) FILTER (WHERE u.successor IS NOT NULL) AS successors
+            array_agg(u.successor) FILTER (WHERE u.successor IS NOT NULL) AS successors,
+            count(*) FILTER (WHERE u.reason = {REASON_CANCELLED}) AS cancelled
         INTO changed FROM updated u;
+        IF changed.cancelled > 0 THEN
+            PERFORM @.free_capacity(queue_name, changed.cancelled);
+        END IF;
 
     WHEN {OP_RETRY} THEN
         PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE}, kept_flags => {ADMISSION_ORDERED});

@@ -12,6 +12,8 @@ DECLARE
     job record;
 BEGIN
     PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_RETRIED});
+    PERFORM @.free_capacity(j.queue, -1) FROM @.job j
+    WHERE j.seq = job_seq AND j.reason = {REASON_CANCELLED};
     UPDATE @.job j SET
         state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
         rank = j.rank | 1,
@@ -29,16 +31,19 @@ BEGIN
     PERFORM @.notify_queue(job.queue, now_ms, now_ms);
 END $$;
 
--- Deletes jobs of one queue that have no entry, and reports the event. For done jobs, which occupy
--- no capacity, that is JOB_EVENT_NONE.
+-- Deletes jobs of one queue that have no entry, and reports the event. For done jobs that is
+-- JOB_EVENT_NONE. Done and cancelled jobs occupy no capacity.
 CREATE OR REPLACE FUNCTION @.discard_jobs(queue_name text, seqs bigint[], job_event int)
 RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     now_ms bigint := @.now_ms();
 BEGIN
     PERFORM @.notify_queue(queue_name, now_ms, now_ms) WHERE @.journal_changes(seqs, job_event);
+    PERFORM @.free_capacity(queue_name, CASE job_event
+        WHEN {JOB_EVENT_NONE} THEN 0 WHEN {JOB_EVENT_CLEARED} THEN cardinality(seqs)
+        ELSE (SELECT count(*) FROM @.job j
+            WHERE j.seq = ANY (seqs) AND j.reason <> {REASON_CANCELLED}) END);
     PERFORM @.delete_jobs(seqs, now_ms);
-    PERFORM @.free_capacity(queue_name, cardinality(seqs)) WHERE job_event <> {JOB_EVENT_NONE};
 END $$;
 
 -- Deletes locked jobs. Returns those that it could not delete, because a worker has just reserved

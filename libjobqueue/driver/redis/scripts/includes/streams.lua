@@ -160,7 +160,7 @@ end
 -- Returns the number of jobs that count towards the queue's capacity.
 local function queue_size(queue)
     local size = call('ZCARD', queue .. ':delayed') + call('ZCARD', queue .. ':blocked') +
-        call('ZCARD', queue .. ':dead') + call('ZCARD', queue .. ':cancelled')
+        call('ZCARD', queue .. ':dead')
     for _, priority in ipairs(priorities(queue)) do
         size = size + call('XLEN', queue .. ':p' .. priority)
     end

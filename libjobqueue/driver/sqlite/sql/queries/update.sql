@@ -24,3 +24,10 @@ UPDATE jobqueue_job
 SET state = {LIVE}, key_state = {KEY_OWNED}, reason = 0, died_at = NULL, keep_until = NULL,
     deadline_base = :now, available_at = :now, rank = rank | 1, {reset_counters}
 WHERE seq = :seq;
+
+-- name: use_capacity
+-- A cancelled job occupies capacity again when it is retried.
+-- params: seq
+UPDATE jobqueue_queue SET remaining = remaining - 1
+WHERE id = (SELECT queue FROM jobqueue_job WHERE seq = :seq AND reason = {REASON_CANCELLED})
+    AND remaining > 0;
