@@ -28,6 +28,7 @@ static const struct {
     {JOBQ_EFULL, &php_jobq_ce_queue_full, "queue"},
     {JOBQ_EGUARD, &php_jobq_ce_guard_failed, NULL},
     {JOBQ_EDEAD, &php_jobq_ce_job_dead, "id"},
+    {JOBQ_EINCOMPLETE, &php_jobq_ce_action_incomplete, NULL},
     {JOBQ_EPENDING, &php_jobq_ce_wait_timeout, "id"},
 };
 

@@ -65,9 +65,9 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
     *php_jobq_ce_duplicate_job, *php_jobq_ce_lease_lost, *php_jobq_ce_payload_error,
     *php_jobq_ce_not_found, *php_jobq_ce_job_timeout, *php_jobq_ce_job_stop,
     *php_jobq_ce_retry_after, *php_jobq_ce_queue_full, *php_jobq_ce_guard_failed,
-    *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout, *php_jobq_ce_uncommitted,
-    *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed, *php_jobq_ce_child_failed,
-    *php_jobq_ce_invalid_step_value, *php_jobq_ce_invalid_secret;
+    *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout, *php_jobq_ce_action_incomplete,
+    *php_jobq_ce_uncommitted, *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed,
+    *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value, *php_jobq_ce_invalid_secret;
 
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);

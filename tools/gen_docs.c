@@ -151,6 +151,8 @@ static const struct {
     {JOBQ_EPAYLOAD, "PayloadException (path)", "PayloadError (path)"},
     {JOBQ_EUNKNOWN, "OutcomeUnknown (id)", "OutcomeUnknown (id)"},
     {JOBQ_EPENDING, "WaitTimeout (id)", "WaitTimeout (id)"},
+    {JOBQ_EINCOMPLETE, "ActionIncomplete (affected, skipped)",
+     "ActionIncomplete (affected, skipped)"},
     {JOBQ_EDEAD, "JobDead (id)", "JobDead (id)"},
 };
 

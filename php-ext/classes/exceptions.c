@@ -14,8 +14,9 @@ zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
     *php_jobq_ce_not_found, *php_jobq_ce_job_timeout, *php_jobq_ce_job_stop,
     *php_jobq_ce_recorded_error, *php_jobq_ce_retry_after, *php_jobq_ce_queue_full,
     *php_jobq_ce_guard_failed, *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout,
-    *php_jobq_ce_uncommitted, *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed,
-    *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value, *php_jobq_ce_invalid_secret;
+    *php_jobq_ce_action_incomplete, *php_jobq_ce_uncommitted, *php_jobq_ce_signal_timed_out,
+    *php_jobq_ce_step_failed, *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value,
+    *php_jobq_ce_invalid_secret;
 
 ZEND_METHOD(JobQueue_QueueException, isRetryable)
 {
@@ -171,6 +172,8 @@ void php_jobq_register_exceptions(void)
     php_jobq_ce_queue_full = register_class_JobQueue_QueueFull(php_jobq_ce_queue_exception);
     php_jobq_ce_guard_failed = register_class_JobQueue_GuardFailed(php_jobq_ce_queue_exception);
     php_jobq_ce_job_dead = register_class_JobQueue_JobDead(php_jobq_ce_queue_exception);
+    php_jobq_ce_action_incomplete =
+        register_class_JobQueue_ActionIncomplete(php_jobq_ce_queue_exception);
     php_jobq_ce_wait_timeout = register_class_JobQueue_WaitTimeout(php_jobq_ce_queue_exception);
     php_jobq_ce_lease_lost = register_class_JobQueue_LeaseLost(php_jobq_ce_queue_exception);
     php_jobq_ce_payload_error =

@@ -233,6 +233,16 @@ final class JobDead extends QueueException
     public ?JobInfo $info = null;
 }
 
+/**
+ * An action, such as a retry by filter, took effect only in part. It changed $affected jobs and
+ * left $skipped. The message gives the reason and the remedy.
+ */
+final class ActionIncomplete extends QueueException
+{
+    public int $affected = 0;
+    public int $skipped = 0;
+}
+
 /** Queue::wait() timed out before the job finished. */
 final class WaitTimeout extends QueueException
 {

@@ -46,6 +46,8 @@ JOBQ_BEGIN_DECLS
     X(JOBQ_EDEAD, -24, "job_dead", "the awaited job is dead")                                    \
     X(JOBQ_ERESTART, -25, "restart_required",                                                    \
       "an inline job was interrupted; restart the process")                                      \
+    X(JOBQ_EINCOMPLETE, -26, "incomplete",                                                       \
+      "an action took effect only in part; the message says what remains")                       \
     X(JOBQ_EBUG, -22, "bug", "internal error; please report it as a bug")
 
 #define JOBQ__ERROR_ENUM(constant, value, name, description) constant = (value),

@@ -15,6 +15,7 @@ from ._core import Job, version as __version__
 from ._secret import Secret
 from .dashboard import Dashboard
 from .errors import (
+    ActionIncomplete,
     ChildFailed,
     DuplicateJob,
     GuardFailed,
@@ -48,6 +49,7 @@ from .tasks import Task, set_default, task
 from .worker import Worker
 
 __all__ = [
+    "ActionIncomplete",
     "ChildFailed",
     "Dashboard",
     "DuplicateJob",

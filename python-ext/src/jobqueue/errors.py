@@ -65,6 +65,16 @@ class WaitTimeout(QueueError, TimeoutError):
     id: str = ""
 
 
+class ActionIncomplete(QueueError):
+    """An action, such as a retry by filter, took effect only in part.
+
+    It changed `affected` jobs and left `skipped`. The message gives the reason and the remedy.
+    """
+
+    affected: int = 0
+    skipped: int = 0
+
+
 class LeaseLost(QueueError):
     """This attempt no longer owns the job, so the store rejected the operation."""
 
@@ -209,6 +219,7 @@ _CLASSES: dict[str, tuple[type[QueueError], str | None]] = {
     "queue_full": (QueueFull, "queue"),
     "guard_failed": (GuardFailed, None),
     "job_dead": (JobDead, "id"),
+    "incomplete": (ActionIncomplete, None),
     "pending": (WaitTimeout, "id"),
     "timed_out": (JobTimeout, None),
     "stopped": (JobStop, None),
