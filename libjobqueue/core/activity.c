@@ -148,11 +148,13 @@ bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out)
     return out->id.n > 0;
 }
 
-int jobq__summaries_delete(jobq__store *store, bool (*selects)(void *context, jobq_slice id),
+int jobq__summaries_delete(jobq__store *store, jobq_slice queue,
+                           int (*selects)(void *context, const jobq__ended_attempt *summary),
                            void *context)
 {
     jobq_batch batch = {0};
-    jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT, .weight = INT32_MAX, .out = &batch};
+    jobq_activity_range range = {
+        .kind = JOBQ__ACTIVITY_RECENT, .queue = queue, .weight = INT32_MAX, .out = &batch};
     int rc = jobq__store_read_activity(store, &range);
 
     for (jobq_activity *entry = range.entries; entry && rc == 0; entry = entry->next) {
@@ -160,11 +162,17 @@ int jobq__summaries_delete(jobq__store *store, bool (*selects)(void *context, jo
         jobq__buf kept = {0};
         bool is_changed = false;
 
-        for (jobq_slice data = entry->data; jobq__summary_read(&data, &job);)
-            if (selects(context, job.id))
-                is_changed = true;
-            else if (!write_summary(&kept, &job))
+        for (jobq_slice data = entry->data; rc == 0 && jobq__summary_read(&data, &job);) {
+            int selected;
+
+            job.queue = entry->queue;
+            selected = selects(context, &job);
+            is_changed |= selected > 0;
+            if (selected < 0)
+                rc = selected;
+            else if (!selected && !write_summary(&kept, &job))
                 rc = jobq__error_nomem();
+        }
         if (rc == 0 && is_changed) {
             entry->data = jobq__slice(kept.p ? kept.p : "", kept.n);
             rc = jobq__store_add_activity(store, entry, 1);

@@ -77,8 +77,10 @@ void jobq__activity_free(jobq__activity *activity); /* it can be reused */
 /* Decodes the first summary in `data`, without the queue, and advances `data`. The slices point
  * into it. Returns false at the end, or if the data is damaged. */
 bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out);
-/* Deletes the stored summaries for whose id `selects` returns true. Returns 0 or an error code. */
-int jobq__summaries_delete(jobq__store *store, bool (*selects)(void *context, jobq_slice id),
+/* Deletes the summaries for which `selects` returns 1, in `queue` or in all queues if that is
+ * absent. Returns 0, or the error code of the store or of `selects`. */
+int jobq__summaries_delete(jobq__store *store, jobq_slice queue,
+                           int (*selects)(void *context, const jobq__ended_attempt *summary),
                            void *context);
 
 #endif

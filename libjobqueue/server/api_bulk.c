@@ -28,9 +28,10 @@ static int apply(jobq__request *request, jobq_action_kind kind)
     snprintf(until, sizeof(until), "%" PRId64, action.until_ms);
     jobq__json_int(request->json, "affected", action.affected);
     jobq__json_int(request->json, "skipped", action.skipped);
+    jobq__json_string(request->json, "skip_reason", action.skipped ? action.skip_reason : NULL);
     jobq__json_string(request->json, "until", until);
     jobq__api_write_scan(request->json, &action.scan);
-    return rc;
+    return rc == JOBQ_EINCOMPLETE ? 0 : rc; /* the client needs the counts and the cursor */
 }
 
 static int cancel_jobs(jobq__request *request)

@@ -161,6 +161,7 @@ static int retry_flow(jobq__request *request)
 {
     jobq_flow_status status;
     int64_t rc = find_flow(request, &status);
+    int result = 0;
 
     if (rc < 0)
         return (int)rc;
@@ -170,9 +171,14 @@ static int retry_flow(jobq__request *request)
                                   "them as a group of dead jobs, or run \"jobqueue retry %s\"",
                                   MAX_RETRIED_JOBS, status.id);
     rc = jobq_queue_retry_dead_ids(request->queue, &request->segment, 1,
-                                   /* flags */ 0, /* results */ NULL);
+                                   /* flags */ 0, &result);
     if (rc < 0)
         return (int)rc;
+    if (result == JOBQ_EINVAL) {
+        jobq_queue_partial_error(request->queue, &request->segment, 1, &result);
+        return jobq__request_fail(request, 409, "incomplete", "%lld retried, others skipped: %s",
+                                  (long long)rc, jobq_error_message(jobq_error_last()));
+    }
     jobq__json_int(request->json, "affected", rc);
     jobq__json_bool(request->json, "complete", true);
     return 0;

@@ -30,10 +30,12 @@ static int status_of_error(int rc)
     static const struct {
         int rc, status;
     } statuses[] = {
-        {JOBQ_EINVAL, 400},   {JOBQ_ELIMIT, 400}, {JOBQ_ENOTFOUND, 404},    {JOBQ_EEXISTS, 409},
-        {JOBQ_EFULL, 409},    {JOBQ_ELEASE, 409}, {JOBQ_ECONNECT, 503},     {JOBQ_EIO, 503},
-        {JOBQ_ETIMEOUT, 503}, {JOBQ_EPROTO, 503}, {JOBQ_EBUSY, 503},        {JOBQ_EUNKNOWN, 503},
-        {JOBQ_EINTR, 503},    {JOBQ_ECONF, 503},  {JOBQ_EUNSUPPORTED, 501},
+        {JOBQ_EINVAL, 400},       {JOBQ_ELIMIT, 400}, {JOBQ_ENOTFOUND, 404},
+        {JOBQ_EEXISTS, 409},      {JOBQ_EFULL, 409},  {JOBQ_ELEASE, 409},
+        {JOBQ_ECONNECT, 503},     {JOBQ_EIO, 503},    {JOBQ_EINCOMPLETE, 409},
+        {JOBQ_ETIMEOUT, 503},     {JOBQ_EPROTO, 503}, {JOBQ_EBUSY, 503},
+        {JOBQ_EUNKNOWN, 503},     {JOBQ_EINTR, 503},  {JOBQ_ECONF, 503},
+        {JOBQ_EUNSUPPORTED, 501},
     };
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(statuses); i++)

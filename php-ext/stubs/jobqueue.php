@@ -1233,6 +1233,7 @@ final class Queue implements QueueInterface
      *
      * @param bool $all needed when no filter is given
      * @param bool $dryRun only count the jobs
+     * @throws ActionIncomplete if jobs that a worker has reserved but may not have started remain after five seconds
      */
     public function cancelAll(?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
 
@@ -1247,7 +1248,8 @@ final class Queue implements QueueInterface
      * @param bool $fresh discard the stored steps and signals of the jobs, so that they start from the beginning
      * @param string|null $step with one id: run this step and those after it again
      * @return int the number of jobs requeued
-     * @throws \ValueError if a job in $ids would only replay the failure of a step; a filter skips such jobs
+     * @throws \ValueError if a job in $ids would not run, or would only replay the failure of a step, after the others were retried
+     * @throws ActionIncomplete if a filter selects such jobs, after the others were retried
      * @throws NotFound if some ids do not belong to a dead or delayed job, after the others were retried
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      */
@@ -1257,7 +1259,7 @@ final class Queue implements QueueInterface
      * Deletes jobs without running failure hooks, and returns their number. The arguments are as in retry(). Without $state, a filter
      * selects dead and cancelled jobs, and an id any finished job or flow.
      *
-     * @throws StoreException if some matching jobs are running, after the others were deleted
+     * @throws ActionIncomplete if some matching jobs are running, after the others were deleted
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
     public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false): int {}
@@ -1299,6 +1301,7 @@ final class Queue implements QueueInterface
 
     /**
      * Deletes all ready, delayed and blocked jobs of the queue and returns their number.
+     * @throws ActionIncomplete if jobs that a worker has reserved but may not have started remain after five seconds
      */
     public function clear(string $queue): int {}
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from stores import STORES, fresh_store
 
-from jobqueue import Job, JobInfo, Queue, QueueFull, Worker
+from jobqueue import ActionIncomplete, Job, JobInfo, Queue, QueueFull, Worker
 
 
 @pytest.fixture(params=STORES)
@@ -135,5 +135,6 @@ def test_a_failed_job_does_not_run_again_once_its_owner_is_cancelled(
     run_parent(queue)
     reserve(queue, "children").fail("no")
     queue.cancel(id)
-    queue.retry(all=True)
+    with pytest.raises(ActionIncomplete, match=f'0 retried, 1 skipped: .* its {owner} "{id}"'):
+        queue.retry(all=True)
     assert queue.reserve(["default", "children"]) is None

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any
 
 import pytest
+from conftest import Program, wait_for
 from stores import STORES, fresh_store
 
-from jobqueue import JobInfo, NotFound, Queue, QueueFull, StoreError, Worker
+from jobqueue import ActionIncomplete, JobInfo, NotFound, Queue, QueueFull, Worker
 
 STATES = ["dead", "reserved", "ready", "blocked", "delayed", "done"]
 
@@ -64,8 +66,9 @@ def test_cancelling_selects_waiting_jobs_by_default(mixed: Queue) -> None:
 @pytest.mark.smoke
 def test_deleting_reports_the_running_job_that_it_leaves(mixed: Queue) -> None:
     assert mixed.forget(state="any", tag="user:4", dry_run=True) == 5
-    with pytest.raises(StoreError, match="1 of 6 matching jobs"):
+    with pytest.raises(ActionIncomplete, match="5 deleted, 1 skipped: running jobs") as raised:
         mixed.forget(state="any", tag="user:4")
+    assert (raised.value.affected, raised.value.skipped) == (5, 1)
     assert states(mixed.jobs(tag="user:4")) == ["reserved"]
     assert states(mixed.jobs(tag="user:42")) == STATES
 
@@ -174,3 +177,73 @@ def test_cancelled_jobs_occupy_no_capacity(store: Queue) -> None:
     assert store.retry(cancelled[:5]) == 5
     assert store.forget(cancelled[5:10]) == 5
     assert fill(store) == 24
+
+
+def test_a_retry_by_id_keeps_the_order_of_a_group(store: Queue) -> None:
+    """Checks rule U5."""
+    pushed = [str(id) for id in store.push_many([("post", i, {"group": "a"}) for i in range(450)])]
+    store.cancel_all(group="a")
+    assert store.retry(pushed[::-1]) == 450
+    assert ids(store.jobs(state="blocked", limit=450)) == pushed
+
+
+def test_a_retry_skips_the_jobs_that_would_not_run() -> None:
+    """Checks rule F4."""
+    queue = Queue("memory:")
+    soon = datetime.now(timezone.utc) + timedelta(seconds=600)
+    queue.push("mail", id="expired", expires=soon)
+    queue.push("mail", expires=600)
+    queue.push("mail", retry_until=soon)
+    flow = queue.batch(["mail", ("mail", None, {"delay": 600})])
+    while job := queue.reserve():
+        job.fail("no")
+    queue.cancel(flow)
+    queue._advance_time(3600)
+    with pytest.raises(ValueError, match="expires has passed"):
+        queue.retry("expired")
+    with pytest.raises(ActionIncomplete, match="2 retried, 2 skipped") as raised:
+        queue.retry(all=True)
+    assert "expires has passed" in str(raised.value) and "is cancelled" in str(raised.value)
+    ran: list[str] = []
+    worker = Worker(queue, processes=0, output="quiet")
+    worker.handle("mail", lambda job, _: ran.append(job.id)).run(stop_when_empty=True)
+    assert len(ran) == 2
+
+
+def test_a_child_job_is_retried_only_with_its_parent(store: Queue) -> None:
+    """Checks rule S12."""
+    divisors = [1, 0]
+    worker = Worker(store, processes=0, tries=1, output="quiet")
+    worker.handle("parent", lambda job, _: job.call("call", "child"))
+    worker.handle("child", lambda *_: 7 // divisors.pop())
+    parent = store.push("parent", track=True)
+    worker.run(stop_when_empty=True)
+    with pytest.raises(ActionIncomplete, match=f'0 retried, 1 skipped: .* its parent "{parent}"'):
+        store.retry(name="child")
+    assert store.retry(all=True) == 2
+    worker.run(stop_when_empty=True)
+    assert store.wait(parent, timeout=0) == 7
+
+
+@pytest.mark.slow
+def test_cancelling_tells_prefetched_jobs_from_a_running_one(
+    program: Program, queue: Queue
+) -> None:
+    queue.push("block", tries=1)
+    queue.push_many([("block", i) for i in range(20)])
+    source = """
+        @on("block")
+        def block(job, payload):
+            record("started")
+            time.sleep(3600)
+    """
+    process = program.start(source, processes=1, prefetch=10, lease=3600, timeout=0)
+    try:
+        wait_for(program.records, "the first job")
+        assert queue.cancel_all(name="block") == 20
+        assert queue.cancel_all(name="block", state="any", hard=True) == 1
+        wait_for(lambda: queue.stats("default").cancelled == 21, "the interruption")
+    finally:
+        process.kill()
+        process.communicate()
+    assert len(program.records()) == 1

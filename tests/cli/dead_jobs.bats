@@ -74,7 +74,8 @@ create_dead_jobs() {
     run_jobqueue 1 retry d1
     assert_stdout '0 retried, 1 unknown'
     run_jobqueue 1 retry all --json
-    assert_stdout '{"retried":2,"skipped":1,"unknown":0,"dry_run":false}'
+    local reason='cannot retry job \"u1\": another job has its unique key; repeat this when that job has ended'
+    assert_stdout '{"retried":2,"skipped":1,"skip_reason":"'"$reason"'","unknown":0,"dry_run":false}'
 }
 
 @test "retry names the job that owns the unique key (rule B6)" {
@@ -85,7 +86,7 @@ create_dead_jobs() {
     assert_stdout '0 retried, 1 skipped'
     assert_stderr_contains 'job "u1" skipped: its unique key is in use by job "u2"'
     run_jobqueue 1 retry all
-    assert_stdout '0 retried, 1 skipped (retry them by id to see why)'
+    assert_stdout '0 retried, 1 skipped: cannot retry job "u1": another job has its unique key; repeat this when that job has ended'
 }
 
 @test "retry handles several pages, shows progress and can be repeated (rule F4)" {

@@ -74,6 +74,17 @@ test("a bulk action shows its progress and can be stopped", async ({ ui, site, p
     await expect(page.getByRole("status")).toHaveText("Cancelled 1 job. Stopped before the end.");
 });
 
+test("a bulk action that skips jobs fails with the reason", async ({ ui, site, page }) => {
+    site.push(...copies(4, { name: "send" }));
+    await ui.open("jobs?state=ready");
+    await ui.button("Cancel all").click();
+    await expect(ui.dialog).toContainText("Cancel 4 jobs?");
+    const json = { affected: 3, skipped: 1, skip_reason: "it is locked", complete: true };
+    await page.route("**/api/bulk/cancel?*", (route) => route.fulfill({ json }));
+    await ui.button("Cancel 4 jobs", ui.dialog).click();
+    await expect(ui.dialog).toContainText("Cancelled 3 jobs. Skipped 1: it is locked.");
+});
+
 test("delayed jobs can be run now or deleted", async ({ ui, site }) => {
     const [run, deleted] = site.push(...copies(4, { name: "remind", delay: 3600 }));
     await ui.open(`jobs/${run}`);

@@ -230,6 +230,7 @@ def test_dead_groups_and_bulk_actions(api: Api, queue: Queue) -> None:
 
     queue.push("ship", queue="other", unique="order-7")
     assert apply("retry", queue="other") == [0, 1]
+    assert "has its unique key" in api.post("bulk/retry", queue="other")["skip_reason"]
     assert apply("delete", all=1) == [3, 0]
     assert api.job_ids(state="dead") == [late]
 

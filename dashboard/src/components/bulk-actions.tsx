@@ -39,6 +39,7 @@ function BulkDialog({ verb, filter, before }: BulkProps) {
             const page = await post<BulkResult>(`bulk/${action}`, params);
             page.affected += total?.affected ?? 0;
             page.skipped += total?.skipped ?? 0;
+            page.skip_reason ??= total?.skip_reason ?? null;
             params = { ...params, after: page.next, until: page.until };
             report((total = page));
         } while (!total.complete && !stopped.aborted);
@@ -54,12 +55,12 @@ function BulkDialog({ verb, filter, before }: BulkProps) {
     async function submit(_values: unknown, closed: AbortSignal) {
         await before?.();
         const total = await repeat({ until: counted?.until }, closed, setApplied);
-        return [
-            `${past} ${plural(total.affected, "job")}.`,
-            total.skipped > 0 &&
-                ` Skipped ${number(total.skipped)}. Try one on its page to see why.`,
-            !total.complete && " Stopped before the end.",
-        ];
+        const stopped = total.complete ? "" : " Stopped before the end.";
+        const result = `${past} ${plural(total.affected, "job")}.${stopped}`;
+        if (total.skipped > 0) {
+            throw new Error(`${result} Skipped ${number(total.skipped)}: ${total.skip_reason}.`);
+        }
+        return result;
     }
 
     const count = counted?.affected ?? 0;
@@ -79,7 +80,9 @@ function BulkDialog({ verb, filter, before }: BulkProps) {
             </p>
             <p class="muted">{effect} Jobs that arrive after this count are not affected.</p>
             {!!counted?.skipped && (
-                <p>{plural(counted.skipped, "matching job")} will be skipped.</p>
+                <p>
+                    {plural(counted.skipped, "matching job")} will be skipped: {counted.skip_reason}
+                </p>
             )}
             {filter.search && (
                 <Notice tone="warning">

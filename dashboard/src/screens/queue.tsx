@@ -43,7 +43,7 @@ function ClearDialog({ queue }: { queue: Queue }) {
             <p>
                 This permanently deletes <strong>{jobs}</strong> ({number(queue.ready)} ready,{" "}
                 {number(queue.delayed)} delayed and {number(queue.blocked)} blocked), and any that
-                are pushed in the meantime. Reserved and dead jobs are kept.
+                are pushed in the meantime. Running and dead jobs are kept.
             </p>
         </Dialog>
     );

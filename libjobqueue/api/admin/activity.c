@@ -4,6 +4,8 @@
  */
 #include "core/activity.h"
 
+#include "api/admin/activity.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -104,6 +106,22 @@ static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq__bu
            jobq__batch_copy_slice(out, &record->name, job->name) &&
            jobq__batch_copy_slice(out, &record->header, job->header) &&
            jobq__batch_copy_slice(out, &record->group, job->group);
+}
+
+int jobq__summary_matches(const jobq__selection *selection, const jobq__ended_attempt *job)
+{
+    jobq__buf scratch = {0};
+    jobq_batch records = {0};
+    jobq_list *list = NULL;
+    int rc = add_record(&records, job, &scratch) ? jobq__list_from_batch(&records, &list)
+                                                 : jobq__error_nomem();
+
+    if (rc == 0)
+        rc = jobq__selection_matches(selection, jobq_list_get(list, 0), /* reader */ NULL);
+    jobq_list_free(list);
+    jobq__batch_free(&records);
+    jobq__buf_free(&scratch);
+    return rc;
 }
 
 static int build_list(const jobq_activity_range *range, jobq_slice id, jobq_list **list_out)

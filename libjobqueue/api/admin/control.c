@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pause, resume, restart, cancel and clear. Each is one atomic store operation, except for clear
- * and a restart of selected workers. Those can safely be repeated after an interruption.
+ * Pause, resume, restart and cancel. Each is one atomic store operation, except for a restart of
+ * selected workers, which can safely be repeated after an interruption.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/sys/binding.h>
@@ -15,11 +15,8 @@
 #include "core/pauses.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
-#include "orchestration/coordinator/txn/aside.h"
 #include "orchestration/flows/parent.h"
 #include "util/error.h"
-
-enum { CLEAR_PAGE = 500 };
 
 /* ---- pause, resume, restart ------------------------------------------------------------------ */
 
@@ -165,28 +162,4 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
         (jobq__calls_withdraw(queue->store, &job, jobq__slice(id, n), hard) || job.is_journaled))
         jobq__coordinator_catch_up(queue->store, jobq__slice_text(job.queue), JOBQ__CATCH_UP_MS);
     return rc == JOBQ_ENOTFOUND ? fail_not_found(id, n) : jobq__count_if_failed(queue, rc);
-}
-
-/* ---- clear ----------------------------------------------------------------------------------- */
-
-int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
-                         int (*progress)(void *user_data, int64_t done), void *user_data)
-{
-    jobq_clear_params c = {.queue = jobq__slice(name, n), .limit = CLEAR_PAGE, .more = true};
-    int64_t done = 0;
-    int rc;
-
-    jobq__error_clear();
-    rc = jobq__check_queue(name, n);
-    rc = rc < 0 ? rc : jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, c.queue));
-    while (rc == 0 && c.more) {
-        rc = jobq__count_if_failed(queue, jobq__store_clear(queue->store, &c));
-        done += rc == 0 ? (int64_t)c.cleared : 0;
-        rc = rc < 0 ? rc : jobq__report_progress(progress, user_data, done);
-    }
-    if (rc == 0)
-        rc = jobq__count_if_failed(queue, jobq__aside_delete_unreadable(queue->store, c.queue));
-    if (rc == 0 && done > 0) /* the queue may have no worker to tell the flows of these jobs */
-        jobq__coordinator_catch_up(queue->store, c.queue, JOBQ__CATCH_UP_MS);
-    return rc < 0 ? rc : done;
 }

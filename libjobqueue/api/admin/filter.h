@@ -9,6 +9,9 @@
 
 enum {
     JOBQ__ONLY_DEAD = JOBQ_STATE_BIT(JOBQ_DEAD),
+    JOBQ__ONLY_DELAYED = JOBQ_STATE_BIT(JOBQ_DELAYED),
+    JOBQ__ONLY_RESERVED = JOBQ_STATE_BIT(JOBQ_RESERVED),
+    JOBQ__ONLY_DONE = JOBQ_STATE_BIT(JOBQ_DONE),
     JOBQ__ANY_WAITING =
         JOBQ_STATE_BIT(JOBQ_READY) | JOBQ_STATE_BIT(JOBQ_DELAYED) | JOBQ_STATE_BIT(JOBQ_BLOCKED)
 };
@@ -16,9 +19,11 @@ enum {
 /* A valid filter, with its defaults applied. */
 typedef struct {
     jobq_filter filter;
-    unsigned states;  /* a mask of JOBQ_STATE_BIT */
-    uint8_t reason;   /* as in jobq_list_params */
-    int64_t until_ms; /* as in jobq_action, and the time at which ages are measured; 0 = none */
+    unsigned states;     /* a mask of JOBQ_STATE_BIT */
+    uint8_t reason;      /* as in jobq_list_params */
+    int64_t until_ms;    /* as in jobq_action, and the time at which ages are measured; 0 = none */
+    bool needs_only_ids; /* a scan may leave out the parts of a job that the filter does not test */
+    bool omits_summaries; /* of the done jobs, a scan visits only the retained ones */
 } jobq__selection;
 
 /* `filter` may be NULL. Returns 0 or JOBQ_EINVAL. */

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "api/admin/list.h"
-#include "api/admin/retry_steps.h"
+#include "api/admin/retry.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -102,9 +102,15 @@ static void append_clause(char *message, const failure_group *group, const char 
 static void explain_not_found(jobq_queue *queue, char *message, const failure_group *group)
 {
     const char *id = group->first;
+    const bool is_flow = jobq_id_is_flow(id, strlen(id));
+    jobq_flow_status flow;
     jobq_info *job = NULL;
 
-    if (jobq_id_is_flow(id, strlen(id)))
+    if (is_flow && jobq_queue_find_flow(queue, id, strlen(id), &flow) == 0 && flow.dead > 0 &&
+        (flow.state == JOBQ_FLOW_CANCELLED || flow.state == JOBQ_FLOW_ABANDONED))
+        append_clause(message, group, "flow \"%s\" is %s, which is final; create a new flow", id,
+                      jobq_flow_state_name(flow.state));
+    else if (is_flow)
         append_clause(message, group, "flow \"%s\" has no dead jobs", id);
     else if (jobq_queue_find(queue, id, strlen(id), &job) < 0)
         append_clause(message, group, "no job has the id \"%s\"", id);
@@ -123,13 +129,12 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
     const failure_group refused = group_by_code(ids, n, results, JOBQ_EINVAL);
     char message[MESSAGE_SIZE] = "", owner[JOBQ_ID_SIZE] = "";
 
-    if (refused.first && jobq__steps_check_retry(queue->store, jobq__slice_text(refused.first)) < 0)
-        append_clause(message, &refused, "%s", jobq_error_message(jobq_error_last()));
-    else
-        append_clause(message, &refused,
-                      "cannot run job \"%s\" now: a step has suspended it; "
-                      "`jobqueue show ID` tells what it waits for",
-                      refused.first);
+    if (refused.first) {
+        char reason[JOBQ_SKIP_REASON_SIZE];
+
+        jobq__retry_explain(queue, refused.first, reason);
+        append_clause(message, &refused, "%s", reason);
+    }
     if (conflicts.first &&
         jobq_queue_key_owner(queue, conflicts.first, strlen(conflicts.first), owner) < 0)
         owner[0] = '\0';

@@ -270,27 +270,40 @@ int jobq__list_from_batch(jobq_batch *batch, jobq_list **list_out)
     return 0;
 }
 
-int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
+int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
 {
     jobq_list_params l = *params;
     jobq_batch batch = {0};
     jobq_list *list = NULL;
-    int rc = 0;
+    int rc;
 
-    if (l.limit < 1 || l.limit > 1000)
-        return jobq__error_invalid("limit", "limit must be 1 to 1000, got %lld",
-                                   (long long)l.limit);
     l.out = &batch;
-    if (l.state != JOBQ_DEAD && !l.after.p)
-        rc = jobq__deferred_apply(queue->store, l.queue);
-    rc = jobq__count_if_failed(queue, rc < 0 ? rc : jobq__store_list(queue->store, &l));
+    rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &l));
     rc = rc < 0 ? rc : jobq__list_from_batch(&batch, &list);
     jobq__batch_free(&batch);
-    if (rc == 0)
-        rc = jobq__explain_blocked_jobs(queue, list->infos, list->count);
     if (rc == 0 && l.next.p &&
         !(list->next = jobq__arena_copy(&list->page->batch.arena, l.next.p, l.next.n)))
         rc = jobq__error_nomem();
+    if (rc < 0) {
+        jobq_list_free(list);
+        return rc;
+    }
+    *list_out = list;
+    return 0;
+}
+
+int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
+{
+    jobq_list *list = NULL;
+    int rc = 0;
+
+    if (params->limit < 1 || params->limit > 1000)
+        return jobq__error_invalid("limit", "limit must be 1 to 1000, got %lld",
+                                   (long long)params->limit);
+    if (params->state != JOBQ_DEAD && !params->after.p)
+        rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, params->queue));
+    rc = rc < 0 ? rc : jobq__list_read(queue, params, &list);
+    rc = rc < 0 ? rc : jobq__explain_blocked_jobs(queue, list->infos, list->count);
     if (rc < 0) {
         jobq_list_free(list);
         return rc;

@@ -29,6 +29,8 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
 int jobq__list_from_batch(jobq_batch *batch, jobq_list **list_out);
 /* Loads one page of 1 to 1000 jobs. The caller owns *list_out. */
 int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
+/* The same, but neither applies deferred pushes nor finds out what blocked jobs wait for. */
+int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
 /* Calls `visit` for each page of a listing until it returns a value other than 0. Returns that
  * value, 0 after the last page, or the store's error. */
 int jobq__list_each_page(jobq__store *store, jobq_list_params params,

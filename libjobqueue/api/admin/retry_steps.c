@@ -35,7 +35,8 @@ static bool read_step(jobq_kv item, stored_step *out)
 /* A step's failure reaches the handler in a later run, so most dead jobs need no closer look. */
 static bool may_have_failed_step(const jobq_record *job)
 {
-    return job->state == JOBQ_DEAD && job->reason != JOBQ__REASON_CANCELLED &&
+    return job->has_attachments && job->state == JOBQ_DEAD &&
+           job->reason != JOBQ__REASON_CANCELLED &&
            (job->counters.suspensions > 0 || job->fence > job->counters.deliveries);
 }
 
@@ -67,30 +68,42 @@ static const char *find_handled_failure(const jobq_attachments *stored,
     return name;
 }
 
-int jobq__steps_check_retry(jobq__store *store, jobq_slice id)
+int jobq__steps_check_retry(jobq__store *store, const jobq_record *job)
 {
     jobq_batch batch = {0};
-    jobq_attachments stored = {.id = id, .read = true, .out = &batch};
+    jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
     jobq__job_error error;
     const char *name;
-    int rc;
+    int rc = 0;
 
-    rc = jobq__store_find(store, jobq__slice(NULL, 0), id, &batch);
-    if (rc == 0 && batch.first && may_have_failed_step(batch.first) &&
-        jobq__job_error_read(batch.first->error, &batch.arena, &error)) {
-        stored.queue = batch.first->queue;
-        if ((rc = jobq__store_attachments(store, &stored)) == 0 &&
-            (name = find_handled_failure(&stored, &error)))
-            rc = jobq__error_set(
-                JOBQ_EINVAL,
-                "cannot retry job \"%.*s\": other steps ran after step \"%s\" failed and may have "
-                "undone earlier ones, so the job would only fail again; choose the step from which "
-                "to continue in the dashboard or with `jobqueue retry ID --step=NAME`, or start "
-                "again with --fresh",
-                (int)id.n, (const char *)id.p, name);
-    }
+    if (may_have_failed_step(job) && jobq__job_error_read(job->error, &batch.arena, &error) &&
+        (rc = jobq__store_attachments(store, &stored)) == 0 &&
+        (name = find_handled_failure(&stored, &error)))
+        rc = jobq__error_set(
+            JOBQ_EINVAL,
+            "cannot retry job \"%.*s\": other steps ran after step \"%s\" failed and may have "
+            "undone earlier ones, so the job would only fail again; choose the step from which "
+            "to continue in the dashboard or with `jobqueue retry ID --step=NAME`, or start "
+            "again with --fresh",
+            (int)job->id.n, (const char *)job->id.p, name);
     jobq__batch_free(&batch);
-    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+    return rc;
+}
+
+int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_slice flow)
+{
+    jobq_batch batch = {0};
+    jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
+    stored_step step;
+    int rc = jobq__store_attachments(store, &stored);
+
+    for (size_t i = 0; rc == 0 && i < stored.item_count; i++)
+        if (read_step(stored.items[i], &step) && step.record.flow_id &&
+            jobq__slice_equal(flow, jobq__slice_text(step.record.flow_id)))
+            rc = jobq__step_has_failed(&step.record) ? step.record.failed_in_fence != 0
+                                                     : step.record.state != JOBQ_STEP_DONE;
+    jobq__batch_free(&batch);
+    return rc;
 }
 
 /* ---- continuing from a step ------------------------------------------------------------------ */

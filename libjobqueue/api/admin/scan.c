@@ -64,6 +64,8 @@ static jobq_state current_state(const jobq_scan *scan)
 
 static bool is_selected_stage(const jobq_scan *scan)
 {
+    if (scan->stage == RECENT_STAGE && scan->selection.omits_summaries)
+        return false;
     return scan->selection.states & JOBQ_STATE_BIT(current_state(scan));
 }
 
@@ -238,12 +240,14 @@ static int load_page(jobq_scan *scan)
         .older_than_ms = f->older_than_ms,
         .limit = scan->page_size,
         .after = jobq__slice_text(scan->store_cursor[0] ? scan->store_cursor : NULL),
-        .keys_only = scan->is_for_action && !f->tag && !f->key && !f->search};
-    const int rc = jobq__list_load(scan->handle, &listing, &scan->page);
+        .keys_only = scan->selection.needs_only_ids && !f->tag && !f->key && !f->search};
+    const int rc = (scan->is_for_action ? jobq__list_read : jobq__list_load)(scan->handle, &listing,
+                                                                             &scan->page);
 
     if (jobq_list_next(scan->page))
         scan->page_size = next_page_size(scan);
-    return state == JOBQ_DONE && !scan->recent && jobq_list_count(scan->page) > 0
+    return state == JOBQ_DONE && !scan->selection.omits_summaries && !scan->recent &&
+                   jobq_list_count(scan->page) > 0
                ? index_summaries(scan)
                : rc;
 }

@@ -7,8 +7,8 @@
 
 #include "api/admin/filter.h"
 
-/* Like jobq_scan_start. A scan for an action visits the states in another order, and loads only the
- * parts of a job that the filter needs. */
+/* Like jobq_scan_start. A scan for an action visits the states in another order, and reads its
+ * pages with jobq__list_read. */
 int jobq__scan_open(jobq_queue *queue, const jobq__selection *selection,
                     const jobq_scan_options *options, bool is_for_action, jobq_scan **scan_out);
 /* If the budget is used up, ends the scan after the current job rather than after its page. */

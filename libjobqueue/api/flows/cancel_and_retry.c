@@ -86,6 +86,8 @@ typedef struct {
     jobq__store *store;
     jobq_slice id, home;
     jobq_update_params update;
+    jobq__page_updater update_page; /* or NULL */
+    void *context;
     char last_id[JOBQ__MEMBER_ID_SIZE]; /* the last job of the previous page, or "" */
     bool skips_members;                 /* only callbacks can be retried in a stopped flow */
     int64_t affected;
@@ -120,7 +122,9 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
     }
     update.ids = ids;
     update.results = results;
-    if (update.count > 0 && (rc = jobq__store_update_jobs(walk->store, &update)) < 0)
+    rc = walk->update_page ? walk->update_page(walk->context, &update)
+                           : jobq__store_update_jobs(walk->store, &update);
+    if (rc < 0)
         return rc;
     for (size_t i = 0; i < update.count; i++)
         walk->affected += results[i] == 0;
@@ -191,10 +195,15 @@ static int delete_flow(dead_walk *walk, const jobq_flow_status *status)
     return rc < 0 ? rc : 1;
 }
 
-int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params update)
+int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params update,
+                          jobq__page_updater updater, void *context)
 {
     jobq_flow_status status = {0};
-    dead_walk walk = {.store = queue->store, .id = id, .update = update};
+    dead_walk walk = {.store = queue->store,
+                      .id = id,
+                      .update = update,
+                      .update_page = updater,
+                      .context = context};
     int rc = jobq__flow_find(queue, id, &status);
 
     if (rc == JOBQ_ENOTFOUND)

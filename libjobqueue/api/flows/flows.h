@@ -27,9 +27,13 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
 
 /* Implements jobq_queue_cancel for a flow id. */
 int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard);
+/* Takes the place of jobq__store_update_jobs. */
+typedef int (*jobq__page_updater)(void *context, jobq_update_params *page);
 /* Applies `update`, which has no ids, to a flow, as jobq_queue_delete_ids describes. Returns the
- * number of affected jobs, which is 0 if there is no such flow, or an error code. */
-int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params update);
+ * number of affected jobs, which is 0 if there is no such flow, or an error code. `updater` may
+ * be NULL. */
+int64_t jobq__flow_update(jobq_queue *queue, jobq_slice id, jobq_update_params update,
+                          jobq__page_updater updater, void *context);
 /* Retries the jobs that the flow has recorded as dead. Returns 0 or an error code. */
 int jobq__flow_retry_dead(jobq__store *store, jobq_slice home, jobq_slice id);
 

@@ -8,6 +8,7 @@
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
+#include "api/admin/clear.h"
 #include "api/admin/fields.h"
 #include "api/admin/restarts.h"
 #include "api/operations/document.h"
@@ -89,6 +90,18 @@ static int fail_with_ids(call *c, const char *const *ids, size_t n, const int *r
     jobq__emit_marker(c->out, NULL, JOBQ_FIELD_LIST_END);
     end_map(c);
     return JOBQ_ENOTFOUND;
+}
+
+/* Like the other reply_* functions, for the result `rc` of an action. */
+static int reply_action(call *c, const jobq_action *action, int rc)
+{
+    if (rc == JOBQ_EINCOMPLETE) {
+        begin_error_properties(c);
+        jobq__emit_int(c->out, "affected", action->affected);
+        jobq__emit_int(c->out, "skipped", action->skipped);
+        end_map(c);
+    }
+    return reply_count(c, rc < 0 ? rc : action->affected);
 }
 
 /* `job` is NULL for a flow. */
@@ -272,7 +285,9 @@ static int is_paused(call *c)
 
 static int clear_queue(call *c)
 {
-    return reply_count(c, jobq_queue_clear(c->handle, TEXT(c->queue), /* progress */ NULL, NULL));
+    jobq_action action = {0};
+
+    return reply_action(c, &action, jobq__clear(c->handle, TEXT(c->queue), &action));
 }
 
 static int set_capacity(call *c)
@@ -423,19 +438,13 @@ static int list_dead(call *c)
 }
 
 /* Fails if some jobs could not be processed, after the others have been. */
-static int check_completion(call *c, const jobq_action *a)
+static int check_completion(call *c, const jobq_action *a, int rc)
 {
-    int rc;
-
-    if (*a->conflict_id)
+    if (*a->conflict_id && (rc == 0 || rc == JOBQ_EINCOMPLETE))
         return jobq_queue_partial_error(c->handle, &(const char *){a->conflict_id}, 1,
                                         &(int){JOBQ_EEXISTS});
-    if (a->kind == JOBQ_ACTION_DELETE && a->skipped && !a->dry_run)
-        return jobq__error_set(
-            JOBQ_EBUSY,
-            "cannot delete %lld of %lld matching jobs, because they are running; "
-            "repeat the call when they have ended",
-            (long long)a->skipped, (long long)(a->skipped + a->affected));
+    if (rc < 0)
+        return rc;
     rc = jobq_queue_partial_error(c->handle, a->ids, a->id_count, a->results);
     return rc == JOBQ_ENOTFOUND ? fail_with_ids(c, a->ids, a->id_count, a->results) : rc;
 }
@@ -448,9 +457,9 @@ static int apply(call *c, jobq_action_kind kind)
 
     action.results = jobq__zalloc((action.id_count + 1) * sizeof(int));
     rc = action.results ? jobq_queue_apply(c->handle, &filter, &action) : jobq__error_nomem();
-    rc = rc < 0 ? rc : check_completion(c, &action);
+    rc = check_completion(c, &action, rc);
     jobq__free(action.results);
-    return reply_count(c, rc < 0 ? rc : action.affected);
+    return reply_action(c, &action, rc);
 }
 
 static int cancel_jobs(call *c)

@@ -40,7 +40,8 @@ static int apply(jobq__cli *cli, const verb *v, jobq_action *action, jobq__progr
                                                              action);
     action->user_data = NULL;
     jobq__progress_end(&progress);
-    return rc < 0 ? jobq__cli_fail(cli) : 0;
+    /* The totals report the skipped jobs. */
+    return rc < 0 && rc != JOBQ_EINCOMPLETE ? jobq__cli_fail(cli) : 0;
 }
 
 static bool selects_only_dead(const verb *v, const jobq_filter *filter)
@@ -98,15 +99,16 @@ static int apply_to_ids(jobq__cli *cli, jobq_action *action, unknown_ids *unknow
 }
 
 /* "3 retried, 1 skipped, 1 unknown". Each explicit id has had its own message. */
-static void print_totals(const verb *v, const jobq_action *action, unknown_ids unknown)
+static void print_totals(jobq__cli *cli, const verb *v, const jobq_action *action,
+                         unknown_ids unknown)
 {
     const char *tense = action->dry_run ? "would be " : "";
-    const char *hint = v == &retry ? " (retry them by id to see why)"
-                                   : " (they are running; repeat this when they have ended)";
 
     printf("%lld %s%s", (long long)action->affected, tense, v->done_label);
     if (action->skipped)
-        printf(", %lld %sskipped%s", (long long)action->skipped, tense, action->ids ? "" : hint);
+        printf(", %lld %sskipped", (long long)action->skipped, tense);
+    if (action->skipped && !action->ids)
+        printf(": %s", jobq__cli_sanitize(cli, action->skip_reason));
     if (unknown.flows)
         printf(", %lld flow%s without dead jobs", (long long)unknown.flows,
                jobq__plural(unknown.flows));
@@ -133,9 +135,11 @@ static int run_action(jobq__cli *cli, const verb *v)
     if (code)
         return code;
     if (jobq__cli_prints_text(cli))
-        print_totals(v, &action, unknown);
+        print_totals(cli, v, &action, unknown);
     jobq__json_int(cli->json, v->done_label, action.affected);
     jobq__json_int(cli->json, "skipped", action.skipped);
+    if (action.skipped && !action.ids)
+        jobq__json_string(cli->json, "skip_reason", action.skip_reason);
     jobq__json_int(cli->json, "unknown", unknown.jobs + unknown.flows);
     jobq__json_bool(cli->json, "dry_run", action.dry_run);
     return action.affected && !action.skipped && !unknown.jobs && !unknown.flows

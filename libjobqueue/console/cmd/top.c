@@ -211,8 +211,7 @@ static void retry_dead(top_view *t, const char *queue)
     if (jobq_queue_apply(t->cli->queue, &filter, &retry) < 0)
         set_error_status(t);
     else
-        set_status(t, "%s: %lld retried, %lld skipped (retry them by id to see why)", queue,
-                   (long long)retry.affected, (long long)retry.skipped);
+        set_status(t, "%s: %lld retried", queue, (long long)retry.affected);
 }
 
 static void handle_confirmation(top_view *t, char key)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels one job. A waiting job becomes dead, and a running job is asked to stop.
+ * Cancels jobs. A waiting job becomes dead, and a running job is asked to stop.
  */
 #include "core/job/cancel.h"
 
@@ -14,47 +14,57 @@
 #include "util/error.h"
 #include "util/str.h"
 
-static void write_history_entry(jobq__buf *out)
+int jobq__cancel_prepare(const jobq_record *record, int64_t keep_dead_ms, jobq__arena *arena,
+                         jobq_cancel_params *c)
+{
+    const jobq__dead_job dead_job = {.id = record->id,
+                                     .queue = record->queue,
+                                     .name = record->name,
+                                     .header = record->header,
+                                     .version = record->version,
+                                     .reason = JOBQ__REASON_CANCELLED,
+                                     .died_at_ms = jobq__clock_wall_ms()};
+
+    c->id = jobq__arena_slice(arena, record->id.p, record->id.n);
+    c->reason = JOBQ__REASON_CANCELLED;
+    c->keep_ms = jobq__retry_keep_cancelled_ms(record, keep_dead_ms);
+    c->failure_hook = jobq__failure_hook_build(arena, &dead_job);
+    return c->id.p && c->failure_hook ? 0 : jobq__error_nomem();
+}
+
+int jobq__cancel_prepared(jobq__store *store, jobq_cancel_params *jobs, size_t n)
 {
     const int64_t now_ms = jobq__clock_wall_ms();
     const jobq__history_entry entry = {.started_at_ms = now_ms,
                                        .ended_at_ms = now_ms,
                                        .outcome = jobq__slice_text("stopped"),
                                        .message = jobq__slice_text(JOBQ__CANCELLED_TEXT)};
-
-    jobq__history_entry_write(out, &entry);
-}
-
-/* Loads the job to compute its retention and build its failure hook (the job that runs its `failed`
- * callback) in the batch's arena. This read is not atomic with the cancellation. If a push with
- * on_duplicate=replace replaces the job in between, the retention and the hook are still those of
- * the old job. Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
-static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t keep_dead_ms,
-                          jobq_batch *batch, jobq_cancel_params *c)
-{
-    const jobq_record *record = NULL;
-    jobq__dead_job dead_job = {.reason = JOBQ__REASON_CANCELLED};
+    jobq__buf history = {0};
     int rc;
 
-    rc = jobq__store_find(store, queue, c->id, batch);
+    jobq__history_entry_write(&history, &entry);
+    for (size_t i = 0; i < n && !history.failed; i++)
+        jobs[i].history = jobq__slice(history.p, history.n);
+    rc = jobq__store_cancel_many(store, jobs, n);
+    jobq__buf_free(&history);
+    return rc;
+}
+
+/* Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
+static int load_and_prepare(jobq__store *store, jobq_slice queue, int64_t keep_dead_ms,
+                            jobq_batch *batch, jobq_cancel_params *c)
+{
+    const int rc = jobq__store_find(store, queue, c->id, batch);
+    const jobq_record *record = batch->first;
+
     if (rc < 0)
         return rc;
-    record = batch->first;
     if (!record || jobq__queue_is_internal(record->queue))
         return JOBQ_ENOTFOUND;
     if (c->skip_locked && (record->state == JOBQ_DONE || record->state == JOBQ_DEAD))
         return JOBQ_ENOTFOUND;
-    c->reason = JOBQ__REASON_CANCELLED;
     c->deletes &= !jobq__job_was_attempted(&record->counters);
-    dead_job.id = record->id;
-    dead_job.queue = record->queue;
-    dead_job.name = record->name;
-    dead_job.header = record->header;
-    dead_job.version = record->version;
-    dead_job.died_at_ms = jobq__clock_wall_ms();
-    c->keep_ms = jobq__retry_keep_cancelled_ms(record, keep_dead_ms);
-    c->failure_hook = jobq__failure_hook_build(&batch->arena, &dead_job);
-    return c->failure_hook ? 0 : jobq__error_nomem();
+    return jobq__cancel_prepare(record, keep_dead_ms, &batch->arena, c);
 }
 
 jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record)
@@ -71,17 +81,12 @@ static int cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params c, in
                   jobq__cancelled_job *job_out)
 {
     jobq_batch batch = {0};
-    jobq__buf entry = {0};
-    int rc = prepare_cancel(store, queue, keep_dead_ms, &batch, &c);
+    int rc = load_and_prepare(store, queue, keep_dead_ms, &batch, &c);
 
     if (rc == 0) {
         *job_out = jobq__cancelled_job_of(batch.first);
-        write_history_entry(&entry);
-        if (!entry.failed)
-            c.history = jobq__slice(entry.p, entry.n);
-        rc = jobq__store_cancel(store, &c);
+        rc = jobq__cancel_prepared(store, &c, 1);
     }
-    jobq__buf_free(&entry);
     jobq__batch_free(&batch);
     if (rc < 0)
         return rc;

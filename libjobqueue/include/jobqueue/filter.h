@@ -2,7 +2,8 @@
  *
  * Selects jobs with a filter, to list, cancel, retry or delete them. The stores have no index for
  * filters, so the jobs of the selected queues and states are read page by page, in bounded memory.
- * A job that changes its state meanwhile may be missed or visited twice.
+ * A listing may miss a job that changes its state meanwhile, or visit it twice. An action repeats
+ * its scan to find such jobs.
  *
  * A scan belongs to the thread and the process that use its queue handle.
  */
@@ -50,7 +51,7 @@ JOBQ_API void jobq_info_failure_key(const jobq_info *job, char key_out[JOBQ_FAIL
 typedef struct jobq_scan jobq_scan;
 
 #define JOBQ_SCAN_QUEUE_SIZE 129
-#define JOBQ_SCAN_CURSOR_SIZE 1024
+#define JOBQ_SCAN_CURSOR_SIZE 1280
 
 /* All members may be NULL or 0. */
 typedef struct {
@@ -94,6 +95,8 @@ typedef enum {
     JOBQ_ACTION_DELETE  /* dead jobs, including cancelled ones; running jobs are always skipped */
 } jobq_action_kind;
 
+#define JOBQ_SKIP_REASON_SIZE 900
+
 /* Zero-initialise it. */
 typedef struct {
     jobq_action_kind kind;
@@ -113,21 +116,30 @@ typedef struct {
      * after it if only dead jobs are selected. 0 is replaced with the current time. */
     int64_t until_ms;
     const char *after; /* the `scan.next` of an earlier call that used up its budget */
-    int64_t budget_ms; /* 0: no limit */
+    /* 0: no limit. A retry of jobs that have a group exceeds the budget if it must, because it
+     * reads all selected jobs to find their order. */
+    int64_t budget_ms;
     /* Called after each batch. A result other than 0 ends the action with JOBQ_ECALLBACK. */
     int (*progress)(void *user_data, int64_t affected);
     void *user_data;
 
     /* Output, also after an error: */
     int64_t affected;
-    int64_t skipped;                /* matching jobs for which the action was refused */
-    char conflict_id[JOBQ_ID_SIZE]; /* one of those whose unique key was in use, or "" */
+    /* The rest is set only for a filter. */
+    int64_t skipped; /* matching jobs on which the action could not take effect */
+    char skip_reason[JOBQ_SKIP_REASON_SIZE]; /* an example and the remedy for each cause, or "" */
+    char conflict_id[JOBQ_ID_SIZE]; /* one of those, if unique keys were the only cause, or "" */
     jobq_scan_result scan;
 } jobq_action;
 
 /* Applies an action to the jobs that match `filter`, which may be NULL. Each job is changed
- * atomically, but not all together: an interrupted action can be repeated. Returns 0, JOBQ_EINVAL
- * before any change, or another error code. @since 0.1 */
+ * atomically, but not all together: an interrupted action can be repeated.
+ *
+ * Jobs are retried in the order of their pushes. Cancelling or deleting waiting jobs waits up to
+ * five seconds for the matching jobs that workers have reserved but may not have started.
+ *
+ * Returns 0, JOBQ_EINVAL before any change, JOBQ_EINCOMPLETE if `skipped` is not 0 and this is no
+ * dry run, or another error code. @since 0.1 */
 JOBQ_API int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *action);
 
 /* Deletes the finished jobs whose retention has expired, applies `deletion` unless it is NULL, and

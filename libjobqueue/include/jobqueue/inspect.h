@@ -176,7 +176,7 @@ enum {
     JOBQ_RETRY_FORCE = 4  /* also retry a job that would only replay the failure of a step */
 };
 
-/* Retries the `n` dead jobs in `ids`. Each job is changed atomically, and jobs in
+/* Retries the `n` dead jobs in `ids` in push order. Each job is changed atomically, and jobs in
  * other states are never affected. A dry run only reports what would happen.
  * `results` (may be NULL) receives one code for each id:
  *
@@ -184,7 +184,7 @@ enum {
  *     JOBQ_ENOTFOUND  no dead job has this id
  *     JOBQ_EEXISTS    another job owns its unique key
  *     JOBQ_ELIMIT     it cannot be retried because its keep_dead has expired
- *     JOBQ_EINVAL     a retry would only replay the failure of a step
+ *     JOBQ_EINVAL     it would not run, for example because its flow is cancelled
  *
  * The id of a flow stands for its dead jobs, but a retry leaves out the cancelled ones. Returns the
  * number of affected jobs or an error code. */
@@ -201,7 +201,7 @@ JOBQ_API int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids
                                        unsigned states, bool dry_run, int *results);
 /* Makes delayed jobs due now. They keep their counters, and limits and pauses still apply. The
  * result is JOBQ_ENOTFOUND for a job that is not delayed, JOBQ_EEXISTS for one that waits for its
- * unique key, and JOBQ_EINVAL for a suspended one (steps.h). The rest is as in
+ * unique key, and JOBQ_EINVAL for a suspended one (steps.h) or one that would not run. The rest is as in
  * jobq_queue_retry_dead_ids. @since 0.1 */
 JOBQ_API int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, size_t n,
                                     bool dry_run, int *results);

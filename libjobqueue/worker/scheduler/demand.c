@@ -92,8 +92,10 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
 {
     if (inflight->delivery->policy.unresolved) /* only the resolver is running */
         return;
-    if (ran_ms >= REPORT_RUNNING_MS && !inflight->marked_running)
-        inflight->marked_running = scheduler->jobs->running_list_changed = true;
+    if (ran_ms >= REPORT_RUNNING_MS && !(inflight->marked_running && inflight->is_long_running)) {
+        inflight->marked_running = inflight->is_long_running = true;
+        scheduler->jobs->running_list_changed = true;
+    }
     if (ran_ms >= REPORT_RUNNING_MS)
         jobq__jobs_detach_record(scheduler, inflight);
     if (scheduler->settings->verbose && !inflight->start_logged &&

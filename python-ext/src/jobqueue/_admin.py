@@ -122,14 +122,17 @@ class AdminMethods(_core.Queue):
         return self._administer("pauses", queue)
 
     def clear(self, queue: str) -> int:
-        """Deletes the ready, delayed and blocked jobs of a queue and returns their number."""
+        """Deletes the ready, delayed and blocked jobs of a queue and returns their number.
+
+        It treats reserved jobs as cancel_all() does.
+        """
         return self._administer("clear", queue)
 
     def set_capacity(self, queue: str, n: int) -> None:
         """Limits the queue to n waiting, running and dead jobs in total; 0 removes the limit.
 
         A push beyond the limit raises QueueFull. Existing jobs are not removed. stats() reports the
-        limit.
+        limit. Cancelled jobs do not count.
         """
         self._administer("set_capacity", queue, n)
 
@@ -212,6 +215,9 @@ class AdminMethods(_core.Queue):
         Running jobs need the state "reserved" or "any". An empty filter raises ValueError unless
         all=True. dry_run only counts the jobs. Jobs that are pushed meanwhile are left alone, and
         an interrupted call can be repeated.
+
+        Waits up to five seconds for jobs that a worker has reserved but may not have started, and
+        raises ActionIncomplete if some remain.
         """
         return self._administer("cancel_all", queue, state, *_values(filter), all, dry_run, hard)
 
@@ -234,8 +240,9 @@ class AdminMethods(_core.Queue):
         keep their stored steps and signals unless `fresh` is set. Cancelled jobs need their own
         ids, or the reason "cancelled" or "any".
 
-        With one id, `step` names a step that runs again with those after it. A job that would only
-        replay the failure of a step is skipped, or raises ValueError if it is selected by id.
+        With one id, `step` names a step that runs again with those after it. A job that would not
+        run, or would only replay the failure of a step, is skipped. That raises ActionIncomplete,
+        or ValueError if it is selected by id. The jobs of a group keep the order of their pushes.
 
         Raises ValueError if the selection is missing, ids is empty, or ids is combined with more
         than a state. If some jobs cannot be processed, the others still are, and NotFound lists the
@@ -260,7 +267,7 @@ class AdminMethods(_core.Queue):
         """Deletes jobs without running failure hooks. Arguments and result are as in retry().
 
         Without a state, a filter selects dead and cancelled jobs, and an id any finished job or
-        flow. If some matching jobs are running, deletes the others and raises StoreError.
+        flow. If some matching jobs are running, deletes the others and raises ActionIncomplete.
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer("forget", ids, queue, state, *_values(filter), all, dry_run)

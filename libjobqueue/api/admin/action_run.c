@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The budget, cursor and report of an action by filter (see action_run.h).
+ */
+#include "api/admin/action_run.h"
+
+#include <string.h>
+
+#include "api/admin/list.h"
+#include "api/admin/scan.h"
+#include "driver/common.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/hash.h"
+#include "util/str.h"
+
+static int64_t remaining_ms(const jobq__action_run *run)
+{
+    return run->action->budget_ms - (jobq__clock_mono_ms() - run->started_ms);
+}
+
+bool jobq__action_is_out_of_time(const jobq__action_run *run)
+{
+    return run->action->budget_ms && remaining_ms(run) <= 0;
+}
+
+int jobq__action_count(jobq__action_run *run, int64_t affected)
+{
+    jobq_action *action = run->action;
+
+    action->affected += affected;
+    return jobq__report_progress(action->progress, action->user_data, action->affected);
+}
+
+static uint64_t hash_unquoted(const char *message)
+{
+    uint64_t hash = JOBQ__HASH64_START;
+
+    for (bool is_quoted = false; *message; message++) {
+        is_quoted ^= *message == '"';
+        if (!is_quoted)
+            hash = jobq__hash64(hash, message, 1);
+    }
+    return hash;
+}
+
+void jobq__action_explain_skip(jobq__action_run *run, const char *message)
+{
+    const uint64_t cause = hash_unquoted(message);
+    char *reason = run->action->skip_reason;
+    const size_t n = strlen(reason);
+
+    for (size_t i = 0; i < run->cause_count; i++)
+        if (run->causes[i] == cause)
+            return;
+    if (run->cause_count == JOBQ__MAX_SKIP_CAUSES)
+        return;
+    run->causes[run->cause_count++] = cause;
+    jobq__format(reason + n, JOBQ_SKIP_REASON_SIZE - n, "%s%s", n ? "; also, " : "", message);
+}
+
+int jobq__action_result(const jobq_action *action)
+{
+    static const char *const participles[] = {[JOBQ_ACTION_CANCEL] = "cancelled",
+                                              [JOBQ_ACTION_RETRY] = "retried",
+                                              [JOBQ_ACTION_DELETE] = "deleted"};
+
+    jobq__error_clear();
+    if (action->skipped == 0 || action->dry_run)
+        return 0;
+    return jobq__error_set(JOBQ_EINCOMPLETE, "%lld %s, %lld skipped: %s",
+                           (long long)action->affected, participles[action->kind],
+                           (long long)action->skipped, action->skip_reason);
+}
+
+int jobq__action_scan(jobq__action_run *run, const jobq__selection *selection, bool has_budget,
+                      char cursor[JOBQ_SCAN_CURSOR_SIZE],
+                      int (*visit)(void *context, const jobq_info *job), void *context)
+{
+    const int64_t left_ms = remaining_ms(run);
+    jobq_scan_options options = {.after = *cursor ? cursor : NULL};
+    jobq_scan_result result;
+    const jobq_info *job;
+    jobq_scan *scan;
+    int rc, scan_rc;
+
+    if (has_budget && run->action->budget_ms)
+        options.budget_ms = left_ms > 0 ? left_ms : 1;
+    rc = jobq__scan_open(run->queue, selection, &options, /* is_for_action */ true, &scan);
+    if (rc < 0)
+        return rc;
+    while (rc == 0 && (job = jobq_scan_next(scan)) != NULL) {
+        const int64_t affected = run->action->affected;
+
+        rc = visit(context, job);
+        /* Otherwise the rest of the page costs little, and would have to be read again. */
+        if (run->action->affected != affected)
+            jobq__scan_check_budget(scan);
+    }
+    scan_rc = jobq_scan_finish(scan, &result);
+    run->action->scan.scanned += result.scanned;
+    memcpy(cursor, result.next, sizeof(result.next));
+    return rc < 0 ? rc : scan_rc;
+}
+
+void jobq__action_save(jobq__action_run *run, int64_t *const *numbers, size_t count,
+                       const char *string)
+{
+    char *next = run->action->scan.next;
+    size_t n = 0;
+
+    for (size_t i = 0; i < count; i++, n = strlen(next))
+        jobq__format(next + n, JOBQ_SCAN_CURSOR_SIZE - n, "%lld.", (long long)*numbers[i]);
+    jobq__format(next + n, JOBQ_SCAN_CURSOR_SIZE - n, "%s", string);
+}
+
+int jobq__action_restore(const jobq__action_run *run, int64_t *const *numbers, size_t count,
+                         char string_out[JOBQ_SCAN_CURSOR_SIZE])
+{
+    const char *text = run->action->after;
+
+    for (size_t i = 0; text && i < count; i++) {
+        const size_t n = strcspn(text, ".");
+
+        /* The bound keeps sums of the numbers from overflowing. */
+        if (!text[n] || !jobq__str_int(text, n, numbers[i]) || *numbers[i] < 0 ||
+            *numbers[i] > INT64_MAX / 8)
+            return jobq__error_invalid_cursor();
+        text += n + 1;
+    }
+    jobq__format(string_out, JOBQ_SCAN_CURSOR_SIZE, "%s", text ? text : "");
+    run->action->scan.next[0] = '\0'; /* only now, because `after` may point to it */
+    return 0;
+}

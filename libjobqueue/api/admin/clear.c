@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Deletes the waiting jobs of a queue. An interrupted call can safely be repeated.
+ */
+#include "api/admin/clear.h"
+
+#include <jobqueue/control.h>
+#include <string.h>
+
+#include "api/admin/action_run.h"
+#include "api/admin/list.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/txn/aside.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { CLEAR_PAGE = 500 };
+
+static int clear_pages(jobq_queue *queue, jobq_slice name, jobq_action *action)
+{
+    jobq_clear_params page = {.queue = name, .limit = CLEAR_PAGE, .more = true};
+    int rc = jobq__deferred_apply(queue->store, name);
+
+    rc = jobq__count_if_failed(queue,
+                               rc < 0 ? rc : jobq__store_now(queue->store, &action->until_ms));
+    while (rc == 0 && page.more) {
+        if ((rc = jobq__store_clear(queue->store, &page)) < 0)
+            return jobq__count_if_failed(queue, rc);
+        action->affected += (int64_t)page.cleared;
+        rc = jobq__report_progress(action->progress, action->user_data, action->affected);
+    }
+    return rc;
+}
+
+/* The store's `clear` leaves the jobs that are locked, or reserved although they have not started.
+ * A deletion by filter waits for those. */
+static int delete_remaining(jobq_queue *queue, jobq_slice name, jobq_action *action)
+{
+    char text[JOBQ__QUEUE_SIZE];
+    const jobq_filter filter = {.size = sizeof(filter), .queue = text, .state = "waiting"};
+    jobq_action rest = {.kind = JOBQ_ACTION_DELETE, .until_ms = action->until_ms};
+    int rc;
+
+    jobq__format(text, sizeof(text), "%.*s", (int)name.n, (const char *)name.p);
+    rc = jobq_queue_apply(queue, &filter, &rest);
+    action->affected += rest.affected;
+    action->skipped = rest.skipped;
+    memcpy(action->skip_reason, rest.skip_reason, sizeof(rest.skip_reason));
+    return rc == JOBQ_EINCOMPLETE ? 0 : rc;
+}
+
+int jobq__clear(jobq_queue *queue, const char *name, size_t n, jobq_action *action)
+{
+    const jobq_slice slice = jobq__slice(name, n);
+    int rc;
+
+    jobq__error_clear();
+    action->kind = JOBQ_ACTION_DELETE;
+    rc = jobq__check_queue(name, n);
+    rc = rc < 0 ? rc : clear_pages(queue, slice, action);
+    rc = rc < 0 ? rc : delete_remaining(queue, slice, action);
+    if (rc == 0)
+        rc = jobq__count_if_failed(queue, jobq__aside_delete_unreadable(queue->store, slice));
+    /* The queue may have no worker to tell the flows of these jobs. */
+    if (rc == 0 && action->affected > 0)
+        jobq__coordinator_catch_up(queue->store, slice,
+                                   JOBQ__CATCH_UP_MS * (1 + action->affected / CLEAR_PAGE));
+    return rc < 0 ? rc : jobq__action_result(action);
+}
+
+int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
+                         int (*progress)(void *user_data, int64_t done), void *user_data)
+{
+    jobq_action action = {.progress = progress, .user_data = user_data};
+    const int rc = jobq__clear(queue, name, n, &action);
+
+    return rc < 0 ? rc : action.affected;
+}

@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Deletes jobs by id. Each job is deleted atomically, so an interrupted call can safely be
+ * repeated.
+ *
+ * One store call changes all plain jobs. Members of flows and jobs with steps are then examined one
+ * by one, and changed by a second call.
+ */
+#include "api/admin/delete.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/admin/filter.h"
+#include "api/flows/flows.h"
+#include "core/activity.h"
+#include "driver/queue_tag.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/flows/parent.h"
+#include "util/error.h"
+
+/* The results that a target has besides those of the store. */
+enum { IS_DUPLICATE = 1, IS_FLOW = 2 };
+
+typedef struct {
+    jobq_slice id;
+    int result;       /* JOBQ_EPENDING until the job has been handled */
+    jobq_slice queue; /* set if its coordinator has to learn about the deletion */
+    bool may_be_done; /* it was not found in another state, so it may have a summary */
+} target;
+
+typedef struct {
+    jobq_queue *queue;
+    jobq_update_params update;
+    target *targets, **sorted; /* in the caller's order, and sorted by id without duplicates */
+    size_t count, distinct;
+    jobq_slice *ids; /* the array of update.ids */
+    jobq_batch memory;
+} deletion;
+
+static int compare_id(const void *id, const void *element)
+{
+    return jobq__slice_compare(*(const jobq_slice *)id, (*(target *const *)element)->id);
+}
+
+static int compare_targets(const void *left, const void *right)
+{
+    const target *a = *(target *const *)left, *b = *(target *const *)right;
+    const int order = jobq__slice_compare(a->id, b->id);
+
+    return order ? order : (a > b) - (a < b);
+}
+
+static int add_targets(deletion *bulk, const char *const *ids, size_t n)
+{
+    bulk->targets = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(target));
+    bulk->sorted = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(target *));
+    bulk->update.ids = bulk->ids = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(jobq_slice));
+    bulk->update.results = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(int));
+    if (!bulk->targets || !bulk->sorted || !bulk->ids || !bulk->update.results)
+        return jobq__error_nomem();
+    for (; bulk->count < n; bulk->count++) {
+        target *t = bulk->sorted[bulk->count] = &bulk->targets[bulk->count];
+
+        t->id = jobq__slice_text(ids[bulk->count] ? ids[bulk->count] : "");
+        t->result = jobq_id_is_flow(t->id.p, t->id.n) ? IS_FLOW : JOBQ_EPENDING;
+    }
+    qsort(bulk->sorted, n, sizeof(target *), compare_targets);
+    for (size_t i = 0; i < n; i++)
+        if (i > 0 && jobq__slice_equal(bulk->sorted[i]->id, bulk->sorted[bulk->distinct - 1]->id))
+            bulk->sorted[i]->result = IS_DUPLICATE;
+        else
+            bulk->sorted[bulk->distinct++] = bulk->sorted[i];
+    return 0;
+}
+
+static int update_pending(const deletion *bulk, unsigned states, bool only_plain)
+{
+    jobq_update_params update = bulk->update;
+    int rc;
+
+    update.states = states;
+    update.only_plain = only_plain;
+    for (size_t i = 0; i < bulk->count; i++)
+        if (bulk->targets[i].result == JOBQ_EPENDING)
+            bulk->ids[update.count++] = bulk->targets[i].id;
+    rc = jobq__store_update_jobs(bulk->queue->store, &update);
+    for (size_t i = 0; i < bulk->count && rc == 0; i++)
+        if (bulk->targets[i].result == JOBQ_EPENDING)
+            bulk->targets[i].result = *update.results++;
+    return rc;
+}
+
+/* The links to child jobs are deleted with their parent, so the children are withdrawn first. A
+ * parent that starts in between reopens them. */
+static int prepare_deletion(deletion *bulk, target *t)
+{
+    jobq_batch found = {0};
+    int rc = jobq__store_find(bulk->queue->store, jobq__slice(NULL, 0), t->id, &found);
+
+    if (rc == 0 && found.first) {
+        const jobq__cancelled_job job = jobq__cancelled_job_of(found.first);
+
+        if (jobq__calls_withdraw(bulk->queue->store, &job, t->id, /* hard */ false) ||
+            job.is_journaled)
+            t->queue = jobq_batch_copy(&bulk->memory, job.queue, strlen(job.queue));
+    }
+    jobq__batch_free(&found);
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}
+
+/* A queue may have no worker to tell the flows of its deleted jobs. */
+static void catch_up_queues(const deletion *bulk)
+{
+    jobq_slice previous = {0};
+
+    for (const target *t = bulk->targets; t < bulk->targets + bulk->count; t++)
+        if (t->queue.p && !jobq__slice_equal(t->queue, previous)) {
+            jobq__coordinator_catch_up(bulk->queue->store, t->queue, JOBQ__CATCH_UP_MS);
+            previous = t->queue;
+        }
+}
+
+static int delete_jobs(deletion *bulk, unsigned states)
+{
+    int rc = update_pending(bulk, states, /* only_plain */ !bulk->update.dry_run);
+
+    for (target *t = bulk->targets; t < bulk->targets + bulk->count && rc == 0; t++)
+        if (t->result == JOBQ_EPENDING)
+            rc = prepare_deletion(bulk, t);
+    if (rc == 0 && (rc = update_pending(bulk, states, /* only_plain */ false)) == 0)
+        catch_up_queues(bulk);
+    return rc;
+}
+
+/* ---- done jobs ------------------------------------------------------------------------------- */
+
+static int select_summary(void *context, const jobq__ended_attempt *summary)
+{
+    const deletion *bulk = context;
+    target **found =
+        bsearch(&summary->id, bulk->sorted, bulk->distinct, sizeof(target *), compare_id);
+
+    if (!found || !(*found)->may_be_done)
+        return 0;
+    (*found)->result = 0;
+    return !bulk->update.dry_run;
+}
+
+/* Marks the queues that may have a summary of the job. A generated id shows its queue, and the
+ * store knows that of a retained job. Returns 1, 0 if it can be any queue, or an error code. */
+static int mark_queues(jobq__store *store, jobq_slice id, const jobq_batch *queues, bool *marks)
+{
+    jobq_batch found = {0};
+    bool is_known = false;
+    size_t i = 0;
+    int rc;
+
+    for (const jobq_record *r = queues->first; r; r = r->next, i++)
+        if (jobq__id_has_queue_tag(id, r->queue))
+            is_known = marks[i] = true;
+    if (is_known || jobq__check_id(id.p, id.n) < 0)
+        return 1;
+    rc = jobq__store_find(store, jobq__slice(NULL, 0), id, &found);
+    i = 0;
+    for (const jobq_record *r = queues->first; r && rc == 0 && found.first; r = r->next, i++)
+        if (jobq__slice_equal(found.first->queue, r->queue))
+            is_known = marks[i] = true;
+    jobq__batch_free(&found);
+    return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : is_known;
+}
+
+/* Deletes the jobs that may be done, and their summaries. */
+static int delete_done_in(deletion *bulk, const jobq_batch *queues)
+{
+    jobq__store *store = bulk->queue->store;
+    bool *marks = jobq_batch_alloc(&bulk->memory, (queues->count + 1) * sizeof(bool));
+    int rc, knows_queues = 1;
+
+    if (!marks)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < bulk->count && knows_queues > 0; i++)
+        if (bulk->targets[i].may_be_done)
+            knows_queues = mark_queues(store, bulk->targets[i].id, queues, marks);
+    if (knows_queues < 0)
+        return knows_queues;
+    rc = update_pending(bulk, JOBQ__ONLY_DONE, /* only_plain */ false);
+    if (rc == 0 && !knows_queues)
+        return jobq__summaries_delete(store, jobq__slice(NULL, 0), select_summary, bulk);
+    for (const jobq_record *r = queues->first; r && rc == 0; r = r->next)
+        if (*marks++)
+            rc = jobq__summaries_delete(store, r->queue, select_summary, bulk);
+    return rc;
+}
+
+/* Looks among the done jobs for those that were not found in another state. */
+static int delete_done(deletion *bulk)
+{
+    jobq_batch queues = {0};
+    bool has_any = false;
+    int rc;
+
+    for (target *t = bulk->targets; t < bulk->targets + bulk->count; t++)
+        if (t->result == JOBQ_ENOTFOUND) {
+            t->result = JOBQ_EPENDING;
+            has_any = t->may_be_done = true;
+        }
+    if (!has_any)
+        return 0;
+    rc = jobq__store_queues(bulk->queue->store, &queues);
+    rc = rc < 0 ? rc : delete_done_in(bulk, &queues);
+    jobq__batch_free(&queues);
+    return rc;
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+/* Also deletes the flows. Returns the number of affected jobs or an error code. */
+static int64_t collect_results(const deletion *bulk, int *results)
+{
+    int64_t total = 0;
+
+    for (size_t i = 0; i < bulk->count; i++) {
+        const target *t = &bulk->targets[i];
+        const int64_t affected =
+            t->result == IS_FLOW ? jobq__flow_update(bulk->queue, t->id, bulk->update, NULL, NULL)
+                                 : t->result == 0;
+
+        if (affected < 0)
+            return affected;
+        total += affected;
+        if (results)
+            results[i] = t->result < 0                           ? t->result
+                         : affected || t->result == IS_DUPLICATE ? 0
+                                                                 : JOBQ_ENOTFOUND;
+    }
+    jobq__error_clear();
+    return total;
+}
+
+/* `rc` is the result of the deletion so far. */
+static int64_t finish(deletion *bulk, int rc, int *results)
+{
+    const int64_t total =
+        rc < 0 ? jobq__count_if_failed(bulk->queue, rc) : collect_results(bulk, results);
+
+    jobq__batch_free(&bulk->memory);
+    return total;
+}
+
+int64_t jobq__delete_stored(jobq_queue *queue, const char *const *ids, size_t n, unsigned states)
+{
+    deletion bulk = {.queue = queue, .update = {JOBQ_UPDATE_DELETE, .states = states}};
+    const int rc = add_targets(&bulk, ids, n);
+
+    return finish(&bulk, rc < 0 ? rc : delete_jobs(&bulk, states), NULL);
+}
+
+int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids, size_t n, unsigned states,
+                              bool dry_run, int *results)
+{
+    deletion bulk = {.queue = queue, .update = {JOBQ_UPDATE_DELETE, states, .dry_run = dry_run}};
+    int rc = add_targets(&bulk, ids, n);
+
+    if (rc == 0 && states != JOBQ__ONLY_DEAD)
+        rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
+    rc = rc < 0 ? rc : delete_jobs(&bulk, states & ~(unsigned)JOBQ__ONLY_DONE);
+    if (rc == 0 && states & JOBQ__ONLY_DONE)
+        rc = delete_done(&bulk);
+    return finish(&bulk, rc, results);
+}

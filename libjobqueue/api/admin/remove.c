@@ -1,0 +1,462 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Cancels or deletes the jobs that match a filter (rule F7).
+ *
+ * A pass reads one state after another, so it misses a job that moves to a place that it has
+ * already read. The passes are therefore repeated until they find nothing. Jobs that were pushed
+ * later do not match, so the set only shrinks.
+ *
+ * A reserved job is not necessarily running: its worker may have prefetched it, or may be about to
+ * block it. Such a job is "held". The passes continue until it has returned, has ended, or is
+ * reported as running by its worker, which takes up to two seconds.
+ *
+ * Done jobs do not move, so one scan after the last pass deletes them.
+ */
+#include "api/admin/remove.h"
+
+#include <jobqueue/sys/array.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/admin/activity.h"
+#include "api/admin/delete.h"
+#include "core/job/info.h"
+#include "core/queue.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/flows/parent.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/fd.h"
+#include "util/str.h"
+
+enum {
+    MAX_WAIT_MS = 5000, /* for held jobs, since the last pass that changed a job */
+    POLL_MS = 100,
+    MAX_PASSES = 1000, /* reached only if someone keeps retrying the cancelled jobs */
+    /* A job that keeps moving can escape several passes. While there are workers, the action ends
+     * after this many passes in a row have found nothing, or once those have taken EMPTY_MS. */
+    EMPTY_PASSES = 8,
+    EMPTY_MS = 1000,
+    BATCH_BYTES = 4 << 20, /* of payloads, which a store may have to copy */
+    MAX_DONE_IDS = 100000  /* bounds the memory for the ids whose summaries must be deleted */
+};
+enum { UNFINISHED = JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED };
+enum { PHASE_PASSES, PHASE_DONE_JOBS };
+
+/* The matching jobs of the current pass. */
+typedef struct {
+    int64_t changed;
+    int64_t held;    /* also those that were listed as waiting, but locked or reserved by then */
+    int64_t awaited; /* held, but no failure if they stay so (see visit_reserved) */
+    int64_t running; /* selected, but not changed because they are running */
+} pass_counts;
+
+typedef struct {
+    const char *ids[JOBQ__ACTION_BATCH];
+    jobq_cancel_params cancellations[JOBQ__ACTION_BATCH];
+    bool was_requested[JOBQ__ACTION_BATCH]; /* the job has this cancel request already */
+    size_t count, bytes;
+    jobq__buf flow_queues; /* the queues whose flows are affected, one per line */
+    jobq__arena arena;
+} job_batch;
+
+typedef struct {
+    jobq__action_run *run;
+    bool cancels, selects_reserved;
+    job_batch batch;
+    jobq_workers *workers; /* read once per pass, when first needed */
+    int64_t clock_ms;      /* the monotonic time up to which waited_ms and empty_ms count */
+
+    /* The deleted done jobs whose summaries remain, as an array of strings. */
+    jobq__buf done_ids;
+    jobq__arena done_arena;
+    bool matches_summaries; /* also delete the other summaries that match the filter */
+
+    /* The action's cursor: */
+    int64_t phase, passes, empty_passes, empty_ms, waited_ms;
+    pass_counts found;
+    char cursor[JOBQ_SCAN_CURSOR_SIZE];
+} removal;
+
+/* ---- batches --------------------------------------------------------------------------------- */
+
+/* The queues may have no worker to tell the flows, or to cancel the child jobs. */
+static void catch_up_flows(jobq__store *store, jobq__buf *queues)
+{
+    for (const char *line = jobq__buf_text(queues); *line; line = strchr(line, '\n') + 1)
+        jobq__coordinator_catch_up(store, jobq__slice(line, strcspn(line, "\n")),
+                                   JOBQ__CATCH_UP_MS);
+    jobq__buf_reset(queues);
+}
+
+/* This and the next function return the number of affected jobs or an error code. */
+static int64_t cancel_batch(removal *r)
+{
+    job_batch *b = &r->batch;
+    const int rc = jobq__cancel_prepared(r->run->queue->store, b->cancellations, b->count);
+    int64_t affected = 0;
+
+    if (rc < 0)
+        return jobq__count_if_failed(r->run->queue, rc);
+    for (size_t i = 0; i < b->count; i++) {
+        const int result = b->cancellations[i].result;
+
+        if (result == JOBQ_ENOTFOUND || (result == JOBQ_EEXISTS && !r->selects_reserved))
+            r->found.held++;
+        else if (!b->was_requested[i]) /* otherwise it was counted with the request */
+            affected++;
+    }
+    catch_up_flows(r->run->queue->store, &b->flow_queues);
+    return affected;
+}
+
+static int64_t delete_batch(removal *r)
+{
+    const unsigned states =
+        r->phase == PHASE_DONE_JOBS ? JOBQ__ONLY_DONE : JOBQ__ANY_WAITING | JOBQ__ONLY_DEAD;
+    const int64_t affected = jobq__delete_stored(r->run->queue, r->batch.ids, r->batch.count,
+                                                 states & r->run->selection.states);
+
+    if (affected >= 0)
+        r->found.held += (int64_t)r->batch.count - affected;
+    return affected;
+}
+
+static int flush(removal *r)
+{
+    int64_t affected = (int64_t)r->batch.count;
+
+    if (affected == 0)
+        return 0;
+    if (!r->run->action->dry_run)
+        affected = r->cancels ? cancel_batch(r) : delete_batch(r);
+    r->batch.count = r->batch.bytes = 0;
+    jobq__arena_reset(&r->batch.arena);
+    if (affected < 0)
+        return (int)affected;
+    r->found.changed += affected;
+    return jobq__action_count(r->run, affected);
+}
+
+static bool has_request(const removal *r, const jobq_record *job)
+{
+    return r->cancels && r->selects_reserved &&
+           job->cancel >= (r->run->action->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
+}
+
+/* The calls of a parent are withdrawn first, so that a child job in the same batch counts as
+ * cancelled with its parent (rule S12). A parent that starts in between reopens them. */
+static int prepare_cancellation(removal *r, const jobq_record *job)
+{
+    const jobq_queue *queue = r->run->queue;
+    const jobq__cancelled_job summary = jobq__cancelled_job_of(job);
+    const bool hard = r->run->action->hard;
+    const bool has_children =
+        job->has_attachments && jobq__calls_withdraw(queue->store, &summary, job->id, hard);
+    job_batch *b = &r->batch;
+
+    if ((has_children || job->journaled) &&
+        !jobq__lines_contain(jobq__slice(b->flow_queues.p, b->flow_queues.n), job->queue.p,
+                             job->queue.n))
+        jobq__buf_addf(&b->flow_queues, "%s\n", summary.queue);
+    b->was_requested[b->count] = has_request(r, job);
+    b->cancellations[b->count] = (jobq_cancel_params){
+        .hard = hard, .skip_locked = true, .only_waiting = !r->selects_reserved};
+    return jobq__cancel_prepare(job, queue->conf->s.keep_dead_ms, &b->arena,
+                                &b->cancellations[b->count]);
+}
+
+static int add_to_batch(removal *r, const jobq_record *job)
+{
+    job_batch *b = &r->batch;
+    int rc;
+
+    for (size_t i = 0; i < b->count; i++) /* a job that moves can be listed twice */
+        if (strcmp(b->ids[i], job->id.p) == 0)
+            return 0;
+    if (!(b->ids[b->count] = jobq__arena_copy(&b->arena, job->id.p, job->id.n)))
+        return jobq__error_nomem();
+    if (r->cancels && !r->run->action->dry_run && (rc = prepare_cancellation(r, job)) < 0)
+        return rc;
+    b->bytes += job->body.n;
+    return ++b->count == JOBQ__ACTION_BATCH || b->bytes >= BATCH_BYTES ? flush(r) : 0;
+}
+
+/* Returns 1 if the budget has ended the scan, 0 or an error code. */
+static int scan_states(removal *r, unsigned states, int (*visit)(void *, const jobq_info *))
+{
+    jobq__selection selection = r->run->selection;
+    int rc;
+
+    selection.states = states;
+    selection.needs_only_ids = !r->cancels || r->run->action->dry_run;
+    selection.omits_summaries = !r->run->action->dry_run;
+    rc = jobq__action_scan(r->run, &selection, /* has_budget */ true, r->cursor, visit, r);
+    rc = rc < 0 ? rc : flush(r);
+    return rc < 0 ? rc : *r->cursor != '\0';
+}
+
+/* ---- reserved jobs --------------------------------------------------------------------------- */
+
+static int load_workers(removal *r)
+{
+    return r->workers ? 0 : jobq_queue_workers(r->run->queue, &r->workers);
+}
+
+static const jobq_worker_info *find_worker(const removal *r, jobq_slice id)
+{
+    const jobq_worker_info *worker;
+
+    for (size_t i = 0; (worker = jobq_workers_get(r->workers, i)) != NULL; i++)
+        if (jobq__slice_equal(jobq__slice_text(worker->id), id))
+            return worker;
+    return NULL;
+}
+
+static bool is_running(const jobq_worker_info *worker, const jobq_record *job)
+{
+    if (!worker->queues[0]) /* a caller of jobq_queue_reserve does not describe its job */
+        return worker->reserved > 0 && worker->running >= worker->reserved;
+    for (size_t i = 0; i < worker->job_count; i++)
+        if (strcmp(worker->jobs[i].id, job->id.p) == 0)
+            return true;
+    return false;
+}
+
+/* A job with a cancel request is awaited because its worker may block it before it sees the
+ * request. If a worker runs more jobs than it can report, one that stays reserved is running. */
+static int visit_reserved(removal *r, const jobq_record *job)
+{
+    const bool must_delete = !r->cancels && r->selects_reserved;
+    const jobq_worker_info *worker;
+    int rc;
+
+    if (r->cancels && r->selects_reserved && !has_request(r, job))
+        return add_to_batch(r, job);
+    if (r->run->action->dry_run || r->run->selection.states == JOBQ__ONLY_RESERVED) {
+        r->found.running += must_delete;
+        return 0;
+    }
+    if ((rc = load_workers(r)) < 0)
+        return rc;
+    worker = find_worker(r, job->reserved_by);
+    if (worker && is_running(worker, job))
+        r->found.running += must_delete;
+    else if (has_request(r, job) ||
+             (!must_delete && worker && worker->job_count == JOBQ_MAX_RUNNING_JOBS))
+        r->found.awaited++;
+    else
+        r->found.held++;
+    return 0;
+}
+
+/* ---- passes ---------------------------------------------------------------------------------- */
+
+static int visit_job(void *context, const jobq_info *job)
+{
+    return job->record->state == JOBQ_RESERVED ? visit_reserved(context, job->record)
+                                               : add_to_batch(context, job->record);
+}
+
+static void skip(removal *r, int64_t count, const char *reason)
+{
+    r->run->action->skipped += count;
+    if (count > 0)
+        jobq__action_explain_skip(r->run, reason);
+}
+
+static void skip_running(removal *r)
+{
+    skip(r, r->found.running,
+         "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
+}
+
+static void add_elapsed_time(removal *r)
+{
+    const int64_t now_ms = jobq__clock_mono_ms();
+
+    r->waited_ms += now_ms - r->clock_ms;
+    r->empty_ms += now_ms - r->clock_ms;
+    r->clock_ms = now_ms;
+}
+
+/* Ends a pass. Returns 1 if another must follow, 0 or an error code. */
+static int needs_another_pass(removal *r)
+{
+    const pass_counts *found = &r->found;
+    int rc;
+
+    r->passes++;
+    if (found->changed + found->held + found->awaited == 0) {
+        if (r->passes == 1)
+            return 1;
+        if ((rc = load_workers(r)) < 0)
+            return rc;
+        return jobq_workers_count(r->workers) > 0 && ++r->empty_passes < EMPTY_PASSES &&
+               r->empty_ms < EMPTY_MS;
+    }
+    r->empty_passes = r->empty_ms = 0;
+    if (found->changed || r->passes == 1) {
+        r->waited_ms = 0;
+        return r->passes < MAX_PASSES;
+    }
+    if (r->waited_ms >= MAX_WAIT_MS)
+        return 0;
+    jobq__fd_wait(/* only sleep */ -1, POLL_MS);
+    r->waited_ms += POLL_MS;
+    r->clock_ms = jobq__clock_mono_ms();
+    return 1;
+}
+
+/* Returns 1 if another call must follow, 0 or an error code. */
+static int run_passes(removal *r)
+{
+    unsigned states = r->run->selection.states & ~(unsigned)JOBQ__ONLY_DONE;
+    int rc;
+
+    if (states & (JOBQ_STATE_BIT(JOBQ_READY) | JOBQ_STATE_BIT(JOBQ_BLOCKED)))
+        states |= JOBQ__ONLY_RESERVED;
+    for (;;) {
+        rc = scan_states(r, states, visit_job);
+        add_elapsed_time(r);
+        if (rc != 0 || !(states & UNFINISHED))
+            return rc;
+        if ((rc = needs_another_pass(r)) <= 0)
+            break;
+        r->found = (pass_counts){0};
+        jobq_workers_free(r->workers);
+        r->workers = NULL;
+        if (jobq__action_is_out_of_time(r->run))
+            return 1;
+    }
+    skip_running(r);
+    skip(r, r->found.held,
+         "jobs are reserved by a worker that has not reported their start, or locked by a "
+         "transaction; if the worker has died, repeat this when another one has rescued them");
+    skip(r, r->found.changed, "jobs keep returning; stop whatever retries them, and repeat this");
+    return rc;
+}
+
+/* ---- done jobs ------------------------------------------------------------------------------- */
+
+static int compare_strings(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static int compare_with_string(const void *id, const void *string)
+{
+    return jobq__slice_compare(*(const jobq_slice *)id,
+                               jobq__slice_text(*(const char *const *)string));
+}
+
+static size_t count_done_ids(const removal *r)
+{
+    return r->done_ids.n / sizeof(char *);
+}
+
+static int select_summary(void *context, const jobq__ended_attempt *summary)
+{
+    removal *r = context;
+    int rc;
+
+    if (r->done_ids.n > 0 && bsearch(&summary->id, r->done_ids.p, count_done_ids(r), sizeof(char *),
+                                     compare_with_string))
+        return 1; /* it was counted with the retained job */
+    rc = r->matches_summaries ? jobq__summary_matches(&r->run->selection, summary) : 0;
+    r->run->action->affected += rc > 0;
+    return rc;
+}
+
+static int delete_summaries(removal *r)
+{
+    jobq_queue *queue = r->run->queue;
+    int rc;
+
+    if (r->done_ids.n > 0)
+        qsort(r->done_ids.p, count_done_ids(r), sizeof(char *), compare_strings);
+    else if (!r->matches_summaries)
+        return 0;
+    rc = jobq__summaries_delete(queue->store, jobq__slice_text(r->run->selection.filter.queue),
+                                select_summary, r);
+    jobq__buf_reset(&r->done_ids);
+    jobq__arena_reset(&r->done_arena);
+    return jobq__count_if_failed(queue, rc);
+}
+
+static int visit_done_job(void *context, const jobq_info *job)
+{
+    removal *r = context;
+    const char *id = jobq__arena_copy(&r->done_arena, job->record->id.p, job->record->id.n);
+    int rc;
+
+    jobq__buf_add(&r->done_ids, &id, sizeof(id));
+    rc = id && !r->done_ids.failed ? add_to_batch(r, job->record) : jobq__error_nomem();
+    return rc == 0 && count_done_ids(r) == MAX_DONE_IDS ? delete_summaries(r) : rc;
+}
+
+/* Returns 1 if another call must follow, 0 or an error code. */
+static int delete_done_jobs(removal *r)
+{
+    int has_more, rc;
+
+    r->phase = PHASE_DONE_JOBS;
+    if ((has_more = scan_states(r, JOBQ__ONLY_DONE, visit_done_job)) < 0)
+        return has_more;
+    r->matches_summaries = !has_more;
+    rc = delete_summaries(r);
+    return rc < 0 ? rc : has_more;
+}
+
+/* ---- the action ------------------------------------------------------------------------------ */
+
+/* Returns 1 if another call must follow, 0 or an error code. */
+static int continue_removal(removal *r)
+{
+    const unsigned states = r->run->selection.states;
+    int rc = 0;
+
+    if (r->run->action->dry_run) {
+        if ((rc = scan_states(r, states, visit_job)) == 0)
+            skip_running(r);
+        return rc;
+    }
+    if (r->phase == PHASE_PASSES)
+        rc = run_passes(r);
+    return rc == 0 && states & JOBQ__ONLY_DONE ? delete_done_jobs(r) : rc;
+}
+
+static int continue_at_cursor(removal *r)
+{
+    int64_t *const position[] = {&r->phase,      &r->passes,        &r->empty_passes,
+                                 &r->empty_ms,   &r->waited_ms,     &r->found.changed,
+                                 &r->found.held, &r->found.awaited, &r->found.running};
+    int rc = jobq__action_restore(r->run, position, JOBQ_ARRAY_LENGTH(position), r->cursor);
+
+    rc = rc < 0 ? rc : continue_removal(r);
+    if (rc > 0)
+        jobq__action_save(r->run, position, JOBQ_ARRAY_LENGTH(position), r->cursor);
+    return rc < 0 ? rc : 0;
+}
+
+int jobq__remove_matches(jobq__action_run *run)
+{
+    removal *r = jobq__zalloc(sizeof(*r));
+    int rc;
+
+    if (!r)
+        return jobq__error_nomem();
+    r->run = run;
+    r->cancels = run->action->kind == JOBQ_ACTION_CANCEL;
+    r->selects_reserved = run->selection.states & JOBQ__ONLY_RESERVED;
+    r->clock_ms = jobq__clock_mono_ms();
+    rc = continue_at_cursor(r);
+    jobq_workers_free(r->workers);
+    jobq__buf_free(&r->batch.flow_queues);
+    jobq__arena_free(&r->batch.arena);
+    jobq__buf_free(&r->done_ids);
+    jobq__arena_free(&r->done_arena);
+    jobq__free(r);
+    return rc;
+}

@@ -1,0 +1,457 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Retries dead jobs and ends the delay of delayed ones. The jobs are collected, checked
+ * (retry_check.h) and then passed to the store in the order of their pushes, because a worker may
+ * start the first job of an ordered group before the next one has been retried. Each job is changed
+ * atomically, so an interrupted call can safely be repeated.
+ */
+#include "api/admin/retry.h"
+
+#include <jobqueue/sys/array.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/admin/list.h"
+#include "api/admin/retry_check.h"
+#include "api/flows/flows.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+
+/* Jobs without a group have no order to keep, so no more than this are sorted at a time. */
+enum { MAX_UNGROUPED = 50000 };
+
+typedef struct {
+    int64_t enqueued_at_ms, sequence;
+    const char *id;
+    int *result_out; /* may be NULL */
+    int result;      /* of the check, and then of the store */
+    uint8_t state;
+} candidate;
+
+typedef struct {
+    jobq__buf items; /* an array of candidate */
+    size_t count;
+    jobq__arena ids;
+} candidate_list;
+
+typedef struct {
+    jobq__action_run *run;
+    jobq__retry_checker checker;
+    int64_t conflicts; /* jobs that were skipped because of their unique key */
+} retrier;
+
+unsigned jobq__retry_flags(const jobq_action *action)
+{
+    return (action->dry_run ? JOBQ_RETRY_DRY_RUN : 0U) | (action->fresh ? JOBQ_RETRY_FRESH : 0U);
+}
+
+/* ---- candidates ------------------------------------------------------------------------------ */
+
+static candidate candidate_of(const jobq_record *job)
+{
+    return (candidate){job->enqueued_at_ms, job->sequence, job->id.p, .state = job->state};
+}
+
+static int compare_push_order(const void *left, const void *right)
+{
+    const candidate *a = left, *b = right;
+
+    if (a->enqueued_at_ms != b->enqueued_at_ms)
+        return a->enqueued_at_ms < b->enqueued_at_ms ? -1 : 1;
+    if (a->sequence != b->sequence)
+        return a->sequence < b->sequence ? -1 : 1;
+    return strcmp(a->id, b->id);
+}
+
+static int add_candidate(retrier *r, candidate_list *list, const jobq_info *job, int *result_out)
+{
+    candidate item = candidate_of(job->record);
+
+    item.result_out = result_out;
+    item.result = jobq__retry_check(&r->checker, job);
+    if (item.result == JOBQ_EINVAL)
+        jobq__action_explain_skip(r->run, jobq_error_message(jobq_error_last()));
+    else if (item.result < 0)
+        return item.result;
+    item.id = jobq__arena_copy(&list->ids, item.id, job->record->id.n);
+    jobq__buf_add(&list->items, &item, sizeof(item));
+    if (!item.id || list->items.failed)
+        return jobq__error_nomem();
+    list->count++;
+    return 0;
+}
+
+static candidate *sort_candidates(candidate_list *list)
+{
+    if (list->count > 0)
+        qsort(list->items.p, list->count, sizeof(candidate), compare_push_order);
+    return (void *)list->items.p;
+}
+
+static void clear_candidates(candidate_list *list)
+{
+    jobq__buf_free(&list->items);
+    jobq__arena_free(&list->ids);
+    *list = (candidate_list){0};
+}
+
+static void explain_store_refusal(retrier *r, const candidate *job)
+{
+    const char *reason = "a step has suspended it; `jobqueue show ID` tells what it waits for";
+    const bool is_dead = job->state == JOBQ_DEAD;
+    char message[JOBQ_SKIP_REASON_SIZE];
+
+    if (job->result == JOBQ_ELIMIT)
+        reason = "its retention (keep_dead) has expired; push a new job instead";
+    if (job->result == JOBQ_EEXISTS)
+        reason = "another job has its unique key; repeat this when that job has ended";
+    if (job->result == JOBQ_EEXISTS && is_dead && r->conflicts++ == 0)
+        jobq__format(r->run->action->conflict_id, JOBQ_ID_SIZE, "%s", job->id);
+    jobq__format(message, sizeof(message), "cannot %s job \"%s\"%s: %s", is_dead ? "retry" : "run",
+                 job->id, is_dead ? "" : " now", reason);
+    jobq__action_explain_skip(r->run, message);
+}
+
+/* JOBQ_ENOTFOUND means that the job no longer matches. */
+static bool is_refusal(int result)
+{
+    return result < 0 && result != JOBQ_ENOTFOUND;
+}
+
+/* Passes as many of the `count` jobs to the store as one call takes. Returns their number or an
+ * error code. */
+static int retry_batch(retrier *r, candidate *jobs, size_t count)
+{
+    jobq_slice ids[JOBQ__ACTION_BATCH];
+    int results[JOBQ__ACTION_BATCH];
+    jobq_update_params update = {.action = jobs->state == JOBQ_DEAD ? JOBQ_UPDATE_RETRY
+                                                                    : JOBQ_UPDATE_RUN_NOW,
+                                 .dry_run = r->checker.flags & JOBQ_RETRY_DRY_RUN,
+                                 .fresh = r->checker.flags & JOBQ_RETRY_FRESH,
+                                 .ids = ids,
+                                 .results = results};
+    int64_t affected = 0;
+    size_t n = 0;
+    int rc;
+
+    for (; n < count && n < JOBQ__ACTION_BATCH && jobs[n].state == jobs->state; n++)
+        if (jobs[n].result == 0)
+            ids[update.count++] = jobq__slice_text(jobs[n].id);
+    if ((rc = jobq__store_update_jobs(r->run->queue->store, &update)) < 0)
+        return jobq__count_if_failed(r->run->queue, rc);
+    for (candidate *job = jobs; job < jobs + n; job++) {
+        if (job->result == 0 && is_refusal(job->result = *update.results++))
+            explain_store_refusal(r, job);
+        affected += job->result == 0;
+        r->run->action->skipped += is_refusal(job->result);
+        if (job->result_out)
+            *job->result_out = job->result;
+    }
+    rc = jobq__action_count(r->run, affected);
+    return rc < 0 ? rc : (int)n;
+}
+
+/* Also empties the list. */
+static int retry_candidates(retrier *r, candidate_list *list)
+{
+    candidate *jobs = sort_candidates(list);
+    int rc = 0;
+
+    for (size_t done = 0; done < list->count; done += (size_t)rc)
+        if ((rc = retry_batch(r, jobs + done, list->count - done)) < 0)
+            break;
+    clear_candidates(list);
+    return rc < 0 ? rc : 0;
+}
+
+/* ---- by id ----------------------------------------------------------------------------------- */
+
+typedef struct {
+    const char *id;
+    int *result;
+} target;
+
+typedef struct {
+    retrier retrier;
+    unsigned states;
+    target *targets; /* sorted by id, and then by their position in the caller's list */
+    size_t count;
+    int flow_refusal; /* JOBQ_EINVAL if a job of the current flow was skipped, or 0 */
+} id_retry;
+
+static int compare_ids(const void *a, const void *b)
+{
+    return strcmp(((const target *)a)->id, ((const target *)b)->id);
+}
+
+static int compare_targets(const void *left, const void *right)
+{
+    const target *a = left, *b = right;
+    const int order = compare_ids(a, b);
+
+    return order ? order : (a->result > b->result) - (a->result < b->result);
+}
+
+static bool is_listed(const void *context, const jobq_info *job)
+{
+    const id_retry *call = context;
+    const target key = {.id = job->record->id.p};
+
+    return bsearch(&key, call->targets, call->count, sizeof(key), compare_ids) != NULL;
+}
+
+static int add_by_id(id_retry *call, candidate_list *list, jobq_slice id, unsigned states,
+                     int *result_out)
+{
+    jobq_queue *queue = call->retrier.run->queue;
+    jobq_batch batch = {0};
+    jobq_list *found = NULL;
+    int rc = jobq__check_id(id.p, id.n) < 0
+                 ? JOBQ_ENOTFOUND
+                 : jobq__store_find(queue->store, jobq__slice(NULL, 0), id, &batch);
+
+    *result_out = JOBQ_ENOTFOUND;
+    if (rc == 0 && batch.first && states & JOBQ_STATE_BIT(batch.first->state) &&
+        (rc = jobq__list_from_batch(&batch, &found)) == 0)
+        rc = add_candidate(&call->retrier, list, jobq_list_get(found, 0), result_out);
+    jobq_list_free(found);
+    jobq__batch_free(&batch);
+    return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(queue, rc);
+}
+
+/* Retries a page of a flow's dead jobs. The pages are in the order of the members. */
+static int retry_members(void *context, jobq_update_params *page)
+{
+    id_retry *call = context;
+    candidate_list list = {0};
+    int rc = 0;
+
+    for (size_t i = 0; i < page->count && rc == 0; i++)
+        rc = add_by_id(call, &list, page->ids[i], JOBQ__ONLY_DEAD, &page->results[i]);
+    rc = rc < 0 ? rc : retry_candidates(&call->retrier, &list);
+    clear_candidates(&list);
+    for (size_t i = 0; i < page->count && rc == 0; i++)
+        if (is_refusal(page->results[i]))
+            call->flow_refusal = JOBQ_EINVAL;
+    return rc;
+}
+
+static int retry_flow(id_retry *call, const target *flow)
+{
+    const jobq_update_params update = {JOBQ_UPDATE_RETRY, call->states,
+                                       .dry_run = call->retrier.checker.flags & JOBQ_RETRY_DRY_RUN};
+    int64_t affected;
+
+    call->flow_refusal = 0;
+    affected = jobq__flow_update(call->retrier.run->queue, jobq__slice_text(flow->id), update,
+                                 retry_members, call);
+    *flow->result = affected == 0 && !call->flow_refusal ? JOBQ_ENOTFOUND : call->flow_refusal;
+    return affected < 0 ? (int)affected : 0;
+}
+
+static int retry_targets(id_retry *call)
+{
+    jobq_queue *queue = call->retrier.run->queue;
+    candidate_list list = {0};
+    int rc = 0;
+
+    if (call->states & JOBQ__ONLY_DELAYED)
+        rc = jobq__count_if_failed(queue, jobq__deferred_apply(queue->store, jobq__slice(NULL, 0)));
+    qsort(call->targets, call->count, sizeof(target), compare_targets);
+    for (const target *t = call->targets; t < call->targets + call->count && rc == 0; t++) {
+        if (t > call->targets && compare_ids(t, t - 1) == 0)
+            *t->result = 0;
+        else if (jobq_id_is_flow(t->id, strlen(t->id)))
+            rc = retry_flow(call, t);
+        else
+            rc = add_by_id(call, &list, jobq__slice_text(t->id), call->states, t->result);
+    }
+    rc = rc < 0 ? rc : retry_candidates(&call->retrier, &list);
+    clear_candidates(&list);
+    return rc;
+}
+
+/* Uses the ids and the output members of `action`. Its `results` may be NULL. */
+static int retry_ids(jobq_queue *queue, jobq_action *action, unsigned states, unsigned flags)
+{
+    const size_t n = action->id_count;
+    jobq__action_run run = {.queue = queue, .action = action};
+    jobq__arena arena = {0};
+    id_retry call = {
+        .retrier = {.run = &run, .checker = {queue, flags, is_listed, .context = &call}},
+        .states = states,
+        .targets = jobq__arena_alloc(&arena, (n + 1) * sizeof(target)),
+        .count = n};
+    int *results =
+        action->results ? action->results : jobq__arena_alloc(&arena, (n + 1) * sizeof(int));
+    int rc = call.targets && results ? 0 : jobq__error_nomem();
+
+    for (size_t i = 0; i < n && rc == 0; i++)
+        call.targets[i] = (target){action->ids[i] ? action->ids[i] : "", &results[i]};
+    if (rc == 0 && (rc = retry_targets(&call)) == 0)
+        jobq__error_clear();
+    jobq__arena_free(&arena);
+    return rc;
+}
+
+int64_t jobq__retry_ids(jobq_queue *queue, const char *const *ids, size_t n, unsigned states,
+                        unsigned flags, int *results)
+{
+    jobq_action action = {.ids = ids, .id_count = n, .results = results};
+    const int rc = retry_ids(queue, &action, states, flags);
+
+    return rc < 0 ? rc : action.affected;
+}
+
+int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const *ids, size_t n,
+                                  unsigned flags, int *results)
+{
+    return jobq__retry_ids(queue, ids, n, JOBQ__ONLY_DEAD, flags, results);
+}
+
+int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, size_t n, bool dry_run,
+                           int *results)
+{
+    return jobq__retry_ids(queue, ids, n, JOBQ__ONLY_DELAYED, dry_run ? JOBQ_RETRY_DRY_RUN : 0,
+                           results);
+}
+
+void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_REASON_SIZE])
+{
+    jobq_action action = {.ids = &id, .id_count = 1};
+
+    retry_ids(queue, &action, JOBQ__ONLY_DEAD | JOBQ__ONLY_DELAYED, JOBQ_RETRY_DRY_RUN);
+    if (*action.skip_reason)
+        memcpy(out, action.skip_reason, JOBQ_SKIP_REASON_SIZE);
+    else
+        jobq__format(out, JOBQ_SKIP_REASON_SIZE, "job \"%s\" was not retried; try again", id);
+}
+
+/* ---- by filter ------------------------------------------------------------------------------- */
+
+/* The stores do not list dead or delayed jobs in push order, so the jobs that have a group can be
+ * retried only by a call that has read the whole selection. If a budget divides the first scan
+ * among several calls, it therefore retries only the other jobs. */
+enum {
+    PHASE_SCANNING,
+    PHASE_SCANNING_PAST_GROUPS, /* the first scan has left jobs that have a group */
+    PHASE_GROUPS                /* each call reads the whole selection again for those */
+};
+
+typedef struct {
+    retrier retrier;
+    candidate_list grouped, ungrouped;
+    int64_t phase;
+    candidate last;                     /* in PHASE_GROUPS, the last job of the previous call */
+    char cursor[JOBQ_SCAN_CURSOR_SIZE]; /* of the first scan, and then the id of `last` */
+} filter_retry;
+
+static bool matches_filter(const void *context, const jobq_info *job)
+{
+    const jobq__selection *s = context;
+    const uint8_t reason = job->record->reason;
+    jobq_reader *reader = s->filter.search && !s->filter.hide_payloads ? jobq_reader_new() : NULL;
+    const bool matches =
+        s->states == JOBQ__ONLY_DEAD &&
+        (!s->filter.queue || strcmp(s->filter.queue, job->record->queue.p) == 0) &&
+        (s->reason == JOBQ_REASON_ANY_FAILURE ? reason != JOBQ_REASON_CANCELLED
+                                              : !s->reason || s->reason == reason) &&
+        jobq__selection_matches(s, job, reader);
+
+    jobq_reader_free(reader);
+    return matches;
+}
+
+static int add_match(void *context, const jobq_info *job)
+{
+    filter_retry *call = context;
+    const jobq_action *action = call->retrier.run->action;
+    const size_t limit = action->budget_ms || action->dry_run ? JOBQ__ACTION_BATCH : MAX_UNGROUPED;
+    int rc;
+
+    if (jobq_info_text(job, JOBQ_INFO_GROUP, NULL) && !action->dry_run)
+        return add_candidate(&call->retrier, &call->grouped, job, NULL);
+    rc = add_candidate(&call->retrier, &call->ungrouped, job, NULL);
+    return rc == 0 && call->ungrouped.count == limit
+               ? retry_candidates(&call->retrier, &call->ungrouped)
+               : rc;
+}
+
+static int add_remaining_grouped(void *context, const jobq_info *job)
+{
+    filter_retry *call = context;
+    const candidate item = candidate_of(job->record);
+
+    if (!jobq_info_text(job, JOBQ_INFO_GROUP, NULL) || compare_push_order(&item, &call->last) <= 0)
+        return 0;
+    return add_candidate(&call->retrier, &call->grouped, job, NULL);
+}
+
+/* Despite a budget, this works for as long as the call has taken to find the jobs, so that reading
+ * them again takes at most half of the time. Returns 1 if jobs remain, 0 or an error code. */
+static int retry_grouped(filter_retry *call)
+{
+    const jobq__action_run *run = call->retrier.run;
+    const int64_t earliest_end_ms = 2 * jobq__clock_mono_ms() - run->started_ms;
+    candidate *jobs = sort_candidates(&call->grouped);
+
+    call->phase = PHASE_GROUPS;
+    for (size_t done = 0; done < call->grouped.count;) {
+        const int rc = retry_batch(&call->retrier, jobs + done, call->grouped.count - done);
+
+        if (rc < 0)
+            return rc;
+        done += (size_t)rc;
+        call->last = jobs[done - 1];
+        jobq__format(call->cursor, sizeof(call->cursor), "%s", call->last.id);
+        if (jobq__action_is_out_of_time(run) && jobq__clock_mono_ms() >= earliest_end_ms)
+            return done < call->grouped.count;
+    }
+    return 0;
+}
+
+/* Returns 1 if another call must follow, 0 or an error code. */
+static int continue_retry(filter_retry *call)
+{
+    jobq__action_run *run = call->retrier.run;
+    char start[JOBQ_SCAN_CURSOR_SIZE] = "";
+    int rc;
+
+    if (call->phase == PHASE_GROUPS) {
+        call->last.id = call->cursor;
+        rc = jobq__action_scan(run, &run->selection, /* has_budget */ false, start,
+                               add_remaining_grouped, call);
+        return rc < 0 ? rc : retry_grouped(call);
+    }
+    rc = jobq__action_scan(run, &run->selection, /* has_budget */ true, call->cursor, add_match,
+                           call);
+    if (rc < 0 || (rc = retry_candidates(&call->retrier, &call->ungrouped)) < 0)
+        return rc;
+    if (!run->action->after && !*call->cursor)
+        return retry_grouped(call);
+    if (call->grouped.count > 0)
+        call->phase = PHASE_SCANNING_PAST_GROUPS;
+    if (!*call->cursor && call->phase == PHASE_SCANNING_PAST_GROUPS)
+        call->phase = PHASE_GROUPS;
+    return *call->cursor || call->phase == PHASE_GROUPS;
+}
+
+int jobq__retry_matches(jobq__action_run *run)
+{
+    filter_retry call = {.retrier = {.run = run,
+                                     .checker = {run->queue, jobq__retry_flags(run->action),
+                                                 matches_filter, .context = &run->selection}}};
+    int64_t *const position[] = {&call.phase, &call.last.enqueued_at_ms, &call.last.sequence};
+    int rc = jobq__action_restore(run, position, JOBQ_ARRAY_LENGTH(position), call.cursor);
+
+    rc = rc < 0 ? rc : continue_retry(&call);
+    if (rc > 0)
+        jobq__action_save(run, position, JOBQ_ARRAY_LENGTH(position), call.cursor);
+    if (call.retrier.conflicts < run->action->skipped)
+        run->action->conflict_id[0] = '\0';
+    clear_candidates(&call.grouped);
+    clear_candidates(&call.ungrouped);
+    return rc < 0 ? rc : 0;
+}

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Retries dead jobs and ends the delay of delayed ones, by id or by filter.
+ */
+#ifndef JOBQ_API_ADMIN_RETRY_H
+#define JOBQ_API_ADMIN_RETRY_H
+
+#include "api/admin/action_run.h"
+
+unsigned jobq__retry_flags(const jobq_action *action); /* JOBQ_RETRY_* */
+/* Combines jobq_queue_retry_dead_ids and jobq_queue_run_now, for the jobs in `states`. */
+int64_t jobq__retry_ids(jobq_queue *queue, const char *const *ids, size_t n, unsigned states,
+                        unsigned flags, int *results);
+/* Writes why the result of retrying this job or flow is JOBQ_EINVAL. Queries the store. */
+void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_REASON_SIZE]);
+/* Applies JOBQ_ACTION_RETRY to the selection. Returns 0, also if it skips jobs, or an error code. */
+int jobq__retry_matches(jobq__action_run *run);
+
+#endif

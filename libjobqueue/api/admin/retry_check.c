@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Predicts what a worker checks before it starts a job (core/job/retry.c and
+ * orchestration/flows/start_check.c), so that a retry does not count a job that would not run.
+ */
+#include "api/admin/retry_check.h"
+
+#include "api/admin/list.h"
+#include "api/admin/retry_steps.h"
+#include "core/job/retry.h"
+#include "orchestration/flows/parent.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { MAX_ANCESTORS = 32 }; /* bounds the recursion; further ancestors are assumed to run */
+
+static int check_deadlines(jobq__retry_checker *checker, const jobq_record *job,
+                           const jobq__header *header)
+{
+    /* The retry of a dead job resets its counters and its relative deadlines. */
+    const bool is_dead = job->state == JOBQ_DEAD;
+    const jobq_counters counters = is_dead ? (jobq_counters){0} : job->counters;
+    jobq__policy policy = {0};
+    int rc, reason = JOBQ__REASON_NONE;
+
+    if (!header->has_expires && !header->has_retry_until)
+        return 0;
+    if (!checker->now_ms && (rc = jobq__store_now(checker->queue->store, &checker->now_ms)) < 0)
+        return rc;
+    jobq__policy_apply_header(&policy, header, is_dead ? checker->now_ms : job->deadline_base_ms);
+    jobq__retry_may_start(&policy, &counters, checker->now_ms, &reason);
+    if (reason != JOBQ__REASON_EXPIRED && reason != JOBQ__REASON_DEADLINE_PASSED)
+        return 0;
+    return jobq__error_set(JOBQ_EINVAL,
+                           "cannot retry job \"%s\": the time in its option %s has passed; push a "
+                           "new job instead",
+                           (const char *)job->id.p,
+                           reason == JOBQ__REASON_EXPIRED ? "expires" : "retry_until");
+}
+
+/* Returns 1 if the parent will reopen the call, 0 if not, or an error code. */
+static int will_reopen_call(jobq__retry_checker *checker, const jobq_info *parent,
+                            const jobq__flow_summary *call)
+{
+    const jobq_record *record = parent->record;
+    int rc = 0;
+
+    if (record->state == JOBQ_DONE || record->cancel)
+        return 0;
+    if (record->state != JOBQ_DEAD) { /* it may have been retried a moment ago */
+        if (record->deadline_base_ms == record->enqueued_at_ms)
+            return 0;
+    } else if (checker->flags & JOBQ_RETRY_FRESH ||
+               !checker->is_selected(checker->context, parent)) {
+        return 0;
+    } else if (checker->depth < MAX_ANCESTORS) {
+        checker->depth++;
+        rc = jobq__retry_check(checker, parent);
+        checker->depth--;
+    }
+    if (rc < 0)
+        return rc == JOBQ_EINVAL ? 0 : rc;
+    return jobq__steps_continue_call(checker->queue->store, record, call->id);
+}
+
+/* A child job runs only for a parent that waits for it (rule S12). */
+static int check_parent(jobq__retry_checker *checker, const jobq_record *job, jobq_slice home,
+                        const jobq__flow_summary *call)
+{
+    jobq_info *parent = NULL;
+    int rc = call->is_reported || jobq__flow_is_stopped(call)
+                 ? 0
+                 : jobq__parent_is_waiting(checker->queue->store, home, call);
+
+    if (rc == 0)
+        rc = jobq__info_find(checker->queue, home, call->parent.p, call->parent.n, &parent);
+    if (rc == 0)
+        rc = will_reopen_call(checker, parent, call);
+    jobq_info_free(parent);
+    if (rc != 0 && rc != JOBQ_ENOTFOUND)
+        return rc < 0 ? rc : 0;
+    return jobq__error_set(JOBQ_EINVAL,
+                           "cannot retry job \"%s\": its parent \"%.*s\" no longer waits for it; "
+                           "retry the parent if that is dead, or else delete this job",
+                           (const char *)job->id.p, (int)call->parent.n,
+                           (const char *)call->parent.p);
+}
+
+/* Callbacks always run, and so do the members of a flow that has been deleted. */
+static int check_flow(jobq__retry_checker *checker, const jobq_record *job,
+                      const jobq__flow_link *flow)
+{
+    const int64_t index = jobq__member_index(flow->id, job->id);
+    jobq__flow_summary summary;
+    jobq__txn txn;
+    int rc = 0;
+
+    if (index < 0 || index >= JOBQ__FIRST_CALLBACK_INDEX ||
+        jobq__slice_equal(flow->id, jobq__slice_text(checker->open_flow)))
+        return 0;
+    jobq__txn_init(&txn, checker->queue->store, flow->home);
+    if (!jobq__flow_summary_get(&txn, flow->id, &summary))
+        rc = txn.error;
+    else if (summary.parent.p)
+        rc = check_parent(checker, job, flow->home, &summary);
+    else if (jobq__flow_is_stopped(&summary))
+        rc = jobq__error_set(JOBQ_EINVAL,
+                             "cannot retry job \"%s\": its flow \"%.*s\" is %s, which is final; "
+                             "create a new flow, and delete this job",
+                             (const char *)job->id.p, (int)flow->id.n, (const char *)flow->id.p,
+                             jobq_flow_state_name((jobq_flow_state)summary.state));
+    jobq__txn_free(&txn);
+    if (rc == 0)
+        jobq__format(checker->open_flow, sizeof(checker->open_flow), "%.*s", (int)flow->id.n,
+                     (const char *)flow->id.p);
+    return rc;
+}
+
+int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
+{
+    const jobq_record *record = job->record;
+    jobq__header header = {0};
+    jobq__arena arena = {0};
+    int rc = jobq__header_read(record->header, &arena, &header);
+
+    if (rc == 0) {
+        rc = check_deadlines(checker, record, &header);
+        rc = rc < 0 ? rc : check_flow(checker, record, &header.flow);
+    } else { /* a worker of a later version may be able to read the header */
+        rc = rc == JOBQ_ENOMEM ? jobq__error_nomem() : 0;
+    }
+    if (rc == 0 && !(checker->flags & (JOBQ_RETRY_FRESH | JOBQ_RETRY_FORCE)))
+        rc = jobq__steps_check_retry(checker->queue->store, record);
+    jobq__arena_free(&arena);
+    return rc;
+}

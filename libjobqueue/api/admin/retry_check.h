@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides whether a dead or delayed job would run if it were retried (rule F4).
+ */
+#ifndef JOBQ_API_ADMIN_RETRY_CHECK_H
+#define JOBQ_API_ADMIN_RETRY_CHECK_H
+
+#include <jobqueue/flow.h>
+
+#include "core/queue.h"
+
+typedef struct {
+    jobq_queue *queue;
+    unsigned flags; /* JOBQ_RETRY_* */
+    /* Whether the same action retries this dead job, which is the parent of a child job. */
+    bool (*is_selected)(const void *context, const jobq_info *parent);
+    const void *context;
+
+    /* Initially zero: */
+    int64_t now_ms;                    /* on the store's clock; read when first needed */
+    char open_flow[JOBQ_FLOW_ID_SIZE]; /* the last flow whose members were found able to run */
+    int depth;                         /* how many ancestors of a job are being checked */
+} jobq__retry_checker;
+
+/* Returns JOBQ_EINVAL, with an error that names the reason and the remedy, if the job would not
+ * run. Otherwise returns 0 or another error code. Only members of flows and jobs with steps cost
+ * store calls. The store itself checks the unique key and the retention. */
+int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job);
+
+#endif

@@ -1,0 +1,318 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Tests actions by filter on every store: their store calls, their continuation, and jobs that move
+ * meanwhile (rules F4 and F7). The test plays the worker, from within the action's store calls.
+ */
+#include <jobqueue/filter.h>
+#include <jobqueue/jobqueue.h>
+
+#include "../unit/core/store.h"
+#include "core/queue.h"
+#include "driver/store.h"
+#include "harness/stores.h"
+#include "util/fd.h"
+
+enum { MANY = 1000, LEASE_MS = 600000 };
+
+static jobq_queue *queue;
+static const jobq_driver *real;
+static jobq_driver observed;
+static int calls, lists, summary_reads, all_queue_reads;
+static void (*before_list)(const jobq_list_params *params);
+static jobq_batch fetched;
+
+#define COUNTED(name, parameters, ...)  \
+    static int count_##name parameters  \
+    {                                   \
+        calls++;                        \
+        return real->name(__VA_ARGS__); \
+    }
+COUNTED(cancel, (void *s, jobq_cancel_params *jobs, size_t n), s, jobs, n)
+COUNTED(find, (void *s, jobq_slice name, jobq_slice id, jobq_batch *out), s, name, id, out)
+COUNTED(attachments, (void *s, jobq_attachments *a), s, a)
+COUNTED(kv_read, (void *s, jobq_kv_read *read), s, read)
+COUNTED(workers, (void *s, jobq_batch *out), s, out)
+COUNTED(deferred_queues, (void *s, jobq_batch *out), s, out)
+
+static int observe_list(void *store, jobq_list_params *params)
+{
+    calls++;
+    lists++;
+    if (before_list)
+        before_list(params);
+    return real->list(store, params);
+}
+
+static int observe_activity(void *store, jobq_activity_range *range)
+{
+    summary_reads++;
+    all_queue_reads += !range->queue.p;
+    return real->read_activity(store, range);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    assert_ok(jobq_queue_new(store_fresh(), NULL, &queue));
+    assert_ok(jobq_queue_migrate(queue));
+    observed = *(real = queue->store->driver);
+    observed.cancel = count_cancel;
+    observed.find = count_find;
+    observed.attachments = count_attachments;
+    observed.kv_read = count_kv_read;
+    observed.workers = count_workers;
+    observed.deferred_queues = real->deferred_queues ? count_deferred_queues : NULL;
+    observed.list = observe_list;
+    observed.read_activity = observe_activity;
+    queue->store->driver = &observed;
+    calls = lists = summary_reads = all_queue_reads = 0;
+    before_list = NULL;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    queue->store->driver = real;
+    jobq_queue_free(queue);
+    jobq__batch_free(&fetched);
+    return 0;
+}
+
+/* The ids count down to "1", so that their order is not that of the pushes. */
+static void push_jobs(int count, const char *group, int64_t delay_ms)
+{
+    static char ids[MANY][16];
+    static jobq_push jobs[MANY];
+
+    for (int i = 0; i < count; i++) {
+        snprintf(ids[i], sizeof(ids[i]), "%d", count - i);
+        jobs[i] = (jobq_push){.id = jobq__slice_text(ids[i]),
+                              .queue = jobq__slice_text("q"),
+                              .name = jobq__slice_text(i % 2 ? "odd" : "even"),
+                              .body = jobq__slice_text("7"),
+                              .group = jobq__slice_text(group),
+                              .version = 1,
+                              .delay_ms = delay_ms * (count - i)};
+    }
+    assert_ok(jobq__store_push(queue->store, jobs, (size_t)count));
+}
+
+/* Continues the action to its end, and returns the number of affected jobs. */
+static int64_t apply(jobq_filter filter, jobq_action action)
+{
+    int64_t affected = 0;
+
+    filter.size = sizeof(filter);
+    filter.queue = "q";
+    do {
+        assert_ok(jobq_queue_apply(queue, &filter, &action));
+        affected += action.affected;
+        action.after = action.scan.next;
+    } while (*action.scan.next);
+    return affected;
+}
+
+/* ---- the worker ------------------------------------------------------------------------------ */
+
+static void register_worker(void)
+{
+    jobq_renewal renewal = {.worker = jobq__slice_text("w"), .lease_ms = LEASE_MS};
+
+    assert_ok(jobq__store_renew(queue->store, &renewal));
+}
+
+static void fetch_job(void)
+{
+    const jobq_slice name = jobq__slice_text("q");
+    jobq_exchange fetch = {.worker = jobq__slice_text("w"),
+                           .lease_ms = LEASE_MS,
+                           .queues = &name,
+                           .queue_count = 1,
+                           .want = 1,
+                           .want_bytes = 1000,
+                           .out = &fetched};
+
+    register_worker();
+    assert_ok(jobq__store_exchange(queue->store, &fetch));
+}
+
+static void return_job(uint8_t op)
+{
+    const jobq_record *job = fetched.last;
+    jobq_settlement s = {.token = job->token, .id = job->id, .queue = job->queue, .op = op};
+    jobq_exchange exchange = {
+        .worker = jobq__slice_text("w"), .lease_ms = LEASE_MS, .settle = &s, .settle_count = 1};
+
+    s.group = jobq__slice_text(op == JOBQ_OP_BLOCK ? "g" : NULL);
+    assert_ok(jobq__store_exchange(queue->store, &exchange));
+    assert_int_equal(s.result, 0);
+}
+
+/* ---- jobs that move -------------------------------------------------------------------------- */
+
+static void block_in_third_pass(const jobq_list_params *params)
+{
+    if (params->state == JOBQ_RESERVED && lists > 10) {
+        before_list = NULL;
+        return_job(JOBQ_OP_BLOCK);
+    }
+}
+
+static void hold_job(void)
+{
+    push(queue, "a", NULL, NULL, NULL);
+    fetch_job();
+    lists = 0;
+    before_list = block_in_third_pass;
+}
+
+static void test_job_that_is_being_blocked_is_not_missed(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        hold_job();
+        assert_int_equal(
+            apply((jobq_filter){.state = i % 2 ? "any" : "waiting"},
+                  (jobq_action){.kind = i < 2 ? JOBQ_ACTION_DELETE : JOBQ_ACTION_CANCEL,
+                                .budget_ms = i % 2}),
+            1);
+        assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
+    }
+    hold_job();
+    assert_int_equal(jobq_queue_clear(queue, "q", 1, NULL, NULL), 1);
+}
+
+static void escape_three_passes(const jobq_list_params *params)
+{
+    if (params->state == JOBQ_READY)
+        fetch_job();
+    if (params->state == JOBQ_RESERVED) {
+        return_job(JOBQ_OP_REQUEUE);
+        before_list = fetched.count < 3 ? before_list : NULL;
+    }
+}
+
+static void test_job_that_escapes_several_passes_is_not_missed(void **state)
+{
+    (void)state;
+    push_jobs(1, NULL, 0);
+    before_list = escape_three_passes;
+    assert_int_equal(apply((jobq_filter){0}, (jobq_action){.kind = JOBQ_ACTION_CANCEL}), 1);
+}
+
+static void test_job_of_unresponsive_worker_fails_the_action(void **state)
+{
+    jobq_action action = {.kind = JOBQ_ACTION_CANCEL, .all = true};
+
+    (void)state;
+    push_jobs(3, NULL, 0);
+    fetch_job();
+    assert_code(jobq_queue_apply(queue, NULL, &action), JOBQ_EINCOMPLETE);
+    assert_non_null(strstr(jobq_error_message(jobq_error_last()),
+                           "2 cancelled, 1 skipped: jobs are reserved by a worker"));
+}
+
+/* Rule L3. */
+static void test_filter_passes_on_hard_cancellation(void **state)
+{
+    const jobq_filter filter = {.state = "reserved"};
+    jobq_info *job;
+
+    (void)state;
+    push_jobs(1, NULL, 0);
+    fetch_job();
+    for (int hard = 0; hard < 2; hard++) {
+        assert_int_equal(apply(filter, (jobq_action){.kind = JOBQ_ACTION_CANCEL, .hard = hard}), 1);
+        assert_ok(jobq_queue_find(queue, "1", 1, &job));
+        assert_int_equal(jobq_info_number(job, JOBQ_INFO_CANCEL),
+                         hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
+        jobq_info_free(job);
+    }
+}
+
+/* ---- order ----------------------------------------------------------------------------------- */
+
+static void use_up_budget(const jobq_list_params *params)
+{
+    (void)params;
+    jobq__fd_wait(/* only sleep */ -1, 2);
+}
+
+/* A worker could start the first blocked job at any time, so this must hold after every batch. */
+static int check_push_order(void *user_data, int64_t affected)
+{
+    jobq_list *jobs;
+
+    (void)user_data;
+    (void)affected;
+    assert_ok(jobq_queue_jobs(queue, "q", 1, JOBQ_BLOCKED, MANY, NULL, &jobs));
+    for (size_t i = 0; i < jobq_list_count(jobs); i++)
+        assert_int_equal(
+            strtol(jobq_info_text(jobq_list_get(jobs, i), JOBQ_INFO_ID, NULL), NULL, 10), MANY - i);
+    jobq_list_free(jobs);
+    return 0;
+}
+
+/* Rule U5. */
+static void test_retry_keeps_push_order(void **state)
+{
+    jobq_action retry = {.kind = JOBQ_ACTION_RETRY, .progress = check_push_order};
+
+    (void)state;
+    push_jobs(MANY, "g", /* delay_ms */ 600000);
+    assert_int_equal(apply((jobq_filter){.state = "delayed"}, retry), MANY);
+    before_list = use_up_budget;
+    for (; retry.budget_ms < 2; retry.budget_ms++) {
+        apply((jobq_filter){.name = "odd"}, (jobq_action){.kind = JOBQ_ACTION_CANCEL});
+        apply((jobq_filter){.name = "even"}, (jobq_action){.kind = JOBQ_ACTION_CANCEL});
+        assert_int_equal(apply((jobq_filter){.reason = "cancelled"}, retry), MANY);
+    }
+}
+
+/* ---- costs ----------------------------------------------------------------------------------- */
+
+static void test_cancelling_takes_few_store_calls(void **state)
+{
+    (void)state;
+    push_jobs(MANY, NULL, 0);
+    register_worker();
+    assert_int_equal(apply((jobq_filter){0}, (jobq_action){.kind = JOBQ_ACTION_CANCEL}), MANY);
+    print_message("%d store calls\n", calls);
+    assert_in_range(calls, 1, MANY / 10);
+}
+
+/* Rule N9. */
+static void test_deleting_reads_summaries_of_its_queue_once(void **state)
+{
+    const unsigned states = JOBQ_STATE_BIT(JOBQ_DEAD) | JOBQ_STATE_BIT(JOBQ_DONE);
+    char id[JOBQ_ID_SIZE];
+
+    (void)state;
+    push_jobs(MANY, NULL, 0);
+    push(queue, "a", NULL, NULL, id);
+    assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* hard */ false));
+    assert_int_equal(jobq_queue_delete_ids(queue, &(const char *){id}, 1, states, false, NULL), 1);
+    assert_int_equal(summary_reads, 0);
+    assert_int_equal(jobq_queue_delete_ids(queue, &(const char *){id}, 1, states, false, NULL), 0);
+    assert_int_equal(summary_reads, 1);
+    assert_int_equal(
+        apply((jobq_filter){.state = "any"}, (jobq_action){.kind = JOBQ_ACTION_DELETE}), MANY);
+    assert_int_equal(summary_reads, 2);
+    assert_int_equal(all_queue_reads, 0);
+}
+
+int main(void)
+{
+    static const store_test tests[] = {
+        STORE_TEST(test_job_that_is_being_blocked_is_not_missed),
+        STORE_TEST(test_job_that_escapes_several_passes_is_not_missed),
+        STORE_TEST(test_job_of_unresponsive_worker_fails_the_action),
+        STORE_TEST(test_filter_passes_on_hard_cancellation),
+        STORE_SMOKE_TEST(test_retry_keeps_push_order),
+        STORE_TEST(test_cancelling_takes_few_store_calls),
+        STORE_TEST(test_deleting_reads_summaries_of_its_queue_once),
+    };
+
+    return stores_run_on_all("actions", tests, sizeof(tests) / sizeof(*tests), set_up, tear_down);
+}
