@@ -39,12 +39,15 @@ static void release_arguments(void *argument)
 
 static void log_dead_job(const jobq_info *dead)
 {
-    const char *message = NULL;
+    const char *message = NULL, *reason = jobq_info_text(dead, JOBQ_INFO_REASON, NULL);
+    if (reason && strcmp(reason, "cancelled") == 0) {
+        return; /* someone asked for this, possibly for a whole backlog */
+    }
     jobq_info_error(dead, NULL, &message, NULL, NULL);
     php_jobq_report("Queue job %s %s failed permanently: %.2000s",
                     jobq_display_name(jobq_info_text(dead, JOBQ_INFO_NAME, NULL)),
                     jobq_info_text(dead, JOBQ_INFO_ID, NULL),
-                    message && *message ? message : jobq_info_text(dead, JOBQ_INFO_REASON, NULL));
+                    message && *message ? message : reason);
 }
 
 static bool fire_job_failed(hook *h)

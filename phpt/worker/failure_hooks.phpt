@@ -115,7 +115,6 @@ failed fatal attempts_exhausted dead {"to":"ada"} 'CompileError' Cannot use the 
 failed slow timed_out dead {"to":"ada"} 'JobQueue\\JobTimeout' the job exceeded its timeout of 0.2 s
 failed throws attempts_exhausted dead {"to":"ada"} 'DomainException' no
 --
-Queue job cancelled ID failed permanently: cancelled
 Queue job crashes ID failed permanently: killed by signal 11 (SIGSEGV) in %s
 Queue job expired ID failed permanently: expired
 Queue job fails ID failed permanently: enough

@@ -77,6 +77,12 @@ def test_a_cancellation_is_not_reported(program: Program) -> None:
     assert program.run(SENTRY).records() == []
 
 
+def test_a_cancellation_is_not_logged_as_a_failure(program: Program) -> None:
+    program.queue.cancel(id := program.queue.push("mail"))
+    run = program.run('worker.handle("mail", print, failed=lambda info, _: record(info.id))')
+    assert run.records() == [id] and id not in run.err
+
+
 def test_a_death_without_a_failed_attempt_is_reported(program: Program) -> None:
     program.queue.push("raises", tags=["a"])
     job = program.queue.reserve()

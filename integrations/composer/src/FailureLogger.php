@@ -85,6 +85,10 @@ final class FailureLogger
         assert($job instanceof JobInfo);
         $cause = $job->lastError['message'] ?? '' ?: $job->reason;
         $context = self::context($job) + ['job_reason' => $job->reason];
+        if ($job->reason === 'cancelled') {
+            $this->log($job, LogLevel::INFO, "Queue job $job->name $job->id was cancelled", $context);
+            return;
+        }
         $last = array_slice($job->history, -1)[0] ?? [];
         $isReported =
             in_array(
@@ -96,7 +100,7 @@ final class FailureLogger
             ($job->lastError['class'] ?? null) !== RetryAfter::class;
         $this->log(
             $job,
-            $isReported || $job->reason === 'cancelled' ? LogLevel::WARNING : LogLevel::ERROR,
+            $isReported ? LogLevel::WARNING : LogLevel::ERROR,
             "Queue job $job->name $job->id failed permanently: $cause",
             $context,
         );

@@ -212,12 +212,15 @@ def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> No
 
 
 def log_dead_job(info: JobInfo, cause: str) -> None:
-    """Logs an error, or only a warning if the job was cancelled or its last attempt logged one."""
+    """Logs an error, or only a warning if the job's last attempt logged one."""
+    if info.reason == "cancelled":  # someone asked for this, possibly for a whole backlog
+        log.info("Queue job %s %s was cancelled", info.name, info.id)
+        return
     last = info.history[-1] if info.history else {}
     is_reported = (
         info.reason in _REASONS_OF_ATTEMPTS
         and last.get("outcome") in ("failed", "timed_out", "crashed", "exited", "cleanup_failed")
         and last["class"] != class_name(RetryAfter)
     )
-    level = logging.WARNING if is_reported or info.reason == "cancelled" else logging.ERROR
+    level = logging.WARNING if is_reported else logging.ERROR
     log.log(level, "Queue job %s %s failed permanently: %.2000s", info.name, info.id, cause)
