@@ -114,8 +114,8 @@ void *jobq_batch_alloc(jobq_batch *batch, size_t n); /* aligned, zeroed */
 /* What a push does if another job owns its unique key. */
 enum {
     JOBQ_DUPLICATE_KEEP, /* nothing is stored */
-    /* If the key's owner is waiting, it takes this push's name, version, priority, header, body and
-     * due time, and its counters are reset. It keeps its id, enqueue time and history.
+    /* If the key's owner is waiting, it takes this push's name, version, priority, header, body,
+     * group and due time, and its counters are reset. It keeps its id, enqueue time and history.
      *
      * If the owner is reserved or has attachments, the push creates or replaces the owner's single
      * successor: a job that waits for the key. A successor counts as delayed and cannot be

@@ -639,18 +639,18 @@ static void test_coordination_replace(void **state)
     admit("g", 1, ADMITTED | ORDERED);
     push_grouped("other", "g");
     pass_time(10, 10);
-    item = replacing_item("c", "ignored");
+    item = replacing_item("c", "g");
     assert_int_equal(push_item(&item), ITEM_REPLACED);
     expect_journal("g:2", "g:3>0", "");
     list_blocked(NULL, 10);
     expect_ids("other a");
-    item = replacing_item("d", NULL);
+    item = replacing_item("d", "g");
     item.priority = 1;
     assert_int_equal(push_item(&item), ITEM_REPLACED);
     list_blocked(NULL, 10);
     expect_ids("a other");
     discard_journal(); /* a job that stays blocked may be reported again */
-    item = replacing_item("e", NULL);
+    item = replacing_item("e", "g");
     item.delay_ms = 60000;
     assert_int_equal(push_item(&item), ITEM_REPLACED);
     expect_job("a", JOB_DELAYED, "g", 0);
@@ -661,25 +661,70 @@ static void test_coordination_replace(void **state)
 
 static void test_coordination_replace_ordered_retry(void **state)
 {
-    jobq_push item = replacing_item("b", NULL);
+    jobq_push item = replacing_item("b", "h");
 
     (void)state;
     retry_after(start_job(replacing_item("a", "g"), ADMITTED | ORDERED), 60000);
     item.delay_ms = 60000;
     assert_int_equal(push_item(&item), ITEM_REPLACED);
-    expect_job("a", JOB_DELAYED, "g", 0);
+    expect_job("a", JOB_DELAYED, "h", 0);
     expect_journal("", "g:3>2 g:2>0", "");
+}
+
+/* Replaces a job of group "g" that is in the given state, and deletes it afterwards. */
+static void check_group_is_replaced(uint8_t old_state, const char *group,
+                                    void (*replace)(jobq_push))
+{
+    jobq_push item = replacing_item("a", "g");
+
+    item.delay_ms = old_state == JOB_DELAYED ? HOUR_MS : 0;
+    assert_int_equal(push_item(&item), 0);
+    if (old_state == JOB_READY)
+        admit("g", 1, ADMITTED | ORDERED);
+    discard_journal();
+    replace(replacing_item("b", group));
+    expect_job("a", group ? JOB_BLOCKED : JOB_READY, group, 0);
+    expect_journal(group ? "h:1" : "", old_state == JOB_READY ? "g:3>0" : "", "");
+    list_blocked("g", 10);
+    expect_ids("");
+    contract_check();
+    if (group)
+        admit(group, 1, ADMITTED);
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
+    expect_journal("", group ? "h:1>0" : "", "");
+}
+
+static void check_group_is_replaced_in_every_state(void (*replace)(jobq_push))
+{
+    static const uint8_t states[] = {JOB_DELAYED, JOB_BLOCKED, JOB_READY};
+
+    for (size_t i = 0; i < sizeof(states); i++) {
+        check_group_is_replaced(states[i], "h", replace);
+        check_group_is_replaced(states[i], NULL, replace);
+    }
+}
+
+static void replace_by_push(jobq_push item)
+{
+    assert_int_equal(push_item(&item), ITEM_REPLACED);
+}
+
+/* rule B6 */
+static void test_coordination_replace_changes_the_group(void **state)
+{
+    (void)state;
+    check_group_is_replaced_in_every_state(replace_by_push);
 }
 
 static void test_coordination_successor(void **state)
 {
     const jobq_record *owner = start_job(replacing_item("a", "g"), ADMITTED);
-    jobq_push item = replacing_item("b", "h");
 
     (void)state;
-    assert_int_equal(push_item(&item), ITEM_REPLACED);
-    item = replacing_item("c", "ignored");
-    assert_int_equal(push_item(&item), ITEM_REPLACED);
+    replace_by_push(replacing_item("b", "first"));
+    replace_by_push(replacing_item("c", NULL));
+    expect_job("b", JOB_DELAYED, NULL, 0);
+    replace_by_push(replacing_item("d", "h"));
     maintain_without_rescue();
     expect_job("b", JOB_DELAYED, "h", 0);
     expect_journal("", "", "");
@@ -777,6 +822,23 @@ static void test_coordination_statements_keep_the_order_when_the_clock_steps_bac
     expect_ids("a b c");
     expect_journal("g:3", "", "");
     contract_check();
+}
+
+/* A file applies a deferred push at once, and a server in the coordinator's commit. */
+static void replace_by_deferred_push(jobq_push item)
+{
+    if (contract_has(JOBQ_FEATURE_FILE))
+        push_by_statement(item, /* commit */ true);
+    else
+        assert_int_equal(run_commit(&(jobq_kv_commit){.pushes = &item, .push_count = 1}), 0);
+}
+
+/* rule B6 */
+static void test_coordination_deferred_replace_changes_the_group(void **state)
+{
+    (void)state;
+    need_feature(JOBQ_FEATURE_TX_STATEMENT, "statements for the application's transaction");
+    check_group_is_replaced_in_every_state(replace_by_deferred_push);
 }
 
 static void test_coordination_done_statement(void **state)
@@ -908,6 +970,8 @@ const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_clear_is_bounded),
     cmocka_unit_test(test_coordination_replace),
     cmocka_unit_test(test_coordination_replace_ordered_retry),
+    cmocka_unit_test(test_coordination_replace_changes_the_group),
+    cmocka_unit_test(test_coordination_deferred_replace_changes_the_group),
     cmocka_unit_test(test_coordination_successor),
     cmocka_unit_test(test_coordination_list_and_audit),
     cmocka_unit_test(test_coordination_push_statement),

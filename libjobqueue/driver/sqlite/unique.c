@@ -51,13 +51,14 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
     int rc = job->is_successor ? 0 : jobq__sqlite_unschedule(store, job->seq);
 
     due_ms = limit_postponement(item, job, due_ms, now_ms);
+    /* This comes first, because the slot that it frees belongs to the old group. */
+    rc = rc ? rc : jobq__sqlite_change_job(store, job->seq, (sqlite_change){0});
     if (rc == 0)
         rc = jobq__sqlite_execute(
             store, SQL_REPLACE_JOB,
             ARGS(INTEGER(job->seq), STRING(item->name), INTEGER(item->version),
                  INTEGER(jobq__sql_rank(item->priority)), BLOB(item->header), BLOB(item->body),
                  INTEGER(due_ms), INTEGER(now_ms), STRING(item->group), INTEGER(item->tracked)));
-    rc = rc ? rc : jobq__sqlite_change_job(store, job->seq, (sqlite_change){0});
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_RESULT, ARGS(INTEGER(job->seq)));
     if (rc == 0 && job->has_attachments)
         rc = jobq__sqlite_delete_attachments(store, job->seq);

@@ -118,9 +118,6 @@ local function replace(item, owner)
 
     local due_at = capped_due_time(item, now, meta.enqueued_at)
     local job = with_id(inherit_retention(old_job, item.job), id)
-    if group_of(old_job) then -- a job's group never changes
-        job = with_group(job, id, group_of(old_job))
-    end
     journal_change(queue, old_job, admission, 0)
     reset_attempts(meta, now, due_at)
     call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)

@@ -182,7 +182,7 @@ BEGIN
     WHERE (queue, seq) = (SELECT queue, seq FROM jobqueue_push_result WHERE result = 'replaced');
     UPDATE jobqueue_job SET
         name = new.name, version = new.version, rank = 2 * ({TOP_PRIORITY} - new.priority) + 1,
-        body = new.body, group_name = ifnull(group_name, new.group_name), admission = 0,
+        body = new.body, group_name = new.group_name, admission = 0,
         header = new.header, tracked = tracked OR new.tracked,
         rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
         snoozes = 0, snoozed_since = 0, snoozed_for = 0, suspensions = 0, cancel = 0,

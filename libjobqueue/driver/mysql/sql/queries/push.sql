@@ -116,7 +116,7 @@ GREATEST({now}, LEAST(
 -- fragment: replace_payload
 name = :name, version = :version, `rank` = :rank, body = :body, result = NULL,
 header = :header, tracked = (tracked OR :tracked), available_at = {replaced_due_time},
-group_name = IFNULL(group_name, :group), admission = 0, {reset_counters}
+group_name = :group, admission = 0, {reset_counters}
 
 -- fragment: group_is_expected
 -- A concurrent replacement may give the job a group. The statement must then not change the job,

@@ -10,7 +10,7 @@
 -- A {LIVE} job is neither done nor dead.
 
 -- Overwrites a waiting job whose row in ready, rescued, delayed or blocked was removed, and returns
--- its id. The job keeps its id, enqueue time, history, dedup_ms and group, if it has one.
+-- its id. The job keeps its id, enqueue time, history and dedup_ms.
 CREATE OR REPLACE FUNCTION @.overwrite(
     job_seq bigint, job_name text, job_version int, job_rank smallint, due_at bigint,
     job_header bytea, job_body bytea, job_group bytea, is_tracked boolean, max_wait bigint,
@@ -21,7 +21,7 @@ DECLARE
 BEGIN
     PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE});
     UPDATE @.job j SET
-        group_name = coalesce(j.group_name, job_group), admission = 0,
+        group_name = job_group, admission = 0,
         name = job_name, version = job_version, rank = job_rank, body = job_body,
         header = job_header, tracked = j.tracked OR is_tracked,
         available_at = CASE WHEN max_wait > 0

@@ -20,6 +20,6 @@ LIMIT 1;
 -- params: seq, name, version, rank, header, body, due, now, group_name, tracked
 UPDATE jobqueue_job SET
     name = :name, version = :version, rank = :rank, body = :body, available_at = :due,
-    deadline_base = :now, cancel = 0, group_name = ifnull(group_name, :group_name),
+    deadline_base = :now, cancel = 0, group_name = :group_name,
     header = :header, tracked = tracked OR :tracked, {reset_counters}
 WHERE seq = :seq;
