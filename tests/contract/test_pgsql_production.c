@@ -12,6 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "harness/proxy.h"
+
 static int set_up(void **state)
 {
     (void)state;
@@ -224,6 +226,27 @@ static void test_frozen_host_in_the_host_option(void **state)
     push_job("a", "q");
     server_thaw(frozen);
     server_remove(frozen);
+}
+
+/* rule K2: there are so many hosts that the slow one gets a single turn. */
+static void test_slow_host_connects_during_the_turns_of_others(void **state)
+{
+    proxy *slow = proxy_start(server_port(postgres), NULL);
+    proxy *frozen = proxy_start(server_port(postgres), NULL);
+    char options[300] = "host=127.0.0.1";
+    size_t n = strlen(options);
+
+    (void)state;
+    proxy_delay(slow, TO_SERVER, 600);
+    proxy_freeze(frozen);
+    for (int i = 1; i < 10; i++)
+        n += (size_t)snprintf(options + n, sizeof(options) - n, ",127.0.0.1");
+    snprintf(options + n, sizeof(options) - n, "&port=%d,%d&connect_timeout=10&read_timeout=60",
+             proxy_port(slow), proxy_port(frozen));
+    reopen(options);
+    push_job("a", "q");
+    proxy_stop(frozen);
+    proxy_stop(slow);
 }
 
 /* The first host is read-only for three seconds, like a standby before its promotion. The driver
@@ -532,6 +555,7 @@ int main(void)
         TEST(test_reservation_survives_a_crash),
         TEST(test_unreplicated_push_is_never_confirmed),
         TEST(test_frozen_host_in_the_host_option),
+        TEST(test_slow_host_connects_during_the_turns_of_others),
         TEST(test_promotion_while_waiting_for_a_frozen_host),
         TEST(test_wakeup_of_a_dead_worker_is_taken_over),
         TEST(test_aged_store_without_statistics),

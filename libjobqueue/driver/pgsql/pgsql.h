@@ -235,9 +235,6 @@ int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params 
                               pgsql_lost_reply lost_reply, int64_t *values, int count);
 /* Executes statements that have no parameters or result, such as migrations and LISTEN. */
 int jobq__pgsql_command(pgsql_store *store, const char *sql);
-/* Waits for poll() events on the socket. Returns 0, JOBQ_ETIMEOUT or JOBQ_EIO without setting the
- * last error. */
-int jobq__pgsql_wait_socket(const PGconn *conn, short events, int64_t deadline_us);
 
 /* ---- client/error.c -------------------------------------------------------------------------- */
 

@@ -19,7 +19,9 @@ enum { BACKOFF_STEP_NS = 2000000 };
 
 /* ---- waiting for the socket ------------------------------------------------------------------ */
 
-int jobq__pgsql_wait_socket(const PGconn *conn, short events, int64_t deadline_us)
+/* Waits for poll() events on the socket. Returns 0, JOBQ_ETIMEOUT or JOBQ_EIO without setting the
+ * last error. */
+static int wait_socket(const PGconn *conn, short events, int64_t deadline_us)
 {
     for (;;) {
         const int64_t remaining_us = deadline_us - jobq__clock_mono_us();
@@ -45,7 +47,7 @@ static int flush(pgsql_store *store)
         store->sent = rc == 0;
         if (rc <= 0)
             return rc ? JOBQ_EIO : 0;
-        rc = jobq__pgsql_wait_socket(store->conn, POLLIN | POLLOUT, store->deadline_us);
+        rc = wait_socket(store->conn, POLLIN | POLLOUT, store->deadline_us);
         if (rc < 0)
             return rc;
         if (!PQconsumeInput(store->conn))
@@ -57,7 +59,7 @@ static int flush(pgsql_store *store)
 static int next_result(pgsql_store *store, PGresult **res_out)
 {
     while (PQisBusy(store->conn)) {
-        int rc = jobq__pgsql_wait_socket(store->conn, POLLIN, store->deadline_us);
+        int rc = wait_socket(store->conn, POLLIN, store->deadline_us);
 
         if (rc < 0)
             return rc;

@@ -250,60 +250,92 @@ static void on_notice(void *user_data, const PGresult *notice)
     store->broken |= state && strncmp(state, "57P", 3) == 0; /* the session is being ended */
 }
 
+/* The connection attempts. Both arrays have one element per host. */
 typedef struct {
-    PGconn *conn; /* NULL unless the attempt is in progress */
-    PostgresPollingStatusType status;
-} connect_attempt;
+    PGconn **conns;     /* NULL = none; a failed attempt stays until its host's turn */
+    struct pollfd *fds; /* what each attempt is waiting for */
+    size_t count;
+} attempt_list;
 
-static int await_connection(connect_attempt *attempt, int64_t deadline_us)
+static bool is_in_progress(const PGconn *conn)
 {
-    if (PQstatus(attempt->conn) == CONNECTION_BAD)
-        return JOBQ_ECONNECT;
-    while (attempt->status == PGRES_POLLING_READING || attempt->status == PGRES_POLLING_WRITING) {
-        const short events = attempt->status == PGRES_POLLING_WRITING ? POLLOUT : POLLIN;
-
-        if (jobq__pgsql_wait_socket(attempt->conn, events, deadline_us) == JOBQ_ETIMEOUT)
-            return JOBQ_ETIMEOUT;
-        attempt->status = PQconnectPoll(attempt->conn);
-    }
-    return attempt->status == PGRES_POLLING_OK ? 0 : JOBQ_ECONNECT;
+    return conn && PQstatus(conn) != CONNECTION_BAD;
 }
 
-/* Starts or continues an attempt. If `wait_ms` passes first, the attempt stays in progress. */
-static int dial_host(pgsql_store *store, size_t index, connect_attempt *attempt, int64_t wait_ms)
+static int fail_attempt(PGconn **conn)
+{
+    const int rc = jobq__pgsql_dial_error(PQerrorMessage(*conn), PQconnectionNeedsPassword(*conn));
+
+    PQfinish(*conn);
+    *conn = NULL;
+    return rc;
+}
+
+static int start_attempt(pgsql_store *store, attempt_list *attempts, size_t index)
 {
     const bool multiple_hosts = strchr(host_list(store->config), ',') != NULL;
+    PGconn **conn = &attempts->conns[index];
     option_list list = {.count = 0};
     endpoint address;
-    int rc;
 
     get_endpoint(store->config, index, &address);
-    if (!attempt->conn) {
-        add_all_options(&list, store->config, address.host, address.port, multiple_hosts);
-        attempt->conn = PQconnectStartParams(list.names, list.values, /* expand_dbname */ 0);
-        attempt->status = PGRES_POLLING_WRITING;
-        if (!attempt->conn)
-            return jobq__error_nomem();
-        PQsetErrorVerbosity(attempt->conn, PQERRORS_VERBOSE);
-        PQsetNoticeReceiver(attempt->conn, on_notice, store);
-    }
-    rc = await_connection(attempt, jobq__clock_mono_us() + wait_ms * 1000);
-    if (rc == JOBQ_ETIMEOUT)
-        return jobq__error_set_driver(
-            JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", 0,
-            "postgresql: cannot connect to %s: no response within %lld ms",
-            address.host[0] ? address.host : "the server", (long long)store->connect_timeout_ms);
-    if (rc == 0) {
-        PQsetErrorVerbosity(attempt->conn, PQERRORS_DEFAULT);
-        store->conn = attempt->conn;
+    add_all_options(&list, store->config, address.host, address.port, multiple_hosts);
+    *conn = PQconnectStartParams(list.names, list.values, /* expand_dbname */ 0);
+    if (!*conn)
+        return jobq__error_nomem();
+    attempts->fds[index].events = POLLOUT;
+    PQsetErrorVerbosity(*conn, PQERRORS_VERBOSE);
+    PQsetNoticeReceiver(*conn, on_notice, store);
+    return 0;
+}
+
+/* Continues an attempt whose socket is ready, and sets store->conn if that completes it. */
+static void continue_attempt(pgsql_store *store, attempt_list *attempts, size_t index)
+{
+    PGconn **conn = &attempts->conns[index];
+    const PostgresPollingStatusType status = PQconnectPoll(*conn);
+
+    attempts->fds[index].events = status == PGRES_POLLING_WRITING ? POLLOUT : POLLIN;
+    if (status == PGRES_POLLING_OK) {
+        PQsetErrorVerbosity(*conn, PQERRORS_DEFAULT);
+        store->conn = *conn;
         store->host_index = index;
-    } else {
-        rc = jobq__pgsql_dial_error(PQerrorMessage(attempt->conn),
-                                    PQconnectionNeedsPassword(attempt->conn));
-        PQfinish(attempt->conn);
+        *conn = NULL;
     }
-    attempt->conn = NULL;
-    return rc;
+}
+
+/* Starts an attempt for a host unless it has one. Then continues all attempts until one succeeds,
+ * this host's fails, or `wait_ms` has passed. A slow host thus loses no time to the others. */
+static int take_turn(pgsql_store *store, attempt_list *attempts, size_t index, int64_t wait_ms)
+{
+    const int rc = attempts->conns[index] ? 0 : start_attempt(store, attempts, index);
+    int64_t remaining_us = wait_ms * 1000;
+    const int64_t deadline_us = jobq__clock_mono_us() + remaining_us;
+    endpoint address;
+
+    if (rc < 0)
+        return rc;
+    for (; is_in_progress(attempts->conns[index]) && remaining_us > 0;
+         remaining_us = deadline_us - jobq__clock_mono_us()) {
+        for (size_t i = 0; i < attempts->count; i++)
+            attempts->fds[i].fd =
+                is_in_progress(attempts->conns[i]) ? PQsocket(attempts->conns[i]) : -1;
+        if (jobq__os_poll_us(attempts->fds, attempts->count, remaining_us) <= 0)
+            continue;
+        for (size_t i = 0; i < attempts->count; i++) {
+            if (attempts->fds[i].revents)
+                continue_attempt(store, attempts, i);
+            if (store->conn)
+                return 0;
+        }
+    }
+    if (!is_in_progress(attempts->conns[index]))
+        return fail_attempt(&attempts->conns[index]);
+    get_endpoint(store->config, index, &address);
+    return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", 0,
+                                  "postgresql: cannot connect to %s: no response within %lld ms",
+                                  address.host[0] ? address.host : "the server",
+                                  (long long)store->connect_timeout_ms);
 }
 
 static int check_server(pgsql_store *store)
@@ -319,27 +351,36 @@ static int check_server(pgsql_store *store)
 
 /* The hosts take turns until one accepts, all refuse in a row, or connect_timeout is used up. An
  * unresponsive host thus delays the others by only one turn, even one promoted meanwhile. */
+static int take_turns(pgsql_store *store, attempt_list *attempts)
+{
+    const size_t n = attempts->count;
+    int64_t remaining_ms = store->connect_timeout_ms;
+    const int64_t turn_ms = jobq__min(TURN_MS, remaining_ms / (int64_t)n + 1);
+    int rc = 0;
+
+    for (size_t i = store->host_index, refusals = 0; refusals < n && remaining_ms > 0; i++) {
+        rc = take_turn(store, attempts, i % n, jobq__min(turn_ms, remaining_ms));
+        if (rc == 0)
+            break;
+        refusals = attempts->conns[i % n] ? 0 : refusals + 1;
+        remaining_ms -= attempts->conns[i % n] ? turn_ms : 0;
+    }
+    for (size_t i = 0; i < n; i++)
+        PQfinish(attempts->conns[i]);
+    return rc;
+}
+
 int jobq__pgsql_dial(pgsql_store *store)
 {
     const size_t n = count_hosts(store->config);
-    int64_t remaining_ms = store->connect_timeout_ms;
-    const int64_t turn_ms = jobq__min(TURN_MS, remaining_ms / (int64_t)n + 1);
-    connect_attempt *attempts;
+    attempt_list attempts = {.conns = jobq__zalloc(n * sizeof(PGconn *)),
+                             .fds = jobq__zalloc(n * sizeof(struct pollfd)),
+                             .count = n};
     int rc = check_sslmode(store->config);
 
-    if (rc < 0)
-        return rc;
-    if (!(attempts = jobq__zalloc(n * sizeof(*attempts))))
-        return jobq__error_nomem();
-    for (size_t i = store->host_index, refusals = 0; refusals < n && remaining_ms > 0; i++) {
-        rc = dial_host(store, i % n, &attempts[i % n], jobq__min(turn_ms, remaining_ms));
-        if (rc == 0)
-            break;
-        refusals = attempts[i % n].conn ? 0 : refusals + 1;
-        remaining_ms -= attempts[i % n].conn ? turn_ms : 0;
-    }
-    for (size_t i = 0; i < n; i++)
-        PQfinish(attempts[i].conn);
-    jobq__free(attempts);
+    if (rc == 0)
+        rc = attempts.conns && attempts.fds ? take_turns(store, &attempts) : jobq__error_nomem();
+    jobq__free(attempts.conns);
+    jobq__free(attempts.fds);
     return rc ? rc : check_server(store);
 }
