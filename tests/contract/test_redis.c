@@ -655,6 +655,33 @@ static void test_driver_follows_a_sentinel_failover(void **state)
     server_remove(second);
 }
 
+/* rule K2 */
+static void test_slow_sentinel_is_reached(void **state)
+{
+    const char *directory = jobq_test_tmpdir();
+    const int port = server_free_port();
+    proxy *slow = proxy_start(port, NULL), *frozen = proxy_start(port, NULL);
+    char text[300];
+
+    (void)state;
+    start_sentinel(directory, port, server_port(redis));
+    snprintf(text, sizeof(text), "redis-cli -p %d ping >/dev/null 2>&1", port);
+    wait_until(system(text) == 0);
+    proxy_freeze(frozen);
+    proxy_delay(slow, TO_SERVER, 1200);
+    snprintf(text, sizeof(text),
+             "redis-sentinel://127.0.0.1:%d,127.0.0.1:%d/jobs?connect_timeout=3600&prefix=%s",
+             proxy_port(frozen), proxy_port(slow), prefix);
+    jobq__store_free(store);
+    store = contract_open(text);
+    push_job("a", "q");
+    proxy_refuse(frozen);
+    assert_int_equal(severity_of("sentinel", "1 of 2"), JOBQ_DIAGNOSE_NOTE);
+    kill_sentinel(directory);
+    proxy_stop(frozen);
+    proxy_stop(slow);
+}
+
 /* rule K2: a frozen master closes no connection, so only the sentinel's event ends the wait. */
 static void test_a_rarely_polling_worker_follows_a_failover(void **state)
 {
@@ -789,21 +816,48 @@ static void test_sni_without_verification(void **state)
     close(listener);
 }
 
-/* rule P2: chain and name are verified by default. */
-static void test_connections_use_tls(void **state)
+static server *start_tls_server(const char *directory, int port)
 {
-    const char *directory = jobq_test_tmpdir();
-    int port = server_free_port();
-    char text[512], ca[128];
-    server *dedicated;
+    char text[512];
 
-    (void)state;
     server_make_certificate(directory);
     snprintf(text, sizeof(text),
              "--tls-port %d --tls-cert-file %s/cert.pem --tls-key-file %s/key.pem "
              "--tls-ca-cert-file %s/cert.pem --tls-auth-clients no",
              port, directory, directory, directory);
-    dedicated = server_start_with("redis", /* shiftable_clock */ false, text);
+    return server_start_with("redis", /* shiftable_clock */ false, text);
+}
+
+static void test_system_certificates_are_loaded_once(void **state)
+{
+    const char *directory = jobq_test_tmpdir();
+    const int port = server_free_port();
+    server *dedicated = start_tls_server(directory, port);
+    char text[200];
+
+    (void)state;
+    snprintf(text, sizeof(text), "%s/cert.pem", directory);
+    setenv("SSL_CERT_FILE", text, 1);
+    snprintf(text, sizeof(text), "rediss://localhost:%d", port);
+    jobq__store_free(store);
+    store = contract_open(text);
+    push_job("a", "q");
+    unsetenv("SSL_CERT_FILE");
+    store_admin(dedicated, STORE_REDIS, "client kill type normal");
+    wait_until(push_works("b"));
+    server_remove(dedicated);
+}
+
+/* rule P2: chain and name are verified by default. */
+static void test_connections_use_tls(void **state)
+{
+    const char *directory = jobq_test_tmpdir();
+    int port = server_free_port();
+    char ca[128];
+    server *dedicated;
+
+    (void)state;
+    dedicated = start_tls_server(directory, port);
     snprintf(ca, sizeof(ca), "%s/cert.pem", directory);
     assert_int_equal(try_tls("", ca, "localhost", port), 0);
     assert_int_equal(try_tls("&verify=false", NULL, "127.0.0.1", port), 0);
@@ -1935,6 +1989,8 @@ int main(void)
         cmocka_unit_test(test_acl_errors_of_all_versions),
         cmocka_unit_test(test_server_detection),
         cmocka_unit_test(test_unix_socket),
+        cmocka_unit_test(test_slow_sentinel_is_reached),
+        cmocka_unit_test(test_system_certificates_are_loaded_once),
         cmocka_unit_test(test_driver_follows_a_sentinel_failover),
         cmocka_unit_test(test_replaced_master_does_not_acknowledge_a_push),
         cmocka_unit_test(test_connections_use_tls),

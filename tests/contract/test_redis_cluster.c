@@ -17,6 +17,7 @@
 
 #include "driver/redis/redis.h"
 #include "harness/cluster.h"
+#include "harness/proxy.h"
 #include "harness/stores.h"
 
 enum { NO_NODE_TIMEOUT_MS = 1000000000 }; /* a node timeout that no clock shift reaches */
@@ -631,6 +632,41 @@ static void test_frozen_master_is_replaced_while_connecting(void **state)
     assert_int_equal(count_jobs(queue).ready, 1);
 }
 
+/* rule K2: the DSN's only responsive node is slow, or only the address that it announces is. */
+static void test_slow_nodes_are_reached(void **state)
+{
+    proxy *frozen = proxy_start(server_port(redis.nodes[0]), NULL), *slow;
+    server *node = server_start_with("redis", /* shiftable_clock */ false, "--cluster-enabled yes");
+    char text[200];
+
+    (void)state;
+    slow = proxy_start(server_port(node), NULL);
+    store_admin(node, STORE_REDIS, "cluster addslots $(seq 0 16383)");
+    snprintf(text, sizeof(text), "config set cluster-announce-port %d", proxy_port(slow));
+    store_admin(node, STORE_REDIS, text);
+    wait_until(strstr(store_admin(node, STORE_REDIS, "cluster info"), "cluster_state:ok"));
+    snprintf(text, sizeof(text), "redis-cluster://127.0.0.1:%d", proxy_port(slow));
+    jobq__store_free(store);
+    store = contract_open(text);
+    store_now(); /* loads the scripts, which would take long with a delay for each chunk */
+    proxy_freeze(frozen);
+    proxy_delay(slow, TO_SERVER, 1200);
+    for (int is_direct = 0; is_direct <= 1; is_direct++) {
+        jobq__store *other;
+        int64_t now_ms;
+
+        snprintf(text, sizeof(text), "redis-cluster://127.0.0.1:%d,127.0.0.1:%d?connect_timeout=30",
+                 proxy_port(frozen), is_direct ? server_port(node) : proxy_port(slow));
+        other = contract_open(text);
+        assert_ok(jobq__store_now(other, &now_ms));
+        assert_int_equal(proxy_connections(slow), 2 + is_direct); /* no attempt was abandoned */
+        jobq__store_free(other);
+    }
+    proxy_stop(slow);
+    proxy_stop(frozen);
+    server_remove(node);
+}
+
 static void test_wait_replicas_uses_the_queues_master(void **state)
 {
     char text[500];
@@ -727,6 +763,7 @@ int main(void)
         cmocka_unit_test(test_diagnose_server_settings),
         cmocka_unit_test(test_unrelated_master_is_not_needed),
         cmocka_unit_test(test_frozen_master_is_replaced_while_connecting),
+        cmocka_unit_test(test_slow_nodes_are_reached),
         cmocka_unit_test(test_wait_replicas_uses_the_queues_master),
         cmocka_unit_test(test_unreplicated_message_is_not_delivered),
         cmocka_unit_test(test_status_of_queues_on_other_nodes),

@@ -22,6 +22,11 @@ static bool is_cluster(const jobq_driver_config *config)
     return strstr(config->scheme, "-cluster") != NULL;
 }
 
+static bool uses_tls(const jobq_driver_config *config)
+{
+    return strncmp(config->scheme, "rediss", 6) == 0;
+}
+
 static bool is_sentinel(const jobq_driver_config *config)
 {
     return strstr(config->scheme, "-sentinel") != NULL;
@@ -74,7 +79,7 @@ static int check_scheme(const jobq_driver_config *config)
 {
     if (config->prefix && !config->prefix[0])
         return jobq__redis_config_error("the prefix must not be empty");
-    if (has_tls_options(config) && strncmp(config->scheme, "rediss", 6) != 0)
+    if (has_tls_options(config) && !uses_tls(config))
         return jobq__redis_config_error(
             "TLS options were given, but the DSN scheme does not use TLS: use "
             "rediss://, rediss-sentinel:// or rediss-cluster://");
@@ -97,8 +102,10 @@ int jobq__redis_open(const jobq_driver_config *config, void **store_out)
     store->conn.fd = store->finished_reader.conn.fd = -1;
     jobq__redis_set_prefix(store, config->prefix ? config->prefix : "jobqueue");
     rc = store->base.failed ? jobq__error_nomem() : check_scheme(config);
+    if (rc == 0 && uses_tls(config))
+        rc = jobq__redis_tls_settings_new(config, &store->tls);
     if (rc == 0 && is_sentinel(config))
-        rc = jobq__redis_sentinels_open(config, &store->sentinel);
+        rc = jobq__redis_sentinels_open(config, store->tls, &store->sentinel);
     rc = rc ? rc : read_database(config, &store->database);
     rc = rc ? rc : read_wait_replicas(store);
     if (rc == 0 && is_cluster(config))
@@ -123,6 +130,7 @@ void jobq__redis_close(void *handle)
     jobq__redis_sentinels_free(store->sentinel);
     jobq__redis_free_local_workers(&store->local);
     jobq__redis_cluster_free(store->cluster);
+    jobq__redis_tls_settings_free(store->tls);
     jobq__buf_free(&store->base);
     jobq__buf_free(&store->scratch);
     jobq__arena_free(&store->arena);
@@ -156,7 +164,7 @@ static int check_role(const rds_reply *reply)
 }
 
 /* Positions of the handshake's replies, counted from the reply to SELECT. */
-enum { SELECT_REPLY, SETNAME_REPLY, INFO_REPLY, TIME_REPLY, SCHEMA_REPLY, MAX_REPLIES = 7 };
+enum { SELECT_REPLY, SETNAME_REPLY, INFO_REPLY, TIME_REPLY, SCHEMA_REPLY };
 
 /* A user without a password still authenticates, to avoid running as "default". */
 void jobq__redis_add_login(rds_conn *conn, jobq_slice user, jobq_slice password)
@@ -251,37 +259,40 @@ int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out)
     return 0;
 }
 
-/* An I/O error or a timeout during the handshake counts as a failure to connect. */
-static int as_connect_error(int rc)
+int jobq__redis_handshake_start(rds_store *store, rds_conn *conn, const rds_address *address,
+                                rds_handshake *handshake)
 {
-    struct jobq_error cause;
+    const int rc = jobq__redis_open_conn(store->tls, address, conn);
 
-    if (rc != JOBQ_EIO && rc != JOBQ_ETIMEOUT)
-        return rc;
-    jobq__error_save(&cause);
-    return jobq__error_set_driver(JOBQ_ECONNECT, cause.flags, "redis", cause.native, "%s",
-                                  cause.message);
+    if (rc == 0)
+        handshake->select_index = add_handshake(store, conn, handshake->check_server);
+    return rc;
+}
+
+int jobq__redis_handshake_finish(rds_store *store, rds_conn *conn, const rds_handshake *handshake)
+{
+    const int rc = read_handshake(store, conn->request.replies, handshake->select_index,
+                                  handshake->check_server);
+
+    if (rc < 0)
+        jobq__redis_close_conn(conn);
+    else if (handshake->check_server) /* only command connections check the server */
+        store->connection_count++;
+    return jobq__redis_as_connect_error(rc);
 }
 
 int jobq__redis_connect_to(rds_store *store, rds_conn *conn, bool check_server,
                            const rds_address *address, int64_t deadline_ms)
 {
-    rds_reply *replies[MAX_REPLIES];
-    size_t select_index;
-    int rc = jobq__redis_open_conn(store->config, address, conn, deadline_ms);
+    rds_handshake handshake = {.check_server = check_server};
+    size_t index;
+    int rc = jobq__redis_handshake_start(store, conn, address, &handshake);
 
-    if (rc < 0)
-        return rc;
     jobq__arena_reset(&conn->arena);
-    select_index = add_handshake(store, conn, check_server);
-    rc = jobq__redis_transact(conn, conn->commands, replies, deadline_ms);
-    rc = rc ? rc : read_handshake(store, replies, select_index, check_server);
-    jobq__redis_reset_pipeline(conn);
-    if (rc < 0)
-        jobq__redis_close_conn(conn);
-    if (check_server && rc == 0) /* only command connections check the server */
-        store->connection_count++;
-    return rc < 0 ? as_connect_error(rc) : 0;
+    rc = rc ? rc : jobq__redis_request_wait(&conn, 1, deadline_ms, &index);
+    if (jobq__redis_has_request(conn))
+        return jobq__redis_request_time_out(conn);
+    return rc ? rc : jobq__redis_handshake_finish(store, conn, &handshake);
 }
 
 int jobq__redis_connect(rds_store *store, rds_conn *conn, bool check_server, jobq_slice key,
@@ -310,9 +321,9 @@ static int follow_sentinels(rds_store *store, int64_t deadline_ms)
 
     if (connected && !jobq__redis_master_needs_check(store->sentinel))
         return 0;
-    rc = jobq__redis_find_master(store->sentinel, &store->master, deadline_ms);
+    rc = jobq__redis_find_master(store->sentinel, connected, &store->master, deadline_ms);
     if (!connected)
-        return as_connect_error(rc);
+        return jobq__redis_as_connect_error(rc);
     jobq__error_clear();
     if (!jobq__redis_same_address(&previous, &store->master))
         jobq__redis_disconnect(store);

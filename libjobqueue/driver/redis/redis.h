@@ -92,6 +92,7 @@ typedef struct {
     rds_waiter *waiter;   /* wait.c */
     rds_cluster *cluster; /* NULL for a single server */
     rds_local_workers local;
+    rds_tls_settings *tls;   /* NULL without TLS */
     rds_sentinels *sentinel; /* NULL without Sentinel */
     rds_address master;      /* as last reported by the sentinels */
     int64_t wait_replicas;   /* replicas that must acknowledge a push */
@@ -131,6 +132,14 @@ int jobq__redis_connect(rds_store *store, rds_conn *conn, bool check_server, job
                         int64_t deadline_ms);
 int jobq__redis_connect_to(rds_store *store, rds_conn *conn, bool check_server,
                            const rds_address *address, int64_t deadline_ms);
+/* The two halves of jobq__redis_connect_to. In between, the caller waits for the request. */
+typedef struct {
+    bool check_server;   /* set by the caller */
+    size_t select_index; /* the position of SELECT in the request */
+} rds_handshake;
+int jobq__redis_handshake_start(rds_store *store, rds_conn *conn, const rds_address *address,
+                                rds_handshake *handshake);
+int jobq__redis_handshake_finish(rds_store *store, rds_conn *conn, const rds_handshake *handshake);
 int64_t jobq__redis_connect_deadline(const rds_store *store);
 /* Pipelines AUTH, unless both the user and the password are absent. */
 void jobq__redis_add_login(rds_conn *conn, jobq_slice user, jobq_slice password);
@@ -261,10 +270,13 @@ void jobq__redis_free_local_workers(rds_local_workers *local);
 /* ---- Sentinel (client/sentinel.c) ------------------------------------------------------------ */
 
 /* The caller frees *out even after a failure. */
-int jobq__redis_sentinels_open(const jobq_driver_config *config, rds_sentinels **out);
+int jobq__redis_sentinels_open(const jobq_driver_config *config, rds_tls_settings *tls,
+                               rds_sentinels **out);
 void jobq__redis_sentinels_free(rds_sentinels *sentinels);
-/* Queries the sentinels for the master, waiting briefly for a failover that is in progress. */
-int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t deadline_ms);
+/* Queries the sentinels for the master, waiting briefly for a failover that is in progress. If
+ * the client has a working connection and no sentinel has sent an event, it may give up early. */
+int jobq__redis_find_master(rds_sentinels *sentinels, bool is_connected, rds_address *out,
+                            int64_t deadline_ms);
 /* Whether the master may have changed since the last jobq__redis_find_master(). Does not block. */
 bool jobq__redis_master_needs_check(rds_sentinels *sentinels);
 /* The same, but only if a sentinel has sent an event or closed its connection. */

@@ -14,11 +14,16 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-enum { NODE_TIMEOUT_MS = 1000, RETRY_DELAY_MS = 20, IMMEDIATE_RETRIES = 5, NO_OWNER = 0xffff };
+/* While nodes do not respond, another one is queried for the slot table at this interval. */
+enum { QUERY_INTERVAL_MS = 1000 };
+enum { RETRY_DELAY_MS = 20, IMMEDIATE_RETRIES = 5, NO_OWNER = 0xffff };
 
 typedef struct {
     rds_address address;
     rds_conn conn;
+    rds_handshake handshake;
+    bool is_connecting; /* its request starts with the handshake */
+    bool is_queried;    /* its request ends with CLUSTER SLOTS */
     bool is_master;     /* owns at least one slot */
     bool needs_scripts; /* load the scripts before the next command */
     size_t reply_count; /* expected in this round trip */
@@ -28,7 +33,7 @@ typedef struct {
 struct rds_cluster {
     cluster_node **nodes;
     size_t count;
-    size_t preferred;          /* the node that is queried for the slot table first */
+    size_t preferred;          /* the node that is queried for the slot table next */
     uint16_t owner[RDS_SLOTS]; /* index into `nodes`, or NO_OWNER */
     bool has_slot_table;       /* the slot table is loaded and not known to be stale */
 };
@@ -58,6 +63,7 @@ static cluster_node *find_or_add_node(rds_cluster *cluster, const rds_address *a
     }
     node->address = *address;
     node->conn.fd = -1;
+    node->handshake.check_server = true;
     cluster->nodes = nodes;
     cluster->nodes[cluster->count++] = node;
     return node;
@@ -72,14 +78,33 @@ static size_t node_index(const rds_cluster *cluster, const cluster_node *node)
     return i;
 }
 
-static int connect_node(rds_store *store, cluster_node *node, int64_t deadline_ms)
+/* Starts to connect, unless the node has a connection or a request. */
+static int connect_node(rds_store *store, cluster_node *node)
 {
-    if (node->conn.fd >= 0 && jobq__redis_is_stale(&node->conn))
-        jobq__redis_close_conn(&node->conn);
-    if (node->conn.fd >= 0)
+    if (jobq__redis_has_request(&node->conn) ||
+        (node->conn.fd >= 0 && !jobq__redis_is_stale(&node->conn)))
         return 0;
-    return jobq__redis_connect_to(store, &node->conn, /* check_server */ true, &node->address,
-                                  deadline_ms);
+    node->is_connecting = true;
+    node->is_queried = false;
+    return jobq__redis_handshake_start(store, &node->conn, &node->address, &node->handshake);
+}
+
+/* Returns a node that has a request, or NULL. `only_needed` ignores the nodes that have no command
+ * in this round trip. */
+static cluster_node *find_request(const rds_cluster *cluster, bool only_needed)
+{
+    for (size_t i = 0; i < cluster->count; i++)
+        if (jobq__redis_has_request(&cluster->nodes[i]->conn) &&
+            (!only_needed || cluster->nodes[i]->reply_count))
+            return cluster->nodes[i];
+    return NULL;
+}
+
+static void abandon_requests(rds_cluster *cluster)
+{
+    for (size_t i = 0; i < cluster->count; i++)
+        if (jobq__redis_has_request(&cluster->nodes[i]->conn))
+            jobq__redis_close_conn(&cluster->nodes[i]->conn);
 }
 
 /* Adds the hosts of the DSN as the first nodes. They need not be masters. */
@@ -177,45 +202,92 @@ static int read_table(rds_store *store, const cluster_node *queried, const rds_r
     return rc;
 }
 
-static int query_slot_table(rds_store *store, cluster_node *node, int64_t deadline_ms)
+/* Asks the next node that has no request, if there is one, for the slot table. */
+static int query_next_node(rds_store *store)
 {
-    rds_conn *conn = &node->conn;
-    rds_reply *reply;
-    int rc = connect_node(store, node, deadline_ms);
+    rds_cluster *cluster = store->cluster;
 
-    if (rc < 0)
+    for (size_t i = 0; i < cluster->count; i++) {
+        cluster_node *node = cluster->nodes[cluster->preferred];
+
+        cluster->preferred = (cluster->preferred + 1) % cluster->count;
+        if (jobq__redis_has_request(&node->conn))
+            continue;
+        if (connect_node(store, node) < 0)
+            return jobq__error_code();
+        if (!node->is_connecting)
+            jobq__redis_request_start(&node->conn);
+        jobq__arena_reset(&node->conn.arena);
+        jobq__redis_begin_command(&node->conn, "CLUSTER SLOTS", 0);
+        node->is_queried = true;
+        break;
+    }
+    return 0;
+}
+
+static int finish_request(rds_store *store, cluster_node *node)
+{
+    const rds_request *request = &node->conn.request;
+    int rc = node->is_connecting
+                 ? jobq__redis_handshake_finish(store, &node->conn, &node->handshake)
+                 : 0;
+
+    node->is_connecting = false;
+    if (rc < 0 || !node->is_queried)
         return rc;
-    jobq__arena_reset(&conn->arena);
-    jobq__redis_begin_command(conn, "CLUSTER SLOTS", 0);
-    rc = jobq__redis_transact(conn, 1, &reply, deadline_ms);
-    rc = rc ? rc : read_table(store, node, reply);
-    jobq__redis_reset_pipeline(conn);
+    rc = read_table(store, node, request->replies[request->reply_count - 1]);
     if (rc < 0)
-        jobq__redis_close_conn(conn);
+        jobq__redis_close_conn(&node->conn);
+    else
+        store->cluster->preferred = node_index(store->cluster, node);
     return rc;
 }
 
-static int64_t node_deadline(int64_t deadline_ms)
+/* Waits until the request of a node ends, and returns its result. Always sets *node_out: to NULL if
+ * the deadline passed first. */
+static int await_node(rds_store *store, int64_t deadline_ms, cluster_node **node_out)
 {
-    return jobq__earliest(jobq__clock_mono_ms() + NODE_TIMEOUT_MS, deadline_ms);
+    const rds_cluster *cluster = store->cluster;
+    cluster_node *nodes[RDS_MAX_REQUESTS];
+    rds_conn *conns[RDS_MAX_REQUESTS] = {0};
+    size_t n = 0, index;
+    int rc;
+
+    for (size_t i = 0; i < cluster->count && n < RDS_MAX_REQUESTS; i++)
+        if (jobq__redis_has_request(&cluster->nodes[i]->conn)) {
+            nodes[n] = cluster->nodes[i];
+            conns[n++] = &cluster->nodes[i]->conn;
+        }
+    rc = jobq__redis_request_wait(conns, n, deadline_ms, &index);
+    *node_out = index < n ? nodes[index] : NULL;
+    return rc == 0 && *node_out ? finish_request(store, *node_out) : rc;
 }
 
-/* Tries the nodes in turn, each with a short timeout so that one unresponsive node cannot use up
- * the deadline. A configuration error would occur on every node, so it ends the search. */
+static int64_t next_query_time(int64_t deadline_ms)
+{
+    return jobq__earliest(jobq__clock_mono_ms() + QUERY_INTERVAL_MS, deadline_ms);
+}
+
+/* Queries one more node after each failure or interval, and takes the first table that arrives. A
+ * configuration error would occur on every node, so it ends the search. */
 static int load_table(rds_store *store, int64_t deadline_ms)
 {
     rds_cluster *cluster = store->cluster;
-    int rc = JOBQ_ECONNECT;
+    int rc = 0;
 
-    for (size_t i = 0; i < cluster->count && rc != 0; i++) {
-        cluster_node *node = cluster->nodes[cluster->preferred];
+    for (size_t i = 0; !cluster->has_slot_table && rc != JOBQ_ECONF && rc != JOBQ_ENOMEM; i++) {
+        cluster_node *node = find_request(cluster, /* only_needed */ false);
 
-        rc = query_slot_table(store, node, node_deadline(deadline_ms));
-        if (rc < 0)
-            cluster->preferred = (cluster->preferred + 1) % cluster->count;
-        if (rc == JOBQ_ECONF || rc == JOBQ_ENOMEM)
-            return rc;
+        if (node && jobq__clock_mono_ms() >= deadline_ms) {
+            rc = jobq__redis_request_time_out(&node->conn);
+            break;
+        }
+        if (!node && i >= cluster->count)
+            break;
+        rc = i < cluster->count ? query_next_node(store) : 0;
+        rc = rc ? rc : await_node(store, next_query_time(deadline_ms), &node);
     }
+    abandon_requests(cluster);
     return rc;
 }
 
@@ -353,8 +425,8 @@ static bool is_wait(jobq_slice command)
     return command.n > strlen(head) && memcmp(command.p, head, strlen(head)) == 0;
 }
 
-/* Connects to all required nodes first, so that a failure leaves no command executed. */
-static int assign_nodes(rds_store *store, pending_command *pending, size_t n, int64_t deadline_ms)
+/* Chooses the node of each command, and starts to connect to it if necessary. */
+static int assign_nodes(rds_store *store, pending_command *pending, size_t n)
 {
     int rc = 0;
 
@@ -371,8 +443,45 @@ static int assign_nodes(rds_store *store, pending_command *pending, size_t n, in
         if (!target)
             return unassigned_slot_error(store, key);
         if (target->reply_count++ == 0)
-            rc = connect_node(store, target, deadline_ms);
+            rc = connect_node(store, target);
     }
+    return rc;
+}
+
+/* Whether a node that has a command in this round trip is not connected yet. */
+static bool is_connecting(const rds_cluster *cluster)
+{
+    for (size_t i = 0; i < cluster->count; i++)
+        if (cluster->nodes[i]->reply_count && cluster->nodes[i]->is_connecting)
+            return true;
+    return false;
+}
+
+/* Connects to all required nodes first, so that a failure leaves no command executed.
+ *
+ * An unresponsive node may have been replaced, so the slot table is reloaded meanwhile. That is not
+ * possible when commands are resent, because it would free the earlier replies. */
+static int connect_nodes(rds_store *store, pending_command *pending, size_t n)
+{
+    const int64_t deadline_ms = jobq__redis_connect_deadline(store);
+    int64_t query_at_ms = next_query_time(deadline_ms);
+    cluster_node *awaited, *ended;
+    int rc = assign_nodes(store, pending, n);
+
+    while (rc == 0 && (awaited = find_request(store->cluster, /* only_needed */ true))) {
+        rc = await_node(store, query_at_ms, &ended);
+        if (ended) {
+            if (rc == 0 || !ended->reply_count) /* after a failed query, the old table remains */
+                rc = assign_nodes(store, pending, n);
+        } else if (query_at_ms == deadline_ms) {
+            rc = jobq__redis_request_time_out(&awaited->conn);
+        } else {
+            if (!store->conn.out_sent && is_connecting(store->cluster))
+                query_next_node(store);
+            query_at_ms = next_query_time(deadline_ms);
+        }
+    }
+    abandon_requests(store->cluster);
     return rc;
 }
 
@@ -417,23 +526,12 @@ static int send_and_receive(rds_store *store, pending_command *pending, size_t n
                             int64_t deadline_ms)
 {
     rds_cluster *cluster = store->cluster;
-    const int64_t connect_end = jobq__redis_connect_deadline(store);
-    /* An unresponsive node may have been replaced, so connecting pauses to reload the slot table.
-     * That is not possible when commands are resent, because it would free the earlier replies. */
-    int64_t turn_end = store->conn.out_sent ? connect_end : node_deadline(connect_end);
-    int rc;
+    int rc = 0;
 
-    while ((rc = assign_nodes(store, pending, n, turn_end)) < 0 && turn_end < connect_end &&
-           jobq__clock_mono_ms() >= turn_end) {
-        load_table(store, connect_end); /* if this fails, the old table remains */
-        turn_end = node_deadline(connect_end);
-    }
-    for (size_t i = 0; i < cluster->count && rc == 0; i++) {
+    for (size_t i = 0; i < cluster->count; i++) {
         cluster->nodes[i]->reply_count = 0;
         jobq__redis_reset_pipeline(&cluster->nodes[i]->conn);
     }
-    if (rc < 0)
-        return rc;
     for (size_t i = 0; i < n; i++)
         pipeline_on_node(store, &pending[i]);
     /* from here on, the commands may have been executed */
@@ -463,7 +561,7 @@ static size_t collect_replies(rds_store *store, pending_command *pending, size_t
 int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t n)
 {
     rds_cluster *cluster = store->cluster;
-    int64_t deadline = jobq__clock_mono_ms() + store->config->read_timeout_ms;
+    int64_t deadline = 0;
     pending_command *pending = RDS_NEW_ARRAY(store, pending_command, n);
     int rc = 0;
 
@@ -474,7 +572,10 @@ int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t
     for (size_t i = 0; i < n; i++)
         pending[i] = (pending_command){.command = i};
     for (int round = 0; n > 0; round++) {
-        rc = send_and_receive(store, pending, n, deadline);
+        rc = connect_nodes(store, pending, n);
+        if (round == 0) /* the time for connecting is not part of read_timeout */
+            deadline = jobq__clock_mono_ms() + store->config->read_timeout_ms;
+        rc = rc ? rc : send_and_receive(store, pending, n, deadline);
         if (rc < 0)
             return rc;
         n = collect_replies(store, pending, n, replies);

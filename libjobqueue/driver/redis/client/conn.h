@@ -36,6 +36,27 @@ int64_t jobq__redis_next_time(rds_iter *iter);      /* converts a TIME reply to 
 int64_t jobq__redis_to_int(const rds_reply *reply); /* 0 if it is not a number */
 
 typedef struct rds_tls rds_tls;
+typedef struct rds_tls_settings rds_tls_settings; /* shared by the connections of a store */
+
+typedef struct {
+    char host[256]; /* or the path of a Unix socket, with port 0 */
+    int port;
+} rds_address;
+
+enum { RDS_MAX_REQUESTS = 64, RDS_MAX_REQUEST_COMMANDS = 8 };
+
+/* A request is a short pipeline that is safe to repeat, and may begin by opening its connection.
+ * Several requests can be in progress at once. A client can therefore try another server without
+ * giving up on one that may only be slow. */
+typedef struct {
+    enum { RDS_NO_REQUEST, RDS_CONNECTING, RDS_STARTING_TLS, RDS_SENDING, RDS_RECEIVING } stage;
+    short events; /* what the stage polls for */
+    rds_address address;
+    struct addrinfo *resolved, *untried; /* the host's addresses, and the rest of that list */
+    rds_tls_settings *tls;
+    rds_reply *replies[RDS_MAX_REQUEST_COMMANDS];
+    size_t reply_count;
+} rds_request;
 
 typedef struct {
     int fd; /* -1 = not connected */
@@ -47,6 +68,7 @@ typedef struct {
     size_t out_sent; /* bytes of `out` already sent */
     size_t *starts;  /* offset of each command in `out` */
     size_t commands, commands_capacity;
+    rds_request request;
 } rds_conn;
 
 void *jobq__redis_reader_new(rds_conn *conn); /* NULL if out of memory */
@@ -55,20 +77,12 @@ int jobq__redis_reader_feed(void *reader, const char *p, size_t n);
 /* Returns 1 for a reply, 0 if more input is needed, or -1 for a protocol or allocation error. */
 int jobq__redis_reader_next(void *reader, rds_reply **reply_out);
 
-typedef struct {
-    char host[256]; /* or the path of a Unix socket, with port 0 */
-    int port;
-} rds_address;
-
 static inline bool jobq__redis_same_address(const rds_address *a, const rds_address *b)
 {
     return a->port == b->port && strcmp(a->host, b->host) == 0;
 }
 
-/* Connects and performs the TLS handshake, if any. */
-int jobq__redis_open_conn(const jobq_driver_config *config, const rds_address *address,
-                          rds_conn *conn, int64_t deadline_ms);
-void jobq__redis_close_conn(rds_conn *conn); /* also discards pipelined commands */
+void jobq__redis_close_conn(rds_conn *conn); /* also discards pipelined commands and a request */
 void jobq__redis_free_conn(rds_conn *conn);
 bool jobq__redis_is_stale(rds_conn *conn); /* true if the server closed an idle connection */
 
@@ -92,10 +106,33 @@ int jobq__redis_transact(rds_conn *conn, size_t n, rds_reply **replies, int64_t 
 int jobq__redis_try_receive(rds_conn *conn, rds_reply **reply_out);
 void jobq__redis_reset_pipeline(rds_conn *conn);
 
+/* ---- requests (request.c) -------------------------------------------------------------------- */
+
+/* These start a request on a new connection (`tls` is NULL without TLS) or on an open one. The
+ * caller then pipelines the commands. */
+int jobq__redis_open_conn(rds_tls_settings *tls, const rds_address *address, rds_conn *conn);
+void jobq__redis_request_start(rds_conn *conn);
+/* Continues up to RDS_MAX_REQUESTS requests until one ends, and returns its result. A failure
+ * closes that connection. Always sets *index_out: to n if the deadline passed first. */
+int jobq__redis_request_wait(rds_conn *const *conns, size_t n, int64_t deadline_ms,
+                             size_t *index_out);
+/* Closes the connection, and returns JOBQ_ECONNECT with a message about the unfinished stage. */
+int jobq__redis_request_time_out(rds_conn *conn);
+/* Turns an I/O error or a timeout into JOBQ_ECONNECT, and returns other results unchanged. */
+int jobq__redis_as_connect_error(int rc);
+
+static inline bool jobq__redis_has_request(const rds_conn *conn)
+{
+    return conn->request.stage != RDS_NO_REQUEST;
+}
+
 /* ---- TLS (tls.c) ----------------------------------------------------------------------------- */
 
-int jobq__redis_tls_start(const jobq_driver_config *config, const char *host, rds_conn *conn,
-                          int64_t deadline_ms);
+int jobq__redis_tls_settings_new(const jobq_driver_config *config, rds_tls_settings **out);
+void jobq__redis_tls_settings_free(rds_tls_settings *settings); /* accepts NULL */
+int jobq__redis_tls_start(rds_tls_settings *settings, const char *host, rds_conn *conn);
+/* Continues the handshake. *events_out holds the events to poll for, or 0 once it is complete. */
+int jobq__redis_tls_handshake(rds_tls *tls, short *events_out);
 void jobq__redis_tls_end(rds_tls *tls);
 /* Like send() and recv(). After EAGAIN, *events_out holds the events to poll for. */
 ssize_t jobq__redis_tls_write(rds_tls *tls, const void *p, size_t n, short *events_out);

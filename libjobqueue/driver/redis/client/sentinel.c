@@ -18,8 +18,8 @@
 
 enum {
     SENTINEL_PORT = 26379,
-    TIMEOUT_MS = 1000,      /* per sentinel */
-    SHORT_TIMEOUT_MS = 250, /* once another sentinel has replied */
+    RECHECK_TIMEOUT_MS = 1000, /* per sentinel */
+    MIN_EXTRA_WAIT_MS = 250,   /* for the other sentinels, once one has replied */
     PROMOTION_WAIT_MS = 3000,
     RECHECK_MS = 10000, /* in case the subscriptions are half-open */
     MAX_SENTINELS = 16,
@@ -27,12 +27,14 @@ enum {
 
 struct rds_sentinels {
     const jobq_driver_config *config;
+    rds_tls_settings *tls;
     jobq_slice master_name;
     rds_address addresses[MAX_SENTINELS];
     rds_conn conns[MAX_SENTINELS]; /* subscribed to failover events */
-    size_t count, newest;          /* `newest` had the newest view, and is queried first */
-    int64_t checked_ms;            /* monotonic clock */
-    bool has_event;                /* since checked_ms */
+    size_t count;
+    int64_t response_ms; /* how long the first reply to the last query took */
+    int64_t checked_ms;  /* monotonic clock */
+    bool has_event;      /* since checked_ms */
 };
 
 typedef struct {
@@ -41,7 +43,8 @@ typedef struct {
     bool promoting; /* a failover has started, and the new master is not known yet */
 } master_view;
 
-int jobq__redis_sentinels_open(const jobq_driver_config *config, rds_sentinels **out)
+int jobq__redis_sentinels_open(const jobq_driver_config *config, rds_tls_settings *tls,
+                               rds_sentinels **out)
 {
     const char *hosts = config->host.n ? config->host.p : "";
     bool valid = *hosts && config->path.n && *(const char *)config->path.p != '/';
@@ -59,6 +62,7 @@ int jobq__redis_sentinels_open(const jobq_driver_config *config, rds_sentinels *
             "the DSN must list the sentinels and the master name (allowed: "
             "redis-sentinel://host1:26379,host2:26379/master/0, up to 16 hosts)");
     sentinels->config = config;
+    sentinels->tls = tls;
     sentinels->master_name = jobq__slice(config->path.p, strcspn(config->path.p, "/"));
     return 0;
 }
@@ -96,24 +100,39 @@ static void add_command(const rds_sentinels *sentinels, rds_conn *conn, const ch
     jobq__redis_add_slice(conn, sentinels->master_name);
 }
 
-/* Connects and logs in. A rejected login is ignored, because the sentinel may need none. If it
- * needs one, the next command fails. */
-static int connect_sentinel(const rds_sentinels *sentinels, size_t index, rds_conn *conn,
-                            int64_t deadline_ms)
+/* Starts a request that connects and logs in. The reply to the login is ignored, because the
+ * sentinel may need none. If it needs one, the next command fails. */
+static int connect_sentinel(const rds_sentinels *sentinels, size_t index, rds_conn *conn)
 {
     const jobq_driver_config *config = sentinels->config;
     const char *user = jobq__dsn_option(config, "sentinel_user");
     const char *password = jobq__dsn_option(config, "sentinel_password");
-    rds_reply *reply;
-    int rc = jobq__redis_open_conn(config, &sentinels->addresses[index], conn, deadline_ms);
+    const int rc = jobq__redis_open_conn(sentinels->tls, &sentinels->addresses[index], conn);
 
     if (rc < 0)
         return rc;
     jobq__redis_add_login(conn, user || password ? jobq__slice_text(user) : config->user,
                           password ? jobq__slice_text(password) : config->password);
-    rc = conn->commands ? jobq__redis_transact(conn, 1, &reply, deadline_ms) : 0;
-    jobq__redis_reset_pipeline(conn);
-    return rc;
+    return 0;
+}
+
+/* Waits until one of the requests in `conns` ends or times out, and returns its result. Sets
+ * *index_out to its index, or to `count` if no request is left. */
+static int await_sentinel(rds_conn *conns, size_t count, int64_t deadline_ms, size_t *index_out)
+{
+    rds_conn *waiting[MAX_SENTINELS];
+    size_t n = 0, ended;
+    int rc;
+
+    for (size_t i = 0; i < count; i++)
+        if (jobq__redis_has_request(&conns[i]))
+            waiting[n++] = &conns[i];
+    *index_out = count;
+    if (n == 0)
+        return 0;
+    rc = jobq__redis_request_wait(waiting, n, deadline_ms, &ended);
+    *index_out = (size_t)(waiting[ended < n ? ended : 0] - conns);
+    return ended < n ? rc : jobq__redis_request_time_out(waiting[0]);
 }
 
 static int check_access(const rds_address *address, const rds_reply *reply)
@@ -145,15 +164,15 @@ static const char *field_value(const rds_reply *reply, const char *name)
     return "";
 }
 
-/* Queries one sentinel and leaves its connection subscribed. */
-static int query_one(rds_sentinels *sentinels, size_t index, master_view *out, int64_t deadline_ms)
+enum { EVENT_COUNT = 3, QUERY_COMMANDS = 2 + EVENT_COUNT };
+
+/* Starts a request that queries one sentinel and leaves its connection subscribed. */
+static int start_query(rds_sentinels *sentinels, size_t index)
 {
-    enum { EVENT_COUNT = 3 };
     static const char *const events[EVENT_COUNT] = {"+try-failover", "+promoted-slave",
                                                     "+switch-master"};
     rds_conn *conn = &sentinels->conns[index];
-    rds_reply *replies[2 + EVENT_COUNT];
-    int rc = connect_sentinel(sentinels, index, conn, deadline_ms);
+    const int rc = connect_sentinel(sentinels, index, conn);
 
     if (rc < 0)
         return rc;
@@ -164,8 +183,16 @@ static int query_one(rds_sentinels *sentinels, size_t index, master_view *out, i
         jobq__redis_begin_command(conn, "SUBSCRIBE", 1);
         jobq__redis_add_string(conn, events[i]);
     }
-    rc = jobq__redis_transact(conn, 2 + EVENT_COUNT, replies, deadline_ms);
-    for (size_t i = 0; i < 2 + EVENT_COUNT && rc == 0; i++)
+    return 0;
+}
+
+static int read_view(rds_sentinels *sentinels, size_t index, master_view *out)
+{
+    rds_conn *conn = &sentinels->conns[index];
+    rds_reply **replies = conn->request.replies + conn->request.reply_count - QUERY_COMMANDS;
+    int rc = 0;
+
+    for (size_t i = 0; i < QUERY_COMMANDS && rc == 0; i++)
         rc = check_access(&sentinels->addresses[index], replies[i]);
     rc = rc ? rc : read_address(replies[1], sentinels->master_name, &out->master);
     if (rc != 0) {
@@ -179,26 +206,36 @@ static int query_one(rds_sentinels *sentinels, size_t index, master_view *out, i
     return 0;
 }
 
+/* Queries all sentinels at once. The first reply may take until the deadline. It shows how slow the
+ * network is, and thus how much longer the others may need. */
 static int query_all(rds_sentinels *sentinels, master_view *newest, int64_t deadline_ms)
 {
-    const size_t first = sentinels->newest;
+    const int64_t started_ms = jobq__clock_mono_ms();
     bool has_reply = false;
     int rc = JOBQ_ECONNECT;
 
-    for (size_t i = 0; i < sentinels->count; i++) {
-        const size_t index = (first + i) % sentinels->count;
-        const int64_t limit_ms =
-            jobq__clock_mono_ms() + (has_reply ? SHORT_TIMEOUT_MS : TIMEOUT_MS);
+    for (size_t i = 0; i < sentinels->count; i++)
+        rc = start_query(sentinels, i);
+    for (;;) {
         master_view view = {0};
+        size_t index;
+        const int result = await_sentinel(sentinels->conns, sentinels->count, deadline_ms, &index);
 
-        rc = query_one(sentinels, index, &view, jobq__earliest(limit_ms, deadline_ms));
+        if (index == sentinels->count)
+            break;
+        rc = result ? result : read_view(sentinels, index, &view);
         if (rc < 0)
             continue;
-        if (!has_reply || view.epoch > newest->epoch ||
-            (view.epoch == newest->epoch && view.promoting)) {
-            *newest = view;
-            sentinels->newest = index;
+        if (!has_reply) {
+            const int64_t now_ms = jobq__clock_mono_ms();
+
+            sentinels->response_ms = now_ms - started_ms;
+            deadline_ms = jobq__earliest(deadline_ms,
+                                         now_ms + MIN_EXTRA_WAIT_MS + sentinels->response_ms / 4);
         }
+        if (!has_reply || view.epoch > newest->epoch ||
+            (view.epoch == newest->epoch && view.promoting))
+            *newest = view;
         has_reply = true;
     }
     sentinels->checked_ms = jobq__clock_mono_ms();
@@ -229,13 +266,19 @@ static bool wait_for_event(rds_sentinels *sentinels, int64_t deadline_ms)
     return n > 0;
 }
 
-int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t deadline_ms)
+int jobq__redis_find_master(rds_sentinels *sentinels, bool is_connected, rds_address *out,
+                            int64_t deadline_ms)
 {
     const int64_t give_up_ms =
         jobq__earliest(jobq__clock_mono_ms() + PROMOTION_WAIT_MS, deadline_ms);
     master_view view = {0};
     int rc;
 
+    /* Unresponsive sentinels must not keep a working connection idle for a long connect_timeout. */
+    if (is_connected && !jobq__redis_sentinels_have_event(sentinels))
+        deadline_ms =
+            jobq__earliest(deadline_ms, jobq__clock_mono_ms() + 2 * sentinels->response_ms +
+                                            RECHECK_TIMEOUT_MS * (int64_t)sentinels->count);
     /* Wait for a failover in progress, because writes to the old master would be lost. If the
      * failover takes too long, the old master stays in use. */
     do
@@ -263,22 +306,26 @@ bool jobq__redis_master_needs_check(rds_sentinels *sentinels)
 rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t deadline_ms)
 {
     rds_quorum quorum = {.total = sentinels->count, .message = "no sentinel is reachable"};
+    rds_conn conns[MAX_SENTINELS];
+    size_t index = 0;
 
     for (size_t i = 0; i < sentinels->count; i++) {
-        const int64_t limit_ms = jobq__earliest(jobq__clock_mono_ms() + TIMEOUT_MS, deadline_ms);
-        rds_conn conn = {.fd = -1};
-        rds_reply *reply;
-        int rc = connect_sentinel(sentinels, i, &conn, limit_ms);
-
-        add_command(sentinels, &conn, "SENTINEL CKQUORUM");
-        rc = rc ? rc : jobq__redis_transact(&conn, 1, &reply, limit_ms);
-        if (rc != 0) {
+        conns[i] = (rds_conn){.fd = -1};
+        if (connect_sentinel(sentinels, i, &conns[i]) == 0)
+            add_command(sentinels, &conns[i], "SENTINEL CKQUORUM");
+    }
+    while (index < sentinels->count)
+        await_sentinel(conns, sentinels->count, deadline_ms, &index);
+    for (size_t i = 0; i < sentinels->count; i++) {
+        if (conns[i].fd < 0) {
             quorum.unreachable++;
         } else if (quorum.unreachable == i) {
+            const rds_reply *reply = conns[i].request.replies[conns[i].request.reply_count - 1];
+
             quorum.reached = reply->type == RDS_STATUS;
             snprintf(quorum.message, sizeof(quorum.message), "%s", reply->p ? reply->p : "");
         }
-        jobq__redis_free_conn(&conn);
+        jobq__redis_free_conn(&conns[i]);
     }
     return quorum;
 }

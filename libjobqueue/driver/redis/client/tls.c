@@ -14,10 +14,15 @@
 #include "driver/redis/redis.h"
 #include "util/alloc.h"
 #include "util/bundled.h"
-#include "util/clock.h"
 #include "util/error.h"
 
+struct rds_tls_settings {
+    const jobq_driver_config *config;
+    X509_STORE *system_cas; /* NULL until a connection needs them */
+};
+
 struct rds_tls {
+    rds_tls_settings *settings;
     SSL_CTX *context;
     SSL *ssl;
     BIO_METHOD *method;
@@ -127,14 +132,50 @@ static int tls_error(int code, int flags, const char *operation, const char *obj
                                   reason ? reason : "failed");
 }
 
-static int load_files(const jobq_driver_config *config, SSL_CTX *context)
+int jobq__redis_tls_settings_new(const jobq_driver_config *config, rds_tls_settings **out)
 {
+    rds_tls_settings *settings = jobq__zalloc(sizeof(*settings));
+
+    if (!settings)
+        return jobq__error_nomem();
+    settings->config = config;
+    *out = settings;
+    return 0;
+}
+
+void jobq__redis_tls_settings_free(rds_tls_settings *settings)
+{
+    if (settings)
+        X509_STORE_free(settings->system_cas);
+    jobq__free(settings);
+}
+
+/* Parsing the system's certificates takes tens of milliseconds, so connections share them. `file`
+ * is NULL for OpenSSL's default locations. */
+static bool use_system_cas(rds_tls_settings *settings, const char *file, SSL_CTX *context)
+{
+    if (settings->system_cas) {
+        SSL_CTX_set1_cert_store(context, settings->system_cas);
+        return true;
+    }
+    if ((file ? SSL_CTX_load_verify_locations(context, file, NULL)
+              : SSL_CTX_set_default_verify_paths(context)) != 1)
+        return false;
+    if (X509_STORE_up_ref(SSL_CTX_get_cert_store(context)) == 1)
+        settings->system_cas = SSL_CTX_get_cert_store(context);
+    return true;
+}
+
+/* The files that the DSN names are read for each connection, because they may have been renewed. */
+static int load_files(rds_tls_settings *settings, SSL_CTX *context)
+{
+    const jobq_driver_config *config = settings->config;
     const char *key = config->key ? config->key : config->cert;
     const char *ca = config->ca ? config->ca : jobq__bundled_ca_file();
-    int ok = ca ? SSL_CTX_load_verify_locations(context, ca, NULL)
-                : SSL_CTX_set_default_verify_paths(context);
+    const bool ok = config->ca ? SSL_CTX_load_verify_locations(context, ca, NULL) == 1
+                               : !config->verify || use_system_cas(settings, ca, context);
 
-    if (ok != 1)
+    if (!ok)
         return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot load the CA certificates", ca ? ca : "");
     if (config->cert && SSL_CTX_use_certificate_chain_file(context, config->cert) != 1)
         return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot use the certificate", config->cert);
@@ -155,8 +196,9 @@ static bool set_server_name(SSL *ssl, const char *host)
     return SSL_set_tlsext_host_name(ssl, host) == 1 && SSL_set1_host(ssl, host) == 1;
 }
 
-static int set_up(const jobq_driver_config *config, const char *host, rds_tls *tls)
+static int set_up(const char *host, rds_tls *tls)
 {
+    const jobq_driver_config *config = tls->settings->config;
     BIO *bio;
     int rc;
 
@@ -167,7 +209,7 @@ static int set_up(const jobq_driver_config *config, const char *host, rds_tls *t
     SSL_CTX_set_mode(tls->context,
                      SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_verify(tls->context, config->verify ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, NULL);
-    rc = load_files(config, tls->context);
+    rc = load_files(tls->settings, tls->context);
     if (rc < 0)
         return rc;
     tls->ssl = SSL_new(tls->context);
@@ -184,47 +226,38 @@ static int handshake_error(rds_tls *tls)
 {
     long verify_result = SSL_get_verify_result(tls->ssl);
 
-    if (verify_result != X509_V_OK && SSL_get_verify_mode(tls->ssl) != SSL_VERIFY_NONE)
+    if (verify_result != X509_V_OK && SSL_get_verify_mode(tls->ssl) != SSL_VERIFY_NONE) {
+        X509_STORE_free(tls->settings->system_cas); /* the system may have newer ones by now */
+        tls->settings->system_cas = NULL;
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", verify_result,
                                       "redis: the server's certificate is not trusted: %s "
                                       "(see the options ca and verify)",
                                       X509_verify_cert_error_string(verify_result));
+    }
     return tls_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, "the TLS handshake failed", "");
 }
 
-static int run_handshake(rds_tls *tls, int64_t deadline_ms)
+int jobq__redis_tls_handshake(rds_tls *tls, short *events_out)
 {
-    for (;;) {
-        struct pollfd p = {.fd = tls->fd, .events = POLLIN};
-        int64_t remaining_ms = deadline_ms - jobq__clock_mono_ms();
-        int n, rc;
+    ssize_t n;
 
-        ERR_clear_error();
-        errno = 0;
-        n = SSL_connect(tls->ssl);
-        if (n == 1)
-            return 0;
-        rc = (int)convert_result(tls, n, &p.events);
-        if (rc == 0 || errno != EAGAIN)
-            return handshake_error(tls);
-        if (remaining_ms <= 0 || (poll(&p, 1, (int)remaining_ms) < 0 && errno != EINTR))
-            return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", ETIMEDOUT,
-                                          "redis: the TLS handshake timed out");
-    }
+    ERR_clear_error();
+    errno = 0;
+    *events_out = 0;
+    n = convert_result(tls, SSL_connect(tls->ssl), events_out);
+    return n > 0 || *events_out ? 0 : handshake_error(tls);
 }
 
-int jobq__redis_tls_start(const jobq_driver_config *config, const char *host, rds_conn *conn,
-                          int64_t deadline_ms)
+int jobq__redis_tls_start(rds_tls_settings *settings, const char *host, rds_conn *conn)
 {
     rds_tls *tls = jobq__zalloc(sizeof(*tls));
-    int rc;
 
     if (!tls)
         return jobq__error_nomem();
     conn->tls = tls;
     tls->fd = conn->fd;
-    rc = set_up(config, host, tls);
-    return rc < 0 ? rc : run_handshake(tls, deadline_ms);
+    tls->settings = settings;
+    return set_up(host, tls);
 }
 
 /* Sends no close_notify, because a forked child also calls this for its copy of the connection. */

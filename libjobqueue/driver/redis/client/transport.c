@@ -3,15 +3,11 @@
  * Pipelined commands over a non-blocking TCP or Unix socket, with deadlines and optional TLS.
  */
 #include <errno.h>
-#include <jobqueue/sys/array.h>
 #include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "driver/redis/redis.h"
@@ -20,8 +16,7 @@
 #include "util/error.h"
 #include "util/platform.h"
 
-enum { READ_CHUNK = 65536, KEEPALIVE_IDLE_S = 30, KEEPALIVE_INTERVAL_S = 10, KEEPALIVE_PROBES = 3 };
-enum { MAX_POLL_MS = 3600000 };
+enum { READ_CHUNK = 65536, MAX_POLL_MS = 3600000 };
 
 static int io_error(int code, int error, const char *operation)
 {
@@ -49,110 +44,13 @@ static int wait_fd(int fd, short events, int64_t deadline_ms)
     }
 }
 
-/* ---- connecting ------------------------------------------------------------------------------ */
-
-static void set_options(int fd)
-{
-    static const struct {
-        int level, name, value;
-    } options[] = {{SOL_SOCKET, SO_KEEPALIVE, 1},
-                   {IPPROTO_TCP, TCP_NODELAY, 1},
-                   {IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S},
-                   {IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S},
-                   {IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES}};
-
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(options); i++)
-        setsockopt(fd, options[i].level, options[i].name, &options[i].value,
-                   sizeof(options[i].value));
-}
-
-/* Returns the descriptor, or -1 with errno. */
-static int connect_socket(int family, const struct sockaddr *address, socklen_t n,
-                          int64_t deadline_ms)
-{
-    int fd = jobq__os_socket(family, SOCK_STREAM), error = 0, rc;
-    socklen_t size = sizeof(error);
-
-    if (fd < 0)
-        return -1;
-    rc = connect(fd, address, n);
-    if (rc < 0 && (errno == EINPROGRESS || errno == EINTR)) {
-        rc = wait_fd(fd, POLLOUT, deadline_ms);
-        error = rc == 0 ? ETIMEDOUT : errno;
-        if (rc > 0)
-            getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size);
-        rc = rc > 0 && error == 0 ? 0 : -1;
-        errno = error;
-    }
-    if (rc == 0)
-        return fd;
-    error = errno;
-    close(fd);
-    errno = error;
-    return -1;
-}
-
-static int connect_unix(const char *path, rds_conn *conn, int64_t deadline_ms)
-{
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-
-    if (strlen(path) >= sizeof(address.sun_path))
-        return jobq__redis_config_error("the socket path is too long (allowed: %zu bytes)",
-                                        sizeof(address.sun_path) - 1);
-    memcpy(address.sun_path, path, strlen(path) + 1);
-    conn->fd = connect_socket(AF_UNIX, (const void *)&address, sizeof(address), deadline_ms);
-    if (conn->fd >= 0)
-        return 0;
-    return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", errno,
-                                  "redis: cannot connect to %s: %s", path, strerror(errno));
-}
-
-static int connect_tcp(const char *host, int port, rds_conn *conn, int64_t deadline_ms)
-{
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_ADDRCONFIG};
-    struct addrinfo *found = NULL;
-    char service[8];
-    int rc, error = 0;
-
-    snprintf(service, sizeof(service), "%d", port);
-    rc = getaddrinfo(host, service, &hints, &found);
-    if (rc != 0)
-        return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", rc,
-                                      "redis: cannot resolve the host %s: %s", host,
-                                      gai_strerror(rc));
-    for (const struct addrinfo *a = found; a && conn->fd < 0; a = a->ai_next) {
-        conn->fd = connect_socket(a->ai_family, a->ai_addr, a->ai_addrlen, deadline_ms);
-        error = errno;
-    }
-    freeaddrinfo(found);
-    if (conn->fd < 0)
-        return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", error,
-                                      "redis: cannot connect to %s port %d: %s", host, port,
-                                      strerror(error));
-    set_options(conn->fd);
-    return 0;
-}
-
-int jobq__redis_open_conn(const jobq_driver_config *config, const rds_address *address,
-                          rds_conn *conn, int64_t deadline_ms)
-{
-    int rc;
-
-    jobq__redis_close_conn(conn);
-    conn->reader = jobq__redis_reader_new(conn);
-    if (!conn->reader)
-        return jobq__error_nomem();
-    rc = address->port == 0 ? connect_unix(address->host, conn, deadline_ms)
-                            : connect_tcp(address->host, address->port, conn, deadline_ms);
-    if (rc == 0 && strncmp(config->scheme, "rediss", 6) == 0)
-        rc = jobq__redis_tls_start(config, address->host, conn, deadline_ms);
-    if (rc < 0)
-        jobq__redis_close_conn(conn);
-    return rc;
-}
+/* ---- closing --------------------------------------------------------------------------------- */
 
 void jobq__redis_close_conn(rds_conn *conn)
 {
+    if (conn->request.resolved)
+        freeaddrinfo(conn->request.resolved);
+    conn->request = (rds_request){0};
     jobq__redis_tls_end(conn->tls);
     conn->tls = NULL;
     if (conn->fd >= 0)
