@@ -92,7 +92,7 @@ typedef struct jobq_record {
     jobq_slice *history;      /* entries, oldest first */
     size_t history_count;
     jobq_slice cursor; /* list only: the value of `after` that continues after this job */
-    /* Set only by list without keys_only: */
+    /* Set only by list without keys_only and, except for goes_first, by find: */
     uint8_t unique_role;  /* JOBQ_UNIQUE_* */
     bool goes_first;      /* the job is blocked, and ahead of the rest of its group */
     bool has_attachments; /* may also be true if all of them were deleted */

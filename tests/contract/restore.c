@@ -117,7 +117,7 @@ static void test_restore_keeps_every_field_in_every_state(void **state)
         job.history_count = job.attachment_count = 2;
         restore(&job, 1);
         expect_same_job(list_state(s), &job);
-        assert_non_null(find_job(job.id.p));
+        expect_same_job(find_job(job.id.p), &job);
         assert_ok(jobq__store_attachments(store, &read));
         assert_int_equal(read.item_count, 2);
         assert_true(jobq__slice_equal(read.items[1].value, attachments[1].value));

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: MIT
 """`jobqueue copy` (rule K13). tests/compatibility/test_copied_stores.py covers what is copied."""
+import json
 import os
 import signal
 import subprocess
+import sys
 import time
 from collections import Counter
 from contextlib import contextmanager
+from datetime import datetime, timedelta
 
 import pytest
 from stores import STORES, fresh_store
@@ -69,7 +72,7 @@ def drain(dsn, *queues):
 def test_copy_reports_progress_and_counts(store, file):
     fill(store).cancel("job-0")
     output = copy(store, file)
-    assert "250 of 600 jobs" in output and "599 waiting, 1 dead and 0 done jobs" in output
+    assert "251 of 600 jobs" in output and "599 waiting, 1 dead and 0 done jobs" in output
 
 
 def test_interrupted_copy_starts_again_from_the_current_source(file, store):
@@ -184,3 +187,102 @@ def test_replacement_from_a_transaction_is_applied(store, tmp_path):
             source.using(connection).push("note", "new", unique="key", on_duplicate="replace")
         assert "and 1 records" in copy(dsn, store)
     assert drain(store) == Counter(["new"])
+
+
+@pytest.fixture(params=["from", "to"])
+def stores(request, store, file):
+    """A source and a target, so that every kind of store is both."""
+    return (store, file) if request.param == "from" else (file, store)
+
+
+def push_ordered(dsn, count, padding="", **options):
+    """Returns the queue and the ids. The jobs share their times, and the ids sort in reverse."""
+    queue, ids = Queue(dsn), [f"job-{999 - n}" for n in range(count)]
+    queue.limit("default", "g", ordered=True)
+    queue.push_many(
+        [("note", [n, padding], {"id": ids[n], "group": "g", **options}) for n in range(count)]
+    )
+    return queue, ids
+
+
+def run_in_order(dsn, count):
+    seen = []
+    worker = Worker(Queue(dsn), processes=0, output="quiet")
+    worker.handle("note", lambda job, payload: seen.append(payload[0]))
+    worker.run(["default"], max_jobs=count)
+    return seen
+
+
+def test_ordered_group_still_waits_for_its_retry(stores):
+    queue, ids = push_ordered(stores[0], 5)
+    queue.reserve("default").release(3600)
+    queue.close()
+    copy(*stores)
+    target = Queue(stores[1])
+    assert target.reserve("default") is None
+    target.retry(ids[0], state="delayed")
+    assert run_in_order(stores[1], 5) == list(range(5))
+
+
+def test_jobs_that_are_due_together_keep_their_order(stores):
+    push_ordered(stores[0], 5, delay=0.2)
+    copy(*stores)
+    assert run_in_order(stores[1], 5) == list(range(5))
+
+
+def test_jobs_that_die_before_and_after_the_copy_are_retried_in_order(stores):
+    queue, ids = push_ordered(stores[0], 8)
+    for job_id in ids[::2]:
+        queue.cancel(job_id)
+    copy(*stores)
+    target = Queue(stores[1])
+    for job_id in ids[1::2]:
+        target.cancel(job_id)
+    assert target.retry(reason="cancelled") == 8
+    assert run_in_order(stores[1], 8) == list(range(8))
+
+
+@pytest.mark.slow
+def test_group_that_is_too_large_for_the_memory_keeps_its_order(file, tmp_path):
+    target, padding = f"sqlite:{tmp_path}/target.db?synchronous=normal", "x" * 250_000
+    _, ids = push_ordered(file, JOBS, padding)
+    copy(file, target)
+    assert Queue(target).find(ids[-1]).payload == [JOBS - 1, padding]
+    assert run_in_order(target, JOBS) == list(range(JOBS))
+
+
+def test_admitted_job_of_a_killed_worker_counts_a_crash_and_stays_first(store, file):
+    queue, ids = push_ordered(file, 3, tries=3)
+    code = f"import jobqueue, os; job = jobqueue.Queue({file!r}).reserve('default', 1); os._exit(0)"
+    subprocess.run([sys.executable, "-c", code], check=True)
+    while queue.workers():
+        time.sleep(0.05)
+    copy(file, store)
+    assert [Queue(store).find(job_id).crashes for job_id in ids] == [1, 0, 0]
+    assert run_in_order(store, 3) == [0, 1, 2]
+
+
+def read_pause_end(dsn):
+    command = [os.environ["JOBQUEUE_BIN"], "stats", "default", "--json", f"--dsn={dsn}"]
+    end = json.loads(subprocess.check_output(command))["queues"][0]["paused_until"]
+    assert end, "the pause has no end"
+    return datetime.fromisoformat(end)
+
+
+@pytest.mark.parametrize("paused", ["default", None], ids=["queue", "all"])
+def test_timed_pause_keeps_its_end(store, file, paused):
+    source = Queue(file)
+    source.push("note")
+    source.pause(paused, 3600)
+    copy(file, store)
+    assert abs(read_pause_end(store) - read_pause_end(file)) < timedelta(minutes=5)
+
+
+def test_timed_pauses_of_some_jobs_keep_their_ends(store, file):
+    source = Queue(file)
+    for selector in "group", "name", "tag":
+        source.pause("default", 3600, **{selector: "paused"})
+    copy(file, store)
+    pauses = Queue(store).pauses("default")
+    assert pauses == source.pauses("default")
+    assert [bool(pause["until"]) for pause in pauses] == [True] * 3

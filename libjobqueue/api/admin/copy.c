@@ -13,6 +13,7 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "api/admin/sorted_jobs.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/txn.h"
 #include "util/error.h"
@@ -20,6 +21,16 @@
 enum { PAGE_ITEMS = 250, PAGE_BYTES = 4 << 20, CLAIM_MS = 60000 };
 
 static const char marker_key = JOBQ__KEY_COPY;
+
+/* The jobs of a queue are copied in three passes. */
+typedef enum {
+    /* Grouped and dead jobs. The target takes the order in which it receives jobs for their push
+     * order, which decides again whenever they are blocked or retried. No listing has
+     * that order. */
+    PASS_SORTED,
+    PASS_LISTED,    /* the other jobs, in the order of their listings */
+    PASS_SUCCESSORS /* these come last, because the owners of their unique keys must exist */
+} copy_pass;
 
 typedef struct {
     jobq__store *source, *target;
@@ -34,7 +45,9 @@ typedef struct {
     jobq__store *store;
     jobq_slice queue;
     jobq_batch page;
-    bool has_successors, wants_successors;
+    copy_pass pass;
+    jobq__sorted_jobs sorted;
+    bool has_successors;
     jobq__contents contents;
 } copier;
 
@@ -80,13 +93,14 @@ static int visit_state(copier *c, uint8_t state, bool keys_only, visitor *visit)
 
 /* A delayed job is listed as ready once it is due. In this order it may be visited twice, but it is
  * never missed. */
-static int visit_jobs(copier *c, bool keys_only, visitor *visit)
+static int visit_jobs(copier *c, unsigned skipped_states, bool keys_only, visitor *visit)
 {
     static const uint8_t states[] = {JOBQ_DELAYED, JOBQ_READY, JOBQ_BLOCKED, JOBQ_DEAD, JOBQ_DONE};
     int rc = 0;
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && rc == 0; i++)
-        rc = visit_state(c, states[i], keys_only, visit);
+        if (!(skipped_states & JOBQ_STATE_BIT(states[i])))
+            rc = visit_state(c, states[i], keys_only, visit);
     return rc;
 }
 
@@ -279,7 +293,7 @@ static int check_page_is_copy(copier *c)
 
 static int check_queue_is_copy(copier *c)
 {
-    return visit_jobs(c, /* keys_only */ true, check_page_is_copy);
+    return visit_jobs(c, /* skipped_states */ 0, /* keys_only */ true, check_page_is_copy);
 }
 
 static int check_source(copier *c)
@@ -369,7 +383,7 @@ static int reset_coordinator(copier *c, int64_t wake_at_ms, uint8_t flags)
 
 static int delete_queue(copier *c)
 {
-    int rc = visit_jobs(c, /* keys_only */ true, delete_page);
+    int rc = visit_jobs(c, /* skipped_states */ 0, /* keys_only */ true, delete_page);
 
     if (rc < 0 || !has_records(c->queue))
         return rc;
@@ -411,13 +425,19 @@ static void adjust_ready_job(const copier *c, jobq_record *job)
         job->state = JOBQ_DELAYED;
 }
 
+static copy_pass choose_pass(const jobq_record *job)
+{
+    if (job->unique_role == JOBQ_UNIQUE_SUCCESSOR)
+        return PASS_SUCCESSORS;
+    return job->state == JOBQ_DEAD || (job->group.p && job->state != JOBQ_DONE) ? PASS_SORTED
+                                                                                : PASS_LISTED;
+}
+
 /* Returns 1 if another listing of the queue copies the job, 0 if not, or an error code. */
 static int is_copied_elsewhere(copier *c, const jobq_record *job)
 {
-    const bool is_successor = job->unique_role == JOBQ_UNIQUE_SUCCESSOR;
-
-    c->has_successors |= is_successor;
-    if (is_successor != c->wants_successors)
+    c->has_successors |= choose_pass(job) == PASS_SUCCESSORS;
+    if (choose_pass(job) != c->pass)
         return 1;
     if (job->state == JOBQ_READY && job->available_at_ms > c->started_at_ms)
         return has_job(c->target, job);
@@ -484,14 +504,41 @@ static int copy_records(copier *c)
     return rc || capacity.value == 0 ? rc : jobq__store_capacity(c->target, &capacity);
 }
 
-/* Successors come last, because the owners of their unique keys must exist. */
-static int copy_queue(copier *c)
+static bool needs_sorting(const jobq_record *job)
+{
+    return choose_pass(job) == PASS_SORTED;
+}
+
+static int collect_page(copier *c)
+{
+    return jobq__sorted_jobs_add(&c->sorted, &c->page, needs_sorting);
+}
+
+static int copy_sorted_jobs(copier *c)
 {
     int rc;
 
-    c->has_successors = c->wants_successors = false;
-    rc = visit_jobs(c, /* keys_only */ false, copy_page);
-    c->wants_successors = true;
+    c->sorted = (jobq__sorted_jobs){.store = c->source, .queue = c->queue};
+    rc = visit_jobs(c, JOBQ_STATE_BIT(JOBQ_DONE), /* keys_only */ false, collect_page);
+    do {
+        rc = rc ? rc : jobq__sorted_jobs_next(&c->sorted, PAGE_ITEMS, &c->page);
+        rc = rc ? rc : copy_page(c);
+    } while (rc == 0 && c->page.count > 0);
+    jobq__sorted_jobs_free(&c->sorted);
+    return rc;
+}
+
+static int copy_queue(copier *c)
+{
+    const unsigned sorted_states = JOBQ_STATE_BIT(JOBQ_BLOCKED) | JOBQ_STATE_BIT(JOBQ_DEAD);
+    int rc;
+
+    c->has_successors = false;
+    c->pass = PASS_SORTED;
+    rc = copy_sorted_jobs(c);
+    c->pass = PASS_LISTED;
+    rc = rc ? rc : visit_jobs(c, sorted_states, /* keys_only */ false, copy_page);
+    c->pass = PASS_SUCCESSORS;
     if (rc == 0 && c->has_successors)
         rc = visit_state(c, JOBQ_DELAYED, /* keys_only */ false, copy_page);
     return rc || !has_records(c->queue) ? rc : copy_records(c);

@@ -49,7 +49,7 @@ end
 
 fail_at_maxmemory(queue)
 ensure_stream(queue, priority)
-meta.sequence = group_of(job) and next_sequence(queue) or 0
+meta.sequence = next_sequence(queue)
 encoded_meta = with_admission(encode_meta(meta, cancel_of(encoded_meta)), admission)
 if state == JOBQ_READY then
     priority = admission > 0 and priority + RDS_PRIORITIES or priority

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Sorts jobs by push order (see sorted_jobs.h).
+ */
+#include "api/admin/sorted_jobs.h"
+
+#include <jobqueue/inspect.h>
+#include <stdlib.h>
+
+#include "util/error.h"
+
+enum { MAX_PAGE_BYTES = 128 << 20 }; /* of all pages that are kept */
+
+typedef struct {
+    int64_t pushed_at_ms, sequence;
+    jobq_slice id;
+    const jobq_record *record; /* NULL if its page was not kept */
+    bool goes_first;           /* `find` does not report this */
+} sort_entry;
+
+static size_t estimate_bytes(const jobq_batch *page)
+{
+    size_t bytes = 0;
+
+    for (const jobq_record *job = page->first; job; job = job->next)
+        bytes += sizeof(*job) + job->header.n + job->body.n + job->error.n + job->stored_result.n;
+    return bytes;
+}
+
+/* If the clock has stepped back, a blocked job has the due time of the job before it, but an
+ * earlier enqueue time. It must stay behind that job. */
+static int64_t find_push_time(jobq__sorted_jobs *jobs, const jobq_record *job)
+{
+    const bool follows = job->state == JOBQ_BLOCKED && job->sequence > jobs->last.sequence &&
+                         job->available_at_ms == jobs->last.available_at_ms;
+
+    if (!follows || job->enqueued_at_ms > jobs->last.pushed_at_ms)
+        jobs->last.pushed_at_ms = job->enqueued_at_ms;
+    jobs->last.available_at_ms = job->available_at_ms;
+    jobs->last.sequence = job->sequence;
+    return jobs->last.pushed_at_ms;
+}
+
+int jobq__sorted_jobs_add(jobq__sorted_jobs *jobs, jobq_batch *page,
+                          bool (*is_selected)(const jobq_record *job))
+{
+    const size_t old_size = jobs->entries.n, bytes = jobs->page_bytes + estimate_bytes(page);
+    const bool keeps_page = bytes <= MAX_PAGE_BYTES;
+
+    for (const jobq_record *job = page->first; job; job = job->next) {
+        sort_entry entry = {.sequence = job->sequence,
+                            .record = keeps_page ? job : NULL,
+                            .goes_first = job->goes_first};
+
+        if (!is_selected(job))
+            continue;
+        entry.pushed_at_ms = find_push_time(jobs, job);
+        jobs->entries.failed |= !jobq__batch_copy_slice(&jobs->ids, &entry.id, job->id);
+        jobq__buf_add(&jobs->entries, &entry, sizeof(entry));
+    }
+    if (keeps_page && jobs->entries.n > old_size) {
+        jobq__buf_add(&jobs->pages, page, sizeof(*page));
+        if (jobs->pages.failed)
+            return jobq__error_nomem();
+        jobs->page_bytes = bytes;
+        *page = (jobq_batch){0};
+    }
+    return jobs->entries.failed ? jobq__error_nomem() : 0;
+}
+
+static int compare_entries(const void *left, const void *right)
+{
+    const sort_entry *a = left, *b = right;
+
+    if (a->pushed_at_ms != b->pushed_at_ms)
+        return a->pushed_at_ms < b->pushed_at_ms ? -1 : 1;
+    if (a->sequence != b->sequence)
+        return a->sequence < b->sequence ? -1 : 1;
+    return jobq__slice_compare(a->id, b->id);
+}
+
+static int append_job(const jobq__sorted_jobs *jobs, const sort_entry *entry, jobq_batch *out)
+{
+    if (!entry->record) {
+        const int rc = jobq__store_find(jobs->store, jobs->queue, entry->id, out);
+
+        if (rc == 0)
+            out->last->goes_first = entry->goes_first;
+        return rc == JOBQ_ENOTFOUND ? 0 : rc;
+    }
+    if (!jobq_batch_add(out))
+        return jobq__error_nomem();
+    *out->last = *entry->record;
+    out->last->next = NULL;
+    return 0;
+}
+
+int jobq__sorted_jobs_next(jobq__sorted_jobs *jobs, size_t limit, jobq_batch *out)
+{
+    sort_entry *entries = (void *)jobs->entries.p;
+    const size_t count = jobs->entries.n / sizeof(*entries);
+    int rc = 0;
+
+    if (jobs->position == 0 && count > 0)
+        qsort(entries, count, sizeof(*entries), compare_entries);
+    jobq__batch_reset(out);
+    while (rc == 0 && jobs->position < count && out->count < limit) {
+        const sort_entry *entry = &entries[jobs->position++];
+
+        if (entry == entries || compare_entries(entry - 1, entry) != 0)
+            rc = append_job(jobs, entry, out);
+    }
+    return rc;
+}
+
+void jobq__sorted_jobs_free(jobq__sorted_jobs *jobs)
+{
+    jobq_batch *pages = (void *)jobs->pages.p;
+
+    for (size_t i = 0; i < jobs->pages.n / sizeof(*pages); i++)
+        jobq__batch_free(&pages[i]);
+    jobq__buf_free(&jobs->pages);
+    jobq__buf_free(&jobs->entries);
+    jobq__batch_free(&jobs->ids);
+}

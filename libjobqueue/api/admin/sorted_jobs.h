@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Collects jobs from the listings of a queue, and returns them in push order. The first pages stay
+ * in memory. Of later jobs only the id is kept, and each is read again when it is returned.
+ */
+#ifndef JOBQ_API_ADMIN_SORTED_JOBS_H
+#define JOBQ_API_ADMIN_SORTED_JOBS_H
+
+#include "driver/driver.h"
+
+/* Set `store` and `queue`, and zero the rest. */
+typedef struct {
+    jobq__store *store;
+    jobq_slice queue;
+    jobq__buf entries, pages; /* arrays; `pages` has the batches that are kept */
+    jobq_batch ids;
+    size_t page_bytes, position;
+    struct {
+        int64_t pushed_at_ms, available_at_ms, sequence;
+    } last; /* the job that was added last */
+} jobq__sorted_jobs;
+
+/* Adds the selected jobs of a page. It may take over the page's memory and leave the page empty. */
+int jobq__sorted_jobs_add(jobq__sorted_jobs *jobs, jobq_batch *page,
+                          bool (*is_selected)(const jobq_record *job));
+/* Fills `out` with the next jobs, up to `limit`, or with none at the end. A job that was added
+ * twice is returned once. No job may be added afterwards. */
+int jobq__sorted_jobs_next(jobq__sorted_jobs *jobs, size_t limit, jobq_batch *out);
+/* Also invalidates the returned jobs. */
+void jobq__sorted_jobs_free(jobq__sorted_jobs *jobs);
+
+#endif
