@@ -843,8 +843,6 @@ enum {
     JOBQ_FEATURE_ATOMIC_BATCH = 2, /* a batch push is all or nothing */
     /* The path names a file. It is made absolute. */
     JOBQ_FEATURE_FILE = 4,
-    /* Retried jobs are ordered by due time, rather than by when they reentered the queue. */
-    JOBQ_FEATURE_DUE_ORDER = 8,
     JOBQ_FEATURE_HOST_CLOCK = 16,     /* uses this host's clock (the boot clock for leases) */
     JOBQ_FEATURE_USER_STATEMENT = 32, /* supports guards and execute_fenced */
     JOBQ_FEATURE_TX_STATEMENT = 64,   /* supports tx_statement */

@@ -20,6 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "driver/queue_tag.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/fd.h"
@@ -353,6 +354,59 @@ static void test_order_is_priority_then_due_time_then_push(void **state)
     assert_int_equal(got.first->priority, 9);
     assert_int_equal(reserve_jobs("w", "q", 4), 2);
     expect_ids("a c");
+}
+
+/* rule C1: this holds even if maintenance has not run since the retry came due. */
+static void test_due_retry_goes_before_jobs_that_become_ready_later(void **state)
+{
+    enum { PUSH, BULK_PUSH, IMMEDIATE_RETRY, MANUAL_RETRY, WAYS };
+
+    (void)state;
+    for (int way = 0; way < WAYS; way++) {
+        jobq_push items[] = {job_item("a", "q"), job_item("b", "q")};
+        jobq_settlement retry;
+
+        push_job("due", "q");
+        retry = settlement(reserve_one("w", "q", "due"), JOBQ_OP_RETRY);
+        retry.delay_ms = 5000;
+        assert_int_equal(settle_with("w", &retry), 0);
+        if (way == IMMEDIATE_RETRY || way == MANUAL_RETRY) {
+            push_job("a", "q");
+            reserve_one("w", "q", "a");
+        }
+        pass_time(6000, 0);
+        if (way == PUSH || way == BULK_PUSH) {
+            assert_ok(jobq__store_push(store, items, way == PUSH ? 1 : 2));
+        } else if (way == IMMEDIATE_RETRY) {
+            assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
+        } else {
+            assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
+            assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "a", /* dry_run */ false),
+                             0);
+        }
+        maintain_without_rescue();
+        reserve_jobs("w", "q", 3);
+        expect_ids(way == BULK_PUSH ? "due a b" : "due a");
+        for (const jobq_record *job = got.first; job; job = job->next)
+            assert_int_equal(settle_op("w", job, JOBQ_OP_DONE), 0);
+    }
+}
+
+/* rule C1: drivers have a faster way to push a job with a generated id. */
+static void test_due_job_goes_before_a_later_job_with_a_generated_id(void **state)
+{
+    char id[] = "00000000-0000-7000-8000-000000000000";
+    jobq_push due = job_item("due", "q"), later = job_item(id, "q");
+
+    (void)state;
+    due.delay_ms = 5000;
+    assert_int_equal(push_item(&due), 0);
+    pass_time(6000, 0);
+    jobq__queue_tag(later.queue, id + JOBQ__TAG_OFFSET);
+    later.fresh_id = true;
+    assert_int_equal(push_item(&later), 0);
+    maintain_without_rescue();
+    reserve_one("w", "q", "due");
 }
 
 /* rule C1: queues are read in the order given. */
@@ -1442,6 +1496,8 @@ static const struct CMUnitTest common_tests[] = {
     cmocka_unit_test(test_names_do_not_collide),
     cmocka_unit_test(test_large_and_binary_bodies),
     cmocka_unit_test(test_order_is_priority_then_due_time_then_push),
+    cmocka_unit_test(test_due_retry_goes_before_jobs_that_become_ready_later),
+    cmocka_unit_test(test_due_job_goes_before_a_later_job_with_a_generated_id),
     cmocka_unit_test(test_queues_in_order),
     cmocka_unit_test(test_requeue_keeps_position),
     cmocka_unit_test(test_reserve_stops_at_bytes),

@@ -55,7 +55,8 @@ typedef struct {
     int64_t start_wall_ms, start_mono_us, shifted_ms;
     /* Counters that prove each path was exercised. */
     int delivered, rescued, settled, stale, dead_updated;
-    bool host_clock, due_order, separate_handles; /* features of the subject's driver */
+    bool host_clock, separate_handles; /* features of the subject's driver */
+    bool promotes_early; /* the subject may have made due jobs ready without maintenance */
 } model;
 
 static const char *const queue_names[QUEUES] = {"qa", "qb"};
@@ -312,12 +313,27 @@ static void compare_deliveries(model *m, const exchange_plan *plan, const jobq_b
         fail_msg("only one store delivered %s", (const char *)(a ? a : b)->id.p);
 }
 
+static void maintain_both(model *m)
+{
+    jobq_maintenance r[2];
+
+    for (int s = 0; s < 2; s++) {
+        r[s] = (jobq_maintenance){.limit = 1000, .stalls_per_crash = 3, .allow_rescue = true};
+        assert_ok(jobq__store_maintain(store_at_model_time(m, s, 0), &r[s]));
+    }
+    if (!m->promotes_early)
+        assert_int_equal(r[0].handled, r[1].handled);
+    assert_false(r[0].more);
+}
+
 static void run_exchange(model *m, exchange_plan *plan)
 {
     static jobq_batch out[2];
     const unsigned first = random_below(m, 2);
     jobq_slice queues[2] = {TEXT(queue_names[first]), TEXT(queue_names[1 - first])};
 
+    if (m->promotes_early && plan->want)
+        maintain_both(m);
     for (int s = 0; s < 2; s++) {
         jobq_exchange x = {.worker = TEXT(worker_id(plan->worker)),
                            .lease_ms = LEASE_MS,
@@ -378,18 +394,6 @@ static void op_finish(model *m)
         plan.settle[s][0].counters = m->counters[i];
     }
     run_exchange(m, &plan);
-}
-
-static void maintain_both(model *m)
-{
-    jobq_maintenance r[2];
-
-    for (int s = 0; s < 2; s++) {
-        r[s] = (jobq_maintenance){.limit = 1000, .stalls_per_crash = 3, .allow_rescue = true};
-        assert_ok(jobq__store_maintain(store_at_model_time(m, s, 0), &r[s]));
-    }
-    assert_int_equal(r[0].handled, r[1].handled);
-    assert_false(r[0].more);
 }
 
 static void op_advance_time(model *m)
@@ -615,7 +619,6 @@ static void begin(model *m)
 
     m->seed = jobq_test_seed();
     m->host_clock = contract_has(JOBQ_FEATURE_HOST_CLOCK);
-    m->due_order = contract_has(JOBQ_FEATURE_DUE_ORDER);
     m->separate_handles = contract_has(JOBQ_FEATURE_SHARED);
     dsn = contract_fresh_dsn();
     for (int w = 0; w < WORKERS; w++)
@@ -646,6 +649,7 @@ void test_model(void **state)
         op_list_reserved, op_deregister, op_advance_time, op_attach,  op_attach};
     const char *setting = getenv("JOBQUEUE_TEST_STEPS");
     const int steps = setting ? atoi(setting) : 3400;
+    const bool is_redis = strcmp(jobq__store_driver(store)->name, "redis") == 0;
     model m = {0};
 
     (void)state;
@@ -653,9 +657,10 @@ void test_model(void **state)
     for (int step = 0; step < steps; step++) {
         m.wall_ms += STEP_MS;
         m.boot_ms += STEP_MS;
-        /* Some drivers order retried jobs by when they reentered the queue, not by due time.
-         * Running maintenance before each step makes the two orders agree. */
-        if (!m.due_order)
+        /* On Redis a push also makes due jobs ready, which leaves fewer to maintenance. To compare
+         * that number too, the first half of the steps starts with maintenance. */
+        m.promotes_early = is_redis && step >= steps / 2;
+        if (is_redis && !m.promotes_early)
             maintain_both(&m);
         operations[random_below(&m, sizeof(operations) / sizeof(operations[0]))](&m);
         if (step % 25 == 0)

@@ -398,8 +398,7 @@ static inline int64_t rows_read(void)
 static const contract_driver mysql_driver = {
     .name = "contract: mysql",
     .fresh_dsn = fresh_dsn,
-    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
-                JOBQ_FEATURE_TX_STATEMENT,
+    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_TX_STATEMENT,
     .polls = true,
     .shift = shift,
     .check = check_job_states,

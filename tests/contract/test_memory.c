@@ -14,7 +14,7 @@ int main(void)
     static const contract_driver memory = {
         .name = "contract: memory",
         .fresh_dsn = fresh_dsn,
-        .features = JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK,
+        .features = JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_HOST_CLOCK,
         .polls = true,
     };
 

@@ -1151,8 +1151,7 @@ int main(void)
     static const contract_driver driver = {
         .name = "contract: postgresql",
         .fresh_dsn = fresh_dsn,
-        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
-                    JOBQ_FEATURE_TX_STATEMENT,
+        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_TX_STATEMENT,
         .shift = shift,
         .check = check_job_states,
         .run_in_transaction = run_in_transaction,

@@ -590,12 +590,12 @@ static void test_unrelated_master_is_not_needed(void **state)
     } while (owner == cluster_owner(&dedicated, cluster_slot(&dedicated, "{jobqueue}")) ||
              owner == cluster_owner(&dedicated, cluster_slot(&dedicated, "{jobqueue:q}")));
     store = contract_open(dedicated.dsn);
-    item = job_item("due", other);
-    item.delay_ms = 1;
-    assert_int_equal(push_item(&item), 0);
     begin_worker("v", 30000);
     push_job("running", other);
     reserve_one("v", other, "running");
+    item = job_item("due", other);
+    item.delay_ms = 1;
+    assert_int_equal(push_item(&item), 0);
     jobq__store_free(store);
     server_kill(dedicated.nodes[owner]);
     store = contract_open(dedicated.dsn);

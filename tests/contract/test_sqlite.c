@@ -1681,7 +1681,7 @@ int main(void)
         .name = "contract: sqlite",
         .fresh_dsn = fresh_dsn,
         .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_FILE |
-                    JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_TX_STATEMENT,
+                    JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_TX_STATEMENT,
         .check = check_job_states,
         .run_in_transaction = run_in_transaction,
     };

@@ -44,8 +44,7 @@ static void close_after_fork(void *handle)
 const jobq_driver jobq__mysql_driver = {
     .name = "mysql",
     .schemes = "mysql mariadb",
-    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
-                JOBQ_FEATURE_TX_STATEMENT,
+    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_TX_STATEMENT,
     .max_batch = MYSQL_MAX_BATCH,
     .max_body = (size_t)64 << 20,
     .options = "connect_timeout ca cert key verify",

@@ -64,8 +64,7 @@ static void close_after_fork(void *handle)
 const jobq_driver jobq__pgsql_driver = {
     .name = "postgresql",
     .schemes = "postgresql postgres",
-    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
-                JOBQ_FEATURE_TX_STATEMENT,
+    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_TX_STATEMENT,
     .max_batch = MAX_BATCH,
     .max_body = MAX_BODY,
     .options = "schema ca cert key verify listen connect_timeout",

@@ -153,8 +153,8 @@ static int advance_time(void *handle, int64_t ms)
 const jobq_driver jobq__sqlite_driver = {
     .name = "sqlite",
     .schemes = "sqlite",
-    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK |
-                JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_FILE | JOBQ_FEATURE_TX_STATEMENT,
+    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_ATOMIC_BATCH |
+                JOBQ_FEATURE_FILE | JOBQ_FEATURE_TX_STATEMENT,
     .options = "synchronous",
     .open = open_store,
     .diagnose = jobq__sqlite_diagnose,
@@ -168,7 +168,7 @@ const jobq_driver jobq__sqlite_driver = {
 const jobq_driver jobq__sqlite_memory_driver = {
     .name = "memory",
     .schemes = "memory",
-    .features = JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_ATOMIC_BATCH,
+    .features = JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_ATOMIC_BATCH,
     .options = "",
     .open = open_memory_store,
     .diagnose = diagnose_memory_store,

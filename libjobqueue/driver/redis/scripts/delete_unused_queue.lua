@@ -25,5 +25,5 @@ for priority = 0, RDS_STREAMS - 1 do
     end
 end
 call('DEL', queue .. ':priorities', queue .. ':has_large_jobs', queue .. ':ids',
-    queue .. ':coordinator', queue .. ':journal', unpack(streams))
+    queue .. ':coordinator', queue .. ':journal', queue .. ':next_due', unpack(streams))
 return 0

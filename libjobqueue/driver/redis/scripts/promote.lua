@@ -10,27 +10,14 @@
 
 --- @include "includes/base"
 --- @include "includes/delete_job"
---- @include "includes/records"
 --- @include "includes/store_job"
 
 local queue, limit, now = KEYS[1], tonumber(ARGV[1]), current_time()
-local due = call('ZRANGEBYSCORE', queue .. ':delayed', '-inf', now, 'LIMIT', 0, limit)
-local expired = call('ZRANGEBYSCORE', queue .. ':expiry', '-inf', now, 'LIMIT', 0, limit - #due)
-local records = {}
 
 allow_writes_at_maxmemory(queue)
-if #due > 0 then
-    for i, encoded in ipairs(call('HMGET', queue .. ':jobs', unpack(due))) do
-        local record = encoded and decode_record(encoded)
-        if record then
-            record.id, records[#records + 1] = due[i], record
-        end
-    end
-    call('ZREMRANGEBYRANK', queue .. ':delayed', 0, #due - 1)
-    call('HDEL', queue .. ':jobs', unpack(due))
-    make_ready_or_block(queue, records)
-end
+local promoted = promote_due_jobs(queue, limit)
+local expired = call('ZRANGEBYSCORE', queue .. ':expiry', '-inf', now, 'LIMIT', 0, limit - promoted)
 for _, id in ipairs(expired) do
     delete_finished_job(queue, id)
 end
-return #due + #expired
+return promoted + #expired

@@ -18,6 +18,7 @@
 --- @include "includes/metadata"
 --- @include "includes/notify"
 --- @include "includes/routes"
+--- @include "includes/store_job"
 --- @include "includes/streams"
 
 local FIRST_ID_ARG = 3
@@ -25,13 +26,25 @@ local queue, priority, flags = KEYS[1], ARGV[1], ARGV[2]
 local count = (#ARGV - FIRST_ID_ARG + 1) / 2
 local first_job_arg = FIRST_ID_ARG + count
 
-local settings = call('MGET', queue .. ':priorities', queue .. ':capacity')
-local used_priorities, capacity = settings[1], settings[2]
-if not used_priorities or not used_priorities:find(priority, 1, true) then
+-- MGET accepts keys of any type, so it does not need call().
+local settings =
+    redis.call('MGET', queue .. ':priorities', queue .. ':capacity', queue .. ':next_due')
+local used_priorities, capacity, next_due = settings[1], settings[2], settings[3]
+if used_priorities ~= priority and not (used_priorities or ''):find(priority, 1, true) then
     return nil
 end
 
 local is_bounded = capacity and (tonumber(capacity) or 0) > 0
+local is_plain = flags == '0' and not is_bounded
+
+-- Most calls end here or at the next return. Redis creates each function and table again for every
+-- call, which takes a large part of the time for one job.
+if count == 1 and is_plain and not next_due then
+    local entry_id = call('XADD', queue .. ':p' .. priority, '*', 'j', ARGV[first_job_arg])
+    call('HSET', queue .. ':ids', ARGV[FIRST_ID_ARG], priority .. ':' .. entry_id)
+    wake_workers(queue, 'ready', 1)
+    return 1
+end
 
 -- Parameters are cheaper than captured variables, each of which Lua allocates.
 local function store_ready_jobs(queue, priority, count, first_id_arg, first_job_arg)
@@ -43,13 +56,11 @@ local function store_ready_jobs(queue, priority, count, first_id_arg, first_job_
             priority .. ':' .. call('XADD', stream, '*', 'j', ARGV[first_job_arg + i])
     end
     call('HSET', queue .. ':ids', unpack(ids_and_locations))
-    for _ = 1, count do
-        wake_worker(queue, 'ready')
-    end
+    wake_workers(queue, 'ready', count)
 end
 
--- Most calls end here, before Redis creates the shared functions that the other cases need.
-if flags == '0' and not is_bounded then
+local has_due_jobs = next_due and (tonumber(next_due) or 0) <= current_time()
+if is_plain and not has_due_jobs then
     store_ready_jobs(queue, priority, count, FIRST_ID_ARG, first_job_arg)
     return count
 end
@@ -96,6 +107,10 @@ if have_groups then
     end
     block_jobs(queue, records)
 else
+    if has_due_jobs then
+        fail_at_maxmemory(queue)
+        promote_earlier_jobs(queue)
+    end
     store_ready_jobs(queue, priority, count, FIRST_ID_ARG, first_job_arg)
 end
 

@@ -383,6 +383,7 @@ call_in_chunks('HSET', queue .. ':detail', details)
 call_in_chunks('HDEL', queue .. ':detail', merged_fields)
 store_records(queue, records)
 if #unreserved > 0 then
+    promote_earlier_jobs(queue)
     make_ready_or_block(queue, unreserved)
 end
 if #completed_ids > 0 then

@@ -60,7 +60,9 @@ local function release_unique_key(queue, unique_key, id)
         store_delayed(queue, successor, record.priority, record.meta, record.job, due_at)
     else
         delete_waiting_record(queue, successor, record)
-        store_ready_or_blocked(queue, successor, record.priority, record.meta, record.job)
+        -- This promotes no other job, because the caller may be about to delete that one too.
+        record.id = successor
+        make_ready_or_block(queue, {record})
     end
 end
 

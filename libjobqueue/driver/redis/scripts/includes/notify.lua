@@ -4,19 +4,26 @@
 
 --- @include "includes/base"
 
-local has_no_idle_workers = {} -- by queue
-
--- Wakes the most recently idle worker of a queue, skipping those that have disconnected. The
--- message is 'ready' (reserve now) or 'poll' (run poll.lua again).
-local function wake_worker(queue, message)
-    while not has_no_idle_workers[queue] do
+-- Wakes up to `count` of a queue's most recently idle workers, skipping those that have
+-- disconnected. The message is 'ready' (reserve now) or 'poll' (run poll.lua again). Returns
+-- whether there were that many.
+local function wake_workers(queue, message, count)
+    while count > 0 do
         local channel = call('ZPOPMAX', queue .. ':idle')[1]
         if not channel then
-            has_no_idle_workers[queue] = true
+            return false
         elseif redis.pcall('PUBLISH', channel, message) ~= 0 then
-            return
+            count = count - 1
         end
     end
+    return true
+end
+
+local has_no_idle_workers = {} -- by queue
+
+-- Wakes one worker. Once none is left, further calls need no command.
+local function wake_worker(queue, message)
+    has_no_idle_workers[queue] = has_no_idle_workers[queue] or not wake_workers(queue, message, 1)
 end
 
 -- Only one idle worker, named in :timer, wakes up for the queue's next delayed job. When the due

@@ -74,6 +74,7 @@ local function store_item(item)
         item.meta = encode_new_meta(item, current_time(), current_time())
         block_jobs(queue, {item})
     else
+        promote_earlier_jobs(queue)
         call('HSET', queue .. ':ids', id, append_entry(queue, item.priority, item.job))
     end
     add_route(queue, id)

@@ -67,7 +67,44 @@ local function make_ready_or_block(queue, records)
     end
 end
 
+-- Makes up to `limit` due jobs ready or blocked, in order of due time. Returns their number.
+local function promote_due_jobs(queue, limit)
+    local delayed, records = queue .. ':delayed', {}
+    local due = call('ZRANGEBYSCORE', delayed, '-inf', current_time(), 'LIMIT', 0, limit)
+    if #due > 0 then
+        for i, encoded in ipairs(call('HMGET', queue .. ':jobs', unpack(due))) do
+            local record = encoded and decode_record(encoded)
+            if record then
+                record.id, records[#records + 1] = due[i], record
+            end
+        end
+        call('ZREMRANGEBYRANK', delayed, 0, #due - 1)
+        call('HDEL', queue .. ':jobs', unpack(due))
+        make_ready_or_block(queue, records)
+    end
+    local next_due = lowest_score(delayed) or NEVER
+    if next_due < NEVER then
+        call('SET', queue .. ':next_due', next_due)
+    else
+        call('DEL', queue .. ':next_due')
+    end
+    return #due
+end
+
+local has_promoted = {} -- by queue
+
+-- Call this before a job becomes ready. A stream can only be appended to, so the jobs that came due
+-- earlier must enter it first. The limit keeps a script from blocking the server for long.
+local function promote_earlier_jobs(queue)
+    local next_due = not has_promoted[queue] and tonumber(call('GET', queue .. ':next_due'))
+    has_promoted[queue] = true
+    if next_due and next_due <= current_time() then
+        promote_due_jobs(queue, 1000)
+    end
+end
+
 local function store_ready_or_blocked(queue, id, priority, encoded_meta, job)
+    promote_earlier_jobs(queue)
     make_ready_or_block(queue, {{id = id, priority = priority, meta = encoded_meta, job = job}})
 end
 
@@ -111,9 +148,11 @@ local function add_dead(batch, id, priority, encoded_meta, job, reason, now, ret
     end
 end
 
--- Call this before adding a job to :delayed.
+-- Call this before adding a job to :delayed. No job is due before the time in :next_due, which a
+-- push can read without an additional command.
 local function announce_due_time(queue, due_at)
     if due_at < (lowest_score(queue .. ':delayed') or NEVER) then
+        call('SET', queue .. ':next_due', due_at)
         schedule_maintenance(queue, due_at)
         reset_timer(queue)
     end
