@@ -11,7 +11,7 @@ import time
 
 from jobqueue import ChildFailed, JobTimeout, Queue, Suspended, Worker
 from ledger import Ledger
-from workload import ALL_NAMES, FAILS_ON_TIMEOUT, SHORT_LIVED, message
+from workload import ALL_NAMES, FAILS_ON_TIMEOUT, HOUR, SHORT_LIVED, message
 
 HANDLER_OPTIONS = {SHORT_LIVED: {"keep_dead": 1}, FAILS_ON_TIMEOUT: {"fail_on_timeout": True}}
 
@@ -27,7 +27,7 @@ class Application:
         self.while_running = None  # called once, inside the next handler
 
     def create_worker(self, queue, **options):
-        worker = Worker(queue, jitter=0, timeout=0, **options)
+        worker = Worker(queue, jitter=0, timeout=HOUR, **options)
         for name in ALL_NAMES:
             worker.handle(
                 name, self.handle, failed=self.record_hook, **HANDLER_OPTIONS.get(name, {})

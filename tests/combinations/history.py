@@ -4,7 +4,7 @@ import math
 from collections import defaultdict
 from dataclasses import dataclass
 
-from workload import matches
+from workload import group_of, matches
 
 WAITING = ("ready", "delayed", "blocked")
 
@@ -35,6 +35,7 @@ class Rule:
     began: float  # when the call that set it began
     first: float
     last: float
+    runs: list  # of the jobs that it matches, at any time
 
     def __str__(self):
         return f"{self.subject} {self.options}"
@@ -98,7 +99,8 @@ class History:
                     rule.last = min(rule.last, began)
             if options is not None:
                 last = began + (options.get("ttl") or math.inf) - 0.002  # stores round times
-                rules.append(Rule(subject, options, began, change["at"], last))
+                runs = [run for run in self.runs if matches(run.spec, subject)]
+                rules.append(Rule(subject, options, began, change["at"], last, runs))
         return rules
 
     def bound_fetches(self):
@@ -178,10 +180,9 @@ class History:
 
     def runs_sharing(self, limit, spec):
         """Returns the runs that the limit counts together with this job."""
-        subject = dict(limit.subject)
-        if "group" in subject:
-            subject["group"] = spec["options"]["group"]
-        return [run for run in self.runs if matches(run.spec, subject)]
+        if "group" in limit.subject:
+            return [run for run in limit.runs if group_of(run.spec) == group_of(spec)]
+        return limit.runs
 
     def may_be_held(self, spec, at):
         """Whether a pause, or a limit without room, matches the job. Only valid in lockstep."""

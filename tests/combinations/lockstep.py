@@ -39,15 +39,19 @@ class Lockstep(Trial):
         self.trace.append({"op": op, "result": result, "jobs": jobs, "at": time.monotonic()})
         await_next_millisecond()
 
+    def create_inline_worker(self):
+        worker = super().create_inline_worker()
+        worker.on("job.processing", lambda event: await_next_millisecond())
+        return worker
+
     def run_next(self):
-        await_next_millisecond()
         if super().run_next():
             return True
         self.record_waiting_jobs("idle")
         return False
 
     def do_work(self, count, meanwhile=()):
-        """Runs up to `count` jobs. The first one performs the operations `meanwhile`."""
+        """Runs up to `count` jobs, or all if it is None. The first one performs `meanwhile`."""
 
         def perform_all():
             try:
@@ -56,11 +60,11 @@ class Lockstep(Trial):
             except Exception:  # the worker would treat it as a failure of the job
                 self.ledger.report("unexpected_error", traceback.format_exc())
 
-        self.application.while_running, ran = perform_all, 0
-        while ran < count and self.run_next():
-            ran += 1
+        self.application.while_running = perform_all
+        has_more = all(self.run_next() for _ in range(count or 1))
         self.application.while_running = None
-        return ran
+        if has_more and count is None:
+            self.run_until_idle()
 
     def do_reserve(self, count):
         """Starts jobs that keep running, and occupy their slots, until the next `release`."""

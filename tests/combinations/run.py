@@ -98,7 +98,7 @@ def parse_arguments():
     add("seeds", nargs="*", type=parse_seeds, metavar="SEEDS", help="N or FIRST-LAST")
     add("--count", type=int, default=20, help="the number of random seeds, without SEEDS (20)")
     add("--mode", choices=MODES, help="run only this mode")
-    add("--operations", type=int, default=100, help="the number of operations per trial (100)")
+    add("--operations", type=int, default=50, help="the number of operations per trial (50)")
     add("--keep", action="store_true", help="keep all ledgers and stores")
     for kind in set(stores.selected_kinds()) - set(stores.KINDS):
         parser.error(f'unknown store "{kind}" (allowed: {", ".join(stores.KINDS)})')

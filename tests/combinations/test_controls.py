@@ -32,7 +32,7 @@ def pause(**subject):
     return "pause", {"subject": {"queue": "a", **subject}, "ttl": 0}
 
 
-def work(count=50):
+def work(count=None):
     return "work", {"count": count}
 
 
@@ -69,7 +69,7 @@ SCENARIOS = {
     "replace": [
         push("x", **KEY, on_duplicate="replace", group="shop:1"),
         push("y", **KEY, on_duplicate="replace", group="shop:2"),
-        work(0),
+        pause(name="sync"),
     ],
     "rollback": [("transaction", {"specs": [job("x")], "flow": None, "commits": False})],
     "restart": [("restart_unknown", {})],

@@ -43,13 +43,12 @@ class Trial(Operator):
 
     def open(self, store):
         self.ledger.write("store", dsn=store.dsn)
-        self.store, self.inline_worker = store, None
+        self.store = store
         self.queue = self.connect(store.dsn, **self.options)
         self.queue.migrate()
         self.worker_queue = Queue(store.dsn, **self.options)
 
     def close(self):
-        self.inline_worker = None
         self.worker_queue.close()
         self.queue.close()
 
@@ -67,21 +66,23 @@ class Trial(Operator):
             self.stop_workers()
             self.close()
 
+    def create_inline_worker(self):
+        """Each is used once, because a timeout ends it (rule I5)."""
+        return self.application.create_worker(self.worker_queue, processes=0, output="quiet")
+
     def run_next(self):
         """Runs one job or failure hook in this process. Returns whether there was one."""
-        if not self.inline_worker:
-            self.inline_worker = self.application.create_worker(self.worker_queue, processes=0)
         try:
-            return self.inline_worker.run_next(QUEUES)
+            return self.create_inline_worker().run_next(QUEUES)
         except QueueError as error:
             if error.error_code != "restart_required":
                 raise
-            self.inline_worker = None  # rule I5: a timeout ends an inline worker
             return True
 
     def run_until_idle(self):
+        """run() needs half as many store calls per job as run_next()."""
         while self.run_next():
-            pass
+            self.create_inline_worker().run(QUEUES, stop_when_empty=True)
 
     def wait_for(self, what, condition):
         """Counts polls instead of seconds, so that a busy machine gets more time."""

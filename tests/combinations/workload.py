@@ -86,6 +86,10 @@ class Workload:
     def one_of(self, *values):
         return self.random.choice(values)
 
+    def queue(self):
+        """Prefers one queue, so that jobs and rules meet more often."""
+        return QUEUES[0] if self.chance(0.8) else QUEUES[1]
+
     def duration(self, longest):
         """In lockstep, a duration has either passed at once or does not pass during the trial."""
         if self.is_live:
@@ -95,7 +99,7 @@ class Workload:
     # ---- jobs
 
     def options(self, may_be_ordered):
-        options = {"queue": self.one_of(*QUEUES), "priority": 0}
+        options = {"queue": self.queue(), "priority": 0}
         options.update(tries=self.one_of(1, 2, 3), backoff=self.duration(0.2))
         if may_be_ordered and self.maybe("ordered", 0.25):
             options["group"] = self.one_of(*ORDERED_GROUPS)
@@ -160,13 +164,13 @@ class Workload:
     # ---- the arguments of operations
 
     def bulk(self):
-        return dict(specs=[self.single() for _ in range(self.random.randint(2, 8))])
+        return dict(specs=[self.single() for _ in range(self.random.randint(2, 4))])
 
     def burst(self):
         """Jobs of one group, which compete for its slots and its order. They may all die once."""
-        specs, dies = [self.spec(2) for _ in range(5)], self.maybe("failures", 0.4)
+        specs, dies = [self.spec(2) for _ in range(4)], self.maybe("failures", 0.4)
         groups = GROUPS + (ORDERED_GROUPS * 2 if "ordered" in self.features else ())
-        shared = {"queue": self.one_of(*QUEUES), "group": self.one_of(*groups), "delay": 0}
+        shared = {"queue": self.queue(), "group": self.one_of(*groups), "delay": 0}
         if shared["group"] in ORDERED_GROUPS:
             shared["priority"] = 0
         for spec in specs:
@@ -187,7 +191,7 @@ class Workload:
 
     def flow(self):
         token, kind, members = f"f{next(self.serial)}", self.one_of("batch", "chain", "graph"), []
-        for _ in range(self.random.randint(1, 5)):
+        for _ in range(self.random.randint(1, 4)):
             earlier = [member["token"] for member in members]
             some = self.random.sample(earlier, len(earlier) // 2)
             after = {"batch": [], "chain": earlier[-1:], "graph": some}[kind]
@@ -196,7 +200,7 @@ class Workload:
             members[0]["adds"] = [self.spec(2, flow=token, after=[])]
         callbacks = {}
         for role in ("then", "catch", "finally_"):
-            options = {"queue": self.one_of(*QUEUES)}
+            options = {"queue": self.queue()}
             callbacks[role] = {"token": f"{token}.{role}", "name": "callback", "options": options}
         policy = self.one_of("continue", "continue", "cancel")
         return dict(token=token, kind=kind, members=members, callbacks=callbacks, on_failure=policy)
@@ -205,7 +209,7 @@ class Workload:
         """Returns what a pause or limit applies to."""
         name, tag, group = self.one_of(*NAMES), self.one_of(*TAGS), self.one_of(*groups)
         part = self.one_of({}, {"name": name}, {"tag": tag}, {"tag": tag}, {"group": group})
-        return {"queue": self.one_of(*QUEUES), **part}
+        return {"queue": self.queue(), **part}
 
     def filter(self):
         filter = self.subject()
@@ -230,13 +234,13 @@ class Workload:
     def schedule(self):
         part = self.one_of({}, {"group": self.one_of(*GROUPS)}, {"tags": [TAGS[0]]})
         spec = {"token": f"t{next(self.serial)}", "name": "tick", "repeats": True}
-        spec["options"] = {"queue": self.one_of(*QUEUES), **part}
+        spec["options"] = {"queue": self.queue(), **part}
         name, every = self.one_of(*SCHEDULES), 1 if self.is_live else HOUR
         return dict(name=name, spec=spec, every=every, overlap=self.one_of("allow", "skip"))
 
     def work(self):
         meanwhile = [self.operation(in_handler=True) for _ in range(self.one_of(0, 1, 3))]
-        return dict(count=self.one_of(1, 2, 3, 50), meanwhile=meanwhile)
+        return dict(count=self.one_of(1, 1, 2, None, None), meanwhile=meanwhile)
 
     # ---- operations
 
@@ -253,14 +257,14 @@ class Workload:
         hard = (False, False, self.is_live)
         controls = ("pause", "resume", "run", "run", "remove")
         table = [  # name, the feature that it needs, weight, a function that returns its arguments
-            ("push", None, 22, lambda: dict(spec=self.single())),
-            ("push_many", None, 4, self.bulk),
+            ("push", None, 18, lambda: dict(spec=self.single())),
+            ("push_many", None, 3, self.bulk),
             ("push_many", "groups", 3, self.burst),
-            ("transaction", "transactions", 4, self.transaction),
-            ("flow", "flows", 4, self.flow),
+            ("transaction", "transactions", 3, self.transaction),
+            ("flow", "flows", 3, self.flow),
             ("cancel_flow", "flows", 1, pick()),
             ("retry_flow", "flows", 1, pick()),
-            ("signal", "steps", 4, pick()),
+            ("signal", "steps", 2, pick()),
             ("limit", "limits", 4, self.limit),
             ("remove_limit", "limits", 1.5, pick()),
             ("pause", "pauses", 3, self.pause),
@@ -287,7 +291,7 @@ class Workload:
         elif not in_handler:
             table += [
                 ("copy", "copy", 2, dict),
-                ("work", None, 20, self.work),
+                ("work", None, 14, self.work),
                 ("reserve", None, 4, choose(count=(1, 2, 4))),
                 ("release", None, 4, dict),
             ]

@@ -141,7 +141,7 @@ def check_retried_job_runs(history):
 
 
 def check_stays_removed(history):
-    """A job that was seen dead starts only after a retry, and a deleted one never (rules F4, L3)."""
+    """A dead job starts only after a retry, and a deleted one never (rules F4, L3)."""
     for action in history.actions("cancel", "delete"):
         for job in action["jobs"]:
             token, after = job["token"], job["after"]

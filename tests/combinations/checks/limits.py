@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: MIT
 """Every pause and limit holds the jobs that it matches, and no others."""
 from history import index_by
-from workload import group_of, is_ordered, matches
+from workload import group_of, is_ordered
 
 
 def check_pause(history):
     """No job is fetched and started during a pause that matches it (rules L1, U8)."""
     spawned_at = {spawn["pool"]: spawn["at"] for spawn in history.events["spawn"]}
     for pause in history.pauses:
-        for run in history.runs:
+        for run in pause.runs:
             # Nothing shows when a running pool has noticed the pause of a whole queue.
             is_polled = run.pool and len(pause.subject) == 1
             since = spawned_at[run.pool] if is_polled else run.fetched_after
-            if since > pause.first and matches(run.spec, pause.subject):
+            if since > pause.first:
                 yield run.started > pause.last, f"{run.token} during {pause}"
 
 
@@ -21,7 +21,7 @@ def limited_runs(history, option):
     for limit in history.limits:
         runs = [
             run
-            for run in history.runs
+            for run in limit.runs
             if limit.first < run.admitted_after
             and run.started < limit.last
             and history.limit_applies(limit, option, run.spec, run.admitted_after, run.started)
