@@ -3,6 +3,8 @@
 from history import was_revived
 from workload import group_of, is_ordered
 
+ADMITTED_AHEAD = 2  # a worker that fetches one job at a time admits up to two
+
 
 def plain_pushes(history):
     """Returns the number and the entry of each push of a job without a unique key, by token."""
@@ -54,14 +56,29 @@ def due_times(history):
     return due
 
 
-def overtakings(history, due):
-    """Yields each run with the later runs of its queue whose jobs could have started instead."""
-    for waiting, (since, _) in due.items():
-        for run in history.runs:
-            is_rival = run.spec["options"]["queue"] == waiting.spec["options"]["queue"]
-            if is_rival and since < run.started < waiting.started:
-                if not history.may_be_held(waiting.spec, run.started):
-                    yield run, waiting
+def overtakers(history, waiting, since):
+    """Returns the runs of its queue that started while the job of `waiting` could have."""
+    return [
+        run
+        for run in history.runs
+        if since < run.started < waiting.started
+        and run.spec["options"]["queue"] == waiting.spec["options"]["queue"]
+        and not history.may_be_held(waiting.spec, run.started)
+    ]
+
+
+def may_need_admission(history, run):
+    """Whether the job has a group, or a rule has ever matched it that blocks jobs."""
+    rules = history.limits + [pause for pause in history.pauses if len(pause.subject) > 1]
+    has_rule = any(rule.first < run.started and run in rule.runs for rule in rules)
+    return has_rule or "group" in run.spec["options"]
+
+
+def judge_overtakers(history, waiting, runs):
+    """Ready jobs have an exact order. Admissions are made for a few jobs at a time (rule U2)."""
+    is_exact = not any(may_need_admission(history, run) for run in (waiting, *runs))
+    text = f"{[run.token for run in runs]} before {waiting.token}"
+    return len(runs) <= (0 if is_exact else ADMITTED_AHEAD), text
 
 
 def priority(run):
@@ -69,27 +86,38 @@ def priority(run):
 
 
 def check_priority(history):
-    """A job that could start does not wait behind a less urgent one (rules C1, U2).
+    """A job that could start does not wait behind less urgent ones (rules C1, U2, U10).
 
-    Different groups take turns whatever their priorities are. In a queue with a limit of its own,
-    the jobs without a group are one of them.
+    Groups take turns among themselves whatever their priorities are. The blocked jobs without a
+    group are one of them.
     """
     if history.is_live:
         return
-    for run, waiting in overtakings(history, due_times(history)):
-        (queue, group), (_, other) = group_of(run.spec), group_of(waiting.spec)
-        limits = [limit for limit in history.limits if limit.first < run.started]
-        has_queue_limit = any(limit.subject == {"queue": queue} for limit in limits)
-        if group == other or not (group and other or has_queue_limit):
-            yield priority(run) >= priority(waiting), f"{run.token} before {waiting.token}"
+    for waiting, (since, _) in due_times(history).items():
+        runs, group = overtakers(history, waiting, since), group_of(waiting.spec)
+        less_urgent = [run for run in runs if priority(run) < priority(waiting)]
+        if "group" not in waiting.spec["options"]:
+            yield judge_overtakers(history, waiting, less_urgent)
+            continue
+        own = [run for run in less_urgent if group_of(run.spec) == group]
+        yield judge_overtakers(history, waiting, own)
+        # Until its turn comes, one ready job starts for each job that is admitted.
+        admitted = [run for run in runs if may_need_admission(history, run)]
+        ready = [run for run in less_urgent if run not in admitted]
+        yield judge_overtakers(history, waiting, ready[len(admitted) :])
 
 
 def check_due_order(history):
-    """Equally urgent jobs of a group, or without one, start as they became due (rules C1, U2)."""
+    """Equally urgent jobs of a group, or without one, start as they became due (rules C1, U2).
+
+    Jobs that need an admission take turns with those that do not.
+    """
     if history.is_live:
         return
     due = due_times(history)
-    for run, waiting in overtakings(history, due):
-        if run in due and group_of(run.spec) == group_of(waiting.spec):
-            if priority(run) == priority(waiting):
-                yield due[run] < due[waiting], f"{run.token} before {waiting.token}"
+    kind = {r: (group_of(r.spec), priority(r), may_need_admission(history, r)) for r in due}
+    for waiting, (since, _) in due.items():
+        runs = [
+            run for run in overtakers(history, waiting, since) if kind.get(run) == kind[waiting]
+        ]
+        yield judge_overtakers(history, waiting, [run for run in runs if due[run] > due[waiting]])
