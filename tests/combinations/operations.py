@@ -8,11 +8,9 @@ import contextlib
 import time
 from functools import partial
 
-import jobqueue
-from jobqueue import DuplicateJob, NotFound, QueueError, QueueFull
+from jobqueue import ActionIncomplete, DuplicateJob, NotFound, QueueError, QueueFull
 from workload import matches, message
 
-ActionIncomplete = getattr(jobqueue, "ActionIncomplete", jobqueue.StoreError)
 PAGE = 200
 
 
@@ -307,7 +305,9 @@ class Operator:
 
     def do_forget_all(self, filter, state):
         call = partial(self.queue.forget, state=state, **filter)
-        return self.act_on_filter("delete", filter, state, call)
+        return self.act_on_filter(
+            "delete", filter, state or "dead", call, with_cancelled=state != "dead"
+        )
 
     def do_clear(self, queue):
         call = partial(self.queue.clear, queue)

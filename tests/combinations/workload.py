@@ -276,7 +276,7 @@ class Workload:
             ("retry_all", "retry", 2, filtered(reason=(None, "any"))),
             ("run_now", "retry", 1, filtered()),
             ("forget", "delete", 2, pick()),
-            ("forget_all", "delete", 1, filtered(state=("dead", "waiting", "any"))),
+            ("forget_all", "delete", 1, filtered(state=(None, "dead", "waiting", "any"))),
             ("clear", "clear", 0.5, choose(queue=QUEUES)),
             ("schedule", "schedules", 1, self.schedule),
             ("control_schedule", "schedules", 1, choose(name=SCHEDULES, action=controls)),
