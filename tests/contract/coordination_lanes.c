@@ -470,6 +470,18 @@ static void test_coordination_listing_a_group_includes_its_lanes(void **state)
     expect_peeked(peek_lane("g", 9), "b");
 }
 
+static void test_coordination_manual_retry_leaves_the_lane(void **state)
+{
+    (void)state;
+    push_watched();
+    assert_int_equal(cancel_job("a", 0), 0);
+    discard_journal();
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "a", /* dry_run */ false), 0);
+    expect_journal("g:1", "", "");
+    expect_peeked(peek_lane("g", 9), "a");
+    contract_check();
+}
+
 static void complete_job(const jobq_record *job, bool in_transaction)
 {
     jobq_settlement done = settlement(job, JOBQ_OP_DONE);
@@ -550,6 +562,7 @@ const struct CMUnitTest coordination_lane_tests[] = {
     cmocka_unit_test(test_coordination_watched_job_reports_its_replacement),
     cmocka_unit_test(test_coordination_watched_job_is_restored),
     cmocka_unit_test(test_coordination_listing_a_group_includes_its_lanes),
+    cmocka_unit_test(test_coordination_manual_retry_leaves_the_lane),
     cmocka_unit_test(test_coordination_longest_lane),
     cmocka_unit_test(test_coordination_queue_has_eight_flags),
     {0},

@@ -19,6 +19,13 @@ typedef struct {
     bool has_expiries;
 } job_set;
 
+static jobq_slice remove_suffix(jobq_slice lane)
+{
+    const char *separator = lane.p ? memchr(lane.p, JOBQ_LANE_SEPARATOR, lane.n) : NULL;
+
+    return separator ? jobq__slice(lane.p, (size_t)(separator - (const char *)lane.p)) : lane;
+}
+
 /* Each job needs its own statement, which may fail because of its unique key. */
 static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, int *result_out)
 {
@@ -35,6 +42,7 @@ static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, 
     if (rc < 0)
         return rc;
     jobq__mysql_journal_change(store, &job, (jobq_journal_entry){.event = JOBQ_JOB_EVENT_RETRIED});
+    job.group = remove_suffix(job.group);
     jobq__mysql_journal_available(store, &job);
     if (keep_until)
         rc = jobq__mysql_run(store, SQL_EXPIRY_DELETE, ARGS(int_arg(seq), int_arg(keep_until)));

@@ -28,6 +28,12 @@ local only_plain, dry_run, is_fresh = ARGV[3] == '1', ARGV[4] == '1', ARGV[5] ==
 local ids = {unpack(ARGV, 6)}
 local acquired_keys = {} -- lets a dry run detect conflicts between the given jobs
 
+local function without_lane_suffix(job, id)
+    local lane = group_of(job)
+    local separator = lane and lane:find(string.char(JOBQ_LANE_SEPARATOR), 1, true)
+    return separator and with_group(job, id, lane:sub(1, separator - 1)) or job
+end
+
 local function retry(id, record)
     local unique_key = unique_key_of(record.job)
     if tonumber(call('ZSCORE', queue .. ':expiry', id) or NEVER) <= now then
@@ -47,7 +53,8 @@ local function retry(id, record)
             delete_attachments(queue, id)
         end
         journal_change(queue, record.job, 0, 0, JOBQ_JOB_EVENT_RETRIED)
-        store_ready_or_blocked(queue, id, record.priority, encode_meta(meta), record.job)
+        store_ready_or_blocked(queue, id, record.priority, encode_meta(meta),
+            without_lane_suffix(record.job, id))
         if unique_key then
             call('HSET', queue .. ':unique', unique_key, id)
         end

@@ -83,7 +83,7 @@ ORDER BY 1;
 -- params: seq
 UPDATE jobqueue_job
 SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}), {reset_counters}, available_at = {now},
-    state_or_worker = {ready_or_blocked}, {match_new_state},
+    group_name = {group_without_suffix}, state_or_worker = {ready_or_blocked}, {match_new_state},
     reason = 0, died_at = 0, keep_until = NULL
 WHERE seq = :seq;
 

@@ -16,7 +16,7 @@ BEGIN
     WHERE j.seq = job_seq AND j.reason = {REASON_CANCELLED};
     UPDATE @.job j SET
         state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
-        rank = j.rank | 1,
+        rank = j.rank | 1, group_name = {group_without_suffix},
         deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
         snoozes = NULL, snoozed_since = NULL, snoozed_for = NULL, suspensions = NULL, awaited = NULL

@@ -22,6 +22,7 @@ WHERE id = :id AND :states & (1 << {unreserved_state})
 -- params: seq, now
 UPDATE jobqueue_job
 SET state = {LIVE}, key_state = {KEY_OWNED}, reason = 0, died_at = NULL, keep_until = NULL,
+    group_name = {group_without_suffix},
     deadline_base = :now, available_at = :now, rank = rank | 1, {reset_counters}
 WHERE seq = :seq;
 
