@@ -702,11 +702,11 @@ typedef struct {
 } jobq_move;
 
 /* Makes the first `count` blocked jobs of a group ready. If there are fewer, the driver admits
- * those and writes a JOBQ_JOURNAL_SHORTFALL entry for the rest. With a count of 0, it writes that
- * entry if the group has no blocked jobs. */
+ * those and writes a JOBQ_JOURNAL_SHORTFALL entry for the rest. The admitted jobs themselves are
+ * not reported in the journal. */
 typedef struct {
     jobq_slice group;
-    int64_t count;
+    int64_t count; /* at least 1 */
     int64_t mark;  /* opaque; returned in the shortfall entry */
     uint8_t flags; /* the jobs' new JOBQ_ADMISSION_* flags, which include ADMITTED */
 } jobq_admission;

@@ -276,22 +276,6 @@ static void test_coordination_group_keeps_its_order_when_the_clock_steps_back(vo
     expect_ids("first a b c d e delayed plain");
 }
 
-static void test_coordination_admission_of_no_jobs_finds_empty_groups(void **state)
-{
-    (void)state;
-    push_grouped("cancelled", "g");
-    push_grouped("a", "h");
-    assert_int_equal(cancel_job("cancelled", 0), 0);
-    discard_journal();
-    admit("h", 0, ADMITTED);
-    expect_job("a", JOB_BLOCKED, "h", 0);
-    assert_int_equal(take_claim().entry_count, 0);
-    admit("g", 0, ADMITTED);
-    assert_int_equal(take_claim().entry_count, 1);
-    assert_int_equal(take_claim().entries[0].kind, JOBQ_JOURNAL_SHORTFALL);
-    assert_int_equal(take_claim().entries[0].count, 0);
-}
-
 static void test_coordination_shortfall(void **state)
 {
     const jobq_admission admissions[] = {
@@ -954,7 +938,6 @@ const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_admitted_job_goes_before_plain_jobs),
     cmocka_unit_test(test_coordination_ready_age_counts_from_the_admission),
     cmocka_unit_test(test_coordination_group_keeps_its_order_when_the_clock_steps_back),
-    cmocka_unit_test(test_coordination_admission_of_no_jobs_finds_empty_groups),
     cmocka_unit_test(test_coordination_shortfall),
     cmocka_unit_test(test_coordination_admission_survives_redelivery),
     cmocka_unit_test(test_coordination_changes_of_a_job_are_ordered),

@@ -89,7 +89,6 @@ static int add_messages(mysql_store *store, const jobq_kv_commit *c)
 
 typedef struct {
     int64_t admitted;
-    bool has_jobs;
     bool is_held_up; /* another transaction has locked or removed the group's next job */
 } group_progress;
 
@@ -124,7 +123,7 @@ static int find_candidates(mysql_store *store, admission_call *call, size_t firs
 
     for (size_t i = 0; i < query.repeat; i++) {
         const size_t owner = first + (i < count ? i : 0);
-        const int64_t limit = c->admissions[owner].count > 0 ? c->admissions[owner].count : 1;
+        const int64_t limit = c->admissions[owner].count;
 
         memcpy(args + i * ROW_SIZE,
                ARGS(bytes_arg(c->queue), int_arg((int64_t)owner),
@@ -132,13 +131,8 @@ static int find_candidates(mysql_store *store, admission_call *call, size_t firs
                ROW_SIZE * sizeof(*args));
     }
     rc = jobq__mysql_first_result(store, &query, &rows);
-    while (rc > 0 && rows->next(rows)) {
-        const size_t owner = (size_t)rows->integer(rows, OWNER);
-
-        call->groups[owner].has_jobs = true;
-        if (c->admissions[owner].count == 0 || call->count == JOBQ_KV_MAX_ITEMS)
-            continue;
-        call->owners[call->count] = owner;
+    while (rc > 0 && call->count < JOBQ_KV_MAX_ITEMS && rows->next(rows)) {
+        call->owners[call->count] = (size_t)rows->integer(rows, OWNER);
         call->seqs[call->count++] = rows->integer(rows, SEQ);
     }
     return rc < 0 ? rc : 0;
@@ -249,7 +243,7 @@ static int admit(mysql_store *store, const jobq_kv_commit *c)
     }
     rc = rc < 0 ? rc : admit_candidates(store, &call);
     for (size_t i = 0; i < c->admission_count && rc == 0; i++)
-        if (!call.groups[i].has_jobs || call.groups[i].admitted < c->admissions[i].count)
+        if (call.groups[i].admitted < c->admissions[i].count)
             rc = report_shortfall(store, c->queue, &c->admissions[i], &call.groups[i]);
     return rc;
 }

@@ -65,12 +65,9 @@ static int admit_first(sqlite_store *store, int64_t queue, const jobq_admission 
 int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission *admission,
                        int64_t now_ms)
 {
-    int64_t admitted = 0, rank;
+    int64_t admitted = 0;
     int rc = 1;
 
-    if (admission->count == 0)
-        rc = jobq__sqlite_select(store, SQL_FIRST_BLOCKED,
-                                 ARGS(INTEGER(queue), STRING(admission->group)), &rank, 1);
     while (rc > 0 && admitted < admission->count)
         rc = admit_first(store, queue, admission, now_ms, &admitted);
     if (rc != 0)

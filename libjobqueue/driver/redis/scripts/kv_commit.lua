@@ -167,10 +167,6 @@ end
 -- count neither as admitted nor as a shortfall, which would tell that the group is empty.
 local function admit(group, count, admission, mark)
     local from, to = group_bounds(group)
-    if count == 0 and
-        not call('ZRANGE', queue .. ':blocked', from, to, 'BYLEX', 'LIMIT', 0, 1)[1] then
-        journal_shortfall(queue, group, admission, 0, mark)
-    end
     while count > 0 do
         local members = call('ZRANGE', queue .. ':blocked', from, to, 'BYLEX', 'LIMIT', 0, count)
         local ids = {}

@@ -111,8 +111,7 @@ BEGIN
         ), shortfalls AS (
             INSERT INTO @.journal (queue, kind, group_name, job_count, mark, old_admission)
             SELECT queue_name, {JOURNAL_SHORTFALL}, c.group_name, c.missing, c.mark, c.flags
-            FROM chosen c WHERE c.missing > 0 OR (c.wanted = 0
-                AND (SELECT e.seq FROM @.scan_blocked(queue_name, c.group_name, 1) e) IS NULL)
+            FROM chosen c WHERE c.missing > 0
         )
         SELECT c.flags, array_remove(array_agg(u.seq), NULL) AS seqs,
             array_agg(c.group_name) FILTER (WHERE c.left_jobs) AS short_groups
