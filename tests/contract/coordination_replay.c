@@ -17,7 +17,7 @@
 
 #include "util/alloc.h"
 
-enum { GROUPS = 3, FLAG_VALUES = 16, JOBS = 4000, DELIVERIES = 8, LEASE_MS = 300000 };
+enum { GROUPS = 3, FLAG_VALUES = 32, JOBS = 4000, DELIVERIES = 8, LEASE_MS = 300000 };
 
 typedef enum { GONE, LIVE, DEAD } job_life;
 
@@ -128,8 +128,10 @@ static void check_life(known_job *known, const jobq_record *job)
     if (known->journaled && known->life != life)
         fail_msg("%s is in state %d, but the journal says %d", known->id, life, known->life);
     known->life = life;
-    if (job && (life != LIVE || job->state == JOB_BLOCKED))
+    if (job && life != LIVE)
         assert_int_equal(job->admission, 0);
+    if (job && job->state == JOB_BLOCKED)
+        assert_int_equal(job->admission & ~WATCHED, 0);
     if (job && job->group.p && job->state == JOB_RESERVED)
         assert_true(job->admission & ADMITTED);
 }
@@ -190,12 +192,39 @@ static void random_push(void)
     assert_ok(jobq__store_push(store, items, count));
 }
 
+/* An admission or a move overwrites the flag WATCHED without a journal entry. */
+static void forget_watched(jobq_peek_range range)
+{
+    for (size_t i = 0; i < range.count; i++)
+        if (range.jobs[i].admission == WATCHED)
+            replay.admitted[group_index(range.jobs[i].lane)][WATCHED]--;
+}
+
+static void random_moves(void)
+{
+    enum { MOVES = 3 };
+    const jobq_peek_range range =
+        random_below(2) ? peek_lane(groups[random_below(GROUPS)], MOVES) : peek_admitted(9, MOVES);
+    jobq_move moves[MOVES] = {{0}};
+
+    forget_watched(range);
+    for (size_t i = 0; i < range.count; i++) {
+        const unsigned group = random_below(GROUPS);
+
+        moves[i] = move_to(&range.jobs[i], groups[group], random_below(2) ? WATCHED : 0);
+        moves[i].goes_first = random_below(4) == 0;
+        replay.admitted[group][WATCHED] += moves[i].admission == WATCHED;
+    }
+    commit_moves(moves, range.count);
+}
+
 static void random_admission(void)
 {
     const jobq_admission admission = {.group = TEXT(groups[random_below(GROUPS)]),
                                       .count = 1 + random_below(4),
                                       .flags = (uint8_t)(ADMITTED | random_below(4) << 1)};
 
+    forget_watched(peek_lane(admission.group.p, (size_t)admission.count));
     admit(admission.group.p, admission.count, admission.flags);
     count_admission(&admission);
 }
@@ -269,6 +298,8 @@ static void random_step(void)
         random_push();
     } else if (choice < 38) {
         random_admission();
+    } else if (choice < 44) {
+        random_moves();
     } else if (choice < 78) {
         random_exchange();
     } else if (choice < 84) {
