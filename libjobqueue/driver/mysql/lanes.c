@@ -118,6 +118,19 @@ static bool is_as_peeked(const jobq_peeked_job *peeked, const mysql_journal_job 
                (job->admission & JOBQ_ADMISSION_ADMITTED);
 }
 
+static int update_jobs(mysql_store *store, const move_lists *lists)
+{
+    const size_t count = lists->count;
+    const mysql_call call = {
+        .sql = SQL_JOBS_MOVE,
+        .args = ARGS(int_list_arg(lists->seqs, count), bytes_list_arg(lists->lanes, count),
+                     int_list_arg(lists->times, count), int_list_arg(lists->flags, count),
+                     int_list_arg(lists->go_first, count)),
+        .repeat = jobq__mysql_padded_length(count)};
+
+    return jobq__mysql_run_call(store, &call);
+}
+
 static int move_chunk(mysql_store *store, const jobq_move *moves, size_t count)
 {
     enum { SEQ, AVAILABLE_AT, JOURNAL_COLUMNS };
@@ -137,13 +150,7 @@ static int move_chunk(mysql_store *store, const jobq_move *moves, size_t count)
         if (rc == 0 && move && is_as_peeked(move->job, &job, rows->integer(rows, AVAILABLE_AT)))
             add_move(store, &lists, move, &job);
     }
-    if (rc < 0 || lists.count == 0)
-        return rc;
-    return jobq__mysql_run(
-        store, SQL_JOBS_MOVE,
-        ARGS(int_list_arg(lists.seqs, lists.count), bytes_list_arg(lists.lanes, lists.count),
-             int_list_arg(lists.times, lists.count), int_list_arg(lists.flags, lists.count),
-             int_list_arg(lists.go_first, lists.count)));
+    return rc < 0 || lists.count == 0 ? rc : update_jobs(store, &lists);
 }
 
 int jobq__mysql_move_jobs(mysql_store *store, const jobq_move *moves, size_t count)

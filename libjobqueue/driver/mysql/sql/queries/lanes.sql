@@ -34,13 +34,10 @@ SELECT seq, available_at, {journal_columns} FROM jobqueue_job FORCE INDEX (PRIMA
 WHERE seq IN (:seqs) AND state_or_worker IN ({STATE_READY}, {STATE_BLOCKED})
 FOR UPDATE SKIP LOCKED;
 
--- fragment: of_job(list)
-ELT(FIELD(seq, :seqs), {list})
-
 -- name: jobs_move
 -- params: seqs, lanes, times, flags, go_first
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET state_or_worker = {STATE_BLOCKED}, `rank` = `rank` | 1, group_name = {of_job(:lanes)},
-    available_at = {of_job(:times)}, admission = {of_job(:flags)},
-    block_key = CONCAT(group_name, IF({of_job(:go_first)} = 1, X'', X'00'))
+SET state_or_worker = {STATE_BLOCKED}, `rank` = `rank` | 1, group_name = {of_this_job(:lanes)},
+    available_at = CAST({of_this_job(:times)} AS SIGNED), admission = {of_this_job(:flags)},
+    block_key = CONCAT(group_name, IF({of_this_job(:go_first)} = 1, X'', X'00'))
 WHERE seq IN (:seqs);
