@@ -425,9 +425,8 @@ static void test_coordination_watched_job_reports_its_replacement(void **state)
 
     (void)state;
     push_watched();
-    move_first(X, "g", WATCHED);
     assert_int_equal(push_item(&item), ITEM_REPLACED);
-    expect_journal("g:2", "g:16>0", "");
+    expect_journal("g:1", X ":16>0", "");
     assert_int_equal(peek_lane("g", 1).jobs->admission, 0);
     assert_false(peek_lane("g", 1).jobs->goes_first);
     contract_check();
