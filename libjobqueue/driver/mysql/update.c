@@ -87,6 +87,13 @@ static int update_set(mysql_store *store, int action, const job_set *set)
     return rc;
 }
 
+static int use_capacity(mysql_store *store, const jobq_update_params *params, mysql_arg seqs)
+{
+    if (params->action != JOBQ_UPDATE_RETRY || params->dry_run)
+        return 0;
+    return jobq__mysql_run(store, SQL_CANCELLED_JOBS_USE_CAPACITY, ARGS(seqs));
+}
+
 static int update_jobs(mysql_store *store, void *context)
 {
     const jobq_update_params *params = context;
@@ -102,8 +109,7 @@ static int update_jobs(mysql_store *store, void *context)
     if (rc <= 0)
         return rc;
     seqs = int_list_arg(set.seqs, (size_t)rc);
-    if (params->action == JOBQ_UPDATE_RETRY && !params->dry_run &&
-        (rc = jobq__mysql_run(store, SQL_CANCELLED_JOBS_USE_CAPACITY, ARGS(seqs))) < 0)
+    if ((rc = use_capacity(store, params, seqs)) < 0)
         return rc;
     rc = jobq__mysql_select(
         store, params->dry_run ? SQL_JOBS_TO_UPDATE_GET : SQL_JOBS_TO_UPDATE_GET " FOR UPDATE",
