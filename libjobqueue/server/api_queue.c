@@ -8,7 +8,6 @@
 
 #include <string.h>
 
-#include "api/admin/clear.h"
 #include "server/api.h"
 #include "server/sampler.h"
 
@@ -107,21 +106,28 @@ static int resume_queue(jobq__request *request)
     return jobq__api_reply_ok(request, rc);
 }
 
-static int stop_at_deadline(void *deadline_ms, int64_t deleted)
+typedef struct {
+    int64_t deadline_ms, deleted;
+} clear_progress;
+
+static int stop_at_deadline(void *user_data, int64_t deleted)
 {
-    return deleted > 0 && jobq__api_is_past(*(const int64_t *)deadline_ms);
+    clear_progress *progress = user_data;
+
+    progress->deleted = deleted;
+    return deleted > 0 && jobq__api_is_past(progress->deadline_ms);
 }
 
 static int clear_queue(jobq__request *request)
 {
     const char *name = request->segment;
-    int64_t deadline_ms = jobq__api_deadline();
-    jobq_action action = {.progress = stop_at_deadline, .user_data = &deadline_ms};
-    const int rc = jobq__clear(request->queue, name, strlen(name), &action);
+    clear_progress progress = {.deadline_ms = jobq__api_deadline()};
+    const int64_t rc =
+        jobq_queue_clear(request->queue, name, strlen(name), stop_at_deadline, &progress);
 
     if (rc < 0 && rc != JOBQ_ECALLBACK)
-        return rc;
-    jobq__json_int(request->json, "deleted", action.affected);
+        return (int)rc;
+    jobq__json_int(request->json, "deleted", rc < 0 ? progress.deleted : rc);
     jobq__json_bool(request->json, "complete", rc >= 0);
     return 0;
 }

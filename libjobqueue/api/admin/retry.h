@@ -13,7 +13,7 @@ int64_t jobq__retry_ids(jobq_queue *queue, const char *const *ids, size_t n, uns
                         unsigned flags, int *results);
 /* Writes why the result of retrying this job or flow is JOBQ_EINVAL. Queries the store. */
 void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_REASON_SIZE]);
-/* Applies JOBQ_ACTION_RETRY to the selection. Returns 0, also if it skips jobs, or an error code. */
+/* Retries the selected jobs. Returns 0, also if it skips jobs, or an error code. */
 int jobq__retry_matches(jobq__action_run *run);
 
 #endif
