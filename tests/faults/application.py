@@ -133,7 +133,11 @@ class Application:
         dead = queue.dead(name="work", reason="failed_by_handler")
         for job in dead:
             (self.directory / f"retried-{job.id}").touch()
-            queue.retry(job.id)
+            try:
+                queue.retry(job.id)
+            except ValueError as error:
+                assert "is cancelled, which is final" in str(error)
+                queue.forget(job.id)
         return len(dead)
 
     def produce(self) -> None:

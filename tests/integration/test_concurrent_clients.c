@@ -210,6 +210,16 @@ static void cancel_one(pool *p, jobq_state state)
     jobq_list_free(list);
 }
 
+/* Only the jobs whose unique key is in use may be skipped. */
+static void retry_all(pool *p)
+{
+    const jobq_filter filter = {.size = sizeof(filter), .reason = "any"};
+    jobq_action retry = {.kind = JOBQ_ACTION_RETRY};
+    const int rc = jobq_queue_apply(p->queue, &filter, &retry);
+
+    assert_int_equal(rc, *retry.conflict_id ? JOBQ_EINCOMPLETE : 0);
+}
+
 /* Cancels, clears, forgets and retries jobs at random. */
 static void run_admin_operations(pool *p, int client_index)
 {
@@ -231,9 +241,7 @@ static void run_admin_operations(pool *p, int client_index)
                                        &(jobq_action){.kind = JOBQ_ACTION_DELETE, .all = true}));
             break;
         default:
-            assert_ok(jobq_queue_apply(p->queue,
-                                       &(jobq_filter){.size = sizeof(jobq_filter), .reason = "any"},
-                                       &(jobq_action){.kind = JOBQ_ACTION_RETRY}));
+            retry_all(p);
         }
         usleep(5000 + rand_r(&seed) % 10000);
     }

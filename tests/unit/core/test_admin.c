@@ -204,11 +204,11 @@ static void resolves_dead_jobs_by_filter(void **state)
     assert_int_equal(action.skipped, 1);
     action = (jobq_action){.kind = JOBQ_ACTION_RETRY, .progress = abort_after_first_page};
     assert_code(jobq_queue_apply(queue, &filter, &action), JOBQ_ECALLBACK);
-    /* One batch of 400, minus the job with the key conflict. */
-    assert_int_equal(stat(queue, JOBQ_STAT_DEAD), JOBS + 1 - 399);
+    /* One batch of the 400 oldest jobs. */
+    assert_int_equal(stat(queue, JOBQ_STAT_DEAD), JOBS + 1 - 400);
     action.progress = NULL;
-    assert_ok(jobq_queue_apply(queue, &filter, &action));
-    assert_int_equal(action.affected, JOBS - 399);
+    assert_code(jobq_queue_apply(queue, &filter, &action), JOBQ_EINCOMPLETE);
+    assert_int_equal(action.affected, JOBS - 400);
     assert_int_equal(action.skipped, 1);
     assert_int_equal(stat(queue, JOBQ_STAT_READY), JOBS + 1);
     action = (jobq_action){.kind = JOBQ_ACTION_DELETE, .all = true};

@@ -208,6 +208,19 @@ static void cancel(const char *id)
     assert_true(jobq_queue_cancel(queue, id, strlen(id), /* hard */ false) >= 0);
 }
 
+/* The retry is refused, but one that has checked the call just before its end reaches the store. */
+static void retry_unwanted_child(const char *id)
+{
+    const jobq_slice slice = jobq__slice_text(id);
+    int result;
+    jobq_update_params update = {JOBQ_UPDATE_RETRY, .ids = &slice, .count = 1, .results = &result};
+
+    assert_int_equal(jobq_queue_retry_dead_ids(queue, &id, 1, /* flags */ 0, &result), 0);
+    assert_int_equal(result, JOBQ_EINVAL);
+    assert_ok(jobq__store_update_jobs(queue->store, &update));
+    assert_int_equal(result, 0);
+}
+
 static void retry(const char *id, unsigned flags)
 {
     assert_int_equal(jobq_queue_retry_dead_ids(queue, &id, 1, flags, NULL), 1);
@@ -501,7 +514,7 @@ static void test_retry_continues_only_the_failed_children(void **state)
     assert_string_equal(step.error_message, "Oops: no luck");
     assert_string_equal(step.child_id, children[1].child_id);
     assert_json(children[0].value, "\"good\"");
-    retry(children[1].child_id, /* flags */ 0); /* as `retry --all` does; it must not run twice */
+    retry_unwanted_child(children[1].child_id); /* it must not run twice */
     die(job);
     retry("p", /* flags */ 0);
     failing = "";
@@ -542,7 +555,7 @@ static void test_child_that_is_retried_alone_keeps_its_steps_and_does_not_run(vo
     suspend(push_parent());
     die(charge(JOBQ_STEP_RUNNING));
     die(resume(JOBQ_STEP_FAILED));
-    retry(jobq_message_id(messages[0]), /* flags */ 0);
+    retry_unwanted_child(jobq_message_id(messages[0]));
     assert_null(reserve("a"));
     advance(MINUTE_MS + 1000);
     assert_null(reserve("default"));
@@ -634,9 +647,10 @@ static void assert_fails_with(const char *reason)
 
     assert_string_equal(step.error_class, reason);
     die(job);
+    advance(1);
+    retry("p", /* flags */ 0);
     if (strcmp(reason, "cancelled") == 0)
         retry(jobq_message_id(messages[0]), /* flags */ 0);
-    retry("p", /* flags */ 0);
     suspend(reserve("default"));
 }
 

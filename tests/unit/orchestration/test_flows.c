@@ -445,7 +445,12 @@ static void test_no_retry_runs_a_member_of_a_cancelled_flow(void **state)
     assert_int_equal(retry_dead(), 1);
     assert_runs("catch");
     assert_int_equal(
-        jobq_queue_retry_dead_ids(queue, &(const char *){member}, 1, /* flags */ 0, NULL), 1);
+        jobq_queue_retry_dead_ids(queue, &(const char *){member}, 1, /* flags */ 0, NULL), 0);
+    /* A retry that has checked the flow just before its cancellation reaches the store. */
+    assert_ok(jobq__store_update_jobs(
+        queue->store,
+        &(jobq_update_params){JOBQ_UPDATE_RETRY, .ids = &(jobq_slice){member, strlen(member)},
+                              .count = 1, .results = &(int){0}}));
     assert_runs("");
     assert_status("cancelled 0 0 0 1");
 }

@@ -390,7 +390,7 @@ static void test_retry_is_refused_only_if_a_handled_failure_ended_the_job(void *
     jobq_job_set_error(job, NULL, 0, NULL, 0, step.error_where, strlen(step.error_where), NULL, 0);
     assert_ok(jobq_job_fail(job));
     jobq_action retry = {.kind = JOBQ_ACTION_RETRY, .all = true};
-    assert_ok(jobq_queue_apply(queue, NULL, &retry));
+    assert_code(jobq_queue_apply(queue, NULL, &retry), JOBQ_EINCOMPLETE);
     assert_int_equal(retry.affected, 0);
     assert_int_equal(retry_from(NULL, 0), JOBQ_EINVAL);
     assert_error_contains("after step \"ship\" failed");

@@ -335,6 +335,7 @@ static void test_timer_from_a_wrong_clock_is_corrected_at_once(void **state)
     assert_ok(jobq__store_advance_time(queue->store, 86400000));
     jobq__coordinator_catch_up(queue->store, jobq__slice_text("a"), /* timeout_ms */ 0);
     assert_ok(jobq__store_advance_time(queue->store, -86400000));
+    assert_ok(jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0)); /* settles */
     assert_int_equal(jobq_queue_clear(queue, "a", 1, NULL, NULL), 1);
     assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 0));
     jobq__coordination_run(scheduler);
