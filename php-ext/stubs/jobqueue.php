@@ -1486,6 +1486,14 @@ final class Queue implements QueueInterface
     public function restartVersion(?string $name = null): int {}
 
     /**
+     * For a framework's cancelled batch: makes every retry skip the jobs with the tag "batch:$id" and report $reason
+     * (up to 255 bytes). Null allows retries again.
+     *
+     * @internal
+     */
+    public function refuseBatchRetries(string $id, ?string $reason = null): void {}
+
+    /**
      * Returns the store's live workers. lease is in seconds.
      *
      * @return array

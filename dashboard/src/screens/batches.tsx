@@ -96,9 +96,9 @@ export function BatchScreen({ id }: { id: string }) {
                         )}
                         {batch.state === "cancelled" && (
                             <Notice tone="warning">
-                                A retry does not undo the cancellation. Jobs that check for it, as
-                                with SkipIfBatchCancelled, count as done without running. Dispatch a
-                                new batch for them.
+                                The jobs of a cancelled batch cannot be retried here, because those
+                                that check for the cancellation would do nothing. Dispatch a new
+                                batch, or run queue:retry-batch with --force.
                             </Notice>
                         )}
                         <Card title="Progress" padded>

@@ -44,10 +44,11 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
             : parent::log(...func_get_args());
     }
 
+    /** The latest dispatch comes first. */
     public function ids($queue = null)
     {
         return [
-            ...array_unique($this->dead($queue)->pluck('id')->all()),
+            ...$this->dead($queue)->pluck('pushedAtMs', 'id')->collect()->sortDesc()->keys(),
             ...$this->hasTable() ? parent::ids($queue) : [],
         ];
     }
@@ -77,6 +78,11 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
 
     public function find($id)
     {
+        return $this->findDead($id) ?? ($this->hasTable() ? parent::find($id) : null);
+    }
+
+    public function findDead(mixed $id): ?object
+    {
         foreach (Queue::all($this->app) as $driver) {
             try {
                 $info = $driver->native()->find((string) $id);
@@ -88,7 +94,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
             }
         }
 
-        return $this->hasTable() ? parent::find($id) : null;
+        return null;
     }
 
     public function forget($id)
@@ -136,7 +142,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
         );
     }
 
-    /** The columns of failed_jobs, in the order that queue:failed expects, and `reason`, which only a dead job has. */
+    /** The columns of failed_jobs, in the order that queue:failed expects, and then those that only a dead job has. */
     private static function row(Queue $driver, JobInfo $info): object
     {
         $error = $info->lastError;
@@ -152,6 +158,8 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
                     (isset($error['trace']) ? "\nStack trace:\n{$error['trace']}" : ''),
             'failed_at' => Date::instance($info->diedAt)->setTimezone(date_default_timezone_get())->toDateTimeString(),
             'reason' => $info->reason,
+            'isDeadJob' => true,
+            'pushedAtMs' => (int) $info->enqueuedAt->format('Uv'),
         ];
     }
 

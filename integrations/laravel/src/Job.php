@@ -391,18 +391,30 @@ final class Job extends Base implements JobContract
     private function deadline(): mixed
     {
         $deadline = parent::retryUntil();
-        if (!$deadline || !($deliveriesBeforeRetry = $this->native->fence - $this->native->deliveries)) {
+        $deliveriesBeforeRetry = $this->native->fence - $this->native->deliveries;
+        if (!$deadline || (!$deliveriesBeforeRetry && $deadline >= $this->currentTime())) {
+            return $deadline;
+        }
+        $cache = $this->container->make('cache.store');
+        $key = "jobqueue:retry-until:{$this->native->id}:$deliveriesBeforeRetry";
+        if (!$deliveriesBeforeRetry && !$cache->has($key) && !$this->wasCancelledWhileWaiting()) {
             return $deadline;
         }
 
-        return (int) $this->container
-            ->make('cache.store')
-            ->remember(
-                "jobqueue:retry-until:{$this->native->id}:$deliveriesBeforeRetry",
-                fn(int $renewed) => max(0, $renewed - $this->currentTime()) + self::KEEP_DEADLINE_SECONDS,
-                fn() => $this->renewDeadline((int) $deadline),
-            ) ?:
+        return (int) $cache->remember(
+            $key,
+            fn(int $renewed) => max(0, $renewed - $this->currentTime()) + self::KEEP_DEADLINE_SECONDS,
+            fn() => $this->renewDeadline((int) $deadline),
+        ) ?:
             null;
+    }
+
+    /** The counters do not show the retry of a job that had never been delivered. */
+    private function wasCancelledWhileWaiting(): bool
+    {
+        $first = $this->driver->native()->find($this->native->id)->history[0] ?? null;
+
+        return $first && $first['outcome'] === 'stopped' && $first['worker'] === null;
     }
 
     /**

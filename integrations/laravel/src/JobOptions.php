@@ -13,6 +13,7 @@ use Illuminate\Mail\SendQueuedMailable;
 use Illuminate\Notifications\AnonymousNotifiable;
 use Illuminate\Notifications\SendQueuedNotifications;
 use Illuminate\Support\Arr;
+use Illuminate\Support\Str;
 use JobQueue\Laravel\Attributes\Debounce;
 use JobQueue\Laravel\Attributes\Priority;
 use JobQueue\Laravel\Attributes\Unique;
@@ -137,6 +138,14 @@ final class JobOptions
         };
     }
 
+    /** Reads the tag, which is there even if the command is encrypted. */
+    public static function batchIdOf(string $payload): ?string
+    {
+        $tag = json_decode($payload, true)['tags'][0] ?? '';
+
+        return str_starts_with($tag, 'batch:') && Str::isUuid($id = Str::after($tag, 'batch:')) ? $id : null;
+    }
+
     /** @return list<string> the batch, and the result of tags() or else the models, such as a notifiable */
     private function tags(): array
     {
@@ -145,7 +154,7 @@ final class JobOptions
         foreach ($events as $event) {
             array_push($tags, ...$event instanceof Model ? [] : $this->declaredTags($event, []));
         }
-        // The dashboard links a batch and its jobs by this tag.
+        // The store and the dashboard link a batch and its jobs by this tag.
         $batchId = method_exists($this->job, 'withBatchId') ? $this->job->batchId ?? null : null;
         $notifiableHolder = $this->job instanceof SendQueuedNotifications ? [$this->job] : [];
 

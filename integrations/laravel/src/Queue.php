@@ -156,26 +156,38 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         );
     }
 
-    /**
-     * queue:retry pushes an old payload with this method, so it must not replace the newer one of a debounced job. A
-     * job that the store has kept for its steps is retried there instead, unless it has been cancelled since.
-     */
+    /** Packages retry failed jobs with this method. As with a dispatch, a duplicate is dropped. */
     public function pushRaw($payload, $queue = null, array $options = [])
+    {
+        try {
+            return $this->retryPayload($payload, $queue, onDuplicate: null);
+        } catch (DuplicateJob $e) {
+            return $e->id;
+        }
+    }
+
+    /**
+     * Pushes the payload of a failed job, and returns the job's id. It does not replace the newer payload of a
+     * debounced job. A job that the store has kept for its steps is retried there instead.
+     *
+     * @internal
+     * @throws DuplicateJob a queued job has the same unique key
+     * @throws \ValueError the kept job has been cancelled since, or the store refuses to retry it
+     */
+    public function retryPayload(string $payload, mixed $queue, ?string $onDuplicate = 'error'): ?string
     {
         $fields = json_decode($payload, true);
         if (($id = $fields[Job::DEAD_ID_FIELD] ?? null) && ($info = $this->native()->find($id))) {
-            try {
-                $info->reason === 'cancelled' || $this->retryDead($id);
-            } catch (DuplicateJob $e) {
-                return $e->id;
+            if ($info->reason === 'cancelled') {
+                throw new \ValueError("job \"$id\" was cancelled; to run it, use \"php artisan jobqueue retry $id\"");
             }
+            $this->retryDead($id);
 
             return $id;
         }
+        $message = Arr::except($this->message($payload, $queue, delay: 0), ['delay', 'maxWait']);
 
-        return $this->store(
-            Arr::except($this->message($payload, $queue, delay: 0), ['delay', 'onDuplicate', 'maxWait']),
-        );
+        return $this->store(['onDuplicate' => isset($message['unique']) ? $onDuplicate : null] + $message);
     }
 
     public function later($delay, $job, $data = '', $queue = null)

@@ -5,6 +5,8 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use Illuminate\Bus\BatchRepository;
+use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Queue\Console\RetryCommand as Base;
 use Illuminate\Queue\Events\JobRetryRequested;
 use JobQueue\DuplicateJob;
@@ -13,50 +15,97 @@ use Symfony\Component\Console\Attribute\AsCommand;
 /**
  * queue:retry. Laravel's command pushes a copy and then deletes the record, so a job that is also retried in the
  * dashboard would run twice. This one requeues a dead job itself, which only one client can do. With any failed-job
- * driver, a job whose retry the store refuses keeps its record and does not stop the others.
+ * driver, a job whose retry the store refuses keeps its record and does not stop the others. The command then fails.
  *
  * @internal
  */
 #[AsCommand(name: 'queue:retry')]
 final class RetryCommand extends Base
 {
+    public function __construct()
+    {
+        $this->signature .= ' {--force : Also retry the jobs of a cancelled batch}';
+        parent::__construct();
+    }
+
+    /** Finds a failed job. A cancelled one is only in the store, whatever the failed-job driver. */
+    public static function find(Application $app, mixed $id): ?object
+    {
+        return $app['queue.failer']->find($id) ?? (new FailedJobs($app))->findDead($id);
+    }
+
     public function handle()
     {
-        $failer = $this->laravel['queue.failer'];
         $ids = $this->getJobIds();
         $this->components->info($ids ? 'Pushing failed queue jobs back onto the queue.' : 'No retryable jobs found.');
+        $skipped = 0;
         foreach ($ids as $id) {
             try {
-                if (!($row = $failer->find($id)) || !$this->retry($row)) {
-                    $this->components->error("Unable to find failed job with ID [$id].");
-                } else {
+                if (($row = self::find($this->laravel, $id)) && $this->retry($row)) {
                     $this->components->task((string) $id);
+                } else {
+                    $this->components->error("Unable to find failed job with ID [$id].");
+                    // A job that is no longer failed does not belong to "all", a queue or a range.
+                    $skipped += (int) in_array($id, (array) $this->argument('id'), true);
                 }
             } catch (DuplicateJob $e) {
                 $this->components->warn(
-                    "The failed job [$id] was not retried, because the queued job [$e->id] has the same unique key.",
+                    "The failed job [$id] was not retried, because the queued job [$e->id] has the same unique key. " .
+                        'Retry it when that job has ended.',
                 );
+                $skipped++;
             } catch (\ValueError $e) {
                 $this->components->warn(ucfirst($e->getMessage()));
-                in_array($id, (array) $this->argument('id'), true) && ($status = self::FAILURE);
+                $skipped++;
             }
         }
+        if ($skipped > 0) {
+            $this->components->error("Skipped $skipped of " . count($ids) . ' jobs.');
+        }
 
-        return $status ?? self::SUCCESS;
+        return $skipped > 0 ? self::FAILURE : self::SUCCESS;
+    }
+
+    /** Failed jobs are listed newest first, which would reverse an ordered group. */
+    protected function getJobIds()
+    {
+        $isListing = (array) $this->argument('id') === ['all'] || $this->option('queue');
+
+        return $isListing ? array_reverse(parent::getJobIds()) : parent::getJobIds();
     }
 
     /** Returns false if another client has retried or deleted the job meanwhile. */
     private function retry(object $row): bool
     {
         $this->laravel['events']->dispatch(new JobRetryRequested($row));
-        if (!FailedJobs::isConfigured($this->laravel) || !isset($row->reason)) {
-            // a row of the table
-            $this->retryJob($row);
-            $this->laravel['queue.failer']->forget($row->id);
-
-            return true;
+        $driver = Queue::of($this->laravel, $row->connection);
+        $batchId = $driver ? JobOptions::batchIdOf($row->payload) : null;
+        if (!$batchId || !$this->laravel[BatchRepository::class]->find($batchId)?->cancelled()) {
+            return $this->requeue($driver, $row);
         }
+        if (!$this->option('force')) {
+            throw new \ValueError("cannot retry job \"$row->id\": " . Batches::refusal($batchId));
+        }
+        $driver->native()->refuseBatchRetries($batchId, null);
+        try {
+            return $this->requeue($driver, $row);
+        } finally {
+            $driver->native()->refuseBatchRetries($batchId, Batches::refusal($batchId));
+        }
+    }
 
-        return Queue::of($this->laravel, $row->connection)->retryDead($row->id);
+    private function requeue(?Queue $driver, object $row): bool
+    {
+        if (isset($row->isDeadJob)) {
+            return $driver->retryDead($row->id);
+        }
+        if ($driver) {
+            $driver->retryPayload($this->refreshRetryUntil($this->resetAttempts($row->payload)), $row->queue);
+        } else {
+            $this->retryJob($row);
+        }
+        $this->laravel['queue.failer']->forget($row->id);
+
+        return true;
     }
 }

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use Illuminate\Bus\DatabaseBatchRepository;
 use Illuminate\Console\Events\CommandFinished;
 use Illuminate\Console\Events\CommandStarting;
 use Illuminate\Contracts\Debug\ExceptionHandler;
@@ -75,7 +76,15 @@ final class ServiceProvider extends Base
         );
         $this->app->extend(
             StockRetryBatchCommand::class,
-            static fn($stock, $app) => FailedJobs::isConfigured($app) ? new RetryBatchCommand() : $stock,
+            static fn($stock, $app) => FailedJobs::isConfigured($app) || $stock::class === StockRetryBatchCommand::class
+                ? new RetryBatchCommand()
+                : $stock,
+        );
+        $this->app->extend(
+            DatabaseBatchRepository::class,
+            static fn($stock, $app) => $stock::class === DatabaseBatchRepository::class
+                ? new Batches($app, $stock)
+                : $stock,
         );
         $this->app->extend(
             StockListFailedCommand::class,

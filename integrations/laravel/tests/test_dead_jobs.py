@@ -8,6 +8,10 @@ from application import DRIVER, POOL, VERSION
 # The job fails until the test calls open_gate().
 FLAKY = "fn () => throw_unless(is_file(storage_path('gate')), new DomainException('boom'))"
 DISPATCH = f"dispatch(job('a', {FLAKY}));\n"
+# Its deadline has passed, unless it is calculated after open_gate().
+TIMED = r"""class Timed extends Fixtures\TestJob {
+    function retryUntil() { return now()->addHours(is_file(storage_path('gate')) ? 1 : -1); }
+}"""
 STORE = "Queue::connection()->native()"
 # The dashboard's buttons make the same calls.
 RETRY_IN_STORE = f"{STORE}->retry(queue: Queue::getQueue());"
@@ -62,7 +66,7 @@ def test_the_commands_show_and_retry_the_dead_job(make_app, worker):
         assert "TestJob->handle()" in row["exception"]
         assert f"tested@{app.queue}" in app.artisan("queue:failed")
         app.artisan("queue:retry", row["id"])
-        assert "Unable to find" in app.artisan("queue:retry", row["id"])
+        assert "Unable to find" in app.start("queue:retry", row["id"]).output(1)
         assert (succeed(app), listed(app)) == (["a 1"], [])
 
 
@@ -96,17 +100,19 @@ def test_queue_retry_skips_the_jobs_that_are_retried_in_the_store_meanwhile(view
 
 @pytest.mark.parametrize("retry", ["Artisan::call('queue:retry all');", RETRY_IN_STORE])
 def test_a_retry_renews_retry_until(view, retry):
-    view.on_boot(
-        r"""class Timed extends Fixtures\TestJob {
-            function retryUntil() { return now()->addHours(is_file(storage_path('gate')) ? 1 : -1); }
-        }"""
-    )
+    view.on_boot(TIMED)
     view.php("dispatch(job('a', class: 'Timed'));")
     view.work()
     view.php(retry)
     view.work()  # The next retry must not reuse this one's deadline.
     view.open_gate()
     view.php(retry)
+    assert succeed(view) == ["a 1"]
+
+
+def test_a_job_that_was_cancelled_before_its_first_run_gets_a_new_retry_until(view):
+    view.on_boot(TIMED)
+    view.php(f"{STORE}->cancel($id = Queue::push(job('a', class: 'Timed'))); {STORE}->retry($id);")
     assert succeed(view) == ["a 1"]
 
 
@@ -213,7 +219,7 @@ def test_no_bulk_retry_runs_a_cancelled_job(make_app, worker, driver):
         [row] = listed(app)
         app.artisan("queue:retry", f"--queue={row['queue']}")
         app.artisan("queue:retry", "all")
-        app.artisan("queue:retry-batch", batch)
+        assert "was cancelled" in app.start("queue:retry-batch", batch).output(1)
         assert (succeed(app), len(dead_jobs(app))) == (["a 1"], 2)
 
 

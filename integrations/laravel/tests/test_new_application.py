@@ -108,6 +108,22 @@ def test_the_dashboard_shows_batches(app):
     assert site.request("", "/api/batches/unknown")[0] == 404
 
 
+def test_the_dashboard_does_not_retry_the_jobs_of_a_cancelled_batch(app):
+    app.artisan("jobqueue:install")
+    (app.skeleton / "routes/web.php").write_text(
+        "<?php Route::get('jobqueue-token', fn () => csrf_token());"
+    )
+    batch = app.php("echo Bus::batch([job('a', fn () => throw new Error)])->dispatch()->id;")
+    app.work()
+    site = Site(app)
+    token = {"X-CSRF-TOKEN": site.request("", "-token")[1]}
+    reply = json.loads(site.request("", f"/api/bulk/retry?tag=batch:{batch}", "POST", **token)[1])
+    assert reply["skipped"] == 1 and "its batch is cancelled" in reply["skip_reason"]
+    [job] = json.loads(site.request("", f"/api/batches/{batch}")[1])["failed_jobs"]
+    status, body = site.request("", f"/api/jobs/{job['id']}/retry", "POST", **token)
+    assert status >= 400 and "its batch is cancelled" in body
+
+
 def test_the_dashboard_follows_the_gates_with_cached_configuration_and_routes(app):
     app.artisan("jobqueue:install")
     (app.skeleton / "routes/web.php").write_text(

@@ -270,7 +270,7 @@ def test_retry_skips_a_compensated_job_and_keeps_its_record(app):
     app.php("dispatch(durable('a', fn ($job) => $job->step('s', fn () => 1 % 0), tries: 1));")
     app.supervise()
 
-    assert app.artisan("queue:retry", "all").count("--step=NAME") == 2
+    assert app.start("queue:retry", "all").output(1).count("--step=NAME") == 2
     assert len(app.failed_jobs()) == 2
 
 

@@ -7,6 +7,7 @@
 
 #include <jobqueue/flow.h>
 
+#include "api/admin/cancelled_batches.h"
 #include "core/queue.h"
 
 typedef struct {
@@ -20,11 +21,12 @@ typedef struct {
     int64_t now_ms;                    /* on the store's clock; read when first needed */
     char open_flow[JOBQ_FLOW_ID_SIZE]; /* the last flow whose members were found able to run */
     int depth;                         /* how many ancestors of a job are being checked */
+    jobq__cancelled_batch_cache batch;
 } jobq__retry_checker;
 
 /* Returns JOBQ_EINVAL, with an error that names the reason and the remedy, if the job would not
- * run. Otherwise returns 0 or another error code. Only members of flows and jobs with steps cost
- * store calls. The store itself checks the unique key and the retention. */
+ * run. Otherwise returns 0 or another error code. Only members of flows or batches and jobs with
+ * steps cost store calls. The store itself checks the unique key and the retention. */
 int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job);
 
 #endif

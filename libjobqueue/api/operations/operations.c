@@ -8,6 +8,7 @@
 #include <jobqueue/sys/binding.h>
 #include <string.h>
 
+#include "api/admin/cancelled_batches.h"
 #include "api/admin/clear.h"
 #include "api/admin/fields.h"
 #include "api/admin/restarts.h"
@@ -173,6 +174,12 @@ static int list_workers(call *c)
 static int restart_workers(call *c)
 {
     return jobq_queue_restart_selected(c->handle, TEXT(c->queue), TEXT(c->name));
+}
+
+static int refuse_batch_retries(call *c)
+{
+    return jobq__count_if_failed(
+        c->handle, jobq__cancelled_batch_set(c->handle->store, c->id.string, c->reason.string));
 }
 
 static int read_restart_version(call *c)
@@ -695,6 +702,8 @@ static const jobq_operation operations[] = {
     {"cancel_all", cancel_jobs, ONE, {ACTION, FLAG(hard)}},
     {"retry", retry_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(fresh), NULLABLE(step, STRING)}},
     {"forget", delete_jobs, ONE, {NULLABLE(ids, IDS), ACTION}},
+    {"refuse_batch_retries", refuse_batch_retries, ONE,
+     {REQUIRED(id, STRING), NULLABLE(reason, STRING)}},
     {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION)}},
 
     {"limit", set_limit, ONE, {QUEUE, SELECTOR, REQUIRED(options, OPTIONS)}},

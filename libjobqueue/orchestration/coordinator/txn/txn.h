@@ -24,6 +24,7 @@ typedef enum {
     JOBQ__KEY_FAILURE = 'E',        /* coordinator/round.c */
     JOBQ__KEY_ASIDE = 'x',          /* txn/aside.c */
     JOBQ__KEY_ASIDE_RETRY = 'X',    /* txn/aside.c */
+    JOBQ__KEY_BATCH = 'B',          /* api/admin/cancelled_batches.c; only in the index */
     JOBQ__KEY_RESTART = 'w',        /* api/admin/restarts.c; only in the index */
     JOBQ__KEY_LONG_WAIT = 'W',      /* worker/scheduler/long_wait.c; only in the index */
     /* limits/ */

@@ -1,0 +1,104 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Bus\Batch;
+use Illuminate\Bus\DatabaseBatchRepository;
+use Illuminate\Contracts\Foundation\Application;
+
+/**
+ * Laravel's batch repository, which also tells the store which batches are cancelled. A job of such a batch usually
+ * returns at once and counts as done, so the store refuses to retry it. The command line cannot read Laravel's table.
+ * The class is not final, so that tests can mock it.
+ *
+ * @internal
+ */
+class Batches extends DatabaseBatchRepository
+{
+    public function __construct(private readonly Application $app, DatabaseBatchRepository $stock)
+    {
+        parent::__construct($stock->factory, $stock->connection, $stock->table);
+    }
+
+    /** Why a job of this cancelled batch is not retried, and the remedy. */
+    public static function refusal(string $batchId): string
+    {
+        return 'its batch is cancelled; dispatch a new batch or, if the jobs do not check for that, run ' .
+            "\"php artisan queue:retry-batch $batchId --force\"";
+    }
+
+    public function cancel(string $batchId)
+    {
+        parent::cancel($batchId);
+        $this->updateStore($this->find($batchId), self::refusal($batchId));
+    }
+
+    public function delete(string $batchId)
+    {
+        $batch = $this->find($batchId);
+        parent::delete($batchId);
+        $this->updateStore($batch, null);
+    }
+
+    public function prune(\DateTimeInterface $before)
+    {
+        return $this->whilePruning($before, fn() => parent::prune($before));
+    }
+
+    public function pruneUnfinished(\DateTimeInterface $before)
+    {
+        return $this->whilePruning($before, fn() => parent::pruneUnfinished($before));
+    }
+
+    public function pruneCancelled(\DateTimeInterface $before)
+    {
+        return $this->whilePruning($before, fn() => parent::pruneCancelled($before));
+    }
+
+    /** Calls $prune, and removes the store's records of the batches that it has deleted. */
+    private function whilePruning(\DateTimeInterface $before, \Closure $prune): int
+    {
+        $cancelled = $this->connection
+            ->table($this->table)
+            ->useWritePdo()
+            ->whereNotNull('cancelled_at')
+            ->where('created_at', '<', $before->getTimestamp());
+        $connections = [];
+        foreach ($cancelled->lazyById(100) as $row) {
+            $connections[$row->id] = $this->connectionOf($this->toBatch($row));
+        }
+        $count = $prune();
+        foreach (array_diff_key($connections, $cancelled->pluck('id', 'id')->all()) as $id => $connection) {
+            $this->setRefusal($connection, $id, null);
+        }
+
+        return $count;
+    }
+
+    private function updateStore(?Batch $batch, ?string $refusal): void
+    {
+        if ($batch?->cancelled()) {
+            $this->setRefusal($this->connectionOf($batch), $batch->id, $refusal);
+        }
+    }
+
+    private function connectionOf(Batch $batch): string
+    {
+        $connection = $batch->options['connection'] ?? $this->app['config']['queue.default'];
+
+        return (string) ($connection instanceof \UnitEnum ? $connection->value ?? $connection->name : $connection);
+    }
+
+    /** An error of the store is only reported, because the batch has been changed and its callbacks must still run. */
+    private function setRefusal(string $connection, string $batchId, ?string $refusal): void
+    {
+        $this->connection->afterCommit(
+            fn() => rescue(
+                fn() => Queue::of($this->app, $connection)?->native()->refuseBatchRetries($batchId, $refusal),
+            ),
+        );
+    }
+}

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Writes and reads the records of cancelled batches (cancelled_batches.h).
+ */
+#include "api/admin/cancelled_batches.h"
+
+#include <string.h>
+
+#include "orchestration/coordinator/txn/txn.h"
+#include "util/error.h"
+#include "util/str.h"
+
+#define TAG_PREFIX "batch:"
+
+typedef struct {
+    const char *id, *refusal;
+} batch_change;
+
+static void write_record(jobq__txn *txn, void *user_data)
+{
+    const batch_change *change = user_data;
+    const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_BATCH, jobq__slice_text(change->id));
+
+    if (change->refusal) {
+        jobq__encode_text(jobq__txn_encoder(txn), change->refusal);
+        jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+    } else {
+        jobq__txn_delete(txn, key);
+    }
+}
+
+int jobq__cancelled_batch_set(jobq__store *store, const char *id, const char *refusal)
+{
+    return jobq__txn_run(store, JOBQ__INDEX_QUEUE, write_record, &(batch_change){id, refusal});
+}
+
+/* An unreadable record counts as none. */
+static int read_record(jobq__store *store, jobq_slice id, jobq__cancelled_batch_cache *out)
+{
+    const char *refusal;
+    jobq__decoder in;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, JOBQ__INDEX_QUEUE);
+    in = jobq__record_open(jobq__txn_get(&txn, jobq__txn_key(&txn, JOBQ__KEY_BATCH, id)));
+    refusal = jobq__decode_text(&in);
+    if ((rc = txn.error) == 0) {
+        jobq__format(out->id, sizeof(out->id), "%.*s", (int)id.n, (const char *)id.p);
+        jobq__format(out->refusal, sizeof(out->refusal), "%s", refusal ? refusal : "");
+    }
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+static jobq_slice find_batch_id(const jobq_info *job)
+{
+    const size_t prefix_n = strlen(TAG_PREFIX);
+    const char *tag;
+    size_t n;
+
+    for (size_t i = 0; (tag = jobq_info_tag(job, i, &n)) != NULL; i++)
+        if (n > prefix_n && memcmp(tag, TAG_PREFIX, prefix_n) == 0)
+            return jobq__slice(tag + prefix_n, n - prefix_n);
+    return jobq__slice(NULL, 0);
+}
+
+int jobq__cancelled_batch_check(jobq__store *store, jobq__cancelled_batch_cache *cache,
+                                const jobq_info *job)
+{
+    const jobq_slice id = find_batch_id(job);
+    int rc;
+
+    if (!id.p)
+        return 0;
+    rc = jobq__slice_equal(id, jobq__slice_text(cache->id)) ? 0 : read_record(store, id, cache);
+    if (rc < 0 || !*cache->refusal)
+        return rc;
+    return jobq__error_set(JOBQ_EINVAL, "cannot retry job \"%s\": %s",
+                           jobq_info_text(job, JOBQ_INFO_ID, NULL), cache->refusal);
+}
