@@ -93,16 +93,13 @@ static int resume_queue(jobq__request *request)
     bool all = false;
     int rc = jobq__request_bool(request, "all", &all);
 
-    rc = rc < 0 ? rc : jobq_queue_resume_jobs(request->queue, name, strlen(name), jobs);
     if (rc >= 0 && all)
         rc = jobq_queue_resume(request->queue, NULL, 0);
-    if (rc >= 0 && !jobs.group && !jobs.job && !jobs.tag)
-        rc = jobq_queue_is_paused(request->queue, name, strlen(name), NULL);
-    if (rc > 0)
-        return jobq__request_fail(request, 409, "conflict",
-                                  "queue \"%s\" is still paused, because all queues are; run "
-                                  "\"jobqueue resume --all\"",
-                                  name);
+    if (rc >= 0 || rc == JOBQ_EINCOMPLETE) /* the request does not concern other queues */
+        rc = jobq_queue_resume_jobs(request->queue, name, strlen(name), jobs);
+    if (rc == JOBQ_EINCOMPLETE)
+        return jobq__request_fail(request, 409, "conflict", "%s",
+                                  jobq_error_message(jobq_error_last()));
     return jobq__api_reply_ok(request, rc);
 }
 

@@ -1453,6 +1453,7 @@ final class Queue implements QueueInterface
     /**
      * Ends the pause that was set with the same arguments.
      * @throws NotFound the group, name or tag is not paused
+     * @throws ActionIncomplete the global pause still applies to $queue or, without $queue, a queue's own pause remains
      */
     public function resume(?string $queue = null, ?string $group = null, ?string $name = null, ?string $tag = null): void {}
 

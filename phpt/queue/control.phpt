@@ -14,8 +14,11 @@ $queue->pause('mail');
 echo $paused(), ' ', json_encode($queue->stats('mail')), "\n";
 $queue->pause();
 echo $paused(), "\n";
-$queue->resume('mail');
-echo $paused(), "\n";
+try {
+    $queue->resume('mail');
+} catch (JobQueue\ActionIncomplete) {
+    echo $paused(), "\n";
+}
 $queue->resume();
 echo $paused(), "\n";
 $queue->pause('mail', ttl: 0.05);

@@ -20,6 +20,7 @@ import pytest
 from conftest import HANG_SECONDS, run_one, wait_for
 
 from jobqueue import (
+    ActionIncomplete,
     DuplicateJob,
     Event,
     Job,
@@ -450,11 +451,17 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
     queue.resume("default")
     queue.pause()
     assert queue.stats("other").paused
-    queue.resume()
+    with pytest.raises(ActionIncomplete, match="global pause"):
+        queue.resume("other")
+    queue.pause("other")
+    with pytest.raises(ActionIncomplete, match="resume other"):
+        queue.resume()
+    queue.resume("other")
     assert not queue.stats("default").paused
     # This ttl must not be rounded down to 0, which would pause the queue until it is resumed.
     queue.pause("default", ttl=0.0001)
     wait_for(lambda: not queue.stats("default").paused, "the pause to expire")
+    queue.resume()  # an expired pause does not remain
     with pytest.raises(ValueError):
         queue.pause(ttl=-1)
     for selection, restarts in [

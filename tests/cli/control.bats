@@ -52,14 +52,16 @@ load helpers
     jobqueue pause mail high
     run_jobqueue 0 pause --all
     assert_stdout 'all queues: paused'
-    run_jobqueue 0 resume mail
-    assert_stdout 'mail: resumed'
-    assert_stderr_contains 'mail is still paused by the global pause'
+    run_jobqueue 1 resume other mail
+    assert_stderr_contains 'queue "mail" is still paused by the global pause'
     assert_stats mail '"paused":true'
-    run_jobqueue 0 queue:resume --all --json
-    assert_stdout '{"queues":[],"all":true,"paused":false}'
+    run_jobqueue 1 resume --all
+    assert_stderr_contains '1 queue is still paused individually; run "jobqueue resume high"'
     assert_stats mail '"ready":1,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":1' '"paused":false'
     assert_stats high '"paused":true'
+    jobqueue resume high
+    run_jobqueue 0 queue:resume --all --json
+    assert_stdout '{"queues":[],"all":true,"paused":false}'
 }
 
 @test "resuming a queue that is not paused succeeds" {

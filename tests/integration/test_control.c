@@ -266,7 +266,7 @@ static void test_force_ignores_only_global_pause(void **state)
     wait_until(pool_output_contains(&f->other, "Paused: default"));
     pool_push(p, "noop", 0, NULL);
     assert_false(starts_within(&f->other, "begin noop", 2, 1000));
-    resume_queue(p, "default");
+    assert_code(jobq_queue_resume(p->queue, "default", 7), JOBQ_EINCOMPLETE);
     wait_until(pool_ledger_count(&f->other, "end noop") == 2);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
     pool_stop(&f->other);

@@ -65,9 +65,8 @@ final class DashboardController
         if ($target === '/api/info' && $status === 200 && $body !== '') {
             $body = json_encode(['batches' => true] + json_decode($body, true));
         }
-        // 409 means that only the global pause remains.
         if (
-            in_array($status, [200, 409], true) &&
+            $status === 200 &&
             !$request->hasAny('job', 'group', 'tag') &&
             preg_match('~^/api/queues/([^/?]+)/resume~', $target, $match)
         ) {

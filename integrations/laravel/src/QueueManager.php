@@ -8,7 +8,8 @@ namespace JobQueue\Laravel;
 use Illuminate\Queue\QueueManager as Base;
 
 /**
- * Defines Queue::signal() for the other drivers, which accept no macros. It is not final, so that tests can mock it.
+ * Defines Queue::signal() for the other drivers, which accept no macros, and lets the store end a pause. It is not
+ * final, so that tests can mock it.
  *
  * @internal
  */
@@ -23,6 +24,31 @@ class QueueManager extends Base
         foreach (array_keys(get_object_vars($manager)) as $property) {
             $this->$property = &$manager->$property;
         }
+    }
+
+    /** Since Laravel 12. */
+    public function isPaused($connection, $queue, ...$arguments)
+    {
+        return parent::isPaused($connection, $queue, ...$arguments) && !$this->isResumedInStore($connection, $queue);
+    }
+
+    /** Since Laravel 13. */
+    public function getPausedQueues($connection, $queues, ...$arguments)
+    {
+        return array_values(
+            array_filter(
+                parent::getPausedQueues($connection, $queues, ...$arguments),
+                fn($queue) => !$this->isResumedInStore($connection, $queue),
+            ),
+        );
+    }
+
+    /** `jobqueue resume` cannot remove the flag that queue:pause has put in Laravel's cache. */
+    private function isResumedInStore(\UnitEnum|string $connection, mixed $queue): bool
+    {
+        $driver = Queue::of($this->app, (string) ($connection->value ?? ($connection->name ?? $connection)));
+
+        return $driver && !$driver->native()->isPaused((string) ($queue->value ?? ($queue->name ?? $queue)));
     }
 
     /** See Queue::signal(). */

@@ -26,6 +26,7 @@ use Illuminate\Queue\Worker;
 use Illuminate\Support\Facades\Queue as QueueFacade;
 use Illuminate\Support\ServiceProvider as Base;
 use Illuminate\Support\Testing\Fakes\QueueFake as StockFake;
+use JobQueue\ActionIncomplete;
 use JobQueue\Secret;
 use JobQueue\StepFailed;
 
@@ -139,10 +140,15 @@ final class ServiceProvider extends Base
             QueuesPaused::class,
             fn() => collect(Queue::all($this->app))->map->native()->each->pause(),
         );
-        $this->app['events']->listen(
-            QueuesResumed::class,
-            fn() => collect(Queue::all($this->app))->map->native()->each->resume(),
-        );
+        $this->app['events']->listen(QueuesResumed::class, function (): void {
+            foreach (Queue::all($this->app) as $driver) {
+                try {
+                    $driver->native()->resume();
+                } catch (ActionIncomplete) {
+                    // In Laravel too, this leaves the pauses of single queues.
+                }
+            }
+        });
 
         $this->app['events']->listen(function (CommandFinished $event): void {
             if ($event->command === 'queue:restart' && (Worker::$restartable ?? true)) {

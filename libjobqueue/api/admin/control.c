@@ -56,16 +56,43 @@ int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_
     return jobq_queue_pause_jobs(queue, name, n, (jobq_selector){0}, ttl_ms);
 }
 
+/* The global pause and those of single queues are independent, so a resume can leave the queue
+ * `name`, or any queue if that is absent, paused. */
+static int check_resumed(const jobq_pause *remaining, jobq_slice name)
+{
+    jobq_slice first = {0};
+    size_t count = 0;
+
+    for (const jobq_pause *pause = remaining; pause; pause = pause->next) {
+        if (name.p && !pause->queue.p)
+            return jobq__error_set(JOBQ_EINCOMPLETE,
+                                   "queue \"%.*s\" is still paused by the global pause; run "
+                                   "\"jobqueue resume --all\"",
+                                   (int)name.n, (const char *)name.p);
+        if (!name.p && pause->queue.p && count++ == 0)
+            first = pause->queue;
+    }
+    if (count == 0)
+        return 0;
+    return jobq__error_set(JOBQ_EINCOMPLETE,
+                           "the global pause has ended, but %zu %s still paused individually; run "
+                           "\"jobqueue resume %.*s\"%s",
+                           count, count == 1 ? "queue is" : "queues are", (int)first.n,
+                           (const char *)first.p,
+                           count == 1 ? "" : ", and see \"jobqueue stats\" for the others");
+}
+
 int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
 {
     jobq_control c = {.action = JOBQ_CONTROL_RESUME, .queue = jobq__slice(name, name ? n : 0)};
     int64_t copied_at_ms = 0;
-    const int rc = name ? 0 : jobq__copy_read_marker(queue->store, &copied_at_ms);
+    int rc = name ? 0 : jobq__copy_read_marker(queue->store, &copied_at_ms);
 
     if (copied_at_ms)
         return jobq__error_set(JOBQ_EINVAL, "cannot resume an unfinished copy, whose jobs would "
                                             "run twice; run \"jobqueue copy\" again");
-    return rc ? rc : send_control(queue, &c);
+    rc = rc ? rc : send_control(queue, &c);
+    return rc ? rc : check_resumed(c.pauses, c.queue);
 }
 
 int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)

@@ -64,17 +64,14 @@ static void print_pause(jobq__cli *cli, const char *queue, bool pause)
         printf("%s: %s\n", queue_label(cli, queue), pause ? "paused" : "resumed");
 }
 
-static int warn_if_globally_paused(jobq__cli *cli, const char *queue)
+static int warn_if_queue_is_paused(jobq__cli *cli, const char *queue)
 {
     const int paused = queue ? jobq_queue_is_paused(cli->queue, queue, strlen(queue), NULL) : 0;
 
     if (paused < 0)
         return jobq__cli_fail(cli);
-    if (paused && jobq__selector_label(cli, cli->parsed.selector))
+    if (paused)
         jobq__cli_notice(cli, "the whole queue is still paused");
-    else if (paused)
-        jobq__cli_notice(cli, "%s is still paused by the global pause; run \"%s resume --all\"",
-                         queue_label(cli, queue), cli->program);
     return 0;
 }
 
@@ -91,7 +88,7 @@ static int change_pause(jobq__cli *cli, const char *queue, bool pause)
         print_pause(cli, queue, pause);
     if (pause)
         jobq__selector_warn_unmatched(cli, queue);
-    return pause ? 0 : warn_if_globally_paused(cli, queue);
+    return pause ? 0 : warn_if_queue_is_paused(cli, queue);
 }
 
 static int change_pauses(jobq__cli *cli, bool pause)
@@ -101,8 +98,14 @@ static int change_pauses(jobq__cli *cli, bool pause)
 
     if (code == 0)
         code = open_for_queues(cli, &queues);
-    for (size_t i = 0; i < queues.count && code == 0; i++)
-        code = change_pause(cli, queues.items[i], pause);
+    if (code)
+        return code;
+    /* Each queue is changed, or reported, even if an earlier one stays paused. */
+    for (size_t i = 0; i < queues.count && code <= JOBQ__EXIT_FAILED; i++) {
+        const int result = change_pause(cli, queues.items[i], pause);
+
+        code = result ? result : code;
+    }
     if (code)
         return code;
     jobq__json_open(cli->json, "queues", '[');

@@ -20,7 +20,8 @@ JOBQ_BEGIN_DECLS
  * Returns 0, JOBQ_EINVAL or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_ms);
 /* Ends the pause of the queue `name`, or the global pause if `name` is NULL. Returns 0, even if
- * there was no such pause, or an error code. @since 0.1 */
+ * there was no such pause, or an error code. JOBQ_EINCOMPLETE means that this pause has ended, but
+ * the other kind keeps the queue, or with NULL any queue, paused. @since 0.1 */
 JOBQ_API int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n);
 /* Returns 1 if the queue is paused individually or globally, 0 if it is not, or an error code. If
  * it is paused, `until_ms_out` (may be NULL) receives the timestamp at which the longer pause ends,

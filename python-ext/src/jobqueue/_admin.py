@@ -114,7 +114,11 @@ class AdminMethods(_core.Queue):
         name: str | None = None,
         tag: str | None = None,
     ) -> None:
-        """Ends a pause. Raises NotFound for a group, name or tag that is not paused."""
+        """Ends a pause. Raises NotFound for a group, name or tag that is not paused.
+
+        Raises ActionIncomplete if the global pause still applies to `queue` or, without `queue`,
+        if a queue's own pause remains.
+        """
         self._administer("resume", queue, group, name, tag)
 
     def pauses(self, queue: str | None = None) -> list[dict[str, Any]]:
