@@ -330,6 +330,28 @@ def test_revoking_a_running_task_stops_its_retry(project, countdown):
     assert project.ledger() == ["started"]
 
 
+@pytest.mark.parametrize("task", ["note", "hourly", "note_after_retry"])
+@pytest.mark.parametrize("cause", ["revoked", "expired"])
+def test_a_revoked_or_expired_task_runs_when_its_job_is_retried(project, task, cause):
+    expires = 0.001 if cause == "expired" else None
+    result = project.app.send_task(task, ["ran"], task_id="chosen", expires=expires)
+    if cause == "revoked":
+        result.revoke()
+    project.run_until(lambda: project.queue.dead(reason="any"), *WORK)
+    project.settings["task_annotations"] = {"hourly": {"rate_limit": "100/s"}}
+    project.queue.remove_limit("celery", "task:hourly")
+    assert project.queue.retry(queue="celery", reason="any") == 1
+    project.run_until(lambda: project.ledger() or project.queue.dead(reason="any"), *WORK)
+    assert (project.ledger(), project.app.AsyncResult("chosen").state) == (["ran"], "SUCCESS")
+
+
+def test_a_retried_task_can_be_revoked_again(project):
+    project.app.send_task("revoke_and_retry", [0], task_id="chosen").revoke()
+    project.queue.retry("chosen")
+    project.run_until(lambda: project.queue.dead(reason="any") or project.ledger()[1:], *WORK)
+    assert project.ledger() == ["started"]
+
+
 def test_a_rate_limit_covers_all_workers_and_producers_that_lack_the_task(project):
     for text in "first", "second":
         project.app.send_task("hourly", [text])
@@ -505,3 +527,9 @@ def test_a_task_that_no_worker_would_run_is_not_published(app, options, message)
 def test_remote_control_names_the_command(app):
     with pytest.raises(NotImplementedError, match='remote control command "active"'):
         app.control.inspect().active()
+
+
+@pytest.mark.parametrize("command", ["rate_limit note 1/s", "cancel_consumer celery", "shutdown"])
+def test_an_unsupported_control_command_fails(project, command):
+    output = project.run("celery", "-Aapplication", "control", *command.split(), code=69)
+    assert f'remote control command "{command.split()[0]}"' in output

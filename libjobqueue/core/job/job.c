@@ -149,6 +149,8 @@ int64_t jobq_job_get(const jobq_job *job, jobq_job_number which)
         return job->version;
     case JOBQ_JOB_PRIORITY:
         return job->priority;
+    case JOBQ_JOB_RENEWED:
+        return job->deadline_base_ms > job->enqueued_at_ms;
     case JOBQ_JOB_ENQUEUED_AT_MS:
         return job->enqueued_at_ms;
     case JOBQ_JOB_TRIES:

@@ -52,6 +52,7 @@ typedef enum {
     JOBQ_JOB_FENCE,    /* fencing token; increases with every delivery and is never reset */
     JOBQ_JOB_VERSION,  /* version of the payload format */
     JOBQ_JOB_PRIORITY, /* 0 to 9; higher runs first */
+    JOBQ_JOB_RENEWED,  /* 1 after a manual retry of the dead job or a replacing push, else 0 */
     JOBQ_JOB_ENQUEUED_AT_MS, /* time of the push */
     JOBQ_JOB_TRIES,          /* maximum number of attempts; 0 = no limit */
     JOBQ_JOB_TIMEOUT_MS,     /* 0 = none */

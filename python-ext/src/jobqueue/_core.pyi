@@ -138,6 +138,7 @@ class Job(JobMethods, StepMethods):
     deliveries: Final[int]
     stalls: Final[int]
     fence: Final[int]
+    _renewed: Final[int]
     _queue: Final[Queue]
     _interrupt: Final[int]
     _lease_lost: Final[bool]

@@ -56,6 +56,13 @@ def revoke_and_retry(self, countdown):
     raise self.retry(countdown=countdown)
 
 
+@app.task(name="note_after_retry", bind=True)
+def note_after_retry(self, text):
+    if not self.request.retries:
+        raise self.retry(countdown=0)
+    record(text)
+
+
 @app.task(name="lock_store")
 def lock_store(seconds):
     database = sqlite3.connect("queue.db", timeout=90, check_same_thread=False)

@@ -196,6 +196,7 @@ static PyMemberDef members[] = {
      "How many consecutive deliveries ended with an expired lease, without using a try."},
     {"fence", NUMBER(JOBQ_JOB_FENCE),
      "A fencing token. It increases with each delivery and is not comparable between jobs."},
+    {"_renewed", NUMBER(JOBQ_JOB_RENEWED), NULL},
     {"_queue", T_OBJECT, offsetof(core_job, queue), READONLY, NULL},
     {"_concurrent", T_BOOL, offsetof(core_job, concurrent), READONLY, NULL},
     {"_lease_lost", T_BOOL, offsetof(core_job, lease_lost), READONLY, NULL},

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import hashlib
 import re
+from contextlib import suppress
 from signal import SIGKILL, SIGTERM
 from typing import Any
 
@@ -16,6 +17,7 @@ from celery import VERSION, platforms
 from celery.app import control
 from kombu.utils.functional import maybe_list
 
+from ..errors import NotFound
 from ..queue import Queue
 
 _MARKERS = "celery.revoked"  # their name and their queue
@@ -37,6 +39,12 @@ def _marker_id(task_id: Any) -> str:
 
 def is_revoked(queue: Queue, task_id: Any) -> bool:
     return queue.find(_marker_id(task_id)) is not None
+
+
+def end_revocation(queue: Queue, task_id: Any) -> None:
+    if is_revoked(queue, task_id):
+        with suppress(NotFound):  # the marker has just expired
+            queue.forget(_marker_id(task_id))
 
 
 def _add_marker(queue: Queue, task_id: Any) -> None:

@@ -21,16 +21,15 @@ from celery.app.task import Context
 from celery.exceptions import SoftTimeLimitExceeded, TimeLimitExceeded, WorkerLostError
 from celery.result import denied_join_result
 from kombu.serialization import prepare_accept_content
-from kombu.utils import json
 from kombu.utils.imports import symbol_by_name
 
 from .._core import Job
 from .._reporting import log, record_error
 from ..errors import NotRetryable
 from ..records import JobInfo
-from ._control import is_revoked
+from ._control import end_revocation, is_revoked
 from ._settings import starts_per_second
-from ._transport import Message, push
+from ._transport import Message, push, read_envelope, was_dead
 
 if TYPE_CHECKING:
     from ._worker import CeleryWorker
@@ -74,8 +73,10 @@ class TaskHandler:
 
     def run(self, job: Job, payload: Any) -> None:
         request = self._request(job)
+        if was_dead(job) and not job.is_cancelled():  # a revocation after the retry cancels the job
+            end_revocation(self.app.queue, request.id)
         if self.has_rate_limit and not payload["rate_limited"]:  # the producer lacks the task
-            message = payload["body"], json.loads(payload["envelope"])
+            message = payload["body"], read_envelope(job)
             return push(self.app, job.queue, *message, id_was_known=True, rate_limited=True)
         if payload["id_was_known"] and is_revoked(self.app.queue, request.id):
             self.app.queue.cancel(job.id)

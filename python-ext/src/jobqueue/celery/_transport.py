@@ -103,12 +103,24 @@ def _call_store(app: Any, function: Callable[..., Any], *args: Any, **options: A
         time.sleep(0.5)
 
 
+def was_dead(job: Job) -> bool:
+    """Whether a user has retried the job. Nothing else renews it, because no task is replaced."""
+    return bool(job._renewed)
+
+
+def read_envelope(job: Job | JobInfo) -> dict[str, Any]:
+    """A task that a user has retried no longer expires. It would be discarded without running."""
+    envelope: dict[str, Any] = json.loads(job.payload["envelope"])
+    if isinstance(job, Job) and was_dead(job):
+        envelope["headers"]["expires"] = None
+    return envelope
+
+
 class Message(kombu.Message):
     """The task message in a job. The job is its delivery tag."""
 
     def __init__(self, job: Job | JobInfo, **options: Any) -> None:
-        payload = job.payload
-        super().__init__(payload["body"], job, **json.loads(payload["envelope"]), **options)
+        super().__init__(job.payload["body"], job, **read_envelope(job), **options)
         if job.attempt > 1 or job.releases:
             self.delivery_info["redelivered"] = True
 
