@@ -286,3 +286,33 @@ def test_timed_pauses_of_some_jobs_keep_their_ends(store, file):
     pauses = Queue(store).pauses("default")
     assert pauses == source.pauses("default")
     assert [bool(pause["until"]) for pause in pauses] == [True] * 3
+
+
+@pytest.mark.slow
+def test_blocked_jobs_run_when_their_copied_pauses_end(store, file):
+    source = Queue(file)
+    source.push("note", [0], group="paused")
+    source.push("note", [1], tags=["paused"])
+    source.pause("default", 3, group="paused")
+    source.pause("default", 3, tag="paused")
+    if job := source.reserve("default"):  # blocks the jobs, unless a pause has ended already
+        job.release(0)
+    source.close()
+    copy(file, store)
+    assert sorted(run_in_order(store, 2)) == [0, 1]
+
+
+def test_group_keeps_its_order_after_a_pause_of_some_of_its_jobs(stores):
+    source = Queue(stores[0])
+    source.pause("default", tag="odd")
+    source.pause("default", tag="even")
+    tags = ["even", "odd"] * 3
+    source.push_many([("note", [n], {"group": "g", "tags": [tag]}) for n, tag in enumerate(tags)])
+    assert source.reserve("default") is None
+    source.close()
+    copy(*stores)
+    target = Queue(stores[1])
+    target.limit("default", "g", ordered=True)
+    target.resume("default", tag="odd")
+    target.resume("default", tag="even")
+    assert run_in_order(stores[1], 6) == list(range(6))
