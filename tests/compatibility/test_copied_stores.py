@@ -29,11 +29,11 @@ def copy(source: Store, target: Store) -> None:
 def assert_drains_like_the_original(store: Store) -> None:
     """Metrics are not copied, and the copy has already counted the killed worker's crash."""
     original, crashed = re.subn(
-        r"(job (?:import|predecessor): .* state=ready .*) available_at",
+        r"(job (?:import|predecessor|entry-1): .* state=ready .*) available_at",
         r"\1 crashes=1 available_at",
         (RELEASES[-1] / "expected.txt").read_text("utf-8"),
     )
-    assert crashed == 2
+    assert crashed == 3
     expected, actual = (
         re.sub(r"dashboard metrics.*", "", text).splitlines()
         for text in (original, store.run_script("drain.py"))
