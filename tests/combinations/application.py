@@ -9,7 +9,7 @@ import signal
 import sys
 import time
 
-from jobqueue import ChildFailed, JobTimeout, Queue, Suspended, Worker
+from jobqueue import ChildFailed, Queue, Suspended, Worker
 from ledger import Ledger
 from workload import ALL_NAMES, FAILS_ON_TIMEOUT, HOUR, SHORT_LIVED, message
 
@@ -32,7 +32,13 @@ class Application:
             worker.handle(
                 name, self.handle, failed=self.record_hook, **HANDLER_OPTIONS.get(name, {})
             )
+        worker.on("job.exception", self.record_timeout)
         return worker
+
+    def record_timeout(self, event):
+        """On a busy machine, a timeout can expire before the handler could record its start."""
+        if event.job.payload.get("hangs"):
+            self.record_end(self.record_start(event.job, event.job.payload), "JobTimeout")
 
     def record_hook(self, info, error):
         self.ledger.write("hook", id=info.id, reason=info.reason)
@@ -49,12 +55,14 @@ class Application:
         self.ledger.write("end", run=run, outcome=outcome)
 
     def handle(self, job, spec):
+        while spec.get("hangs"):
+            time.sleep(0.01)
         run, outcome = self.record_start(job, spec), "interrupted"
         try:
             self.work(job, spec)
             outcome = self.choose_outcome(spec)
             return self.apply_outcome(job, spec, outcome)
-        except (Suspended, ChildFailed, JobTimeout) as error:
+        except (Suspended, ChildFailed) as error:
             outcome = type(error).__name__
             raise
         finally:
@@ -63,8 +71,6 @@ class Application:
                 os.kill(os.getpid(), signal.SIGKILL)
 
     def work(self, job, spec):
-        while spec.get("hangs"):
-            time.sleep(0.01)
         action, self.while_running = self.while_running, None
         if action:
             action()

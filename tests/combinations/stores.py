@@ -12,7 +12,8 @@ import pymysql
 # What may remain without any job, because it does not grow with the number of jobs that have run.
 LASTING_TABLES = """queue control activity push_result schema schema_version capacity coordinator
     scan_epoch expiry size_delta commit_barrier blocked_gap listener worker kv""".split()
-LASTING_REDIS_KEYS = "priorities capacity coordinator values keys timer idle workers".split()
+LASTING_REDIS_KEYS = """priorities capacity coordinator values keys timer next_due idle
+    workers""".split()
 # The first bytes of the coordinator's keys for sequence numbers, cursors and timers.
 LASTING_RECORDS = "OIaSt"
 
