@@ -123,8 +123,7 @@ BEGIN
         ), shortfalls AS (
             INSERT INTO "jobqueue".jobqueue_journal (queue, kind, group_name, job_count, mark, old_admission)
             SELECT queue_name, 2, c.group_name, c.missing, c.mark, c.flags
-            FROM chosen c WHERE c.missing > 0 OR (c.wanted = 0
-                AND (SELECT e.seq FROM "jobqueue".jobqueue_scan_blocked(queue_name, c.group_name, 1) e) IS NULL)
+            FROM chosen c WHERE c.missing > 0
         )
         SELECT c.flags, array_remove(array_agg(u.seq), NULL) AS seqs,
             array_agg(c.group_name) FILTER (WHERE c.left_jobs) AS short_groups
@@ -338,7 +337,7 @@ CREATE FUNCTION jobqueue.jobqueue_blocked_entry(job_queue text, job_group bytea,
     LIMIT 1
 $$;
 
-CREATE FUNCTION jobqueue.jobqueue_cancel(job_id text, request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[], hook_strings bytea[], keep_ms bigint, deletes bigint, skip_locked bigint) RETURNS integer
+CREATE FUNCTION jobqueue.jobqueue_cancel(ids text[], request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[], hook_strings bytea[], keeps_ms bigint[], deletes boolean, skip_locked boolean) RETURNS SETOF integer
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -348,51 +347,46 @@ CREATE FUNCTION jobqueue.jobqueue_cancel(job_id text, request bigint, dead_reaso
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-    job record;
-    now_ms bigint;
+
+    seqs bigint[] := ARRAY(SELECT CASE WHEN skip_locked
+        THEN (SELECT j.seq FROM "jobqueue".jobqueue_job j WHERE j.id = u.id AND j.state = 0
+            FOR NO KEY UPDATE SKIP LOCKED)
+        ELSE (SELECT j.seq FROM "jobqueue".jobqueue_job j WHERE j.id = u.id AND j.state = 0 FOR NO KEY UPDATE)
+        END FROM unnest(ids) u(id));
+    jobs record := "jobqueue".jobqueue_remove_waiting_entries(array_remove(seqs, NULL));
+    part record;
+    positions int[];
+    successors bigint[];
 BEGIN
-
-    IF skip_locked <> 0 THEN
-        SELECT j.seq, j.queue, j.successor INTO job FROM "jobqueue".jobqueue_job j
-        WHERE j.id = job_id AND j.state = 0 FOR NO KEY UPDATE SKIP LOCKED;
-    ELSE
-        SELECT j.seq, j.queue, j.successor INTO job FROM "jobqueue".jobqueue_job j
-        WHERE j.id = job_id AND j.state = 0 FOR NO KEY UPDATE;
-    END IF;
-    IF NOT FOUND THEN
-
-        PERFORM "jobqueue".jobqueue_await_standbys();
-        RETURN -12;
-    END IF;
-    FOR attempt IN 1 .. 100 LOOP
-        IF "jobqueue".jobqueue_remove_entries(job.seq) <> '{}' THEN
-            now_ms := "jobqueue".jobqueue_now_ms();
-            IF deletes <> 0 THEN
-                PERFORM "jobqueue".jobqueue_discard_jobs(job.queue, ARRAY[job.seq], 3);
-                RETURN 0;
-            END IF;
-            IF "jobqueue".jobqueue_journal_changes(ARRAY[job.seq], 2, dead_reason) THEN
-                PERFORM "jobqueue".jobqueue_notify_queue(job.queue, now_ms, now_ms);
-            END IF;
-            UPDATE "jobqueue".jobqueue_job j SET
-                state = 4, reason = dead_reason, died_at = now_ms, rescued = false,
-                admission = 0,
-                cancel = NULL, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
-                has_detail = j.has_detail OR history_entry IS NOT NULL
-            WHERE j.seq = job.seq;
-            PERFORM "jobqueue".jobqueue_promote_successors(ARRAY[job.seq], ARRAY[job.successor], now_ms);
-            PERFORM "jobqueue".jobqueue_append_history(ARRAY[job.seq], ARRAY[history_entry]);
-            PERFORM "jobqueue".jobqueue_notify_jobs_ended(ARRAY[job_id], now_ms);
-            PERFORM "jobqueue".jobqueue_push_failure_hooks(ARRAY[1], hook_numbers, hook_strings);
-            RETURN 0;
-        ELSIF EXISTS (SELECT FROM "jobqueue".jobqueue_reserved r WHERE r.seq = job.seq) THEN
-            UPDATE "jobqueue".jobqueue_job j SET cancel = greatest(j.cancel, request) WHERE j.seq = job.seq;
-            PERFORM "jobqueue".jobqueue_notify_control(false);
-            RETURN -11;
+    FOR part IN
+        SELECT j.queue, CASE WHEN NOT deletes THEN u.keep_ms END AS keep_ms,
+            array_agg(u.seq) AS seqs, array_agg(u.i::int) AS positions,
+            array_agg(j.successor) FILTER (WHERE j.successor IS NOT NULL) AS successors
+        FROM unnest(seqs, keeps_ms) WITH ORDINALITY u(seq, keep_ms, i),
+            LATERAL (SELECT * FROM "jobqueue".jobqueue_job x WHERE x.seq = u.seq OFFSET 0) j
+        WHERE u.seq = ANY (jobs.removed) GROUP BY 1, 2
+    LOOP
+        IF deletes THEN
+            PERFORM "jobqueue".jobqueue_discard_jobs(part.queue, part.seqs, 3);
+        ELSE
+            PERFORM "jobqueue".jobqueue_mark_cancelled(
+                part.queue, part.seqs, dead_reason, history_entry, part.keep_ms);
+            positions := positions || part.positions;
+            successors := successors || part.successors;
         END IF;
     END LOOP;
-    RAISE serialization_failure
-        USING MESSAGE = format('jobqueue: cannot cancel job %s: its state keeps changing', job_id);
+
+    PERFORM "jobqueue".jobqueue_promote_successors(jobs.removed, successors, "jobqueue".jobqueue_now_ms()) WHERE successors IS NOT NULL;
+    PERFORM "jobqueue".jobqueue_push_failure_hooks(positions, hook_numbers, hook_strings);
+    IF request > 0 AND jobs.reserved <> '{}' THEN
+        UPDATE "jobqueue".jobqueue_job j SET cancel = greatest(j.cancel, request) WHERE j.seq = ANY (jobs.reserved);
+        PERFORM "jobqueue".jobqueue_notify_control(false);
+    END IF;
+
+    PERFORM "jobqueue".jobqueue_await_standbys() WHERE array_position(seqs, NULL) IS NOT NULL;
+    RETURN QUERY SELECT CASE WHEN u.seq IS NULL THEN -12
+        WHEN u.seq = ANY (jobs.reserved) THEN -11 ELSE 0 END
+    FROM unnest(seqs) u(seq);
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_check_json(value jsonb) RETURNS void
@@ -559,7 +553,8 @@ BEGIN
         + (SELECT count(*) FROM "jobqueue".jobqueue_delayed e WHERE e.queue = queue_name)
         + (SELECT count(*) FROM "jobqueue".jobqueue_blocked e WHERE e.queue = queue_name)
         + (SELECT count(*) FROM "jobqueue".jobqueue_queue_reservations(queue_name))
-        + (SELECT count(*) FROM "jobqueue".jobqueue_job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL);
+        + (SELECT count(*) FROM "jobqueue".jobqueue_job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL
+            AND j.reason <> 11);
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_deferred_queues() RETURNS SETOF text
@@ -670,8 +665,11 @@ DECLARE
     now_ms bigint := "jobqueue".jobqueue_now_ms();
 BEGIN
     PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms) WHERE "jobqueue".jobqueue_journal_changes(seqs, job_event);
+    PERFORM "jobqueue".jobqueue_free_capacity(queue_name, CASE job_event
+        WHEN 0 THEN 0 WHEN 3 THEN cardinality(seqs)
+        ELSE (SELECT count(*) FROM "jobqueue".jobqueue_job j
+            WHERE j.seq = ANY (seqs) AND j.reason <> 11) END);
     PERFORM "jobqueue".jobqueue_delete_jobs(seqs, now_ms);
-    PERFORM "jobqueue".jobqueue_free_capacity(queue_name, cardinality(seqs)) WHERE job_event <> 0;
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_done(job_id text, worker_id text, job_seq bigint, job_nonce bigint, keep_ms bigint, drop_body bigint, job_result bytea, history_entry bytea) RETURNS boolean
@@ -702,6 +700,14 @@ BEGIN
     END IF;
     RETURN true;
 END $$;
+
+CREATE FUNCTION jobqueue.jobqueue_earliest_arrivals(queue_name text, floor_txid bigint, pending_txids bigint[], max_arrivals integer DEFAULT 2000) RETURNS TABLE(group_name bytea, available_at bigint, is_incomplete boolean)
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT e.group_name, min(e.first_available_at), sum(count(*)) OVER () >= max_arrivals
+    FROM "jobqueue".jobqueue_scan_journal(queue_name, true, floor_txid, pending_txids, max_arrivals) e
+    GROUP BY e.group_name
+$$;
 
 CREATE FUNCTION jobqueue.jobqueue_end_delay(job_seq bigint, due_at bigint, now_ms bigint) RETURNS void
     LANGUAGE plpgsql
@@ -997,7 +1003,7 @@ CREATE FUNCTION jobqueue.jobqueue_free_capacity(queue_name text, job_count bigin
     LANGUAGE plpgsql
     AS $$
 BEGIN
-    IF job_count > 0
+    IF job_count <> 0
         AND EXISTS (SELECT FROM "jobqueue".jobqueue_capacity c WHERE c.queue = queue_name AND c.value > 0)
     THEN
         INSERT INTO "jobqueue".jobqueue_size_delta (queue, delta) VALUES (queue_name, -job_count);
@@ -1168,7 +1174,7 @@ CREATE FUNCTION jobqueue.jobqueue_items_of_jobs(items anyarray, seqs bigint[], w
     SELECT ARRAY(SELECT items[array_position(seqs, w)] FROM unnest(wanted) w)
 $$;
 
-CREATE FUNCTION jobqueue.jobqueue_job_info(seqs bigint[], ranks integer[], times bigint[], keys_only boolean, now_ms bigint) RETURNS TABLE(queue text, state integer, rank smallint, available_at bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, died_at bigint, reason smallint, rescued boolean, reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea, error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea, admission smallint, journaled boolean, tracked boolean, dedup_ms bigint, unique_role integer, goes_first boolean, has_attachments boolean, awaited bytea, key_rank integer, key_time bigint, key_seq bigint)
+CREATE FUNCTION jobqueue.jobqueue_job_info(seqs bigint[], ranks integer[], times bigint[], keys_only boolean, now_ms bigint) RETURNS TABLE(queue text, state integer, rank smallint, available_at bigint, id text, name text, version integer, unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint, stalls bigint, snoozes bigint, snoozed_since bigint, snoozed_for bigint, fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint, died_at bigint, reason smallint, rescued boolean, reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea, error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea, admission smallint, journaled boolean, tracked boolean, dedup_ms bigint, unique_role integer, goes_first boolean, has_attachments boolean, awaited bytea, job_seq bigint, key_rank integer, key_time bigint, key_seq bigint)
     LANGUAGE plpgsql STABLE ROWS 1
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1193,7 +1199,7 @@ BEGIN
         CASE WHEN j.state <> 0 OR j.unique_key IS NULL THEN 0
             WHEN j.predecessor IS NULL THEN 1
             WHEN "jobqueue".jobqueue_is_successor(j.predecessor) THEN 2 END,
-        k.rank < 0, j.has_attachments, j.awaited, k.rank, k.time, k.seq
+        k.rank < 0, j.has_attachments, j.awaited, j.seq, k.rank, k.time, k.seq
     FROM unnest(seqs, ranks, times) k(seq, rank, time)
 
     CROSS JOIN LATERAL (SELECT * FROM "jobqueue".jobqueue_job x WHERE x.seq = abs(k.seq) OFFSET 0) j
@@ -1229,7 +1235,7 @@ BEGIN
     RETURN FOUND;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], dedups_ms bigint[], expected_key bytea DEFAULT NULL::bytea, expected_value bytea DEFAULT NULL::bytea, no_wait boolean DEFAULT false) RETURNS TABLE(result integer, owner_id text, item integer, summary bigint[])
+CREATE FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], dedups_ms bigint[], expected_key bytea DEFAULT NULL::bytea, expected_value bytea DEFAULT NULL::bytea, no_wait boolean DEFAULT false, move_seqs bigint[] DEFAULT NULL::bigint[], move_old_lanes bytea[] DEFAULT NULL::bytea[], move_old_times bigint[] DEFAULT NULL::bigint[], move_old_flags bigint[] DEFAULT NULL::bigint[], move_lanes bytea[] DEFAULT NULL::bytea[], move_times bigint[] DEFAULT NULL::bigint[], move_flags bigint[] DEFAULT NULL::bigint[], move_first bigint[] DEFAULT NULL::bigint[]) RETURNS TABLE(result integer, owner_id text, item integer, summary bigint[])
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET jit TO 'off'
@@ -1290,6 +1296,11 @@ BEGIN
             bodies, max_waits, group_names, push_flags, dedups_ms, check_keys_first => true) p;
     END IF;
     SET LOCAL lock_timeout TO DEFAULT;
+    IF move_seqs IS NOT NULL THEN
+        PERFORM "jobqueue".jobqueue_move_jobs(queue_name, move_seqs, move_old_lanes, move_old_times, move_old_flags,
+            move_lanes, move_times, move_flags, move_first);
+        PERFORM "jobqueue".jobqueue_shrink_blocked_gaps(state);
+    END IF;
     IF admit_groups <> '{}' THEN
         PERFORM "jobqueue".jobqueue_find_blocked_gaps(queue_name, admit_groups);
         admitted := "jobqueue".jobqueue_admit(queue_name, admit_groups, admit_counts, admit_marks, admit_flags);
@@ -1303,6 +1314,7 @@ BEGIN
     IF own_claim <> 0 THEN
 
         IF keys = '{}' AND entry_seqs = '{}' AND messages = '{}' AND ids = '{}'
+            AND move_seqs IS NULL
             AND admit_groups = '{}' AND (new_wake_at, new_flags) = (state.wake_at, state.flags)
             AND current_setting('synchronous_standby_names') = ''
         THEN
@@ -1399,15 +1411,11 @@ CREATE FUNCTION jobqueue.jobqueue_list_blocked(queue_name text, max_jobs bigint,
     SET plan_cache_mode TO 'force_generic_plan'
     AS $$
 DECLARE
-    last_group bytea := coalesce(only_group, decode(repeat('ff', 128), 'hex'));
+    end_group bytea := coalesce(only_group || set_byte(' ', 0, 2 + 1),
+        decode(repeat('ff', 248 + 1), 'hex'));
 BEGIN
-    after_group := coalesce(after_group, '');
-    IF after_group < only_group THEN
-        after_group := only_group;
-        after_place := -20 - 1;
-    END IF;
     RETURN QUERY SELECT e.place::int, e.available_at, e.seq FROM "jobqueue".jobqueue_blocked e
-    WHERE e.queue = queue_name AND e.group_name <= last_group
+    WHERE e.queue = queue_name AND e.group_name < end_group
         AND (e.group_name, e.place, e.available_at, e.seq)
             > (after_group, after_place, after_time, after_seq)
     ORDER BY e.group_name, e.place, e.available_at, e.seq LIMIT max_jobs;
@@ -1630,6 +1638,28 @@ BEGIN
     next_due := "jobqueue".jobqueue_next_due(may_rescue, NULL, due_mark, now_ms);
 END $$;
 
+CREATE FUNCTION jobqueue.jobqueue_mark_cancelled(queue_name text, seqs bigint[], dead_reason bigint, history_entry bytea, keep_ms bigint) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    now_ms bigint := "jobqueue".jobqueue_now_ms();
+    ids text[];
+BEGIN
+    IF "jobqueue".jobqueue_journal_changes(seqs, 2, dead_reason) THEN
+        PERFORM "jobqueue".jobqueue_notify_queue(queue_name, now_ms, now_ms);
+    END IF;
+    WITH updated AS (
+        UPDATE "jobqueue".jobqueue_job j SET
+            state = 4, reason = dead_reason, died_at = now_ms, rescued = false, admission = 0,
+            cancel = NULL, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
+            has_detail = j.has_detail OR history_entry IS NOT NULL
+        WHERE j.seq = ANY (seqs) RETURNING j.id)
+    SELECT array_agg(u.id) INTO ids FROM updated u;
+    PERFORM "jobqueue".jobqueue_append_history(seqs, array_fill(history_entry, ARRAY[cardinality(seqs)]));
+    PERFORM "jobqueue".jobqueue_free_capacity(queue_name, cardinality(seqs)) WHERE dead_reason = 11;
+    PERFORM "jobqueue".jobqueue_notify_jobs_ended(ids, now_ms);
+END $$;
+
 CREATE FUNCTION jobqueue.jobqueue_merge_arrivals(queue_name text) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -1649,6 +1679,56 @@ CREATE FUNCTION jobqueue.jobqueue_microseconds_since(started timestamp with time
     AS $$
     SELECT (date_part('epoch', clock_timestamp() - started) * 1000000)::bigint
 $$;
+
+CREATE FUNCTION jobqueue.jobqueue_move_jobs(queue_name text, seqs bigint[], old_lanes bytea[], old_times bigint[], old_flags bigint[], lanes bytea[], times bigint[], flags bigint[], go_first bigint[]) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    moved bigint[];
+    were_ready bigint[];
+BEGIN
+
+    PERFORM "jobqueue".jobqueue_find_blocked_gaps(queue_name, ARRAY(SELECT DISTINCT unnest(old_lanes)));
+
+    WITH jobs AS MATERIALIZED (
+        SELECT m.*, j.rank, m.flags & 1 <> 0 AS was_ready
+        FROM unnest(seqs, old_lanes, old_times, old_flags) m(seq, lane, available_at, flags),
+        LATERAL (
+            SELECT x.rank FROM "jobqueue".jobqueue_job x
+            WHERE x.seq = m.seq AND x.group_name = m.lane AND x.available_at = m.available_at
+            FOR NO KEY UPDATE SKIP LOCKED) j
+    ), from_ready AS (
+        DELETE FROM "jobqueue".jobqueue_ready e WHERE e.ctid = ANY (ARRAY(
+            SELECT (SELECT x.ctid FROM "jobqueue".jobqueue_ready x
+                WHERE (x.queue, x.rank, x.available_at, x.seq)
+                    = (queue_name, j.rank, j.available_at, j.seq)
+                FOR UPDATE SKIP LOCKED)
+            FROM jobs j WHERE j.was_ready))
+        RETURNING e.seq
+    ), from_blocked AS (
+        DELETE FROM "jobqueue".jobqueue_blocked e WHERE e.ctid = ANY (ARRAY(
+            SELECT (SELECT x.ctid FROM "jobqueue".jobqueue_blocked x WHERE x.ctid = b.row_id FOR UPDATE SKIP LOCKED)
+            FROM jobs j, "jobqueue".jobqueue_blocked_entry(queue_name, j.lane, j.rank, j.available_at, j.seq) b
+            WHERE NOT j.was_ready))
+        RETURNING e.seq)
+    SELECT ARRAY(TABLE from_ready), ARRAY(TABLE from_ready) || ARRAY(TABLE from_blocked)
+    INTO were_ready, moved;
+    IF were_ready <> '{}' THEN
+        PERFORM "jobqueue".jobqueue_journal_changes(were_ready, 0);
+    END IF;
+    WITH updated AS (
+        UPDATE "jobqueue".jobqueue_job j SET rank = j.rank | 1, (group_name, available_at, admission) = (
+            SELECT lanes[i], times[i], flags[i] FROM array_position(seqs, j.seq) i)
+        WHERE j.seq = ANY (moved)
+        RETURNING j.group_name, j.rank - 20 * go_first[array_position(seqs, j.seq)] AS place,
+            j.available_at, j.seq
+    ), entries AS (
+        INSERT INTO "jobqueue".jobqueue_blocked (queue, group_name, place, available_at, seq)
+        SELECT queue_name, u.* FROM updated u ON CONFLICT DO NOTHING)
+    INSERT INTO "jobqueue".jobqueue_journal (queue, kind, is_arrival, group_name, job_count, first_available_at)
+    SELECT queue_name, 0, true, u.group_name, count(*), min(u.available_at)
+    FROM updated u GROUP BY u.group_name;
+END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_new_id() RETURNS text
     LANGUAGE sql
@@ -1757,7 +1837,7 @@ DECLARE
 BEGIN
     PERFORM "jobqueue".jobqueue_journal_changes(ARRAY[job_seq], 0);
     UPDATE "jobqueue".jobqueue_job j SET
-        group_name = coalesce(j.group_name, job_group), admission = 0,
+        group_name = job_group, admission = 0,
         name = job_name, version = job_version, rank = job_rank, body = job_body,
         header = job_header, tracked = j.tracked OR is_tracked,
         available_at = CASE WHEN max_wait > 0
@@ -1777,6 +1857,52 @@ BEGIN
         job.group_name IS NOT NULL, "jobqueue".jobqueue_is_successor(job.predecessor));
     RETURN job.id;
 END $$;
+
+CREATE FUNCTION jobqueue.jobqueue_peek(queue_name text, lanes bytea[], limits bigint[], below_priority bigint) RETURNS TABLE(range_index bigint, id text, name text, header bytea, lane bytea, admission smallint, was_attempted boolean, enqueued_at bigint, goes_first boolean, rank integer, available_at bigint, seq bigint)
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET max_parallel_workers_per_gather TO '0'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $$
+DECLARE
+    arrival_lanes bytea[];
+    arrival_times bigint[];
+    ignores_gaps boolean;
+BEGIN
+    IF lanes[1] IS NULL THEN
+        RETURN QUERY SELECT 0::bigint, j.*, false, e.rank::int, e.available_at, e.seq
+        FROM generate_series(0, below_priority::int - 1) p(priority), LATERAL (
+            SELECT * FROM "jobqueue".jobqueue_ready x
+            WHERE x.queue = queue_name AND x.rank = 2 * (9 - p.priority)
+            ORDER BY x.available_at, x.seq OFFSET 0) e, "jobqueue".jobqueue_peeked_job(e.seq) j
+        WHERE j.lane IS NOT NULL LIMIT limits[1];
+        RETURN;
+    END IF;
+    IF EXISTS (SELECT FROM "jobqueue".jobqueue_blocked_gap x WHERE x.queue = queue_name) THEN
+        SELECT array_agg(a.group_name), array_agg(a.available_at), bool_or(a.is_incomplete)
+        INTO arrival_lanes, arrival_times, ignores_gaps
+        FROM "jobqueue".jobqueue_get_coordinator(queue_name) c,
+            "jobqueue".jobqueue_earliest_arrivals(queue_name, c.floor_txid, c.pending_txids) a;
+    END IF;
+    RETURN QUERY SELECT r.ordinal - 1, head.*
+    FROM unnest(lanes, limits) WITH ORDINALITY r(lane, max_jobs, ordinal), LATERAL (
+        SELECT j.*, e.place < 0, (e.place + 20) % 20, e.available_at, e.seq
+        FROM "jobqueue".jobqueue_scan_blocked(queue_name, r.lane, NULL, CASE WHEN ignores_gaps THEN 0
+                ELSE arrival_times[array_position(arrival_lanes, r.lane)] END) e,
+            "jobqueue".jobqueue_peeked_job(e.seq) j
+        LIMIT r.max_jobs) head;
+END $$;
+
+CREATE FUNCTION jobqueue.jobqueue_peeked_job(job_seq bigint) RETURNS TABLE(id text, name text, header bytea, lane bytea, admission smallint, was_attempted boolean, enqueued_at bigint)
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT j.id, j.name, j.header, j.group_name, j.admission,
+        greatest(j.failures, j.crashes, j.releases, j.suspensions) > 0, j.enqueued_at
+    FROM "jobqueue".jobqueue_job j WHERE j.seq = job_seq OFFSET 0
+$$;
 
 CREATE FUNCTION jobqueue.jobqueue_poll(queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], listener_key bigint, listener_ttl bigint, due_mark bigint, OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint, OUT control_version bigint, OUT round_at bigint) RETURNS record
     LANGUAGE plpgsql
@@ -1889,7 +2015,7 @@ BEGIN
     WITH deleted AS (
         DELETE FROM "jobqueue".jobqueue_job j WHERE j.seq = ANY (seqs) AND coalesce(j.keep_until <= now_ms, false)
         RETURNING j.seq, j.queue, j.state, j.journaled, j.group_name, j.id, j.header,
-            j.has_attachments
+            j.has_attachments, j.reason
     ), reported AS (
 
         INSERT INTO "jobqueue".jobqueue_journal (queue, kind, event, group_name, id, header)
@@ -1897,7 +2023,8 @@ BEGIN
         FROM deleted d WHERE d.journaled AND d.state = 4
         RETURNING queue
     )
-    SELECT array_agg(d.seq), array_agg(d.queue) FILTER (WHERE d.state = 4),
+    SELECT array_agg(d.seq),
+        array_agg(d.queue) FILTER (WHERE d.state = 4 AND d.reason <> 11),
         ARRAY(SELECT DISTINCT r.queue FROM reported r),
         array_agg(d.queue) FILTER (WHERE d.has_attachments),
         array_agg(d.seq) FILTER (WHERE d.has_attachments)
@@ -2327,7 +2454,7 @@ CREATE TABLE jobqueue.jobqueue_journal (
     header bytea,
     data bytea,
     CONSTRAINT jobqueue_journal_check CHECK ((is_arrival = (kind = 0))),
-    CONSTRAINT jobqueue_journal_check1 CHECK (((NOT is_arrival) OR ((COALESCE(length(group_name), 0) >= 1) AND (COALESCE(length(group_name), 0) <= 128)))),
+    CONSTRAINT jobqueue_journal_check1 CHECK (((NOT is_arrival) OR ((COALESCE(length(group_name), 0) >= 1) AND (COALESCE(length(group_name), 0) <= 248)))),
     CONSTRAINT jobqueue_journal_kind_check CHECK (((kind >= 0) AND (kind <= 255)))
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
@@ -2455,6 +2582,23 @@ BEGIN
         RETURNING seq)
     SELECT ARRAY(TABLE ready) || ARRAY(TABLE rescued) || ARRAY(TABLE delayed)
         || ARRAY(TABLE blocked) INTO removed;
+END $$;
+
+CREATE FUNCTION jobqueue.jobqueue_remove_waiting_entries(seqs bigint[], OUT removed bigint[], OUT reserved bigint[]) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+    FOR attempt IN 1 .. 100 LOOP
+        removed := removed || "jobqueue".jobqueue_remove_entries(VARIADIC seqs);
+        reserved := reserved || ARRAY(SELECT r.seq FROM "jobqueue".jobqueue_reserved r WHERE r.seq = ANY (seqs));
+        seqs := ARRAY(SELECT unnest(seqs) EXCEPT SELECT unnest(removed || reserved));
+        IF seqs = '{}' THEN
+            RETURN;
+        END IF;
+    END LOOP;
+    RAISE serialization_failure USING MESSAGE = format(
+        'jobqueue: cannot cancel job %s: its state keeps changing',
+        (SELECT j.id FROM "jobqueue".jobqueue_job j WHERE j.seq = seqs[1]));
 END $$;
 
 CREATE FUNCTION jobqueue.jobqueue_renew(worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[], new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint, new_label text, new_status text, new_schedules text, OUT now_ms bigint, OUT reserved_count bigint, OUT was_rescued boolean, OUT control_version bigint) RETURNS record
@@ -2699,9 +2843,11 @@ DECLARE
     job record;
 BEGIN
     PERFORM "jobqueue".jobqueue_journal_changes(ARRAY[job_seq], 4);
+    PERFORM "jobqueue".jobqueue_free_capacity(j.queue, -1) FROM "jobqueue".jobqueue_job j
+    WHERE j.seq = job_seq AND j.reason = 11;
     UPDATE "jobqueue".jobqueue_job j SET
         state = 0, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
-        rank = j.rank | 1,
+        rank = j.rank | 1, group_name = substr(j.group_name, 1, position(set_byte(' ', 0, 2) IN j.group_name || set_byte(' ', 0, 2)) - 1),
         deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
         snoozes = NULL, snoozed_since = NULL, snoozed_for = NULL, suspensions = NULL, awaited = NULL
@@ -2726,12 +2872,13 @@ BEGIN
     INSERT INTO "jobqueue".jobqueue_coordinator SELECT (state).* ON CONFLICT DO NOTHING;
 END $$;
 
-CREATE FUNCTION jobqueue.jobqueue_scan_blocked(queue_name text, job_group bytea, max_rows bigint) RETURNS TABLE(row_id tid, place smallint, available_at bigint, seq bigint)
+CREATE FUNCTION jobqueue.jobqueue_scan_blocked(queue_name text, job_group bytea, max_rows bigint, arrived_at bigint DEFAULT NULL::bigint) RETURNS TABLE(row_id tid, place smallint, available_at bigint, seq bigint)
     LANGUAGE sql STABLE
     AS $$
     SELECT e.* FROM (SELECT) one_row
     LEFT JOIN LATERAL (
-        SELECT * FROM "jobqueue".jobqueue_blocked_gap x WHERE x.queue = queue_name AND x.group_name = job_group
+        SELECT x.place, least(x.available_at, arrived_at - 1) AS available_at, x.seq
+        FROM "jobqueue".jobqueue_blocked_gap x WHERE x.queue = queue_name AND x.group_name = job_group
         LIMIT 1) gap ON true,
     LATERAL (
         (SELECT x.ctid, x.place, x.available_at, x.seq FROM "jobqueue".jobqueue_blocked x
@@ -2946,10 +3093,14 @@ BEGIN
                 snoozed_since = new_snoozed_since, snoozed_for = new_snoozed_for,
                 fence = "jobqueue".jobqueue_increment(j.fence), deliveries = "jobqueue".jobqueue_increment(j.deliveries),
                 has_detail = j.has_detail OR adds_detail
-            WHERE j.seq = ANY (seqs) RETURNING j.seq, j.id, j.successor)
+            WHERE j.seq = ANY (seqs) RETURNING j.seq, j.id, j.successor, j.reason)
         SELECT array_agg(u.seq) AS seqs, array_agg(u.id) AS ids,
-            array_agg(u.successor) FILTER (WHERE u.successor IS NOT NULL) AS successors
+            array_agg(u.successor) FILTER (WHERE u.successor IS NOT NULL) AS successors,
+            count(*) FILTER (WHERE u.reason = 11) AS cancelled
         INTO changed FROM updated u;
+        IF changed.cancelled > 0 THEN
+            PERFORM "jobqueue".jobqueue_free_capacity(queue_name, changed.cancelled);
+        END IF;
 
     WHEN 1 THEN
         PERFORM "jobqueue".jobqueue_journal_changes(seqs, 0, kept_flags => 2);
@@ -3047,19 +3198,13 @@ CREATE FUNCTION jobqueue.jobqueue_shrink_blocked_gaps(state jobqueue.jobqueue_co
     LANGUAGE plpgsql
     AS $$
 DECLARE
-    max_arrivals CONSTANT int := 2000;
     arrival record;
 BEGIN
     IF NOT EXISTS (SELECT FROM "jobqueue".jobqueue_blocked_gap x WHERE x.queue = state.queue) THEN
         RETURN;
     END IF;
     FOR arrival IN
-        SELECT a.* FROM (
-            SELECT e.group_name, min(e.first_available_at) AS available_at,
-                sum(count(*)) OVER () >= max_arrivals AS is_incomplete
-            FROM "jobqueue".jobqueue_scan_journal(
-                state.queue, true, state.floor_txid, state.pending_txids, max_arrivals) e
-            GROUP BY e.group_name) a
+        SELECT a.* FROM "jobqueue".jobqueue_earliest_arrivals(state.queue, state.floor_txid, state.pending_txids) a
         WHERE a.is_incomplete OR a.available_at <= (
             SELECT x.available_at FROM "jobqueue".jobqueue_blocked_gap x
             WHERE x.queue = state.queue AND x.group_name = a.group_name)
@@ -3301,7 +3446,7 @@ CREATE TABLE jobqueue.jobqueue_blocked (
     place smallint NOT NULL,
     queue text NOT NULL COLLATE pg_catalog."C",
     group_name bytea NOT NULL,
-    CONSTRAINT jobqueue_blocked_group_name_check CHECK (((length(group_name) >= 1) AND (length(group_name) <= 128))),
+    CONSTRAINT jobqueue_blocked_group_name_check CHECK (((length(group_name) >= 1) AND (length(group_name) <= 248))),
     CONSTRAINT jobqueue_blocked_place_check CHECK (((place >= '-20'::integer) AND (place <= (20 - 1))))
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
@@ -3385,7 +3530,7 @@ CREATE TABLE jobqueue.jobqueue_job (
     awaited bytea,
     header bytea,
     body bytea,
-    CONSTRAINT jobqueue_job_check CHECK (((group_name IS NULL) OR (((length(group_name) >= 1) AND (length(group_name) <= 128)) AND ((rank >= 0) AND (rank <= (20 - 1)))))),
+    CONSTRAINT jobqueue_job_check CHECK (((group_name IS NULL) OR (((length(group_name) >= 1) AND (length(group_name) <= 248)) AND ((rank >= 0) AND (rank <= (20 - 1)))))),
     CONSTRAINT jobqueue_job_died_at_check CHECK ((died_at >= 0))
 )
 WITH (autovacuum_vacuum_scale_factor='0.05', autovacuum_analyze_scale_factor='0.2');
@@ -3478,7 +3623,7 @@ CREATE VIEW jobqueue.jobqueue_jobs AS
             ELSE (j.reason)::text
         END AS reason,
     jobqueue.jobqueue_as_text(j.unique_key) AS unique_key,
-    jobqueue.jobqueue_as_text(j.group_name) AS group_name,
+    NULLIF(jobqueue.jobqueue_as_text(substr(j.group_name, 1, (POSITION((set_byte('\x20'::bytea, 0, 2)) IN ((j.group_name || set_byte('\x20'::bytea, 0, 2)))) - 1))), chr(1)) AS group_name,
     jobqueue.jobqueue_as_json(j.body) AS payload
    FROM ((((jobqueue.jobqueue_job j
      CROSS JOIN jobqueue.jobqueue_now_ms() t(now_ms))
@@ -3566,71 +3711,72 @@ ALTER TABLE jobqueue.jobqueue_worker ALTER COLUMN key ADD GENERATED BY DEFAULT A
 );
 
 COPY jobqueue.jobqueue_activity (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data) FROM stdin;
-3	1433117400000	1	55239	3297000	13	8	0	default	\\x00	\\x
+3	1433117400000	1	49059	3496000	13	8	0	default	\\x00	\\x
 3	1433117400000	1	2	0	0	0	0	default	\\x01	\\x
-3	1433117400000	1	0	10	0	0	0	default	\\x02	\\x
-3	1433117400000	1	2	2	1	0	0	default	\\x03	\\x
+3	1433117400000	1	0	10	0	1	0	default	\\x02	\\x
+3	1433117400000	1	2	1	1	0	0	default	\\x03	\\x
 3	1433117400000	1	1	0	2	1	0	default	\\x09	\\x
-3	1433117400000	1	0	3	8	0	0	default	\\x0a	\\x
-3	1433117400000	1	402	174000	2	2	0	limited	\\x00	\\x
+3	1433117400000	1	1	0	10	0	0	default	\\x0a	\\x
+3	1433117400000	1	508	136000	2	2	0	limited	\\x00	\\x
 3	1433117400000	1	0	2	0	0	0	limited	\\x02	\\x
-3	1433117400000	1	2	0	0	0	0	limited	\\x0a	\\x
-0	1433117400857	8	0	0	0	0	0	default	\\x760c3d5c0b	\\x010001000000cab9d0e3da29d2bbd0e3da29f201df020100df02808f0204646f6e65046e6f74650000010001000000d5b9d0e3da29e6bbd0e3da29fd01fd010080b89929fd01808f020a6964656d706f74656e74046e6f7465000001000100000088bad0e3da29cdbcd0e3da29c402f0010000f001808f022430313464616337342d316366322d373661632d383861622d643935373536336364326232046e6f746539016d81a16692d929666c6f777e30313464616337342d316366322d373661632d383861622d643935373536336364326232a764656661756c74000100010000009cbad0e3da29f1bcd0e3da29cd02800200008002808f022430313464616337342d316431612d373264322d626334622d643935373263623535653838046e6f746539016d81a16692d929666c6f777e30313464616337342d316431612d373264322d626334622d643935373263623535653838a764656661756c7400010001000000b6bad0e3da298fbdd0e3da29cf02e6010000e601808f022430313464616337342d316433342d373063392d393962352d643935376430336439616535046e6f74653e016d81a16693d929666c6f777e30313464616337342d316433342d373063392d393962352d643935376430336439616535a764656661756c74a46c6566740001000100000089bdd0e3da29b3bdd0e3da2926de010000de01808f022430313464616337342d316431612d373264322d626334622d6439353732636235356537390863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316431612d373264322d626334622d643935373263623535653838a764656661756c7400010001000000a3bdd0e3da29c3bdd0e3da291cee010000ee01808f022430313464616337342d316539662d373636382d613836612d643935373131343137323737046e6f746539016d81a16692d929666c6f777e30313464616337342d316539662d373636382d613836612d643935373131343137323737a764656661756c740001000100000082bed0e3da2999bed0e3da2916d2010000d201808f022430313464616337342d316566632d373632312d613636372d643935373963336633623332046e6f746539016d81a16692d929666c6f777e30313464616337342d316566632d373632312d613636372d643935373963336633623332a764656661756c7400
-0	1433117400892	2	0	0	0	0	0	limited	\\xdd9e111b0b	\\x010001000000c8bad0e3da29a8bed0e3da294fce010000ce01808f0209726571756573742d31046e6f746500056170693a31010001000000cabad0e3da29bcbed0e3da295fc4010000c401808f0209726571756573742d32046e6f746500056170693a31
-1	1433117400000	1	0	0	1	4549	4549	default	\\x617070726f76616c	\\x
-1	1433117400000	1	1	0	1	222	222	default	\\x63616c6c6261636b	\\x
-1	1433117400000	1	0	2	2	780	443	default	\\x6661696c5f6669727374	\\x
-1	1433117400000	1	7	0	7	1778	351	default	\\x6e6f7465	\\x
-1	1433117400000	1	0	0	3	40721	22163	default	\\x6f72646572	\\x
-1	1433117400000	1	0	0	1	7189	7189	default	\\x72656d696e646572	\\x
-1	1433117400000	1	2	0	2	402	206	limited	\\x6e6f7465	\\x
-4	1433117400000	1	1	1355	0	0	34688	default	\\x617070726f76616c	\\x
-4	1433117400000	1	1	222	0	0	34688	default	\\x63616c6c6261636b	\\x
-4	1433117400000	1	2	780	0	0	34688	default	\\x6661696c5f6669727374	\\x
-4	1433117400000	1	7	1778	0	0	34688	default	\\x6e6f7465	\\x
-4	1433117400000	1	3	5408	0	0	34688	default	\\x6f72646572	\\x
-4	1433117400000	1	1	1099	0	0	34688	default	\\x72656d696e646572	\\x
-4	1433117400000	1	2	402	0	0	34688	limited	\\x6e6f7465	\\x
-3	1433117400000	1	17379	68000	1	0	0	php	\\x00	\\x
+3	1433117400000	1	0	0	0	1	0	limited	\\x09	\\x
+3	1433117400000	1	1	0	0	0	0	limited	\\x0a	\\x
+0	1433117400835	8	0	0	0	0	0	default	\\xe71912c90b	\\x010001000000d4b9d0e3da298bbcd0e3da299902b1030100b1038c8e0204646f6e65046e6f74650000010001000000dfb9d0e3da299cbcd0e3da29ad02c8020080b89929c8028c8e020a6964656d706f74656e74046e6f7465000001000100000095bad0e3da29e4bcd0e3da29cc029e0200009e028c8e022430313464616337342d316366632d373532652d386530332d643935373239653766333362046e6f746539016d81a16692d929666c6f777e30313464616337342d316366632d373532652d386530332d643935373239653766333362a764656661756c7400010001000000a5bad0e3da29febcd0e3da29d6028c0200008c028c8e022430313464616337342d316431652d373332392d393837342d643935376536366635366135046e6f746539016d81a16692d929666c6f777e30313464616337342d316431652d373332392d393837342d643935376536366635366135a764656661756c7400010001000000c0bad0e3da2995bdd0e3da29cf02c7020000c7028c8e022430313464616337342d316433632d373361302d386534352d643935373839633033303939046e6f74653e016d81a16693d929666c6f777e30313464616337342d316433632d373361302d386534352d643935373839633033303939a764656661756c74a46c6566740001000100000092bdd0e3da29b8bdd0e3da2923f8010000f8018c8e022430313464616337342d316431652d373332392d393837342d6439353765363666353639360863616c6c6261636b39016d81a16692d929666c6f777e30313464616337342d316431652d373332392d393837342d643935376536366635366135a764656661756c7400010001000000aabdd0e3da29c0bdd0e3da29149002000090028c8e022430313464616337342d316561362d373430632d613737642d643935373162333932653561046e6f746539016d81a16692d929666c6f777e30313464616337342d316561362d373430632d613737642d643935373162333932653561a764656661756c7400010001000000eebdd0e3da2983bed0e3da29119902000099028c8e022430313464616337342d316565372d373736352d386135362d643935373337626263613335046e6f746539016d81a16692d929666c6f777e30313464616337342d316565372d373736352d386135362d643935373337626263613335a764656661756c7400
+0	1433117400862	2	0	0	0	0	0	limited	\\x56051ff00b	\\x010001000000e1bad0e3da2992bed0e3da293daa020000aa028c8e0209726571756573742d31046e6f746500056170693a31010001000000e6bad0e3da299ebed0e3da294bd2010000d2018c8e0209726571756573742d32046e6f746500056170693a31
+1	1433117400000	1	0	0	1	4531	4531	default	\\x617070726f76616c	\\x
+1	1433117400000	1	1	0	1	248	248	default	\\x63616c6c6261636b	\\x
+1	1433117400000	1	0	2	2	1173	691	default	\\x6661696c5f6669727374	\\x
+1	1433117400000	1	7	0	7	2195	433	default	\\x6e6f7465	\\x
+1	1433117400000	1	0	0	3	37795	21014	default	\\x6f72646572	\\x
+1	1433117400000	1	0	0	1	3117	3117	default	\\x72656d696e646572	\\x
+1	1433117400000	1	2	0	2	508	298	limited	\\x6e6f7465	\\x
+4	1433117400000	1	1	1908	0	0	34572	default	\\x617070726f76616c	\\x
+4	1433117400000	1	1	248	0	0	34572	default	\\x63616c6c6261636b	\\x
+4	1433117400000	1	2	1173	0	0	34572	default	\\x6661696c5f6669727374	\\x
+4	1433117400000	1	7	2195	0	0	34572	default	\\x6e6f7465	\\x
+4	1433117400000	1	3	8463	0	0	34572	default	\\x6f72646572	\\x
+4	1433117400000	1	1	1587	0	0	34572	default	\\x72656d696e646572	\\x
+4	1433117400000	1	2	508	0	0	34572	limited	\\x6e6f7465	\\x
+3	1433117400000	1	16472	74000	1	0	0	php	\\x00	\\x
 3	1433117400000	1	0	0	0	1	0	php	\\x02	\\x
 3	1433117400000	1	0	1	0	0	0	php	\\x03	\\x
-3	1433117400000	1	0	0	0	1	0	php	\\x08	\\x
+3	1433117400000	1	0	0	1	0	0	php	\\x08	\\x
 3	1433117400000	1	1	0	0	0	0	php	\\x0a	\\x
-1	1433117400000	1	0	0	2	17379	15261	php	\\x696e766f696365	\\x
-4	1433117400000	1	2	1268	0	0	34688	php	\\x696e766f696365	\\x
+1	1433117400000	1	0	0	2	16472	13512	php	\\x696e766f696365	\\x
+4	1433117400000	1	2	2701	0	0	34572	php	\\x696e766f696365	\\x
 \.
 
 COPY jobqueue.jobqueue_attachment (seq, queue, key, value) FROM stdin;
-4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741ceb0000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000013411f999d19c660f
+4	default	\\x676561726c79000000000000000000	\\x040100000000000000000000014dac741cf30000000000000000000000000000000000000000000000001681a473656e74af6265666f7265207468652077616974ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001213ebc19bbc30e27
 4	default	\\x612a000000000000000000	\\x31
 5	default	\\x612a000000000000000000	\\x31
-5	default	\\x736472616674000000000000000000	\\x000100000000000000000000014dac741e270000014dac741e270000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000011ce75d8fef18006b
-5	default	\\x73766f7465000000000000000000	\\x020100000000000000010000014dac741e280000014dac741e280000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000018d59696a5cc4bc2d
+5	default	\\x736472616674000000000000000000	\\x000100000000000000000000014dac741e4c0000014dac741e4c0000000000000000000000000000000008c406ff6472616674ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001b6b14db99503568f
+5	default	\\x73766f7465000000000000000000	\\x020100000000000000010000014dac741e4d0000014dac741e4d0000000000000000000000000000000004a3416461ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000012279c7b20155c96d
 5	default	\\x67766f7465000000000000000000	\\x75736564
-5	default	\\x73766f7465000000000000000001	\\x020400000000000000020000014dac741e2a00000000000000000000014db19a7a2a00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001c8090dedaf793a8d
-6	default	\\x7373656e64000000000000000000	\\x000100000000000000000000014dac741e3f0000014dac741e3f000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000128a44c5796122916
-6	default	\\x737061757365000000000000000000	\\x010400000000000000010000014dac741e4400000000000000000000014dad4fd84400ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000010499b2687eec4e62
-4	default	\\x7363617264000000000000000000	\\x000200000000000000000000014dac741e010000014dac741e07000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003a7374657020226361726422206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000c754726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c00160fba4802a7d44bf
-4	default	\\x736974656d000000000000000000	\\x000100000000000000010000014dac741e9e0000014dac741e9e000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000019e7e14d12d5c970e
-4	default	\\x736974656d000000000000000001	\\x000100000000000000020000014dac741e9e0000014dac741e9e000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001b2e04ca9acb3a9a6
-4	default	\\x736669727374000000000000000000	\\x030100000000000000030000014dac741e9f0000014dac741efc000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316539662d373636382d613836612d643935373131343137323737000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316539662d373636382d613836612d64393537313134313732373700ffffffffffffffffffffffffffffffff000000000000000c00000000000000000000000000000000016e6cf26559108718
-4	default	\\x7372657374000000000000000000	\\x030400000000000000040000014dac741efc00000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316566632d373632312d613636372d6439353739633366336233320000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d316566632d373632312d613636372d64393537396333663362333200ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316566632d373632312d613636372d62666532396333663362333300ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000001a410df66bfc78cd9
-4	default	\\x6d666c6f777e30313464616337342d316566632d373632312d613636372d643935373963336633623332000000000000000000	\\x
-23	php	\\x736e756d626572000000000000000000	\\x000100000000000000000000014dac74204f0000014dac74204f000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001bb24fd238e889cde
-23	php	\\x736d61696c000000000000000000	\\x000200000000000000010000014dac7420550000014dac74205a000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003b7374657020226d61696c22206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000e02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d000000000000000000010001be76d219fde76a8f
-23	php	\\x737061757365000000000000000000	\\x010400000000000000020000014dac74207200000000000000000000014dacab0ef200ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001c0455bd327cb6a26
-44	crashed	\\x73726f7773000000000000000000	\\x000000000000000000000000014dac7421e300000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000010000000000000000010e88c3e1b7790e95
+5	default	\\x73766f7465000000000000000001	\\x020400000000000000020000014dac741e4e00000000000000000000014db19a7a4e00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000152e6dd0d5d68870d
+6	default	\\x7373656e64000000000000000000	\\x000100000000000000000000014dac741e5c0000014dac741e5c000000000000000000000000000000000ad7ffbc1d78803a7b8372ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000014cd67eca06133a2a
+6	default	\\x737061757365000000000000000000	\\x010400000000000000010000014dac741e5d00000000000000000000014dad4fd85d00ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000013a654bca890836b2
+4	default	\\x7363617264000000000000000000	\\x000200000000000000000000014dac741e340000014dac741e37000000000000000000ffffffffffffffff0000000000000015666978747572655f6170702e4465636c696e65640000000000000000096e6f2066756e647300ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003a7374657020226361726422206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e70793a39340000000000000000c754726163656261636b20286d6f737420726563656e742063616c6c206c617374293a0a202046696c6520222f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7079222c206c696e652039342c20696e206465636c696e650a202020207261697365204465636c696e6564287265636f7264282273746570206f66206f726465723a2063617264222c20226e6f2066756e64732229290a666978747572655f6170702e4465636c696e65643a206e6f2066756e64730a00000000000000000001c00172383b19557942ae
+4	default	\\x736974656d000000000000000000	\\x000100000000000000010000014dac741ea30000014dac741ea3000000000000000000000000000000000101ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001b8be0b66b3898d4e
+4	default	\\x736974656d000000000000000001	\\x000100000000000000020000014dac741ea40000014dac741ea4000000000000000000000000000000000102ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff000000000000000000000000000000000188e21c63ca8e7862
+4	default	\\x736669727374000000000000000000	\\x030100000000000000030000014dac741ea60000014dac741ee6000000000000000000000000000000000fdc0001ab4649525354204348494c44ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316561362d373430632d613737642d643935373162333932653561000000000000000067000000000000000100000000811c9dc500000000000000000100ffffffffffffffff000000000000002530313464616337342d316561362d373430632d613737642d64393537316233393265356100ffffffffffffffffffffffffffffffff000000000000000c0000000000000000000000000000000001b413e9620997c985
+4	default	\\x7372657374000000000000000000	\\x030400000000000000040000014dac741ee700000000000000000000000000000000000000000000000005dc0002c0c0ffffffffffffffffffffffffffffffff000000000000002a666c6f777e30313464616337342d316565372d373736352d386135362d6439353733376262636133350000000000000000b6000000000000000200000000811c9dc500000000000000000000ffffffffffffffff000000000000002530313464616337342d316565372d373736352d386135362d64393537333762626361333500ffffffffffffffffffffffffffffffff00000000000000010000ffffffffffffffff000000000000002530313464616337342d316565372d373736352d386135362d62666532333762626361333600ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000001e793dfa9344615bb
+4	default	\\x6d666c6f777e30313464616337342d316565372d373736352d386135362d643935373337626263613335000000000000000000	\\x
+23	php	\\x736e756d626572000000000000000000	\\x000100000000000000000000014dac7420140000014dac742014000000000000000000000000000000000981a66e756d6265722affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001fa2dd04e956b64f6
+23	php	\\x736d61696c000000000000000000	\\x000200000000000000010000014dac74201a0000014dac74201c000000000000000000ffffffffffffffff000000000000001152756e74696d65457863657074696f6e0000000000000000136275737920696e2064656c6976657279203100ffffffffffffffffffffffffffffffff00000000000000000000000000000001000000000000003b7374657020226d61696c22206174202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e7068703a33370000000000000000e02330205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2331202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283337293a204a6f6251756575655c4a6f622d3e7374657028290a2332205b696e7465726e616c2066756e6374696f6e5d3a207b636c6f737572657d28290a2333202f6d6e742f74657374732f636f6d7061746962696c6974792f666978747572655f6170702e706870283437293a204a6f6251756575655c576f726b65722d3e72756e28290a2334207b6d61696e7d00000000000000000001000129a9a0a32bfd459a
+23	php	\\x737061757365000000000000000000	\\x010400000000000000020000014dac74203500000000000000000000014dacab0eb500ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff0000000000000000000000000000000001c5622fda88e1d762
+44	crashed	\\x73726f7773000000000000000000	\\x000000000000000000000000014dac7421b500000000000000000000000000000000000000000000000002ccc8ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000010000000000000000010444c527bdd87767
 \.
 
 COPY jobqueue.jobqueue_blocked (available_at, seq, place, queue, group_name) FROM stdin;
-1433117400397	15	19	limited	\\x6170693a31
-1433117401506	41	19	limited	\\x6163636f756e743a37
-1433117401508	42	19	limited	\\x6163636f756e743a37
+1433117400423	15	19	limited	\\x6170693a31
+1433117401442	41	19	limited	\\x6163636f756e743a37
+1433117401449	42	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_blocked_gap (available_at, seq, expires_at, place, queue, group_name) FROM stdin;
-1433117400392	13	1433118000787	19	limited	\\x6170693a31
-1433117401503	40	1433118001522	19	limited	\\x6163636f756e743a37
+1433117400417	13	1433118000781	19	limited	\\x6170693a31
+1433117401438	40	1433118001484	19	limited	\\x6163636f756e743a37
 \.
 
 COPY jobqueue.jobqueue_capacity (queue, value) FROM stdin;
@@ -3648,64 +3794,64 @@ COPY jobqueue.jobqueue_coordinator (version, txid, claim, claimed_until, wake_at
 8	781	0	0	0	\N	781	0	,index	{}	\N	\N	\N
 12	866	0	0	1433120400000	\N	866	0	periodic	{}	\N	\N	\N
 8	883	0	0	0	\N	883	0	later	{}	\N	\N	\N
-36	891	0	0	1433117460738	\N	891	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
-18	956	0	0	1433131800883	\N	956	2	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
+36	891	0	0	1433117460744	\N	891	0	default	{}	\N	{"\\\\x6f","\\\\x72"}	{"\\\\x6f6c61746572000000000000000001","\\\\x73"}
+18	956	0	0	1433131800854	\N	956	10	limited	{}	\N	{"\\\\x72"}	{"\\\\x73"}
 \.
 
 COPY jobqueue.jobqueue_delayed (due, seq, size, rank, queue, has_group, is_successor) FROM stdin;
-1433203800621	5	1	19	default	f	f
-1433131800649	6	1	19	default	f	f
-1748736600854	4	1	19	default	f	f
-1433121001204	23	1	19	php	f	f
-1433131801264	29	8	19	default	f	f
-1433131801486	39	12	19	crashed	f	f
-1433117401558	46	10	19	crashed	f	t
+1433203800655	5	1	19	default	f	f
+1433131800670	6	1	19	default	f	f
+1748736600826	4	1	19	default	f	f
+1433121001143	23	1	19	php	f	f
+1433131801210	29	8	19	default	f	f
+1433131801426	39	12	19	crashed	f	f
+1433117401512	46	10	19	crashed	f	t
 \.
 
 COPY jobqueue.jobqueue_job (seq, available_at, enqueued_at, version, rank, state, reason, rescued, has_detail, has_attachments, tracked, admission, journaled, deadline_base, deliveries, failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions, fence, died_at, dedup_ms, keep_until, predecessor, successor, cancel, queue, id, name, unique_key, group_name, awaited, header, body) FROM stdin;
-39	1433131801486	1433117401439	1	19	0	0	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
-10	1433117400371	1433117400371	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d1a-72d2-bc4b-bfe22cb55e8a	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316431612d373264322d626334622d643935373263623535653838a764656661756c74	\\xa762617463682032
-12	1433117400380	1433117400380	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d34-70c9-99b5-bfe2d03d9ae6	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316433342d373063392d393962352d643935376430336439616535a764656661756c74a57269676874	\\xab6772617068207269676874
-15	1433117400397	1433117400397	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
-1	1433117400266	1433117400266	1	19	3	0	f	t	f	t	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	\N	1433121000530	\N	\N	\N	default	done	note	\N	\N	\N	\N	\\xa7747261636b6564
-2	1433117400277	1433117400277	1	19	3	0	f	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	86400000	1433203800550	\N	\N	\N	default	idempotent	note	\N	\N	\N	\N	\\x
-3	1433117400278	1433117400278	1	19	4	9	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400557	\N	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
-22	1433117400847	1433117400847	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1efc-7621-a667-bfe29c3f3b33	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316566632d373632312d613636372d643935373963336633623332a764656661756c74	\\xad77616974696e67206368696c64
-4	1748736600854	1433117400281	1	19	0	0	f	f	t	f	0	f	\N	3	0	0	0	0	0	0	0	3	3	\N	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316566632d373632312d613636372d643935373963336633623332000000000000000000	\N	\\xc0
-41	1433117401506	1433117401506	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
-42	1433117401508	1433117401508	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
-5	1433203800621	1433117400286	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
-6	1433131800649	1433117400289	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
-17	1433117400676	1433117400676	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1cf2-76ac-88ab-bfe2563cd2b3	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316366322d373661632d383861622d643935373536336364326232a764656661756c74	\\x9100
-9	1433117400348	1433117400348	1	19	4	9	f	t	f	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400701	\N	\N	\N	\N	\N	default	014dac74-1d1a-72d2-bc4b-d9572cb55e89	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316431612d373264322d626334622d643935373263623535653838a764656661756c74	\\xa762617463682031
-40	1433117401527	1433117401503	1	18	0	0	f	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
-46	1433117401558	1433117401558	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\N	\\xa9737563636573736f72
-43	1433117401509	1433117401509	1	19	0	0	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\N	\\xab7072656465636573736f72
-44	1433117401509	1433117401509	1	19	0	0	f	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
-23	1433121001204	1433117401070	1	19	0	0	f	f	t	f	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
-24	1433117401223	1433117401223	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-25	1433117401229	1433117401229	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-26	1433117401242	1433117401242	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
-27	1433117401263	1433117401263	1	1	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
-28	1433117401264	1433117401264	2	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
-29	1433131801264	1433117401264	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
-30	1433117401271	1433117401271	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
-31	1433117401272	1433117401272	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\N	\\xa6756e69717565
-32	1433117401272	1433117401272	1	19	4	11	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117401276	\N	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
-33	1433117401285	1433117401285	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-20b9-76a3-a944-0fac079c911e	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac7420b9
-34	1433117401297	1433117401297	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
-35	1433117401309	1433117401309	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-36	1433117401316	1433117401316	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
-37	1433117401317	1433117401317	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
-38	1433117401426	1433117401426	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
+39	1433131801426	1433117401373	1	19	0	0	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	\N	\N	\N	\N	\N	\N	crashed	retried	fail_first	\N	\N	\N	\\x016d81a17405	\\xab72657472696564206a6f62
+10	1433117400377	1433117400377	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d1e-7329-9874-bfe2e66f56a7	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316431652d373332392d393837342d643935376536366635366135a764656661756c74	\\xa762617463682032
+12	1433117400398	1433117400398	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1d3c-73a0-8e45-bfe289c0309a	note	\N	\N	\N	\\x016d81a16693d929666c6f777e30313464616337342d316433632d373361302d386534352d643935373839633033303939a764656661756c74a57269676874	\\xab6772617068207269676874
+15	1433117400423	1433117400423	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	request-3	note	\N	\\x6170693a31	\N	\N	\\xa9726571756573742033
+1	1433117400276	1433117400276	1	19	3	0	f	t	f	t	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	\N	1433121000587	\N	\N	\N	default	done	note	\N	\N	\N	\N	\\xa7747261636b6564
+2	1433117400287	1433117400287	1	19	3	0	f	f	f	f	0	f	\N	1	\N	\N	\N	\N	\N	\N	\N	\N	1	\N	86400000	1433203800604	\N	\N	\N	default	idempotent	note	\N	\N	\N	\N	\\x
+3	1433117400288	1433117400288	1	19	4	9	f	t	f	f	0	f	\N	1	1	0	0	0	0	0	0	0	1	1433117400611	\N	\N	\N	\N	\N	default	dead	fail_first	\N	\N	\N	\\x016d81a167a6757365723a37	\\xa864656164206a6f62
+22	1433117400822	1433117400822	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1ee7-7765-8a56-bfe237bbca36	note	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316565372d373736352d386135362d643935373337626263613335a764656661756c74	\\xad77616974696e67206368696c64
+4	1748736600826	1433117400288	1	19	0	0	f	f	t	f	0	f	\N	3	0	0	0	0	0	0	0	3	3	\N	\N	\N	\N	\N	\N	default	order	order	\N	\N	\\x72666c6f777e30313464616337342d316565372d373736352d386135362d643935373337626263613335000000000000000000	\N	\\xc0
+41	1433117401442	1433117401442	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-2	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792032
+42	1433117401449	1433117401449	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-3	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792033
+5	1433203800655	1433117400289	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	approval	approval	\N	\N	\\x67766f7465000000000000000001	\N	\\xc0
+6	1433131800670	1433117400290	1	19	0	0	f	f	t	f	0	f	\N	1	0	0	0	0	0	0	0	1	1	\N	\N	\N	\N	\N	\N	default	reminder	reminder	\N	\N	\\x2d	\N	\\xc0
+17	1433117400694	1433117400694	1	19	0	0	f	f	f	f	0	t	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	later	014dac74-1cfc-752e-8e03-bfe229e7f33c	collect	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316366632d373532652d386530332d643935373239653766333362a764656661756c74	\\x9100
+9	1433117400357	1433117400357	1	19	4	9	f	t	f	f	0	t	\N	1	1	0	0	0	0	0	0	0	1	1433117400712	\N	\N	\N	\N	\N	default	014dac74-1d1e-7329-9874-d957e66f56a6	fail_first	\N	\N	\N	\\x016d81a16692d929666c6f777e30313464616337342d316431652d373332392d393837342d643935376536366635366135a764656661756c74	\\xa762617463682031
+40	1433117401489	1433117401438	1	18	0	0	f	f	f	f	3	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	limited	entry-1	note	\N	\\x6163636f756e743a37	\N	\N	\\xa7656e7472792031
+46	1433117401512	1433117401512	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	43	\N	\N	crashed	successor	note	\\x6b6579	\N	\N	\N	\\xa9737563636573736f72
+43	1433117401451	1433117401451	1	19	0	0	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	46	\N	crashed	predecessor	note	\\x6b6579	\N	\N	\N	\\xab7072656465636573736f72
+44	1433117401452	1433117401452	1	19	0	0	f	f	t	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	crashed	import	import_rows	\N	\N	\N	\N	\\xc0
+23	1433121001143	1433117401004	1	19	0	0	f	f	t	f	0	f	\N	2	0	0	0	0	0	0	0	2	2	\N	\N	\N	\N	\N	\N	php	invoice	invoice	\N	\N	\\x2d	\N	\\xc0
+24	1433117401180	1433117401180	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	php-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+25	1433117401188	1433117401188	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	php-values-for-python	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa5627974657392c403ff0080c40474657874a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+26	1433117401197	1433117401197	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	ready	note	\N	\N	\N	\\x016d82a16381a57472616365a3616263a167a9757365723a372cc3a9	\\xa57265616479
+27	1433117401207	1433117401207	1	1	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	urgent	note	\N	\N	\N	\\x016d83a17407a16fcd7530a16292cd03e8cd07d0	\\xa6757267656e74
+28	1433117401209	1433117401209	2	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	version-2	note	\N	\N	\N	\\x016d81a152ce05265c00	\\xa976657273696f6e2032
+29	1433131801210	1433117401210	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	delayed	note	\N	\N	\N	\N	\\xa764656c61796564
+30	1433117401213	1433117401213	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	expires	note	\N	\N	\N	\\x016d81a158ce0036ee80	\\xa765787069726564
+31	1433117401217	1433117401217	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	unique	note	\\x6f6e6c79	\N	\N	\N	\\xa6756e69717565
+32	1433117401219	1433117401219	1	19	4	11	f	t	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	1433117401232	\N	\N	\N	\N	\N	default	cancelled	note	\N	\N	\N	\N	\\xa963616e63656c6c6564
+33	1433117401244	1433117401244	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	default	014dac74-2086-7624-ac53-0fac536e4583	note	\N	\N	\N	\\x	\\x83a26964a963616e63656c6c6564a6726561736f6ea963616e63656c6c6564a464696564cf0000014dac742086
+34	1433117401261	1433117401261	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	paused	paused	note	\N	\N	\N	\N	\\xa6706175736564
+35	1433117401276	1433117401276	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	python-values	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+36	1433117401278	1433117401278	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	php	python-values-for-php	values	\N	\N	\N	\N	\\x89a36e696cc0a8626f6f6c65616e7392c3c2a8696e7465676572739700ffcc80ce00010000d38000000000000000cf7fffffffffffffffcfffffffffffffffffa7646f75626c657395cb3ff0000000000000cb8000000000000000cb3fb999999999999acb7ff0000000000000cb7ff8000000000000a7737472696e677393a0a7c3a920f09f92a5a627225c000d0aa56279746573c403ff0080a5656d707479929080a36d61708207ab696e7465676572206b6579a66e657374656481a46c69737492019102a974696d657374616d70d7ffbc1d78803a7b8372
+37	1433117401280	1433117401280	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	typed	typed	\N	\N	\N	\N	\\x83a57072696365a4312e3130a3646179aa323030312d30322d3033a7756e747970656481a674616767656481a82470793a64617465aa323030342d30352d3036
+38	1433117401357	1433117401357	1	19	0	0	f	f	f	f	0	f	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	\N	python	json	values	\N	\N	\N	\N	\\x82a466726f6db074686520636f6d6d616e64206c696e65a56279746573c402ff00
 \.
 
 COPY jobqueue.jobqueue_job_detail (seq, error, history, result) FROM stdin;
-1	\N	{"\\\\x9ad30000014dac741dbcd30000014dac741dbcdb000000186578616d706c653a3432353a343865333030313065376264db00000004646f6e65c0c0c0c2d3000000000000015fd30000000000008780"}	\\x95c0c000c600000008a7545241434b4544c0
-3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x9ad30000014dac741de8d30000014dac741de8db000000186578616d706c653a3432353a343865333030313065376264db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0c2d300000000000001bbd30000000000008780"}	\N
-9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x9ad30000014dac741e74d30000014dac741e74db000000186578616d706c653a3432353a343865333030313065376264db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0c2d30000000000000151d30000000000008780"}	\N
-32	\N	{"\\\\x9ad30000014dac7420b9d30000014dac7420b9c0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564c0c2d30000000000000000d30000000000000000"}	\N
-39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x9ad30000014dac742174d30000014dac742176db000000186578616d706c653a3432353a386366613534323435623539db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720ac2d30000000000000000d30000000000000000"}	\N
+1	\N	{"\\\\x9ad30000014dac741dedd30000014dac741deddb0000001a6578616d706c653a31373032343a363766633534663464346630db00000004646f6e65c0c0c0c2d300000000000001b1d3000000000000870c"}	\\x95c0c000c600000008a7545241434b4544c0
+3	\\x94db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0db0000001e56616c75654572726f723a2072656a65637465642064656164206a6f620a	{"\\\\x9ad30000014dac741e1dd30000014dac741e1ddb0000001a6578616d706c653a31373032343a363766633534663464346630db000000066661696c6564db0000000a56616c75654572726f72db0000001172656a65637465642064656164206a6f62c0c2d300000000000002b3d3000000000000870c"}	\N
+9	\\x94db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0db0000001d56616c75654572726f723a2072656a656374656420626174636820310a	{"\\\\x9ad30000014dac741e84d30000014dac741e84db0000001a6578616d706c653a31373032343a363766633534663464346630db000000066661696c6564db0000000a56616c75654572726f72db0000001072656a65637465642062617463682031c0c2d300000000000001e2d3000000000000870c"}	\N
+32	\N	{"\\\\x9ad30000014dac742086d30000014dac742086c0db0000000773746f70706564c0db0000001b63616e63656c6c6564206265666f72652069742073746172746564c0c2d30000000000000000d30000000000000000"}	\N
+39	\\x94db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572c0db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720a	{"\\\\x9ad30000014dac742133d30000014dac742134db0000001a6578616d706c653a31373032343a306130323830626637396435db000000066661696c6564db0000000f436f6e6e656374696f6e4572726f72db00000009747279206c61746572db0000001b436f6e6e656374696f6e4572726f723a20747279206c617465720ac2d30000000000000000d30000000000000000"}	\N
 43	\N	{}	\\x95cb4044000000000000db0000000670616765203400c0c0
 \.
 
@@ -3714,30 +3860,30 @@ COPY jobqueue.jobqueue_journal (txid, seq, job_count, mark, first_available_at, 
 
 COPY jobqueue.jobqueue_kv (queue, key, value) FROM stdin;
 ,index	\\x6664656661756c74	\\x
-default	\\x4630313464616337342d316366322d373661632d383861622d6439353735363363643262326f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
-default	\\x4630313464616337342d316366322d373661632d383861622d6439353735363363643262326e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316366322d373661632d383861622d643935373536336364326234000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316366322d373661632d383861622d643935373536336364326232a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100017caf016ab1c8c65c
-default	\\x4630313464616337342d316366322d373661632d383861622d6439353735363363643262326e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316366322d373661632d383861622d643935373536336364326132000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316366322d373661632d383861622d643935373536336364326232a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100018df111479e4a61b9
-default	\\x4630313464616337342d316366322d373661632d383861622d6439353735363363643262326e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316366322d373661632d383861622d643935373536336364326133000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316366322d373661632d383861622d643935373536336364326232a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001b4149443de1e293c
-default	\\x4630313464616337342d316366322d373661632d383861622d6439353735363363643262326e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316366322d373661632d383861622d643935373536336364326134000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316366322d373661632d383861622d643935373536336364326232a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100016eb74a2039536001
-default	\\x55666c6f777e30313464616337342d316366322d373661632d383861622d643935373536336364326232	\\x
-default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316366322d373661632d383861622d643935373536336364326232012ca6fd14d5469ff7
-default	\\x4630313464616337342d316431612d373264322d626334622d6439353732636235356538386e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316431612d373264322d626334622d643935373263623535653738000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431612d373264322d626334622d643935373263623535653838a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100011b508ff95c1f0d1e
-default	\\x4630313464616337342d316431612d373264322d626334622d6439353732636235356538386e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316431612d373264322d626334622d643935373263623535653761000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431612d373264322d626334622d643935373263623535653838a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff0000000000000001000000000000000000000000000000000000000000000000000001000196f2b5817b6f046f
-default	\\x55666c6f777e30313464616337342d316431612d373264322d626334622d643935373263623535653838	\\x
-default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316431612d373264322d626334622d643935373263623535653838017fd6f0939891259d
-default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316433342d373063392d393962352d643935376430336439616535019efa67f6c9cf63cb
-default	\\x66cfcecb9b9e9cc8cbd2ce9bce9ed2c8cd9bcdd29d9ccb9dd29bc6cac8cd9c9dcaca9ac7c7	\\x0000000000000029666c6f777e30313464616337342d316431612d373264322d626334622d64393537326362353565383800000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316431612d373264322d626334622d643935373263623535653839000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000020000014dac741d1a0000014dac741d23000000000000000000000000000000000000014dac741eba00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001f94df01a0f3df47f
+default	\\x4630313464616337342d316366632d373532652d386530332d6439353732396537663333626f0000000000000000	\\xffffffffffffffff00000000000000046e6f7465000000000000000764656661756c740000000000000000ffffffffffffffff0000000000000007636f6c6c65637400000000000000056c6174657200000000000000080000000000000000ffffffffffffffff0000000000000007636f6c6c656374000000000000000764656661756c740000000000000008000000000000000101e2953e1a552d2436
+default	\\x4630313464616337342d316366632d373532652d386530332d6439353732396537663333626e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316366632d373532652d386530332d643935373239653766333364000000000000000764656661756c740000000000000007636f6c6c6563740000000000000039016d81a16692d929666c6f777e30313464616337342d316366632d373532652d386530332d643935373239653766333362a764656661756c7400000000000000029101ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001a97a1aad6587b3cc
+default	\\x4630313464616337342d316366632d373532652d386530332d6439353732396537663333626e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316366632d373532652d386530332d643935373239653766333262000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316366632d373532652d386530332d643935373239653766333362a764656661756c74000000000000000ead7468656e206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001ea24cdeb1b2297d3
+default	\\x4630313464616337342d316366632d373532652d386530332d6439353732396537663333626e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316366632d373532652d386530332d643935373239653766333263000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316366632d373532652d386530332d643935373239653766333362a764656661756c74000000000000000fae6361746368206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001cbe9a72cb59db312
+default	\\x4630313464616337342d316366632d373532652d386530332d6439353732396537663333626e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316366632d373532652d386530332d643935373239653766333264000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316366632d373532652d386530332d643935373239653766333362a764656661756c740000000000000011b066696e616c6c79206f6620636861696effffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001f4a4980f2fec84b3
+default	\\x55666c6f777e30313464616337342d316366632d373532652d386530332d643935373239653766333362	\\x
+default	\\x41636861696e	\\x0000000000000029666c6f777e30313464616337342d316366632d373532652d386530332d643935373239653766333362016cc611e9889b36d9
+default	\\x4630313464616337342d316431652d373332392d393837342d6439353765363666353661356e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316431652d373332392d393837342d643935376536366635363935000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431652d373332392d393837342d643935376536366635366135a764656661756c74000000000000000ead7468656e206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001f8be16943bc17b4b
+default	\\x4630313464616337342d316431652d373332392d393837342d6439353765363666353661356e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316431652d373332392d393837342d643935376536366635363937000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316431652d373332392d393837342d643935376536366635366135a764656661756c740000000000000011b066696e616c6c79206f66206261746368ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001649a0f330fd52771
+default	\\x55666c6f777e30313464616337342d316431652d373332392d393837342d643935376536366635366135	\\x
+default	\\x416261746368	\\x0000000000000029666c6f777e30313464616337342d316431652d373332392d393837342d6439353765363666353661350182e4a27809ec3370
+default	\\x416772617068	\\x0000000000000029666c6f777e30313464616337342d316433632d373361302d386534352d6439353738396330333039390121db561df8d6c6b3
+default	\\x66cfcecb9b9e9cc8cbd2ce9bce9ad2c8cccdc6d2c6c7c8cbd29bc6cac89ac9c999cac99eca	\\x0000000000000029666c6f777e30313464616337342d316431652d373332392d393837342d64393537653636663536613500000000000000046e6f746500000000000000056261746368000000000000000e64656661756c740a6c617465720affffffffffffffff000000000000002430313464616337342d316431652d373332392d393837342d643935376536366635366136000000000000000131000000000000000a6661696c5f6669727374000000000000001c56616c75654572726f723a2072656a6563746564206261746368203100000000000000010000000000000000000000000000000100000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000300000000000000010000000000000001000000000000000000000000000000010000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000020000014dac741d200000014dac741d2a000000000000000000000000000000000000014dac741ebd000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000015b4fd35f97057363
 default	\\x4f6c61746572	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x66cfcecb9b9e9cc8cbd2ce9c99cdd2c8c99e9cd2c7c79e9dd29bc6cac8cac9cc9c9bcd9dcd	\\x0000000000000029666c6f777e30313464616337342d316366322d373661632d383861622d64393537353633636432623200000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741cf60000000000000000000000000000000000000000000000000000014dac741e550000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000188a42bb117526ef3
-default	\\x4630313464616337342d316366322d373661632d383861622d6439353735363363643262326e0000000000000001	\\x0000000000000010000000000000000200000000000000c901a5aeaa5d98162a0f
+default	\\x66cfcecb9b9e9cc8cbd2ce9c999cd2c8cacd9ad2c79acfccd29bc6cac8cdc69ac899cccc9d	\\x0000000000000029666c6f777e30313464616337342d316366632d373532652d386530332d64393537323965376633336200000000000000046e6f74650000000000000005636861696e000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000000000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741d060000000000000000000000000000000000000000000000000000014dac741e69000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000016a9084898f52c8f6
+default	\\x4630313464616337342d316366632d373532652d386530332d6439353732396537663333626e0000000000000001	\\x0000000000000010000000000000000200000000000000c901a5aeaa5d98162a0f
 later	\\x4964656661756c74	\\x0000000000000004000000000000000001eb65c7f1c4b70cc8
-default	\\x4630313464616337342d316433342d373063392d393962352d6439353764303364396165356f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
-default	\\x4630313464616337342d316433342d373063392d393962352d6439353764303364396165356e0000000000000001	\\x0000000000000010000000000000000200000000000000d801a57bae5d97ead742
-default	\\x4630313464616337342d316433342d373063392d393962352d6439353764303364396165356e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316433342d373063392d393962352d643935376430336439616537000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316433342d373063392d393962352d643935376430336439616535a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001459db59147cf23b4
-default	\\x4630313464616337342d316433342d373063392d393962352d6439353764303364396165356e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316433342d373063392d393962352d643935376430336439616435000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316433342d373063392d393962352d643935376430336439616535a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100016215e9419b1e7e98
-default	\\x4630313464616337342d316433342d373063392d393962352d6439353764303364396165356e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316433342d373063392d393962352d643935376430336439616436000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316433342d373063392d393962352d643935376430336439616535a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001c3661378698a35c3
-default	\\x4630313464616337342d316433342d373063392d393962352d6439353764303364396165356e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316433342d373063392d393962352d643935376430336439616437000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316433342d373063392d393962352d643935376430336439616535a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001a8ed27a9373d9d04
-default	\\x55666c6f777e30313464616337342d316433342d373063392d393962352d643935376430336439616535	\\x
+default	\\x4630313464616337342d316433632d373361302d386534352d6439353738396330333039396f0000000000000000	\\x00000000000000046c65667400000000000000046e6f7465000000000000000764656661756c7400000000000000000000000000000005726967687400000000000000046e6f746500000000000000056c61746572000000000000000000000000000000046a6f696e0000000000000007636f6c6c656374000000000000000764656661756c7400000000000000100000000000000000000000000000000101f7aa9fd35aa21c19
+default	\\x4630313464616337342d316433632d373361302d386534352d6439353738396330333039396e0000000000000001	\\x0000000000000010000000000000000200000000000000d801a57bae5d97ead742
+default	\\x4630313464616337342d316433632d373361302d386534352d6439353738396330333039396e0000000000000002	\\x0000000000000000000000000000002430313464616337342d316433632d373361302d386534352d643935373839633033303962000000000000000764656661756c740000000000000007636f6c6c656374000000000000003e016d81a16693d929666c6f777e30313464616337342d316433632d373361302d386534352d643935373839633033303939a764656661756c74a46a6f696e000000000000000c92a46c656674a57269676874ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001046d3a064bf33bb5
+default	\\x4630313464616337342d316433632d373361302d386534352d6439353738396330333039396e00000000fffffff0	\\xffffffffffffffff000000000000002430313464616337342d316433632d373361302d386534352d643935373839633033303839000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316433632d373361302d386534352d643935373839633033303939a764656661756c74000000000000000ead7468656e206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001f62ff1d4919d3000
+default	\\x4630313464616337342d316433632d373361302d386534352d6439353738396330333039396e00000000fffffff1	\\xffffffffffffffff000000000000002430313464616337342d316433632d373361302d386534352d643935373839633033303861000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316433632d373361302d386534352d643935373839633033303939a764656661756c74000000000000000fae6361746368206f66206772617068ffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000010001dfd7b072052f7c1a
+default	\\x4630313464616337342d316433632d373361302d386534352d6439353738396330333039396e00000000fffffff2	\\xffffffffffffffff000000000000002430313464616337342d316433632d373361302d386534352d643935373839633033303862000000000000000764656661756c74000000000000000863616c6c6261636b0000000000000039016d81a16692d929666c6f777e30313464616337342d316433632d373361302d386534352d643935373839633033303939a764656661756c740000000000000011b066696e616c6c79206f66206772617068ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000100010fbf701bc2cbc533
+default	\\x55666c6f777e30313464616337342d316433632d373361302d386534352d643935373839633033303939	\\x
 limited	\\x4c	\\x000000000000000500000000000000000000000000000000000000000000000000000000000000000200000000000000046170693a000000000000000000000000000000020000000000dbba00000000000000000300000000000000000001f946cca6b8537b61
 limited	\\x6c6163636f756e743a37	\\x00000000000000000000000000000000000000000000000000000000000000000201b535741c8e626b0c
 ,index	\\x73706572696f646963	\\x
@@ -3745,33 +3891,33 @@ limited	\\x6c6163636f756e743a37	\\x000000000000000000000000000000000000000000000
 periodic	\\x740000014daca1e28073686f75726c79	\\x01f99a09e5ce27230f
 periodic	\\x73686f75726c79	\\x0000000000000006686f75726c79ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000930202a202a202a202a0000000000000003555443000000000000000002000000000000014daca1e2800000000000000000000000000000000001fe45592d7e9042da
 ,index	\\x6e696e74657276616c	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-periodic	\\x740000014dace1fa5673696e74657276616c	\\x0187522c7081b905a1
-periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000003000000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1fa5600000000000000000000000000000000016ae3452b98ed30f5
-periodic	\\x53	\\x0000014dac741d63ffffffffffffffff016d52c36140423796
+periodic	\\x740000014dace1fa7573696e74657276616c	\\x01029f3389013c008c
+periodic	\\x73696e74657276616c	\\x0000000000000008696e74657276616cffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff000000000000000481a16e01ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000003000000ffffffffffffffffffffffffffffffff00000000006ddd0000000000000000014dace1fa7500000000000000000000000000000000019b060cec38f7fb06
+periodic	\\x53	\\x0000014dac741d8cffffffffffffffff011410aad3e1d6db81
 ,index	\\x6e6265726c696e	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
 periodic	\\x740000014dad9913c0736265726c696e	\\x01e38b91737ecfa338
 periodic	\\x736265726c696e	\\x00000000000000066265726c696effffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0ffffffffffffffffffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000000000000000000a33302037202a202a202a000000000000000d4575726f70652f4265726c696e000000000000000000000000000000014dad9913c0000000000000000000000000000000000191a4133f82e9bb6b
 ,index	\\x6e706175736564	\\x0000000000000008706572696f646963ffffffffffffffffffffffffffffffff00000000000000000146205fc7164e176f
-default	\\x4630313464616337342d316433342d373063392d393962352d643935376430336439616535750000000000000002	\\x000000000000000101e6011d3a248d4849
-periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac7507bf0000000000000000000000000000000001b98732cf87d25aa0
-default	\\x4630313464616337342d316366322d373661632d383861622d6439353735363363643262327230	\\x97c0c000c600000008a7434841494e2030c0db000000046e6f7465d30000000000000000017004cb8c2cebde33
-default	\\x4630313464616337342d316431612d373264322d626334622d6439353732636235356538387230	\\x97c0c000c600000008a742415443482030c0db000000046e6f7465d3000000000000000001353a5feacb82d09e
-default	\\x4630313464616337342d316431612d373264322d626334622d6439353732636235356538387231	\\x6661696c656401d027382418761c4f
-default	\\x4630313464616337342d316431612d373264322d626334622d6439353732636235356538386430313464616337342d316431612d373264322d626334622d643935373263623535653839	\\x
-default	\\x66cfcecb9b9e9cc8cbd2ce9bcccbd2c8cf9cc6d2c6c69dcad29bc6cac89bcfcc9bc69e9aca	\\x0000000000000029666c6f777e30313464616337342d316433342d373063392d393962352d64393537643033643961653500000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741d350000014dac741d37000000000000000000000000000000000000014dac741e9200000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000001e134714dc6e98453
-default	\\x4630313464616337342d316433342d373063392d393962352d643935376430336439616535726c656674	\\x97c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d300000000000000000129b6497c04b0fed9
-default	\\x740000014dac75090266500000000000000029666c6f777e30313464616337342d316539662d373636382d613836612d64393537313134313732373700000000000000000000000000000000	\\x016a596d1ad158842a
-default	\\x4630313464616337342d316539662d373636382d613836612d6439353731313431373237377230	\\x97c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000000016dd0ee81cdbf95ae
-default	\\x66cfcecb9b9e9cc8cbd2ce9ac699d2c8c9c9c7d29ec7c99ed29bc6cac8cececbcec8cdc8c8	\\x0000000000000029666c6f777e30313464616337342d316539662d373636382d613836612d64393537313134313732373700000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741ea200000000000000000000014dac741ecb0000014db19a7aee0000014dac741eee00000000000000000000000000000001000000000000000c00000000000000000000000000000000000000000000000001fa7a01a62bdfc17c
-default	\\x740000014db19a7aee66650000000000000029666c6f777e30313464616337342d316539662d373636382d613836612d64393537313134313732373700000000000000000000000000000000	\\x0186de1dd2158c4816
-default	\\x740000014dac75096166500000000000000029666c6f777e30313464616337342d316566632d373632312d613636372d64393537396333663362333200000000000000000000000000000000	\\x0110b689dc04a9b64b
-default	\\x55666c6f777e30313464616337342d316566632d373632312d613636372d643935373963336633623332	\\x
-default	\\x66cfcecb9b9e9cc8cbd2ce9a999cd2c8c9cdced29ec9c9c8d29bc6cac8c69ccc99cc9dcccd	\\x0000000000000029666c6f777e30313464616337342d316566632d373632312d613636372d64393537396333663362333200000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741f010000000000000000000000000000000000000000000000000000014dac741f1b00000000000000000000000000000000000000000000000f00000000000000000000000000000000000000000000000001bb1fc785e7bd6b2f
-default	\\x4630313464616337342d316566632d373632312d613636372d6439353739633366336233327230	\\x97c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000000012f0ba0cfb88fdab8
-limited	\\x740000014dad4fd9336c6170693a31	\\x01e1dab1f245b2a64f
-limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff5000000000000000000000000000000000000000000000000000000000000000000000014dad4fd933000000014dac741f490000000000000002019a8aa06f1043ba1e
-limited	\\x71	\\x000000000012543000000000000000020000000000000000ffffffffffffffff0000000000000000010000000000000000000000000000000000000000000000000001a9245aa5305d9ddb
-limited	\\x676163636f756e743a37	\\x0000000000000003000000000000000100000000001d5380000000000000000000000000000000010000000000000000000000000000000000000000000000000001fefc6acd4eb3b12b
+default	\\x4630313464616337342d316433632d373361302d386534352d643935373839633033303939750000000000000002	\\x000000000000000101e6011d3a248d4849
+periodic	\\x73706175736564	\\x0000000000000006706175736564ffffffffffffffff0000000000000008706572696f6469630000000000000008706572696f646963ffffffffffffffff0000000000000001c0000000000000000f7363686564756c653a706175736564ffffffffffffffff000000000000000100000000000000000000000000000000000000000000000000000000ffffffffffffffffffffffffffffffff000000000000ea6001010001000000014dac7507e8000000000000000000000000000000000189da7ca46bcd329f
+default	\\x4630313464616337342d316366632d373532652d386530332d6439353732396537663333627230	\\x97c0c000c600000008a7434841494e2030c0db000000046e6f7465d30000000000000000017004cb8c2cebde33
+default	\\x4630313464616337342d316431652d373332392d393837342d6439353765363666353661357230	\\x97c0c000c600000008a742415443482030c0db000000046e6f7465d30000000000000001013536fbeacb7ff0db
+default	\\x4630313464616337342d316431652d373332392d393837342d6439353765363666353661357231	\\x6661696c656401d027382418761c4f
+default	\\x4630313464616337342d316431652d373332392d393837342d6439353765363666353661356430313464616337342d316431652d373332392d393837342d643935376536366635366136	\\x
+default	\\x66cfcecb9b9e9cc8cbd2ce9bcc9cd2c8cc9ecfd2c79acbcad29bc6cac8c7c69ccfcccfc6c6	\\x0000000000000029666c6f777e30313464616337342d316433632d373361302d386534352d64393537383963303330393900000000000000046e6f746500000000000000056772617068000000000000000e64656661756c740a6c617465720affffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000020000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000030000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000d600000000000000d700000000000000d900000000000000000000014dac741d3c0000014dac741d43000000000000000000000000000000000000014dac741e990000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000160c714b43fee0749
+default	\\x4630313464616337342d316433632d373361302d386534352d643935373839633033303939726c656674	\\x97c0c000c60000000baa4752415048204c454654c0db000000046e6f7465d300000000000000000129b6497c04b0fed9
+default	\\x740000014dac75090866500000000000000029666c6f777e30313464616337342d316561362d373430632d613737642d64393537316233393265356100000000000000000000000000000000	\\x013a3975abbd32b286
+default	\\x4630313464616337342d316561362d373430632d613737642d6439353731623339326535617230	\\x97c0c000c60000000cab4649525354204348494c44c0db000000046e6f7465d30000000000000001016dcd8a81cdbcb5eb
+default	\\x66cfcecb9b9e9cc8cbd2ce9a9ec9d2c8cbcf9cd29ec8c89bd29bc6cac8ce9dccc6cd9aca9e	\\x0000000000000029666c6f777e30313464616337342d316561362d373430632d613737642d64393537316233393265356100000000000000046e6f7465ffffffffffffffff000000000000000864656661756c740a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000001000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000010000000000000000000000000000000100000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741ea800000000000000000000014dac741ec60000014db19a7ada0000014dac741eda00000000000000000000000000000001000000000000000c000000000000000000000000000000000000000000000000014e88e3a2067f8f21
+default	\\x740000014db19a7ada66650000000000000029666c6f777e30313464616337342d316561362d373430632d613737642d64393537316233393265356100000000000000000000000000000000	\\x0192bddca9850f79ec
+default	\\x740000014dac75094966500000000000000029666c6f777e30313464616337342d316565372d373736352d386135362d64393537333762626361333500000000000000000000000000000000	\\x01eb8288c60183a0c8
+default	\\x55666c6f777e30313464616337342d316565372d373736352d386135362d643935373337626263613335	\\x
+default	\\x66cfcecb9b9e9cc8cbd2ce9a9ac8d2c8c8c9cad2c79ecac9d29bc6cac8ccc89d9d9c9eccca	\\x0000000000000029666c6f777e30313464616337342d316565372d373736352d386135362d64393537333762626361333500000000000000046e6f7465ffffffffffffffff000000000000000e64656661756c740a6c617465720a00000000000000056f72646572ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff00000000000000010000000000000000000000000000000000000000000000000000000005265c00000000000000000000000000000000000000000000000000000000000000000100000000000000020000000000000000000000000000000200000000000000010000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000014dac741ee90000000000000000000000000000000000000000000000000000014dac741f0600000000000000000000000000000000000000000000000f00000000000000000000000000000000000000000000000001814d3deba65198dc
+default	\\x4630313464616337342d316565372d373736352d386135362d6439353733376262636133357230	\\x97c0c000c60000000fae46494e4953484544204348494c44c0db000000046e6f7465d30000000000000000012f0ba0cfb88fdab8
+limited	\\x740000014dad4fd9166c6170693a31	\\x016fbf8760997d3512
+limited	\\x676170693a31	\\x0000000000000003000000000000000200000000000aff500000000000000000000000000000000000000000000000000000000000000000000000014dad4fd916000000014dac741f27000000000000000201b921f529ada66a7d
+limited	\\x71	\\x000000000012543000000000000000020000000000000000ffffffffffffffff000000000000000000000000000000000000000100000000000000000000000000000000000000000000000000014256fadc442e5d59
+limited	\\x676163636f756e743a37	\\x0000000000000003000000000000000100000000001d538000000000000000000000000000000000010000000000000000000000000000000000000000000000000001dbedc76c4ab25ac1
 \.
 
 COPY jobqueue.jobqueue_listener (key, expires_at, busy, queue) FROM stdin;
@@ -3782,32 +3928,32 @@ paused	0
 \.
 
 COPY jobqueue.jobqueue_ready (available_at, seq, size, rank, queue) FROM stdin;
-1433117400371	10	8	19	later
-1433117400380	12	12	19	later
-1433117400676	17	2	19	later
-1433117400847	22	14	19	later
-1433117401223	24	225	19	php
-1433117401229	25	225	19	python
-1433117401242	26	6	19	default
-1433117401263	27	7	1	default
-1433117401264	28	10	19	default
-1433117401271	30	8	19	default
-1433117401272	31	7	19	default
-1433117401285	33	45	19	default
-1433117401297	34	7	19	paused
-1433117401309	35	218	19	python
-1433117401316	36	218	19	php
-1433117401317	37	64	19	python
-1433117401426	38	33	19	python
+1433117400377	10	8	19	later
+1433117400398	12	12	19	later
+1433117400694	17	2	19	later
+1433117400822	22	14	19	later
+1433117401180	24	225	19	php
+1433117401188	25	225	19	python
+1433117401197	26	6	19	default
+1433117401207	27	7	1	default
+1433117401209	28	10	19	default
+1433117401213	30	8	19	default
+1433117401217	31	7	19	default
+1433117401244	33	45	19	default
+1433117401261	34	7	19	paused
+1433117401276	35	218	19	python
+1433117401278	36	218	19	php
+1433117401280	37	64	19	python
+1433117401357	38	33	19	python
 \.
 
 COPY jobqueue.jobqueue_rescued (available_at, seq, size, rank, queue) FROM stdin;
 \.
 
 COPY jobqueue.jobqueue_reserved (seq, nonce, worker, queue) FROM stdin;
-40	2012798024860821521	3	limited
-43	1025884988397131861	4	crashed
-44	4263127173851862088	5	crashed
+40	659395284304810634	3	limited
+43	89201869100392659	4	crashed
+44	4042298477296112476	5	crashed
 \.
 
 COPY jobqueue.jobqueue_scan_epoch (queue, txid, epoch) FROM stdin;
@@ -3822,9 +3968,9 @@ paused	1	f	\N
 \.
 
 COPY jobqueue.jobqueue_worker (key, id, lease_expires_at, lease, started_at, rescued, running_seq, running_nonce, host, pid, queues, handlers, label, status, schedules, processes) FROM stdin;
-3	example:425:8cfa54245b59	1433117404547	3000	1433117401454	f	{40}	{2012798024860821521}	\N	\N	\N	\N	\N	\N	\N	\N
-4	example:425:dffbcd374e1d	1433117404553	3000	1433117401550	f	{43}	{1025884988397131861}	\N	\N	\N	\N	\N	\N	\N	\N
-5	example:425:faf28276a682	1433117404555	3000	1433117401553	f	{44}	{4263127173851862088}	\N	\N	\N	\N	\N	\N	\N	\N
+3	example:17024:0a0280bf79d5	1433117404504	3000	1433117401389	f	{40}	{659395284304810634}	\N	\N	\N	\N	\N	\N	\N	\N
+4	example:17024:339c5a6d06f6	1433117404508	3000	1433117401505	f	{43}	{89201869100392659}	\N	\N	\N	\N	\N	\N	\N	\N
+5	example:17024:aa95bf854bb7	1433117404511	3000	1433117401508	f	{44}	{4042298477296112476}	\N	\N	\N	\N	\N	\N	\N	\N
 \.
 
 SELECT pg_catalog.setval('jobqueue.jobqueue_job_seq_seq', 46, true);
@@ -3951,7 +4097,7 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_block_jobs(seqs bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_blocked_entry(job_queue text, job_group bytea, job_rank smallint, due_at bigint, job_seq bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_cancel(job_id text, request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[], hook_strings bytea[], keep_ms bigint, deletes bigint, skip_locked bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_cancel(ids text[], request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[], hook_strings bytea[], keeps_ms bigint[], deletes boolean, skip_locked boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_check_json(value jsonb) FROM PUBLIC;
 
@@ -3980,6 +4126,8 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_deregister(worker_id text, listener_key
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_discard_jobs(queue_name text, seqs bigint[], job_event integer) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_done(job_id text, worker_id text, job_seq bigint, job_nonce bigint, keep_ms bigint, drop_body bigint, job_result bytea, history_entry bytea) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_earliest_arrivals(queue_name text, floor_txid bigint, pending_txids bigint[], max_arrivals integer) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_end_delay(job_seq bigint, due_at bigint, now_ms bigint) FROM PUBLIC;
 
@@ -4021,7 +4169,7 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_job_info(seqs bigint[], ranks integer[]
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_journal_changes(seqs bigint[], job_event integer, dead_reason bigint, results bytea[], kept_flags integer, added_flags integer) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], dedups_ms bigint[], expected_key bytea, expected_value bytea, no_wait boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_kv_commit(queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint, keys bytea[], new_values bytea[], entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[], admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[], must_fit bigint, ids text[], queues text[], names text[], versions integer[], ranks smallint[], delays bigint[], times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[], group_names bytea[], push_flags smallint[], dedups_ms bigint[], expected_key bytea, expected_value bytea, no_wait boolean, move_seqs bigint[], move_old_lanes bytea[], move_old_times bigint[], move_old_flags bigint[], move_lanes bytea[], move_times bigint[], move_flags bigint[], move_first bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_kv_read(queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[], range_starts bytea[], range_ends bytea[], range_limits bigint[], max_entries bigint, max_arrivals bigint, arrivals_after bytea, max_bytes bigint) FROM PUBLIC;
 
@@ -4039,9 +4187,13 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_lock_reservation(worker_id text, job_se
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_maintain(max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea, due_mark bigint, OUT now_ms bigint, OUT handled bigint, OUT next_due bigint, OUT elapsed_us bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_mark_cancelled(queue_name text, seqs bigint[], dead_reason bigint, history_entry bytea, keep_ms bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_merge_arrivals(queue_name text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_microseconds_since(started timestamp with time zone) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_move_jobs(queue_name text, seqs bigint[], old_lanes bytea[], old_times bigint[], old_flags bigint[], lanes bytea[], times bigint[], flags bigint[], go_first bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_new_id() FROM PUBLIC;
 
@@ -4056,6 +4208,10 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_notify_jobs_ended(ids text[], now_ms bi
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_notify_queue(queue_name text, due_at bigint, now_ms bigint, job_count bigint, always boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_overwrite(job_seq bigint, job_name text, job_version integer, job_rank smallint, due_at bigint, job_header bytea, job_body bytea, job_group bytea, is_tracked boolean, max_wait bigint, now_ms bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_peek(queue_name text, lanes bytea[], limits bigint[], below_priority bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_peeked_job(job_seq bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_poll(queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[], listener_key bigint, listener_ttl bigint, due_mark bigint, OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint, OUT control_version bigint, OUT round_at bigint) FROM PUBLIC;
 
@@ -4101,6 +4257,8 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_remaining_capacity(queue_name text, wan
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_remove_entries(VARIADIC seqs bigint[], OUT removed bigint[]) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_remove_waiting_entries(seqs bigint[], OUT removed bigint[], OUT reserved bigint[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_renew(worker_id text, lease_ms bigint, running_seqs bigint[], running_nonces bigint[], new_host text, new_pid bigint, new_queues text, new_handlers text, new_processes bigint, new_label text, new_status text, new_schedules text, OUT now_ms bigint, OUT reserved_count bigint, OUT was_rescued boolean, OUT control_version bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_replace(job_queue text, job_id text, job_name text, job_version integer, job_rank smallint, due_at bigint, key bytea, job_header bytea, job_body bytea, job_group bytea, is_tracked boolean, job_dedup_ms bigint, remaining bigint, max_wait bigint, now_ms bigint, OUT result integer, OUT owner_id text) FROM PUBLIC;
@@ -4119,7 +4277,7 @@ REVOKE ALL ON FUNCTION jobqueue.jobqueue_retry_dead(job_seq bigint, now_ms bigin
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_save_coordinator(state jobqueue.jobqueue_coordinator) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION jobqueue.jobqueue_scan_blocked(queue_name text, job_group bytea, max_rows bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION jobqueue.jobqueue_scan_blocked(queue_name text, job_group bytea, max_rows bigint, arrived_at bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION jobqueue.jobqueue_scan_journal(queue_name text, arrivals boolean, floor_txid bigint, pending_txids bigint[], max_rows bigint) FROM PUBLIC;
 
