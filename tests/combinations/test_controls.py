@@ -24,6 +24,10 @@ def push(*arguments, **options):
     return "push", {"spec": job(*arguments, **options)}
 
 
+def transaction(token, commits=True):
+    return "transaction", {"specs": [job(token)], "flow": None, "commits": commits}
+
+
 def limit(options, **subject):
     return "limit", {"subject": {"queue": "a", **subject}, "options": options}
 
@@ -48,6 +52,7 @@ FAILS, RAISES = {"plan": ["fail"]}, {"plan": ["raise"]}
 SHOP, ACCOUNT = {"group": "shop:1", "tags": ["red", "blue"]}, {"group": "account:1"}
 KEY = {"unique": "k2", "unique_scope": "until_done"}
 RESERVE, COPY = ("reserve", {"count": 4}), ("copy", {})
+CAPACITY = "capacity", {"queue": "a", "n": 1}
 CANCEL = "cancel", {"pick": 0, "hard": False}
 RETRY_ALL = "retry_all", {"filter": {}, "reason": None}
 
@@ -61,7 +66,7 @@ SCENARIOS = {
         ("cancel_all", {"filter": {"tag": "red"}, "state": "waiting", "hard": False}),
     ],
     "delete": [push("x"), ("forget", {"pick": 0})],
-    "full": [("capacity", {"queue": "a", "n": 1}), push("x"), push("y"), CANCEL, push("z")],
+    "full": [CAPACITY, push("x"), push("y"), CANCEL, push("z")],
     "retry": [push("x", does=FAILS), work(), RETRY_ALL],
     "due_retry": [push("x", does=RAISES, tries=2), work(1), push("y", tags=["red"]), work()],
     "timeout": [push("x", does={"hangs": True}, timeout=0.03, tries=2)],
@@ -71,7 +76,8 @@ SCENARIOS = {
         push("y", **KEY, on_duplicate="replace", group="shop:2"),
         pause(name="sync"),
     ],
-    "rollback": [("transaction", {"specs": [job("x")], "flow": None, "commits": False})],
+    "rollback": [transaction("x", commits=False)],
+    "full_in_transaction": [CAPACITY, transaction("x"), transaction("y"), CANCEL, transaction("z")],
     "restart": [("restart_unknown", {})],
     "pause": [
         pause(name="mail"),

@@ -93,7 +93,11 @@ store: BEGIN
         SELECT v_remaining - IFNULL(SUM(added), 0) INTO v_remaining
         FROM jobqueue_size_delta WHERE queue = p_queue;
         IF v_remaining <= 0 THEN
-            SELECT v_capacity - COUNT(*) + {count_cancelled(p_queue)} INTO v_remaining
+            -- Cancelled jobs occupy no capacity.
+            SELECT v_capacity - COUNT(*) + (
+                SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
+                WHERE queue = p_queue AND died_at > 0 AND reason = {REASON_CANCELLED}
+            ) INTO v_remaining
             FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
             WHERE queue = p_queue AND (state_or_worker >= {FIRST_WORKER} OR state_or_worker IN (
                 {STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED}, {STATE_DEAD}, {STATE_SUCCESSOR},
