@@ -11,6 +11,7 @@ import tempfile
 import traceback
 from collections import Counter, defaultdict
 from concurrent.futures import ProcessPoolExecutor, as_completed
+from itertools import product
 
 import stores
 from checks import CHECKS
@@ -67,7 +68,7 @@ def run_seed(seed, mode, arguments):
         try:
             trial.run(operations)
         except Exception:
-            trial.ledger.report("unexpected_error", traceback.format_exc(limit=-4))
+            trial.ledger.report("unexpected_error", traceback.format_exc())
         if not arguments.keep:
             for store in trial.stores:
                 store.drop()
@@ -83,6 +84,18 @@ def run_seed(seed, mode, arguments):
     if not lines and not arguments.keep:
         shutil.rmtree(root)
     return cases, lines, root
+
+
+def run_in_parallel(seeds, modes, arguments):
+    """Yields the seed, the mode and the results of each run_seed() as it ends."""
+    # Trials often wait. Many more at once would use up PostgreSQL's connections.
+    pool = ProcessPoolExecutor(int(os.environ.get("JOBQUEUE_TEST_JOBS") or 6))
+    try:
+        tasks = {pool.submit(run_seed, *key, arguments): key for key in product(seeds, modes)}
+        for task in as_completed(tasks):
+            yield *tasks[task], *task.result()
+    finally:
+        pool.shutdown(cancel_futures=True)  # Ctrl-C must not wait for the remaining seeds
 
 
 def parse_seeds(text):
@@ -112,21 +125,13 @@ def main():
     seeds = seeds or range(first, first + arguments.count)
     modes = [arguments.mode] if arguments.mode else MODES
     totals, failed = Counter(), set()
-    # Trials often wait. More than six at once could use up PostgreSQL's connections.
-    with ProcessPoolExecutor(int(os.environ.get("JOBQUEUE_TEST_JOBS") or 6)) as pool:
-        tasks = {
-            pool.submit(run_seed, seed, mode, arguments): (seed, mode)
-            for seed in seeds
-            for mode in modes
-        }
-        for task in as_completed(tasks):
-            (seed, mode), (cases, lines, directory) = tasks[task], task.result()
-            totals += cases
-            result = "FAILED" if lines else "ok"
-            kept = f", see {directory}" if os.path.exists(directory) else ""
-            print(f"seed {seed} {mode}: {result}{kept}", *lines, sep="\n    ", flush=True)
-            if lines:
-                failed.add(seed)
+    for seed, mode, cases, lines, directory in run_in_parallel(seeds, modes, arguments):
+        totals += cases
+        result = "FAILED" if lines else "ok"
+        kept = f", see {directory}" if os.path.exists(directory) else ""
+        print(f"seed {seed} {mode}: {result}{kept}", *lines, sep="\n    ", flush=True)
+        if lines:
+            failed.add(seed)
     print("cases:", ", ".join(f"{check} {count}" for check, count in sorted(totals.items())))
     kinds = ", ".join(stores.selected_kinds())
     print(f"{len(seeds) - len(failed)} seeds passed, {len(failed)} failed on {kinds}")
