@@ -6,7 +6,7 @@ from collections import Counter
 
 from operations import token_of
 from trial import Trial
-from workload import HOUR, QUEUES, group_of
+from workload import HOUR, QUEUES, group_of, is_ordered
 
 # The operations after which the stores' lists of jobs are compared.
 LISTED_AFTER = ("work", "cancel", "retry", "forget", "clear", "transaction")
@@ -102,8 +102,9 @@ class Lockstep(Trial):
 def compare(first, other):
     """Yields the cases of a check (checks/__init__.py) that two trials have the same results.
 
-    The comparison ends where they start jobs of different groups, because rule U2 does not say
-    whose turn is next.
+    The comparison ends where they start different jobs. Only an ordered group has one correct
+    order: rules U2 and F4 leave open whose turn is next, and the order of other jobs that are
+    admitted or retried together. checks/order.py checks what they do promise.
     """
     runs = zip(first.ledger.read("start"), other.ledger.read("start"))
     a, b = next(((a, b) for a, b in runs if a["token"] != b["token"]), (None, None))
@@ -115,5 +116,5 @@ def compare(first, other):
         yield agrees, f"operation {index} ({x['op']}): {x['result']} and {y['result']}, {jobs}"
         if not agrees:
             return
-    if a and group_of(a["spec"]) == group_of(b["spec"]):
+    if a and is_ordered(a["spec"]) and group_of(a["spec"]) == group_of(b["spec"]):
         yield False, f"{a['token']} ran on {first.route[0]}, and {b['token']} here"

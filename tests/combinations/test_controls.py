@@ -207,8 +207,8 @@ def test_check_notices_defect(check, scenario, defect, tmp_path):
 
 
 def test_difference_between_stores_is_noticed(tmp_path):
-    reference = run("due_retry", tmp_path / "reference")
-    other = run("due_retry", tmp_path / "other", connect=overriding("push", "tags", priority=1))
+    reference = run("cancel", tmp_path / "reference")
+    other = run("cancel", tmp_path / "other", connect=ignoring("cancel", True))
     assert "stores_agree" in Verdict(other, reference).violations
 
 
