@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
 """Trials in which one thing happens at a time, so that all stores must give the same results."""
+import math
 import time
 import traceback
 from collections import Counter
 
+from history import History, was_revived
 from operations import token_of
 from trial import Trial
 from workload import HOUR, QUEUES, group_of, is_ordered
@@ -99,6 +101,14 @@ class Lockstep(Trial):
         super().finish()
 
 
+def first_retry_of_child(history):
+    """Returns when the results begin to depend on the time, because of a child job (rule S12)."""
+    for action in history.actions("retry"):
+        if any("parent" in history.specs[j["token"]] for j in filter(was_revived, action["jobs"])):
+            return action["at"]
+    return math.inf
+
+
 def compare(first, other):
     """Yields the cases of a check (checks/__init__.py) that two trials have the same results.
 
@@ -108,13 +118,14 @@ def compare(first, other):
     """
     runs = zip(first.ledger.read("start"), other.ledger.read("start"))
     a, b = next(((a, b) for a, b in runs if a["token"] != b["token"]), (None, None))
+    timers_start = first_retry_of_child(History(first.ledger.read(), is_live=False))
     for index, (x, y) in enumerate(zip(first.trace, other.trace)):
         if a and a["at"] < x["at"]:
             break
         agrees = all(x[key] == y[key] for key in ("op", "result", "jobs"))
         jobs = f"jobs {list(x['jobs'] - y['jobs'])} and {list(y['jobs'] - x['jobs'])}"
         yield agrees, f"operation {index} ({x['op']}): {x['result']} and {y['result']}, {jobs}"
-        if not agrees:
+        if not agrees or x["at"] > timers_start:
             return
     if a and is_ordered(a["spec"]) and group_of(a["spec"]) == group_of(b["spec"]):
         yield False, f"{a['token']} ran on {first.route[0]}, and {b['token']} here"

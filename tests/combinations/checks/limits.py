@@ -54,9 +54,11 @@ def check_rate(history):
 
 def is_due(history, job, at):
     """Whether the job waits for nothing but a worker, a pause or a limit."""
+    spec = history.specs[job["token"]]
+    if "parent" in spec and history.may_have(["retry"], job["token"], before=at):
+        return False  # rule S12: it may be postponed until its parent continues the call
     if job["state"] != "delayed":
         return True
-    spec = history.specs[job["token"]]
     has_run = any(run.started < at for run in history.runs_by_id[job["id"]]) or job["attempt"] > 1
     return not (has_run or spec["options"].get("delay") or "unique" in spec["options"])
 
