@@ -15,7 +15,8 @@ PAGE = 200
 
 
 def token_of(job):
-    return job.payload["token"]
+    """Returns None for a done job that is kept without its payload (rule B5)."""
+    return job.payload and job.payload["token"]
 
 
 def describe(job):
@@ -255,7 +256,7 @@ class Operator:
     def act_on_job(self, verb, job, call):
         def find():
             found = self.queue.find(job.id)
-            return [found] if found else []
+            return [found] if found and found.payload else []
 
         return token_of(job), self.act(verb, find, call)
 
