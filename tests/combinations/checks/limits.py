@@ -83,6 +83,9 @@ def check_held_job_costs_nothing(history):
     changes = [
         entry["at"] for event in ("rule", "action", "store") for entry in history.events[event]
     ]
+    # reserve() learns of a paused queue from its next fetch, and returns that job.
+    for pause in (pause for pause in history.pauses if len(pause.subject) == 1):
+        changes += [op["at"] for op in history.ops("reserve") if op["began"] > pause.first][:1]
     first_seen = {}
     for idle in history.events["idle"]:
         at = idle["began"]
