@@ -10,7 +10,7 @@ import pytest
 from conftest import wait_for
 from stores import STORES, fresh_store
 
-from jobqueue import Job, NotFound, Queue, Worker
+from jobqueue import ActionIncomplete, Job, NotFound, Queue, Worker
 
 Drain = Callable[[], list[Any]]
 
@@ -55,9 +55,7 @@ def drain(request: pytest.FixtureRequest, queue: Queue) -> Drain:
         ({"group": "shop:*"}, {"group": "shop:1"}),
     ],
 )
-def test_pause_holds_waiting_jobs(
-    queue: Queue, drain: Drain, selector: Any, options: Any
-) -> None:
+def test_pause_holds_waiting_jobs(queue: Queue, drain: Drain, selector: Any, options: Any) -> None:
     ids = [queue.push("laravel:mail", i, tries=1, **options) for i in range(3)]
     queue.push("other", "other", tags=["shop:10"])
     queue.pause("default", **selector)
@@ -120,9 +118,7 @@ def test_resumed_jobs_keep_their_place_in_the_group(queue: Queue, drain: Drain) 
     queue.limit("default", "shop", concurrency=1)
     for tag in "ab":
         queue.pause("default", tag=tag)
-    queue.push_many(
-        ("mail", i, {"group": "shop", "tags": ["ab"[i % 2]]}) for i in range(6)
-    )
+    queue.push_many(("mail", i, {"group": "shop", "tags": ["ab"[i % 2]]}) for i in range(6))
     assert drain() == []
     queue.push("mail", 6, group="shop")
     for tag in "ab":
@@ -130,9 +126,7 @@ def test_resumed_jobs_keep_their_place_in_the_group(queue: Queue, drain: Drain) 
     assert drain() == list(range(7))
 
 
-def test_pause_covers_a_job_that_is_already_admitted(
-    queue: Queue, drain: Drain
-) -> None:
+def test_pause_covers_a_job_that_is_already_admitted(queue: Queue, drain: Drain) -> None:
     queue.push_many(("mail", i, {"group": "shop"}) for i in range(4))
     running = queue.reserve()
     assert running and queue.jobs("default", "ready")
@@ -144,9 +138,7 @@ def test_pause_covers_a_job_that_is_already_admitted(
 
 
 @pytest.mark.parametrize("action", ["resume", "cancel", "forget", "replace"])
-def test_ordered_group_waits_for_its_paused_job(
-    queue: Queue, drain: Drain, action: str
-) -> None:
+def test_ordered_group_waits_for_its_paused_job(queue: Queue, drain: Drain, action: str) -> None:
     queue.limit("default", "shop", ordered=True)
     queue.pause("default", name="mail")
     queue.push("other", 0, group="shop")
@@ -186,9 +178,7 @@ def test_job_obeys_all_of_its_limits(queue: Queue, tightest: str) -> None:
     assert [job.payload for job in reserve_all(queue)] == [2]
 
 
-def test_limit_of_a_name_covers_the_total_of_all_groups(
-    queue: Queue, drain: Drain
-) -> None:
+def test_limit_of_a_name_covers_the_total_of_all_groups(queue: Queue, drain: Drain) -> None:
     queue.limit("default", name="mail", rate=2, per=3600)
     for group in (None, "a", "b", "c"):
         queue.push("mail", "mail", group=group)
@@ -202,9 +192,7 @@ def test_groups_take_turns_under_the_limit_of_a_name(
 ) -> None:
     queue.limit("default", "*", ordered=ordered)
     queue.limit("default", name="mail", concurrency=1)
-    queue.push_many(
-        ("mail", group, {"group": group}) for group in "abcd" for _ in range(3)
-    )
+    queue.push_many(("mail", group, {"group": group}) for group in "abcd" for _ in range(3))
     assert "".join(drain()) == "abcd" * 3
 
 
@@ -222,9 +210,7 @@ def test_job_that_cannot_start_gives_up_its_slot(
 ) -> None:
     queue.limit("default", concurrency=1, **limit)
     queue.push_many(("mail", f"low {i}", {"group": low}) for i in range(2))
-    queue.push(
-        "other", "first", group=None if low else "shop", priority=0 if low else 1
-    )
+    queue.push("other", "first", group=None if low else "shop", priority=0 if low else 1)
     first = queue.reserve()
     assert first and first.payload == "first"
     first.done()
@@ -247,9 +233,7 @@ def test_urgent_jobs_under_a_limit_run_first(
 
 
 def test_limit_lets_other_jobs_pass_a_backlog(queue: Queue, drain: Drain) -> None:
-    queue.push_many(
-        [("mail", "flood", {"tags": ["shop"]})] * 1200 + [("other", "other")]
-    )
+    queue.push_many([("mail", "flood", {"tags": ["shop"]})] * 1200 + [("other", "other")])
     queue.limit("default", tag="shop", rate=2, per=3600)
     assert sorted(drain()) == ["flood", "flood", "other"]
 
@@ -259,24 +243,32 @@ def test_limits_the_concurrency_of_a_name(queue: Queue) -> None:
         queue.push(name, None)
     queue.limit("default", name="mail", concurrency=2)
     assert sorted(job.name for job in reserve_all(queue)) == ["mail", "mail", "other"]
-    assert [(row["job"], row["concurrency_used"]) for row in queue.limits()] == [
-        ("mail", 2)
-    ]
+    assert [(row["job"], row["concurrency_used"]) for row in queue.limits()] == [("mail", 2)]
+
+
+@pytest.mark.parametrize("action", ["cancel_all", "forget"])
+def test_action_reports_a_later_member_of_a_chain(queue: Queue, action: str) -> None:
+    """Checks rule F7."""
+    tagged: Any = ("mail", None, {"tags": ["shop"]})
+    queue.chain([tagged, tagged])  # it fails with its first member
+    queue.chain(["other", "other"])
+    flow = queue.chain(["other", tagged])
+    with pytest.raises(ActionIncomplete, match=flow) as failure:
+        getattr(queue, action)(tag="shop", state="waiting")
+    assert (failure.value.affected, failure.value.skipped) == (1, 1)
+    queue.cancel(flow)
+    assert getattr(queue, action)(tag="shop", state="waiting") == 0
 
 
 def test_changing_a_limit_keeps_the_pause(queue: Queue) -> None:
     queue.pause("default", name="mail")
     queue.limit("default", name="mail", concurrency=2)
     assert queue.remove_limit("default", name="mail")
-    assert queue.pauses() == [
-        dict(queue="default", group=None, job="mail", tag=None, until=None)
-    ]
+    assert queue.pauses() == [dict(queue="default", group=None, job="mail", tag=None, until=None)]
 
 
 @pytest.mark.parametrize(("group", "name"), [(None, "mail"), ("shop", None)])
-def test_throttle_pauses_the_group_or_else_the_name(
-    queue: Queue, group: Any, name: Any
-) -> None:
+def test_throttle_pauses_the_group_or_else_the_name(queue: Queue, group: Any, name: Any) -> None:
     ids = [queue.push("mail", None, group=group, tries=1) for _ in range(2)]
     worker = Worker(queue, processes=0)
     worker.handle("mail", lambda job, payload: job.throttle(3600))

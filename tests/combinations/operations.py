@@ -246,7 +246,8 @@ class Operator:
             after = self.queue.find(job.id)
             selected.append({**describe(job), "after": after and describe(after)})
         request = dict(verb=verb, filter=filter, state=state)
-        reply = dict(count=count, error=error and repr(error))
+        named_flow = next((token for token, id in self.flows.items() if id in str(error)), None)
+        reply = dict(count=count, error=error and repr(error), named_flow=named_flow)
         times = dict(listed=listed, began=began, returned=returned)
         self.ledger.write("action", **request, **reply, **times, flows=flows, jobs=selected)
         if verb == "delete" and state == "any":

@@ -20,6 +20,7 @@
 
 #include "api/admin/activity.h"
 #include "api/admin/delete.h"
+#include "api/admin/future_members.h"
 #include "core/job/info.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
@@ -411,6 +412,15 @@ static int delete_done_jobs(removal *r)
 
 /* ---- the action ------------------------------------------------------------------------------ */
 
+/* Emptying a queue, as `clear` does, concerns only the jobs that are in it. */
+static bool concerns_future_members(const removal *r)
+{
+    const jobq__selection *selection = &r->run->selection;
+
+    return (selection->states & JOBQ__ANY_WAITING) == JOBQ__ANY_WAITING &&
+           (r->cancels || jobq__filter_tests_jobs(&selection->filter));
+}
+
 /* Returns 1 if another call must follow, 0 or an error code. */
 static int continue_removal(removal *r)
 {
@@ -422,8 +432,11 @@ static int continue_removal(removal *r)
             skip_running(r);
         return rc;
     }
-    if (r->phase == PHASE_PASSES)
+    if (r->phase == PHASE_PASSES) {
         rc = run_passes(r);
+        if (rc == 0 && concerns_future_members(r))
+            rc = jobq__skip_future_members(r->run);
+    }
     return rc == 0 && states & JOBQ__ONLY_DONE ? delete_done_jobs(r) : rc;
 }
 

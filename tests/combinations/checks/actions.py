@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Cancelling, retrying and deleting do what they report."""
 from history import WAITING, was_revived
-from workload import SHORT_LIVED
+from workload import SHORT_LIVED, matches
 
 
 def summarize(action):
@@ -76,12 +76,26 @@ def may_be_refused(history, action, job):
     return has_key or is_cancelled or "parent" in spec or "steps" in spec
 
 
+def names_future_member(history, action):
+    """Whether the error names a flow with a matching member that was not enqueued (rule F7)."""
+    if action["verb"] == "retry" or not action["named_flow"]:
+        return False
+    enqueued = {job["token"] for job in action["jobs"]}
+    return any(
+        spec.get("flow") == action["named_flow"]
+        and token not in enqueued
+        and matches(spec, action["filter"])
+        for token, spec in history.specs.items()
+    )
+
+
 def check_failure_has_reason(history):
     """An action fails only if jobs remain, and leaves only those that it must (rules F4, F7)."""
     for action in history.events["action"]:
         if action["error"] and action["state"] != "flow" and not history.is_live:
             remaining = [job for job in targets(action) if not has_changed(action, job)]
-            yield remaining, f"{summarize(action)} left no job"
+            has_reason = remaining or names_future_member(history, action)
+            yield has_reason, f"{summarize(action)} left no job"
             for job in remaining:
                 yield may_be_refused(history, action, job), f"{summarize(action)} left {job}"
 

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Compares the members that running flows have not enqueued yet with an action's filter.
+ */
+#include "api/admin/future_members.h"
+
+#include "core/job/info.h"
+#include "core/queue.h"
+#include "orchestration/coordinator/txn/index.h"
+#include "orchestration/flows/format.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { PAGE_ITEMS = 100 /* flows or members per read; a member's record includes its payload */ };
+
+typedef struct {
+    jobq_slice flow;
+    int64_t index, created_at_ms;
+} member;
+
+typedef struct {
+    jobq__action_run *run;
+    jobq_reader *reader;
+    jobq__txn flows;            /* on their home queue */
+    member pending[PAGE_ITEMS]; /* their records have not been read yet */
+    size_t pending_count;
+} search;
+
+/* Returns 1, 0 or JOBQ_ENOMEM. */
+static int matches_filter(const search *self, const member *m, jobq_slice encoded_push)
+{
+    const jobq__selection *selection = &self->run->selection;
+    const char *queue = selection->filter.queue;
+    jobq__decoder in = jobq__decoder_of(encoded_push);
+    jobq_record record;
+    jobq_push push = {0};
+    jobq_info *job;
+    bool matches;
+
+    jobq__decode_push(&in, &push);
+    if (in.failed || (queue && !jobq__slice_equal(push.queue, jobq__slice_text(queue))))
+        return 0;
+    if ((job = jobq__info_from_push(&push, JOBQ_DELAYED)) == NULL)
+        return jobq__error_nomem();
+    record = *job->record;
+    record.enqueued_at_ms = m->created_at_ms; /* a member is as old as its flow */
+    job->record = &record;
+    matches = jobq__selection_matches(selection, job, self->reader);
+    jobq_info_free(job);
+    return matches;
+}
+
+static void skip_member(jobq__action_run *run, jobq_slice flow)
+{
+    char message[256];
+
+    jobq__format(message, sizeof(message),
+                 "members of running flows are not enqueued yet and may still run; cancel each "
+                 "flow by its id, starting with \"%.*s\"",
+                 (int)flow.n, (const char *)flow.p);
+    jobq__action_explain_skip(run, message);
+    run->action->skipped++;
+}
+
+static void check_pending(search *self)
+{
+    const member *end = self->pending + self->pending_count;
+    jobq__txn txn;
+
+    jobq__txn_init(&txn, self->flows.store, self->flows.queue);
+    jobq__txn_fail(&txn, self->flows.error);
+    for (const member *m = self->pending; m < end; m++)
+        jobq__txn_prefetch(&txn, jobq__member_node_key(&txn, m->flow, m->index));
+    for (const member *m = self->pending; m < end; m++) {
+        const jobq_slice push = jobq__node_get(&txn, m->flow, m->index).push;
+        const int matches = push.n > 0 ? matches_filter(self, m, push) : 0;
+
+        jobq__txn_fail(&txn, matches);
+        if (matches > 0)
+            skip_member(self->run, m->flow);
+    }
+    jobq__txn_fail(&self->flows, txn.error);
+    jobq__txn_free(&txn);
+    self->pending_count = 0;
+}
+
+static void add_members(search *self, jobq_slice flow)
+{
+    jobq__flow_summary summary;
+
+    if (!jobq__flow_summary_get(&self->flows, flow, &summary) ||
+        summary.state != JOBQ_FLOW_RUNNING || summary.kind == JOBQ_FLOW_BATCH)
+        return;
+    for (int64_t index = 0; index < summary.created && !self->flows.error; index++) {
+        self->pending[self->pending_count++] = (member){flow, index, summary.created_at_ms};
+        if (self->pending_count == PAGE_ITEMS)
+            check_pending(self);
+    }
+}
+
+/* Returns the id in the key of an unfinished flow, or an absent slice if the key is damaged. */
+static jobq_slice flow_of_key(jobq_slice key)
+{
+    const jobq_slice id = jobq__slice((const char *)key.p + 1, key.n - 1);
+
+    return jobq_id_is_flow(id.p, id.n) ? id : jobq__slice(NULL, 0);
+}
+
+static int search_queue(search *self, jobq_slice home)
+{
+    jobq__txn *txn = &self->flows;
+    jobq_kv_range page;
+    jobq_slice flow;
+    int rc;
+
+    jobq__txn_init(txn, self->run->queue->store, home);
+    page = jobq__txn_prefix_range(txn, jobq__flow_unfinished_key(txn, jobq__slice(NULL, 0)),
+                                  PAGE_ITEMS);
+    while (jobq__txn_next_page(txn, &page)) {
+        for (size_t i = 0; i < page.count; i++)
+            if ((flow = flow_of_key(page.items[i].key)).p)
+                jobq__txn_prefetch(txn, jobq__flow_summary_key(txn, flow));
+        for (size_t i = 0; i < page.count; i++)
+            if ((flow = flow_of_key(page.items[i].key)).p)
+                add_members(self, flow);
+    }
+    check_pending(self);
+    rc = txn->error;
+    jobq__txn_free(txn);
+    return rc;
+}
+
+int jobq__skip_future_members(jobq__action_run *run)
+{
+    search self = {.run = run};
+    jobq_batch homes = {0};
+    int rc = jobq__index_queues(run->queue->store, JOBQ__KEY_FLOW, &homes);
+
+    if (rc == 0 && run->selection.filter.search && !run->selection.filter.hide_payloads &&
+        !(self.reader = jobq_reader_new()))
+        rc = jobq__error_nomem();
+    for (const jobq_record *home = homes.first; home && rc == 0; home = home->next)
+        rc = search_queue(&self, home->queue);
+    jobq_reader_free(self.reader);
+    jobq__batch_free(&homes);
+    return jobq__count_if_failed(run->queue, rc);
+}
