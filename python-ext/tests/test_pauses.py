@@ -260,6 +260,13 @@ def test_action_reports_a_later_member_of_a_chain(queue: Queue, action: str) -> 
     assert getattr(queue, action)(tag="shop", state="waiting") == 0
 
 
+@pytest.mark.parametrize("limit", [{"name": "mail"}, {}])
+def test_first_job_gets_the_only_start(queue: Queue, drain: Drain, limit: Any) -> None:
+    queue.limit("default", rate=1, per=3600, **limit)
+    queue.push_many(("mail", i) for i in range(5))
+    assert drain() == [0]
+
+
 def test_changing_a_limit_keeps_the_pause(queue: Queue) -> None:
     queue.pause("default", name="mail")
     queue.limit("default", name="mail", concurrency=2)

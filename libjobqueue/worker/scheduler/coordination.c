@@ -173,6 +173,7 @@ void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *excha
     jobq__coordination *state = scheduler->coordination;
     const int64_t poll_at_ms = scheduler->input.deadlines.status_at_ms;
 
+    state->has_jobs_to_block = false;
     /* A fetch that the first queues satisfy does not report the later ones. If a status is still
      * too old after a fetch, this exchange therefore fetches nothing and reports all queues. */
     if (poll_at_ms > 0 && state->last_fetch_ms >= poll_at_ms)
@@ -233,6 +234,7 @@ bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_e
         if (!report->reported)
             continue;
         queue->status = *report;
+        state->has_jobs_to_block |= state->demands[i].to_block > 0;
         queue->has_unadmitted_backlog |=
             state->demands[i].to_block > 0 && exchange->out->count == exchange->want;
     }

@@ -37,7 +37,8 @@ typedef struct jobq__coordination {
     /* For the current exchange, in the order of its queues: */
     jobq_queue_status *reports;
     jobq__queue_demand *demands;
-    bool omitted_queues; /* in the latest fetch; see jobq__coordination_prepare */
+    bool has_jobs_to_block; /* it has fetched jobs that need an admission */
+    bool omitted_queues;    /* in the latest fetch; see jobq__coordination_prepare */
 } jobq__coordination;
 
 int jobq__coordination_init(jobq__scheduler *scheduler);

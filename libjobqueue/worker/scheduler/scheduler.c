@@ -321,6 +321,9 @@ static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *ac
 {
     scheduler->input.hooks.fetched = actions->hooks;
     jobq__exchange_run(scheduler, actions->want, want_rescued);
+    /* Block these jobs before the next round, which would give their slots to later ones. */
+    if (scheduler->coordination->has_jobs_to_block && !jobq__outage_is_backing_off(scheduler))
+        jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0);
     /* Apply new pauses and cancellations before the fetched jobs are assigned. */
     if (jobq__control_is_due(scheduler) && !jobq__outage_is_backing_off(scheduler))
         jobq__control_read(scheduler);
