@@ -267,6 +267,19 @@ def test_first_job_gets_the_only_start(queue: Queue, drain: Drain, limit: Any) -
     assert drain() == [0]
 
 
+@pytest.mark.parametrize("limit", [{}, {"group": "shop"}, {"group": "s*"}, {"name": "mail"}])
+def test_changed_limit_covers_a_job_that_is_already_admitted(queue: Queue, limit: Any) -> None:
+    """Checks rule U6."""
+    queue.limit("default", concurrency=5, **limit)
+    queue.push_many(("mail", i, {"group": "shop", "priority": 9}) for i in range(4))
+    running = queue.reserve()
+    assert running and queue.jobs("default", "ready")
+    queue.limit("default", concurrency=1, **limit)
+    assert reserve_all(queue) == []
+    running.done()
+    assert [job.payload for job in reserve_all(queue)] == [1]
+
+
 def test_changing_a_limit_keeps_the_pause(queue: Queue) -> None:
     queue.pause("default", name="mail")
     queue.limit("default", name="mail", concurrency=2)

@@ -17,12 +17,16 @@
 #include "util/error.h"
 #include "util/str.h"
 
+/* Under a generous limit, workers may admit jobs as fast as a call revokes the admissions. */
+enum { MAX_REVOCATION_PAGES = 20 };
+
 typedef struct {
     /* The subject is absent for the queue's own limit. An empty rule removes the stored one. */
     jobq__shared_rule item;
     bool is_pause, is_throttle;
-    int64_t ttl_ms; /* of a pause that has an end */
-    bool changed;   /* output: the store had a different rule */
+    int64_t ttl_ms;           /* of a pause that has an end */
+    bool changed;             /* output: the store had a different rule */
+    bool has_more_admissions; /* output: see jobq__limits_revoke_admissions */
 } rule_change;
 
 static bool is_prefix(jobq_slice group)
@@ -175,6 +179,13 @@ static void change_shared_rules(jobq__txn *txn, const rule_change *change, jobq_
     jobq__shared_rules_save(txn, &rules);
 }
 
+static void revoke_admissions(jobq__txn *txn, void *user_data)
+{
+    rule_change *change = user_data;
+
+    change->has_more_admissions = jobq__limits_revoke_admissions(txn, &change->item);
+}
+
 static void change_rule(jobq__txn *txn, void *user_data)
 {
     rule_change *change = user_data;
@@ -192,6 +203,8 @@ static void change_rule(jobq__txn *txn, void *user_data)
     change->changed = txn->commit.write_count > 0;
     if (!change->changed)
         return;
+    if (txn->commit.claim && !change->is_pause && !jobq__rule_is_empty(&change->item.rule))
+        revoke_admissions(txn, change);
     jobq__limits_announce_change(txn, group);
     jobq__aside_retry_now(txn); /* the old rule may have been unreadable */
 }
@@ -210,6 +223,8 @@ static int store_change(jobq_queue *queue, jobq_slice name, rule_change *change)
     jobq__txn_free(&trial);
     if (rc == 0 && change->changed)
         rc = jobq__txn_run(queue->store, name, change_rule, change);
+    for (int i = 1; i < MAX_REVOCATION_PAGES && rc == 0 && change->has_more_admissions; i++)
+        rc = jobq__txn_run(queue->store, name, revoke_admissions, change);
     return jobq__count_if_failed(queue, rc);
 }
 

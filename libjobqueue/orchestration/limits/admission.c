@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "driver/common.h"
 #include "orchestration/limits/candidates.h"
 #include "orchestration/limits/state.h"
 #include "orchestration/limits/turns.h"
@@ -58,6 +59,26 @@ static jobq_slice announced_group(const jobq_journal_entry *entry)
     if (entry->kind != JOBQ_JOURNAL_MESSAGE || jobq__decode_byte(&in) != JOBQ__OWNER_LIMITS)
         return jobq__slice(NULL, 0);
     return jobq__decode_rest(&in);
+}
+
+/* A worker blocks the jobs whose lane lacks a new selector itself, when it fetches them. */
+static bool covers_lane(jobq__txn *txn, const jobq__shared_rule *limit, jobq_slice lane)
+{
+    if (jobq__rule_has_selector(limit))
+        return jobq__suffix_includes(jobq__lane_suffix(lane), jobq__selector_id(txn, limit));
+    return !limit->subject.p || jobq__rule_covers_group(limit, jobq__lane_group(lane));
+}
+
+bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *limit)
+{
+    jobq_peek_range ready = {.below_priority = JOBQ__TOP_PRIORITY + 1, .limit = JOBQ_KV_MAX_ITEMS};
+
+    if (txn->flags & JOBQ_QUEUE_HAS_ADMITTED)
+        jobq__txn_peek(txn, &ready, 1);
+    for (size_t i = 0; i < ready.count; i++)
+        if (covers_lane(txn, limit, ready.jobs[i].lane))
+            jobq__admission_revoke(txn, &ready.jobs[i]);
+    return ready.count == ready.limit && txn->commit.move_count > 0;
 }
 
 /* Removes the pauses that have ended, and requests a round for the end of the others. */

@@ -7,6 +7,7 @@
 #define JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
 
 #include "orchestration/coordinator/txn/round.h"
+#include "orchestration/limits/rules.h"
 
 /* Call this before the round takes its claim, so that the same read serves both. That read fills
  * `next_groups`, which must then be passed to jobq__limits_run. */
@@ -19,5 +20,8 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *next_groups);
 /* Makes the next round apply a changed limit to the jobs that are waiting. `group` is a group's
  * name, a prefix followed by "*", or empty for any other limit. */
 void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group);
+/* Blocks the ready jobs again that were admitted before this limit was set. The subject is absent
+ * for the queue's own limit. Returns true if another transaction may find more of them. */
+bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *limit);
 
 #endif

@@ -140,8 +140,7 @@ jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item)
     return jobq__txn_encoded(txn);
 }
 
-/* Not even "*" covers the default group. */
-static bool covers_group(const jobq__shared_rule *item, jobq_slice group)
+bool jobq__rule_covers_group(const jobq__shared_rule *item, jobq_slice group)
 {
     if (jobq__rule_has_selector(item) || !jobq__group_is_visible(group))
         return false;
@@ -154,7 +153,7 @@ bool jobq__group_is_paused(const jobq__txn *txn, const jobq__shared_rules *share
 {
     for (size_t i = 0; i < shared->count; i++)
         if (shared->items[i].rule.paused_until_ms > txn->now_ms &&
-            covers_group(&shared->items[i], group))
+            jobq__rule_covers_group(&shared->items[i], group))
             return true;
     return false;
 }
@@ -183,7 +182,7 @@ bool jobq__rule_for_group(jobq__txn *txn, const jobq__shared_rules *shared, jobq
     *out = (jobq__rule){.weight = 1};
     /* Among the prefixes of one name, the sorted order is from the shortest to the longest. */
     for (size_t i = 0; i < shared->count; i++)
-        if (covers_group(&shared->items[i], group))
+        if (jobq__rule_covers_group(&shared->items[i], group))
             jobq__rule_override(out, &shared->items[i].rule);
     if (!jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &exact))
         return false;

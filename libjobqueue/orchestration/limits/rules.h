@@ -61,6 +61,8 @@ void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules);
 
 /* Returns the rule's group, its prefix followed by "*", or "" for a name or tag. */
 jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item);
+/* Whether the rule is for this group or a prefix of it. Not even "*" covers the default group. */
+bool jobq__rule_covers_group(const jobq__shared_rule *item, jobq_slice group);
 bool jobq__group_is_paused(const jobq__txn *txn, const jobq__shared_rules *shared,
                            jobq_slice group);
 
