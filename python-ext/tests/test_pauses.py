@@ -280,6 +280,17 @@ def test_changed_limit_covers_a_job_that_is_already_admitted(queue: Queue, limit
     assert [job.payload for job in reserve_all(queue)] == [1]
 
 
+@pytest.mark.parametrize("wider", [{}, {"group": "shop:*"}])
+def test_resume_fails_if_its_jobs_stay_paused(queue: Queue, wider: Any) -> None:
+    queue.push("mail", 1, group="shop:1")
+    queue.pause("default", **wider)
+    queue.pause("default", group="shop:1")
+    with pytest.raises(ActionIncomplete, match="still paused"):
+        queue.resume("default", group="shop:1")
+    queue.resume("default", **wider)
+    assert queue.reserve()
+
+
 def test_changing_a_limit_keeps_the_pause(queue: Queue) -> None:
     queue.pause("default", name="mail")
     queue.limit("default", name="mail", concurrency=2)

@@ -35,6 +35,15 @@ def waits_for_signal(job):
     return any(step["kind"] == "wait" for step in job.payload.get("steps", ()))
 
 
+def covers(pause, subject):
+    """Whether the pause of a queue or a prefix holds every job that `subject` selects."""
+    if pause["queue"] != subject["queue"]:
+        return False
+    if pause.get("group", "").endswith("*"):
+        return "group" in subject and subject["group"].startswith(pause["group"][:-1])
+    return list(pause) == ["queue"]
+
+
 class Operator:
     def __init__(self, ledger):
         self.ledger = ledger
@@ -215,7 +224,11 @@ class Operator:
     def do_resume(self, pick):
         self.pauses.remove(subject := pick_from(self.pauses, pick))
         with self.changing_rule("pause", subject, None):
-            self.queue.resume(**subject)
+            try:
+                self.queue.resume(**subject)
+            except ActionIncomplete:  # rule U8
+                if not any(covers(pause, subject) for pause in self.pauses):
+                    raise
 
     def do_capacity(self, queue, n):
         self.queue.set_capacity(queue, n)

@@ -293,7 +293,7 @@ static void test_paused_queue_counts_as_empty(void **state)
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
     assert_true(pool_output_contains(p, "Stopping: the queues are empty (paused: mail, default)"));
     assert_int_equal(pool_run(p, "processes=0 once=1"), 0);
-    resume_queue(p, "mail");
+    assert_code(jobq_queue_resume(p->queue, "mail", 4), JOBQ_EINCOMPLETE);
     resume_queue(p, NULL);
     assert_int_equal(pool_run(p, "processes=0 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger_count(p, "end noop"), 2);

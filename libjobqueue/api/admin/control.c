@@ -97,8 +97,18 @@ int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
 
 int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
-    return selects_all(jobs) ? jobq_queue_resume(queue, name, n)
-                             : jobq__pause_remove(queue, name, n, jobs);
+    int rc;
+
+    if (selects_all(jobs))
+        return jobq_queue_resume(queue, name, n);
+    rc = jobq__pause_remove(queue, name, n, jobs);
+    rc = rc < 0 ? rc : jobq_queue_is_paused(queue, name, n, NULL);
+    if (rc <= 0)
+        return rc;
+    return jobq__error_set(JOBQ_EINCOMPLETE,
+                           "the pause has ended, but the whole queue \"%.*s\" is still paused; "
+                           "resume it too",
+                           (int)n, name);
 }
 
 int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t *until_ms_out)

@@ -270,6 +270,30 @@ int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector
                                                     (rule_change){.ttl_ms = ttl_ms}));
 }
 
+/* Fails if the pause of a prefix still covers all the groups that were resumed. */
+static int check_groups_resumed(jobq_queue *queue, jobq_slice name, jobq_slice group)
+{
+    jobq__shared_rules rules;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, queue->store, name);
+    jobq__shared_rules_load(&txn, &rules);
+    rc = jobq__count_if_failed(queue, txn.error);
+    for (size_t i = 0; i < rules.count && rc == 0; i++) {
+        const jobq__shared_rule *item = &rules.items[i];
+
+        if (item->kind == JOBQ__BY_PREFIX && item->rule.paused_until_ms > txn.now_ms &&
+            jobq__rule_covers_group(item, group))
+            rc = jobq__error_set(JOBQ_EINCOMPLETE,
+                                 "the pause has ended, but the groups \"%.*s*\" are still paused; "
+                                 "resume them too",
+                                 (int)item->subject.n, (const char *)item->subject.p);
+    }
+    jobq__txn_free(&txn);
+    return rc;
+}
+
 int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
     const char *subject = jobs.job ? jobs.job : jobs.tag ? jobs.tag : jobs.group;
@@ -278,6 +302,8 @@ int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selec
 
     rc = read_selector(name, n, jobs, &change.item);
     rc = rc < 0 ? rc : store_change(queue, jobq__slice(name, n), &change);
+    if (rc == 0 && change.changed && jobs.group)
+        return check_groups_resumed(queue, jobq__slice(name, n), change.item.subject);
     if (rc < 0 || change.changed)
         return rc;
     return jobq__error_set(JOBQ_ENOTFOUND, "cannot resume \"%s\": queue \"%.*s\" has no such pause",

@@ -64,14 +64,15 @@ static void print_pause(jobq__cli *cli, const char *queue, bool pause)
         printf("%s: %s\n", queue_label(cli, queue), pause ? "paused" : "resumed");
 }
 
-static int warn_if_queue_is_paused(jobq__cli *cli, const char *queue)
+/* The pauses of other names, tags and groups may still hold some of the resumed jobs. */
+static int print_remaining_pauses(jobq__cli *cli, const char *queue)
 {
-    const int paused = queue ? jobq_queue_is_paused(cli->queue, queue, strlen(queue), NULL) : 0;
+    jobq_limits *pauses;
 
-    if (paused < 0)
+    if (jobq_queue_pauses(cli->queue, queue, queue ? strlen(queue) : 0, &pauses) < 0)
         return jobq__cli_fail(cli);
-    if (paused)
-        jobq__cli_notice(cli, "the whole queue is still paused");
+    jobq__print_job_pauses(cli, pauses);
+    jobq_limits_free(pauses);
     return 0;
 }
 
@@ -88,7 +89,7 @@ static int change_pause(jobq__cli *cli, const char *queue, bool pause)
         print_pause(cli, queue, pause);
     if (pause)
         jobq__selector_warn_unmatched(cli, queue);
-    return pause ? 0 : warn_if_queue_is_paused(cli, queue);
+    return pause ? 0 : print_remaining_pauses(cli, queue);
 }
 
 static int change_pauses(jobq__cli *cli, bool pause)

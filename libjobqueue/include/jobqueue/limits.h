@@ -46,7 +46,8 @@ JOBQ_API int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t
 JOBQ_API int jobq_queue_pause_jobs(jobq_queue *queue, const char *name, size_t n,
                                    jobq_selector jobs, int64_t ttl_ms);
 /* Ends that pause. Without a selection, this is jobq_queue_resume. Returns 0, JOBQ_ENOTFOUND if the
- * selection has no pause, or another error code. @since 0.1 */
+ * selection has no pause, JOBQ_EINCOMPLETE if the pause has ended but that of the queue or of a
+ * prefix still covers the whole selection, or another error code. @since 0.1 */
 JOBQ_API int jobq_queue_resume_jobs(jobq_queue *queue, const char *name, size_t n,
                                     jobq_selector jobs);
 
