@@ -90,3 +90,8 @@ load helpers
     run_jobqueue 0 show second
     assert_stdout_contains 'blocked: the rate limit of one of its tags is reached'
 }
+
+@test "pause rejects a second tag instead of ignoring the first" {
+    jobqueue push mail
+    assert_error 2 'only once' pause default --tag=a --tag=b
+}
