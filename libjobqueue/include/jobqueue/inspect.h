@@ -201,8 +201,8 @@ JOBQ_API int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids
                                        unsigned states, bool dry_run, int *results);
 /* Makes delayed jobs due now. They keep their counters, and limits and pauses still apply. The
  * result is JOBQ_ENOTFOUND for a job that is not delayed, JOBQ_EEXISTS for one that waits for its
- * unique key, and JOBQ_EINVAL for a suspended one (steps.h) or one that would not run. The rest is as in
- * jobq_queue_retry_dead_ids. @since 0.1 */
+ * unique key, and JOBQ_EINVAL for a suspended one (steps.h) or one that would not run. The rest
+ * is as in jobq_queue_retry_dead_ids. @since 0.1 */
 JOBQ_API int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, size_t n,
                                     bool dry_run, int *results);
 /* Summarises the `results` of the three functions above as one error, whose message gives the

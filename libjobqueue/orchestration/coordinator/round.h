@@ -33,7 +33,7 @@ typedef struct jobq__round_params {
     /* A locked job has kept the deferred pushes and signals in the journal. `status` then says that
      * a round is due, but the next one should wait for JOBQ__LOCK_RETRY_MS. */
     bool found_lock;
-    /* The round has moved past held or removed jobs, behind which the next may find one to admit. */
+    /* The round has skipped held or removed jobs, behind which the next may find one to admit. */
     bool has_skipped_jobs;
     uint8_t admitted_priority; /* the highest among the admitted jobs without a group, or 0 */
     size_t added;              /* jobs that were admitted, pushed or woken, and sent messages */

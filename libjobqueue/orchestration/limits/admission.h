@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The part of a coordinator's round that admits blocked jobs, which makes them ready. It enforces
- * the pauses and limits of the queue, its groups, job names and tags, and lets the groups take turns.
+ * the pauses and limits of the queue, its groups, job names and tags, and lets groups take turns.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
 #define JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H

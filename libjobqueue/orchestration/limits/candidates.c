@@ -258,7 +258,7 @@ static void move_job(const jobq__candidates *self, const jobq__candidate *candid
     candidate->lane->has_jobs = true;
 }
 
-/* Whether the lane will no longer be read as it was, although this round admits none of its jobs. */
+/* Whether the lane turned out to be empty or held back, without any admission from it. */
 static bool was_skipped(const jobq__lane *lane)
 {
     return lane->admitting == 0 &&

@@ -766,7 +766,7 @@ static void set_paused_tags(int tags)
 
 /* ---- one run --------------------------------------------------------------------------------- */
 
-/* A wrong JOBQ_QUEUE_HAS_RUNNABLE would make workers spin or stall. Without the flag, a round admits
+/* A wrong JOBQ_QUEUE_HAS_RUNNABLE would make workers spin or stall. Without it, a round admits
  * nothing. With it, a round admits a job, gets past held or removed ones, or clears the flag. */
 static void check_runnable_flag(void)
 {

@@ -304,6 +304,19 @@ static void continue_attempt(pgsql_store *store, attempt_list *attempts, size_t 
     }
 }
 
+/* Waits for the attempts' sockets, and continues those that are ready until one has connected. */
+static void poll_attempts(pgsql_store *store, attempt_list *attempts, int64_t timeout_us)
+{
+    for (size_t i = 0; i < attempts->count; i++)
+        attempts->fds[i].fd =
+            is_in_progress(attempts->conns[i]) ? PQsocket(attempts->conns[i]) : -1;
+    if (jobq__os_poll_us(attempts->fds, attempts->count, timeout_us) <= 0)
+        return;
+    for (size_t i = 0; i < attempts->count && !store->conn; i++)
+        if (attempts->fds[i].revents)
+            continue_attempt(store, attempts, i);
+}
+
 /* Starts an attempt for a host unless it has one. Then continues all attempts until one succeeds,
  * this host's fails, or `wait_ms` has passed. A slow host thus loses no time to the others. */
 static int take_turn(pgsql_store *store, attempt_list *attempts, size_t index, int64_t wait_ms)
@@ -317,17 +330,9 @@ static int take_turn(pgsql_store *store, attempt_list *attempts, size_t index, i
         return rc;
     for (; is_in_progress(attempts->conns[index]) && remaining_us > 0;
          remaining_us = deadline_us - jobq__clock_mono_us()) {
-        for (size_t i = 0; i < attempts->count; i++)
-            attempts->fds[i].fd =
-                is_in_progress(attempts->conns[i]) ? PQsocket(attempts->conns[i]) : -1;
-        if (jobq__os_poll_us(attempts->fds, attempts->count, remaining_us) <= 0)
-            continue;
-        for (size_t i = 0; i < attempts->count; i++) {
-            if (attempts->fds[i].revents)
-                continue_attempt(store, attempts, i);
-            if (store->conn)
-                return 0;
-        }
+        poll_attempts(store, attempts, remaining_us);
+        if (store->conn)
+            return 0;
     }
     if (!is_in_progress(attempts->conns[index]))
         return fail_attempt(&attempts->conns[index]);
