@@ -210,6 +210,18 @@ def test_a_retry_skips_the_jobs_that_would_not_run() -> None:
     assert len(ran) == 2
 
 
+def test_retry_skips_a_child_job_whose_failure_its_parent_will_read(store: Queue) -> None:
+    """Checks rule S12."""
+    worker = Worker(store, processes=0, tries=1, output="quiet")
+    worker.handle("parent", lambda job, _: job.call("call", "child"))
+    parent = store.push("parent")
+    assert worker.run_next()
+    assert store.cancel_all(name="child") == 1
+    assert store.cancel(parent)
+    with pytest.raises(ActionIncomplete, match="1 retried, 1 skipped"):
+        store.retry(reason="cancelled")
+
+
 def test_a_child_job_is_retried_only_with_its_parent(store: Queue) -> None:
     """Checks rule S12."""
     divisors = [1, 0]

@@ -60,7 +60,7 @@ static int will_reopen_call(jobq__retry_checker *checker, const jobq_info *paren
     }
     if (rc < 0)
         return rc == JOBQ_EINVAL ? 0 : rc;
-    return jobq__steps_continue_call(checker->queue->store, record, call->id);
+    return jobq__steps_continue_call(checker->queue->store, record, call->id, call->generation);
 }
 
 /* A child job runs only for a parent that waits for it (rule S12). */

@@ -10,6 +10,7 @@
 
 #include "core/job/job_error.h"
 #include "core/queue.h"
+#include "orchestration/flows/parent.h"
 #include "orchestration/steps/deliver_signal.h"
 #include "orchestration/steps/record.h"
 #include "util/error.h"
@@ -90,7 +91,27 @@ int jobq__steps_check_retry(jobq__store *store, const jobq_record *job)
     return rc;
 }
 
-int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_slice flow)
+/* Whether the job has received an outcome for every child job, with which it will end the call. */
+static bool has_complete_report(const jobq_attachments *stored, jobq_slice flow, int64_t generation)
+{
+    jobq__step_key buffer;
+    const jobq_slice key = jobq__call_key_make(&buffer, JOBQ__KEY_REPORT, flow, generation);
+
+    for (size_t i = 0; i < stored->item_count; i++) {
+        jobq__decoder in;
+
+        if (!jobq__slice_equal(stored->items[i].key, key))
+            continue;
+        for (in = jobq__record_open(stored->items[i].value); in.n > 0 && !in.failed;)
+            if (jobq__child_outcome_decode(&in).state == JOBQ_STEP_RUNNING)
+                return false;
+        return true;
+    }
+    return false;
+}
+
+int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_slice flow,
+                              int64_t generation)
 {
     jobq_batch batch = {0};
     jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
@@ -100,8 +121,10 @@ int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_s
     for (size_t i = 0; rc == 0 && i < stored.item_count; i++)
         if (read_step(stored.items[i], &step) && step.record.flow_id &&
             jobq__slice_equal(flow, jobq__slice_text(step.record.flow_id)))
-            rc = jobq__step_has_failed(&step.record) ? step.record.failed_in_fence != 0
-                                                     : step.record.state != JOBQ_STEP_DONE;
+            rc = jobq__step_has_failed(&step.record)
+                     ? step.record.failed_in_fence != 0
+                     : step.record.state != JOBQ_STEP_DONE &&
+                           !has_complete_report(&stored, flow, generation);
     jobq__batch_free(&batch);
     return rc;
 }

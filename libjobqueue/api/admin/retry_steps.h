@@ -11,7 +11,8 @@
  * the failure that ended it. Otherwise returns 0 or a store error. */
 int jobq__steps_check_retry(jobq__store *store, const jobq_record *job);
 /* Returns 1 if the job, once retried, continues the call whose child jobs form `flow`. Returns 0 if
- * it has gone past that call, or a store error. */
-int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_slice flow);
+ * it has gone past that call or will only read its outcomes, or a store error. */
+int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_slice flow,
+                              int64_t generation);
 
 #endif
