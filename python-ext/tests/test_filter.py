@@ -222,6 +222,15 @@ def test_retry_skips_a_child_job_whose_failure_its_parent_will_read(store: Queue
         store.retry(reason="cancelled")
 
 
+def test_a_flow_can_be_cancelled_right_after_the_retry_of_a_member(store: Queue) -> None:
+    """Checks rules V5, V6."""
+    flow = store.chain(["first", "second"])
+    assert store.cancel_all(name="first") == 1
+    assert store.retry(reason="cancelled") == 1
+    assert store.cancel(flow)
+    assert store.reserve() is None
+
+
 def test_a_child_job_is_retried_only_with_its_parent(store: Queue) -> None:
     """Checks rule S12."""
     divisors = [1, 0]

@@ -63,6 +63,24 @@ static void store_cancellation(jobq__txn *txn, void *user_data)
     jobq__buf_free(&list.events);
 }
 
+/* A retried member reopens its failed flow only when a round of its queue has read that event. */
+static int notice_retried_members(jobq__store *store, jobq_slice home, jobq_slice id)
+{
+    jobq__flow_summary summary;
+    jobq_slice queue;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, home);
+    if (jobq__flow_summary_get(&txn, id, &summary))
+        while (jobq__flow_next_queue(&summary.queues, &queue) &&
+               (queue = jobq__txn_copy(&txn, queue)).p)
+            jobq__coordinator_catch_up(store, queue, JOBQ__CATCH_UP_MS);
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    return rc;
+}
+
 int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
 {
     jobq_flow_status status = {0};
@@ -72,7 +90,9 @@ int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
     if (rc < 0)
         return rc;
     event.to = jobq__slice_text(status.queue);
-    if ((rc = jobq__txn_run(queue->store, event.to, store_cancellation, &event)) < 0)
+    if (status.state == JOBQ_FLOW_FAILED)
+        rc = notice_retried_members(queue->store, event.to, id);
+    if (rc < 0 || (rc = jobq__txn_run(queue->store, event.to, store_cancellation, &event)) < 0)
         return jobq__count_if_failed(queue, rc);
     jobq__coordinator_catch_up(queue->store, event.to, JOBQ__CATCH_UP_MS);
     rc = jobq__flow_find(queue, id, &status);
