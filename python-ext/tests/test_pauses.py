@@ -291,6 +291,13 @@ def test_resume_fails_if_its_jobs_stay_paused(queue: Queue, wider: Any) -> None:
     assert queue.reserve()
 
 
+def test_groups_that_cannot_start_do_not_delay_an_urgent_one(queue: Queue, drain: Drain) -> None:
+    queue.push_many(("mail", "low", {"group": group}) for group in "abcde")
+    queue.push("mail", "urgent", group="z", priority=9)
+    queue.push_many([("other", "backlog", {"priority": 5})] * 5)
+    assert drain().index("urgent") == 1
+
+
 def test_changing_a_limit_keeps_the_pause(queue: Queue) -> None:
     queue.pause("default", name="mail")
     queue.limit("default", name="mail", concurrency=2)

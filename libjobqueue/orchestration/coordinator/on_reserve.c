@@ -19,7 +19,7 @@ static bool run_round(jobq_queue *queue, jobq__round_params *round)
 
     round->duration_ms = queue->round_duration_ms;
     round->failures = queue->round_failures;
-    rc = jobq__count_if_failed(queue, jobq__coordinator_run_round(queue->store, round));
+    rc = jobq__count_if_failed(queue, jobq__coordinator_meet_demand(queue->store, round));
     queue->round_duration_ms = round->duration_ms;
     queue->round_failures = rc < 0 ? round->failures : 0;
     jobq__error_clear();

@@ -355,3 +355,15 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     jobq__txn_free(txn);
     return rc;
 }
+
+int jobq__coordinator_meet_demand(jobq__store *store, jobq__round_params *params)
+{
+    enum { MAX_ROUNDS = 4 };
+    int rc, rounds = 0;
+
+    do
+        rc = jobq__coordinator_run_round(store, params);
+    while (++rounds < MAX_ROUNDS && params->has_skipped_jobs && params->added == 0 &&
+           !params->warning[0] && params->status.flags & JOBQ_QUEUE_HAS_RUNNABLE);
+    return rc;
+}

@@ -50,5 +50,8 @@ typedef struct jobq__round_params {
  * An input that makes the round fail is set aside (txn/aside.h). Returns 0, or an error code if
  * that does not help. It is always safe to run another round after an error. */
 int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params);
+/* Like the above, but repeats a round a few times if it has only skipped held or removed jobs.
+ * Otherwise a job behind those would wait for one more fetched job per round. */
+int jobq__coordinator_meet_demand(jobq__store *store, jobq__round_params *params);
 
 #endif

@@ -357,7 +357,7 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
     int rc;
 
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    rc = jobq__coordinator_run_round(scheduler->store, &round);
+    rc = jobq__coordinator_meet_demand(scheduler->store, &round);
     queue->round_duration_ms = round.duration_ms;
     if (round.warning[0] && (rc == 0 || !is_outage) &&
         jobq__scheduler_should_log(scheduler, "round", round.queue))
