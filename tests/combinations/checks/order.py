@@ -74,6 +74,17 @@ def may_need_admission(history, run):
     return has_rule or "group" in run.spec["options"]
 
 
+def needs_admission(history, run, since):
+    """Returns None if the ledger cannot tell, because the job's rules changed while it waited."""
+    is_limited = any(
+        limit.first < since and run.started < limit.last and run in limit.runs
+        for limit in history.limits
+    )
+    if is_limited or "group" in run.spec["options"]:
+        return True
+    return None if may_need_admission(history, run) else False
+
+
 def judge_overtakers(history, waiting, runs):
     """Ready jobs have an exact order. Admissions are made for a few jobs at a time (rule U2)."""
     is_exact = not any(may_need_admission(history, run) for run in (waiting, *runs))
@@ -115,7 +126,9 @@ def check_due_order(history):
     if history.is_live:
         return
     due = due_times(history)
-    kind = {r: (group_of(r.spec), priority(r), may_need_admission(history, r)) for r in due}
+    admission = {run: needs_admission(history, run, due[run][0]) for run in due}
+    due = {run: due[run] for run in due if admission[run] is not None}
+    kind = {run: (group_of(run.spec), priority(run), admission[run]) for run in due}
     for waiting, (since, _) in due.items():
         runs = [
             run for run in overtakers(history, waiting, since) if kind.get(run) == kind[waiting]
