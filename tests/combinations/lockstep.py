@@ -6,7 +6,7 @@ import traceback
 from collections import Counter
 
 from history import History, was_revived
-from operations import token_of
+from operations import describe, token_of
 from trial import Trial
 from workload import HOUR, QUEUES, group_of, is_ordered
 
@@ -37,8 +37,10 @@ class Lockstep(Trial):
         await_next_millisecond()
         result = super().perform(op, arguments)
         jobs = self.jobs("waiting", "dead") if op.startswith(LISTED_AFTER) else ()
+        cancelling = {token_of(job) for job in jobs if describe(job)["cancel"]}
         jobs = Counter((token_of(job), job.reason, job.attempt) for job in jobs)
-        self.trace.append({"op": op, "result": result, "jobs": jobs, "at": time.monotonic()})
+        entry = {"op": op, "result": result, "jobs": jobs, "cancelling": cancelling}
+        self.trace.append({**entry, "at": time.monotonic()})
         await_next_millisecond()
 
     def create_inline_worker(self):
@@ -109,6 +111,12 @@ def first_retry_of_child(history):
     return math.inf
 
 
+def have_fetched_different_jobs(x, y):
+    """A waiting job with a cancel request becomes dead in place of its start."""
+    differing = {token for token, _, _ in (x["jobs"] - y["jobs"]) + (y["jobs"] - x["jobs"])}
+    return bool(differing & (x["cancelling"] ^ y["cancelling"]))
+
+
 def compare(first, other):
     """Yields the cases of a check (checks/__init__.py) that two trials have the same results.
 
@@ -122,6 +130,8 @@ def compare(first, other):
     for index, (x, y) in enumerate(zip(first.trace, other.trace)):
         if a and a["at"] < x["at"]:
             break
+        if have_fetched_different_jobs(x, y):
+            return
         agrees = all(x[key] == y[key] for key in ("op", "result", "jobs"))
         jobs = f"jobs {list(x['jobs'] - y['jobs'])} and {list(y['jobs'] - x['jobs'])}"
         yield agrees, f"operation {index} ({x['op']}): {x['result']} and {y['result']}, {jobs}"

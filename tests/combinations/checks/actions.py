@@ -138,7 +138,10 @@ def may_have_ended_unstarted(history, action, job):
     flow = lineage[-1].get("flow")
     if flow in cancelled and action["flows"].get(flow) != "cancelled":
         return True
-    reasons = {hook["reason"] for hook in history.hooks[job["id"]] if hook["at"] > action["began"]}
+    # A child job is cancelled when one of its ancestors ends (rule S13).
+    ancestors = {run.id for spec in lineage[1:] for run in history.runs_by_token[spec["token"]]}
+    hooks = [hook for id in {job["id"], *ancestors} for hook in history.hooks[id]]
+    reasons = {hook["reason"] for hook in hooks if hook["at"] > action["began"]}
     is_purged = lineage[0]["name"] == SHORT_LIVED and not job["after"]
     return is_purged or bool(reasons & {"expired", "timed_out", "crashed"})
 

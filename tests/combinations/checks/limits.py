@@ -78,14 +78,18 @@ def check_only_held_jobs_wait(history):
         yield not left, f"at {at}: {left[:2]}"
 
 
+def may_reveal_queue_pause(history, job, at):
+    """reserve() learns of a paused queue when it next fetches a job, and returns that job."""
+    queue = {"queue": history.specs[job["token"]]["options"]["queue"]}
+    pauses = [p for p in history.pauses if p.subject == queue and at < p.last]
+    return any(p.first < op["began"] < at for p in pauses for op in history.ops("reserve"))
+
+
 def check_held_job_costs_nothing(history):
     """A held job has no timer, and is not fetched again until something changes (rule U8)."""
     changes = [
         entry["at"] for event in ("rule", "action", "store") for entry in history.events[event]
     ]
-    # reserve() learns of a paused queue from its next fetch, and returns that job.
-    for pause in (pause for pause in history.pauses if len(pause.subject) == 1):
-        changes += [op["at"] for op in history.ops("reserve") if op["began"] > pause.first][:1]
     first_seen = {}
     for idle in history.events["idle"]:
         at = idle["began"]
@@ -95,4 +99,5 @@ def check_held_job_costs_nothing(history):
             runs = sum(run.started < at for run in history.runs_by_id[job["id"]])
             key = job["id"], job["token"], job["state"], job["attempt"], runs, epoch
             fetches = job["deliveries"] - first_seen.setdefault(key, job["deliveries"])
-            yield fetches == 0, f"{job['token']} was fetched {fetches} more times"
+            allowed = 1 if may_reveal_queue_pause(history, job, at) else 0
+            yield fetches <= allowed, f"{job['token']} was fetched {fetches} more times"
