@@ -103,10 +103,19 @@ class Lockstep(Trial):
         super().finish()
 
 
-def first_retry_of_child(history):
-    """Returns when the results begin to depend on the time, because of a child job (rule S12)."""
-    for action in history.actions("retry"):
-        if any("parent" in history.specs[j["token"]] for j in filter(was_revived, action["jobs"])):
+def depends_on_time(history, action, job):
+    """A retried child job waits on a timer (rule S12), and a running job polls for its cancel
+    request, so it may or may not begin its next step (rules L3, S5)."""
+    spec = history.specs[job["token"]]
+    if action["verb"] == "retry":
+        return "parent" in spec and was_revived(job)
+    return "steps" in spec and job["state"] == "reserved"
+
+
+def first_timed_action(history):
+    """Returns when the results begin to depend on the time."""
+    for action in history.actions("retry", "cancel"):
+        if any(depends_on_time(history, action, job) for job in action["jobs"]):
             return action["at"]
     return math.inf
 
@@ -126,7 +135,7 @@ def compare(first, other):
     """
     runs = zip(first.ledger.read("start"), other.ledger.read("start"))
     a, b = next(((a, b) for a, b in runs if a["token"] != b["token"]), (None, None))
-    timers_start = first_retry_of_child(History(first.ledger.read(), is_live=False))
+    timers_start = first_timed_action(History(first.ledger.read(), is_live=False))
     for index, (x, y) in enumerate(zip(first.trace, other.trace)):
         if a and a["at"] < x["at"]:
             break
