@@ -31,7 +31,7 @@ class LaravelShop(Shop):
         return self.app.start_worker()
 
     def retry_all(self):
-        self.app.artisan("queue:retry", "all")
+        self.app.start("queue:retry", "all").output(1)  # it skips the compensated orders
 
     def undo_cancelled(self):
         self.app.php(

@@ -37,7 +37,8 @@ class SymfonyShop(Shop):
         return self.app.work("async")
 
     def retry_all(self):
-        self.app.console("messenger:failed:retry", "--force", *self.app.failed_ids()).output()
+        command = self.app.console("messenger:failed:retry", "--force", *self.app.failed_ids())
+        command.output(1)  # it skips the compensated orders
 
     def undo_cancelled(self):
         queue = "$this->transports->get('async')->store"
