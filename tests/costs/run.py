@@ -51,10 +51,12 @@ def toolchain():
     def version(*command):
         return re.search(r"\d+(\.\d+)+", output_of(*command))[0]
 
+    # Debugging information does not change the code.
+    flags = [flag for flag in COMPILER[1:] if not flag.startswith("-g")]
     libraries = ("sqlite3", "hiredis", "libpq", "libmariadb")
     return {
         "machine": platform.machine(),
-        "compiler": " ".join([version(COMPILER[0], "--version"), *COMPILER[1:]]),
+        "compiler": " ".join([version(COMPILER[0], "--version"), *flags]),
         "libc": " ".join(platform.libc_ver()),
         "php": version(PHP[0], "--version"),
         "python": platform.python_version(),
