@@ -719,6 +719,22 @@ static void test_coordination_successor(void **state)
     contract_check();
 }
 
+/* Rules B6 and U5: this needs no maintenance. */
+static void test_coordination_successor_precedes_later_pushes(void **state)
+{
+    const jobq_record *owner = start_job(replacing_item("a", "g"), ADMITTED);
+    jobq_push later = grouped_item("c", "g", /* journaled */ false);
+
+    (void)state;
+    replace_by_push(replacing_item("b", "g"));
+    push_item(&later);
+    assert_int_equal(settle_op("w", owner, JOBQ_OP_DONE), 0);
+    admit("g", 1, ADMITTED);
+    expect_job("b", JOB_READY, "g", ADMITTED);
+    expect_job("c", JOB_BLOCKED, "g", 0);
+    contract_check();
+}
+
 /* ---- administration -------------------------------------------------------------------------- */
 
 static void test_coordination_list_and_audit(void **state)
@@ -956,6 +972,7 @@ const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_replace_changes_the_group),
     cmocka_unit_test(test_coordination_deferred_replace_changes_the_group),
     cmocka_unit_test(test_coordination_successor),
+    cmocka_unit_test(test_coordination_successor_precedes_later_pushes),
     cmocka_unit_test(test_coordination_list_and_audit),
     cmocka_unit_test(test_coordination_push_statement),
     cmocka_unit_test(test_coordination_statements_keep_the_order_when_the_clock_steps_back),

@@ -140,6 +140,20 @@ int jobq__sqlite_kv_read(void *store, jobq_kv_read *params)
 
 /* ---- kv_commit ------------------------------------------------------------------------------- */
 
+/* The trigger that passes a unique key on cannot read the clock, so it leaves the successor delayed
+ * even if that is due. The later jobs of its group must not be admitted first. */
+static int promote_successors(sqlite_store *store, int64_t now_ms)
+{
+    jobq_maintenance params = {.now_ms = now_ms, .limit = JOBQ_KV_MAX_ITEMS};
+    int64_t due_ms;
+    const int rc = jobq__sqlite_next_due(store, /* include_leases */ false, /* except_worker */ 0,
+                                         now_ms, &due_ms);
+
+    if (rc < 0 || due_ms == 0 || due_ms > now_ms)
+        return rc;
+    return jobq__sqlite_promote_due_jobs(store, &params);
+}
+
 /* Returns JOBQ_EFULL without setting the last error if the pushes do not fit but must. */
 static int apply_changes(sqlite_store *store, int64_t queue, jobq_kv_commit *commit)
 {
@@ -194,7 +208,8 @@ static int check_and_commit(sqlite_store *store, jobq_kv_commit *commit)
         commit->result = JOBQ_COMMIT_CLAIM_LOST;
         return 0;
     }
-    rc = apply_changes(store, queue.id, commit);
+    rc = commit->admission_count > 0 ? promote_successors(store, commit->now_ms) : 0;
+    rc = rc ? rc : apply_changes(store, queue.id, commit);
     return rc || !commit->claim ? rc : release_claim(store, queue.id, commit);
 }
 

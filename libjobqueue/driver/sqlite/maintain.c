@@ -16,8 +16,7 @@ enum {
     CLEANUP_ROWS = 500
 };
 
-/* A job that has a group becomes blocked instead of ready. */
-static int promote_due_jobs(sqlite_store *store, jobq_maintenance *params)
+int jobq__sqlite_promote_due_jobs(sqlite_store *store, jobq_maintenance *params)
 {
     const sqlite_args args = ARGS(INTEGER(params->now_ms), INTEGER((int64_t)params->limit));
     sqlite_rows grouped = jobq__sqlite_query(store, SQL_DUE_JOBS_WITH_GROUP, args);
@@ -235,7 +234,7 @@ static int set_next_due(sqlite_store *store, jobq_maintenance *params)
 
 static int run_maintenance(sqlite_store *store, jobq_maintenance *params, bool cleanup)
 {
-    int rc = promote_due_jobs(store, params);
+    int rc = jobq__sqlite_promote_due_jobs(store, params);
 
     if (rc == 0 && cleanup)
         rc = clean_up(store, params);

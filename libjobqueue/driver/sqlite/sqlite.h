@@ -311,6 +311,9 @@ int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *se
                         int64_t now_ms);
 /* control.c */
 int jobq__sqlite_control_version(sqlite_store *store, int64_t *version_out);
+/* maintain.c. Makes up to `limit` jobs ready that are due at `now_ms`, or blocked if they have a
+ * group, and sets `handled`. */
+int jobq__sqlite_promote_due_jobs(sqlite_store *store, jobq_maintenance *params);
 /* maintain.c. Finds when maintenance has work next; 0 = never. */
 int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t except_worker,
                           int64_t now_ms, int64_t *due_out);
