@@ -4,12 +4,14 @@
  * meanwhile (rules F4 and F7). The test plays the worker, from within the action's store calls.
  */
 #include <jobqueue/filter.h>
+#include <jobqueue/flow.h>
 #include <jobqueue/jobqueue.h>
 
 #include "../unit/core/store.h"
 #include "core/queue.h"
 #include "driver/store.h"
 #include "harness/stores.h"
+#include "orchestration/coordinator/catch_up.h"
 #include "util/fd.h"
 
 enum { MANY = 1000, LEASE_MS = 600000 };
@@ -302,6 +304,77 @@ static void test_deleting_reads_summaries_of_its_queue_once(void **state)
     assert_int_equal(all_queue_reads, 0);
 }
 
+/* ---- a chain that advances during the action ------------------------------------------------- */
+
+static jobq_job *first_member;
+
+static void start_chain(void)
+{
+    jobq_message *members[] = {message("first", NULL, NULL), message("second", NULL, NULL)};
+    jobq_flow *flow;
+
+    assert_ok(jobq_flow_new(queue, JOBQ_FLOW_CHAIN, NULL, &flow));
+    for (size_t i = 0; i < 2; i++) {
+        assert_ok(jobq_flow_add(flow, members[i], NULL, NULL, 0));
+        jobq_message_free(members[i]);
+    }
+    assert_ok(jobq_flow_commit(flow));
+    jobq_flow_free(flow);
+    assert_ok(jobq_queue_reserve(queue, &(const char *){"q"}, 1, LEASE_MS, &first_member));
+    assert_non_null(first_member);
+}
+
+static void advance_chain(void)
+{
+    jobq_job *job = first_member;
+
+    if (!job)
+        return;
+    first_member = NULL;
+    assert_ok(jobq_job_done(job));
+    jobq_job_free(job);
+    jobq__coordinator_catch_up(queue->store, jobq__slice_text("q"), LEASE_MS);
+}
+
+static void advance_chain_before_list(const jobq_list_params *params)
+{
+    (void)params;
+    advance_chain();
+}
+
+/* After its passes, the action reads keys to find the members that are not enqueued yet. */
+static int advance_chain_before_read(void *store, jobq_kv_read *read)
+{
+    if (lists > 0)
+        advance_chain();
+    return real->kv_read(store, read);
+}
+
+static void expect_second_member_to_be_removed(void)
+{
+    const jobq_action actions[] = {{.kind = JOBQ_ACTION_CANCEL}, {.kind = JOBQ_ACTION_DELETE}};
+
+    for (size_t i = 0; i < 2; i++) {
+        lists = 0;
+        start_chain();
+        assert_int_equal(apply((jobq_filter){.name = "second", .state = "waiting"}, actions[i]), 1);
+    }
+}
+
+static void test_member_that_is_enqueued_during_the_passes_is_not_missed(void **state)
+{
+    (void)state;
+    before_list = advance_chain_before_list;
+    expect_second_member_to_be_removed();
+}
+
+static void test_member_that_is_enqueued_after_the_passes_is_not_missed(void **state)
+{
+    (void)state;
+    observed.kv_read = advance_chain_before_read;
+    expect_second_member_to_be_removed();
+}
+
 int main(void)
 {
     static const store_test tests[] = {
@@ -312,6 +385,8 @@ int main(void)
         STORE_SMOKE_TEST(test_retry_keeps_push_order),
         STORE_TEST(test_cancelling_takes_few_store_calls),
         STORE_TEST(test_deleting_reads_summaries_of_its_queue_once),
+        STORE_TEST(test_member_that_is_enqueued_during_the_passes_is_not_missed),
+        STORE_TEST(test_member_that_is_enqueued_after_the_passes_is_not_missed),
     };
 
     return stores_run_on_all("actions", tests, sizeof(tests) / sizeof(*tests), set_up, tear_down);

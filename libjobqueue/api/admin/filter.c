@@ -12,6 +12,7 @@
 
 #include "core/job/info.h"
 #include "core/job/retry.h"
+#include "orchestration/flows/format.h"
 #include "util/error.h"
 #include "util/hash.h"
 #include "util/str.h"
@@ -291,13 +292,29 @@ static bool has_failure_key(const jobq_info *job, const char *key)
     return strcmp(own, key) == 0;
 }
 
-/* A job that dies during an action on all states is not a new job. */
-static bool has_age(const jobq__selection *s, const jobq_record *job)
+/* Callbacks, and members that other members have added, are new jobs when they are enqueued. */
+static int64_t push_time(const jobq__selection *s, const jobq_info *job)
 {
-    const int64_t since_ms = job->state == JOBQ_DEAD ? job->died_at_ms : job->enqueued_at_ms;
+    const int64_t enqueued_at_ms = job->record->enqueued_at_ms;
+    jobq_slice flow = {0};
+    int64_t index;
+
+    if (!s->includes_late_members || enqueued_at_ms <= s->until_ms)
+        return enqueued_at_ms;
+    flow.p = jobq_info_text(job, JOBQ_INFO_FLOW_ID, &flow.n);
+    index = jobq__member_index(flow, job->record->id);
+    return index >= 0 && index < JOBQ__FIRST_ADDED_INDEX ? jobq__flow_id_time_ms(flow)
+                                                         : enqueued_at_ms;
+}
+
+/* A job that dies during an action on all states is not a new job. */
+static bool has_age(const jobq__selection *s, const jobq_info *job)
+{
+    const int64_t pushed_ms = push_time(s, job);
+    const int64_t since_ms = job->record->state == JOBQ_DEAD ? job->record->died_at_ms : pushed_ms;
     const jobq_filter *f = &s->filter;
 
-    return (s->states == JOBQ__ONLY_DEAD ? since_ms : job->enqueued_at_ms) <= s->until_ms &&
+    return (s->states == JOBQ__ONLY_DEAD ? since_ms : pushed_ms) <= s->until_ms &&
            (!f->older_than_ms || since_ms <= s->until_ms - f->older_than_ms) &&
            (!f->newer_than_ms || since_ms > s->until_ms - f->newer_than_ms);
 }
@@ -306,7 +323,7 @@ bool jobq__selection_matches(const jobq__selection *s, const jobq_info *job, job
 {
     const jobq_filter *f = &s->filter;
 
-    return (!s->until_ms || has_age(s, job->record)) && (!f->name || has_name(job, f->name)) &&
+    return (!s->until_ms || has_age(s, job)) && (!f->name || has_name(job, f->name)) &&
            (!f->group || jobq__slice_equal(job->group, jobq__slice_text(f->group))) &&
            (!f->tag || has_tag(job, f->tag)) && (!f->key || has_failure_key(job, f->key)) &&
            (!f->search || job_contains(job, f->search, reader));

@@ -24,6 +24,9 @@ typedef struct {
     int64_t until_ms;    /* as in jobq_action, and the time at which ages are measured; 0 = none */
     bool needs_only_ids; /* a scan may leave out the parts of a job that the filter does not test */
     bool omits_summaries; /* of the done jobs, a scan visits only the retained ones */
+    /* A member that a flow has enqueued after `until_ms` counts as pushed with that flow. This
+     * excludes `needs_only_ids`. */
+    bool includes_late_members;
 } jobq__selection;
 
 /* `filter` may be NULL. Returns 0 or JOBQ_EINVAL. */

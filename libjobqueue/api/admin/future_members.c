@@ -6,6 +6,7 @@
 
 #include "core/job/info.h"
 #include "core/queue.h"
+#include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/flows/format.h"
 #include "util/error.h"
@@ -24,6 +25,7 @@ typedef struct {
     jobq__txn flows;            /* on their home queue */
     member pending[PAGE_ITEMS]; /* their records have not been read yet */
     size_t pending_count;
+    int64_t flow_count; /* running chains and graphs */
 } search;
 
 /* Returns 1, 0 or JOBQ_ENOMEM. */
@@ -91,6 +93,7 @@ static void add_members(search *self, jobq_slice flow)
     if (!jobq__flow_summary_get(&self->flows, flow, &summary) ||
         summary.state != JOBQ_FLOW_RUNNING || summary.kind == JOBQ_FLOW_BATCH)
         return;
+    self->flow_count++;
     for (int64_t index = 0; index < summary.created && !self->flows.error; index++) {
         self->pending[self->pending_count++] = (member){flow, index, summary.created_at_ms};
         if (self->pending_count == PAGE_ITEMS)
@@ -108,6 +111,7 @@ static jobq_slice flow_of_key(jobq_slice key)
 
 static int search_queue(search *self, jobq_slice home)
 {
+    const int64_t earlier_flows = self->flow_count;
     jobq__txn *txn = &self->flows;
     jobq_kv_range page;
     jobq_slice flow;
@@ -127,10 +131,13 @@ static int search_queue(search *self, jobq_slice home)
     check_pending(self);
     rc = txn->error;
     jobq__txn_free(txn);
+    /* A member that has left its flow may still be on the way to another queue (txn/outbox.h). */
+    if (rc == 0 && self->flow_count > earlier_flows)
+        jobq__coordinator_catch_up(self->run->queue->store, home, JOBQ__CATCH_UP_MS);
     return rc;
 }
 
-int jobq__skip_future_members(jobq__action_run *run)
+int jobq__skip_future_members(jobq__action_run *run, bool *has_flows_out)
 {
     search self = {.run = run};
     jobq_batch homes = {0};
@@ -141,6 +148,7 @@ int jobq__skip_future_members(jobq__action_run *run)
         rc = jobq__error_nomem();
     for (const jobq_record *home = homes.first; home && rc == 0; home = home->next)
         rc = search_queue(&self, home->queue);
+    *has_flows_out = self.flow_count > 0;
     jobq_reader_free(self.reader);
     jobq__batch_free(&homes);
     return jobq__count_if_failed(run->queue, rc);

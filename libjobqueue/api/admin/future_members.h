@@ -8,7 +8,9 @@
 
 #include "api/admin/action_run.h"
 
-/* Counts these members as skipped by the action. Returns 0 or an error code. */
-int jobq__skip_future_members(jobq__action_run *run);
+/* Counts these members as skipped by the action. *has_flows_out says whether any chain or graph is
+ * running. If so, a member may have been enqueued just before this call looked for it, and is in
+ * its queue now. Returns 0 or an error code. */
+int jobq__skip_future_members(jobq__action_run *run, bool *has_flows_out);
 
 #endif

@@ -10,6 +10,10 @@
  * block it. Such a job is "held". The passes continue until it has returned, has ended, or is
  * reported as running by its worker, which takes up to two seconds.
  *
+ * A chain or graph enqueues its members as it runs, and they count as pushed with it. After the
+ * passes, the action reports those that are not enqueued yet (future_members.h). If there are none,
+ * further passes find those that were enqueued in between.
+ *
  * Done jobs do not move, so one scan after the last pass deletes them.
  */
 #include "api/admin/remove.h"
@@ -43,7 +47,7 @@ enum {
     MAX_DONE_IDS = 100000  /* bounds the memory for the ids whose summaries must be deleted */
 };
 enum { UNFINISHED = JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED };
-enum { PHASE_PASSES, PHASE_DONE_JOBS };
+enum { PHASE_PASSES, PHASE_LATE_MEMBERS, PHASE_DONE_JOBS };
 
 /* The matching jobs of the current pass. */
 typedef struct {
@@ -191,7 +195,8 @@ static int scan_states(removal *r, unsigned states, int (*visit)(void *, const j
     int rc;
 
     selection.states = states;
-    selection.needs_only_ids = !r->cancels || r->run->action->dry_run;
+    selection.needs_only_ids =
+        !selection.includes_late_members && (!r->cancels || r->run->action->dry_run);
     selection.omits_summaries = !r->run->action->dry_run;
     rc = jobq__action_scan(r->run, &selection, /* has_budget */ true, r->cursor, visit, r);
     rc = rc < 0 ? rc : flush(r);
@@ -310,6 +315,13 @@ static int needs_another_pass(removal *r)
     return 1;
 }
 
+static void reset_pass(removal *r)
+{
+    r->found = (pass_counts){0};
+    jobq_workers_free(r->workers);
+    r->workers = NULL;
+}
+
 /* Returns 1 if another call must follow, 0 or an error code. */
 static int run_passes(removal *r)
 {
@@ -325,9 +337,7 @@ static int run_passes(removal *r)
             return rc;
         if ((rc = needs_another_pass(r)) <= 0)
             break;
-        r->found = (pass_counts){0};
-        jobq_workers_free(r->workers);
-        r->workers = NULL;
+        reset_pass(r);
         if (jobq__action_is_out_of_time(r->run))
             return 1;
     }
@@ -421,6 +431,19 @@ static bool concerns_future_members(const removal *r)
            (r->cancels || jobq__filter_tests_jobs(&selection->filter));
 }
 
+static int check_future_members(removal *r)
+{
+    bool has_flows;
+    const int rc = jobq__skip_future_members(r->run, &has_flows);
+
+    if (has_flows && r->run->action->skipped == 0) {
+        r->phase = PHASE_LATE_MEMBERS;
+        r->empty_passes = r->empty_ms = r->waited_ms = 0;
+        reset_pass(r);
+    }
+    return rc;
+}
+
 /* Returns 1 if another call must follow, 0 or an error code. */
 static int continue_removal(removal *r)
 {
@@ -432,11 +455,14 @@ static int continue_removal(removal *r)
             skip_running(r);
         return rc;
     }
+    r->run->selection.includes_late_members = concerns_future_members(r);
     if (r->phase == PHASE_PASSES) {
         rc = run_passes(r);
         if (rc == 0 && concerns_future_members(r))
-            rc = jobq__skip_future_members(r->run);
+            rc = check_future_members(r);
     }
+    if (rc == 0 && r->phase == PHASE_LATE_MEMBERS)
+        rc = run_passes(r);
     return rc == 0 && states & JOBQ__ONLY_DONE ? delete_done_jobs(r) : rc;
 }
 
