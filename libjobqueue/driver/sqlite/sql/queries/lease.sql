@@ -66,10 +66,13 @@ WHERE r.worker = (SELECT key FROM jobqueue_worker WHERE id = :worker_id)
 ORDER BY r.seq;
 
 -- name: list_workers
+-- A lease from an earlier boot counts as having expired when this boot began. Its length is 0,
+-- because a rescue need not wait for that worker to renew it.
 -- params: boot, uptime, now, token_size
 SELECT id, host, queues, handlers, label, status, schedules, pid, processes, started_at,
-    lease_expires_at - :uptime + :now, lease, length(running) / :token_size,
+    iif(boot = :boot, lease_expires_at, 0) - :uptime + :now, iif(boot = :boot, lease, 0),
+    length(running) / :token_size,
     (SELECT count(*) FROM jobqueue_reserved r WHERE r.worker = w.key)
 FROM jobqueue_worker w
-WHERE boot = :boot AND (lease_expires_at > :uptime OR {has_reservations(w)})
+WHERE {is_alive(w)} OR {has_reservations(w)}
 ORDER BY key;
