@@ -649,7 +649,7 @@ void test_model(void **state)
         op_list_reserved, op_deregister, op_advance_time, op_attach,  op_attach};
     const char *setting = getenv("JOBQUEUE_TEST_STEPS");
     const int steps = setting ? atoi(setting) : 3400;
-    const bool is_redis = strcmp(jobq__store_driver(store)->name, "redis") == 0;
+    const bool is_redis = strstr(jobq__store_driver(store)->name, "redis") != NULL;
     model m = {0};
 
     (void)state;
