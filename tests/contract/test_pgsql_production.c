@@ -357,7 +357,7 @@ static const char add_unrelated_jobs[] =
 static const char *const operations[] = {
     "jobqueue_job_info(ARRAY[jobqueue_find_seq('later', 'q')], NULL, NULL, false, 0)",
     "jobqueue_has_ended('later')",
-    "jobqueue_cancel('later', 1, 11, NULL, NULL, NULL, 0, 0, 0)",
+    "jobqueue_cancel('{later}', 1, 11, NULL, NULL, NULL, '{0}', false, false)",
     "jobqueue_update_jobs('{dead}', 0, 16, false, false, true)",
     "jobqueue_update_jobs('{dead,later,reserved}', 1, 63, false, false, false)",
     "jobqueue_update_jobs('{later}', 2, 2, false, false, false)",
