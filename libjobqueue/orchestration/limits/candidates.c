@@ -57,10 +57,13 @@ static int64_t time_before_admission(const jobq_peeked_job *job)
 
 bool jobq__admission_revoke(jobq__txn *txn, const jobq_peeked_job *job)
 {
-    const jobq_move move = {
-        .job = job, .lane = job->lane, .available_at_ms = time_before_admission(job)};
+    const bool is_ordered_job = job->admission & JOBQ_ADMISSION_ORDERED;
+    const jobq_move move = {.job = job,
+                            .lane = job->lane,
+                            .available_at_ms = time_before_admission(job),
+                            .goes_first = is_ordered_job};
 
-    if (job->admission & JOBQ_ADMISSION_ORDERED && job->was_attempted)
+    if (is_ordered_job && job->was_attempted)
         return false;
     jobq__txn_move(txn, &move);
     return true;
@@ -97,6 +100,23 @@ static size_t add_ranges(const jobq__candidates *self, int64_t max_jobs, jobq_pe
     return count;
 }
 
+static bool has_more_urgent_job(const jobq__candidates *self, uint8_t priority)
+{
+    for (const jobq__lane *lane = &self->group->base; lane; lane = lane->next)
+        for (size_t i = 0; lane->peeked && i < lane->peeked->count; i++)
+            if (lane->peeked->jobs[i].priority > priority)
+                return true;
+    return false;
+}
+
+/* A job that has returned goes first, and thereby hides more urgent ones. The retry of an ordered
+ * group must do so. Any other job of such a group stays first while it hides none, because its time
+ * would not keep it ahead of the jobs that were pushed after the clock stepped back. */
+static bool stays_first(const jobq__candidates *self, const jobq_peeked_job *job)
+{
+    return is_ordered(self) && (job->was_attempted || !has_more_urgent_job(self, job->priority));
+}
+
 static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *source,
                                       const jobq_peeked_job *job)
 {
@@ -109,9 +129,7 @@ static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *
         if (candidate.lane->turn == 0) /* it waits from now, whatever this round admits */
             candidate.lane->turn = self->group->turn;
     }
-    /* A job that a worker has returned goes first. Only the retry of an ordered group needs that,
-     * and any other job would hide more urgent ones. */
-    if (job->goes_first && !(is_ordered(self) && job->was_attempted)) {
+    if (job->goes_first && !stays_first(self, job)) {
         candidate.job.goes_first = false;
         candidate.job.available_at_ms = time_before_admission(job);
     }

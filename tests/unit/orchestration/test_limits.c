@@ -6,6 +6,7 @@
  */
 #include "core/queue.h"
 #include "driver/store.h"
+#include "orchestration/coordinator/round.h"
 #include "unit/core/limit_options.h"
 #include "unit/core/store.h"
 #include "util/clock.h"
@@ -408,6 +409,28 @@ static void test_nothing_overtakes_a_retry(void **state)
     assert_string_equal(run_jobs(*state, 9), "xy");
 }
 
+/* Leaves the job "x" of the ordered group "g" admitted. */
+static void admit_ordered_job(jobq_queue *queue)
+{
+    jobq__round_params round = {.queue = jobq__slice_text("q"), .demand = 1};
+
+    limit(queue, "g", "ordered=true");
+    push(queue, "x", "group", "g", NULL);
+    assert_ok(jobq__coordinator_run_round(queue->store, &round));
+    assert_int_equal(stat(queue, JOBQ_STAT_READY), 1);
+}
+
+/* Rules U2 and U6. */
+static void test_revoked_job_stays_first_when_the_clock_steps_back(void **state)
+{
+    admit_ordered_job(*state);
+    jobq__clock_shift(-5000, /* mono_ms */ 0);
+    push(*state, "y", "group", "g", NULL);
+    jobq__clock_shift(5000, /* mono_ms */ 0);
+    limit(*state, NULL, "concurrency=5");
+    assert_string_equal(run_jobs(*state, 9), "xy");
+}
+
 /* Rule U5. */
 static void test_group_can_opt_out_of_ordering(void **state)
 {
@@ -735,6 +758,7 @@ int main(void)
         on_memory(test_retries_count_towards_the_queue_rate),
         on_memory(test_backlog_reaches_the_rate),
         on_memory(test_nothing_overtakes_a_retry),
+        on_memory(test_revoked_job_stays_first_when_the_clock_steps_back),
         on_memory(test_group_can_opt_out_of_ordering),
         on_memory(test_paused_jobs_cost_nothing_while_they_wait),
         on_memory(test_free_slot_does_not_wake_all_waiting_groups),
