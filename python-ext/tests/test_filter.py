@@ -246,6 +246,22 @@ def test_a_child_job_is_retried_only_with_its_parent(store: Queue) -> None:
     assert store.wait(parent, timeout=0) == 7
 
 
+@pytest.mark.parametrize("options", [{}, {"group": "shop"}])
+def test_a_child_job_stays_dead_if_its_parent_cannot_get_its_key(
+    store: Queue, options: Any
+) -> None:
+    """Checks rules B6, S12."""
+    worker = Worker(store, processes=0, tries=1, output="quiet")
+    worker.handle("parent", lambda job, number: job.call("call", "child", number))
+    worker.handle("child", lambda *_: 1 // 0)
+    for number in 1, 2:
+        store.push("parent", number, unique="key", **options)
+        worker.run(stop_when_empty=True)
+    with pytest.raises(ActionIncomplete, match="2 retried, 2 skipped: .* unique key"):
+        store.retry(all=True)
+    assert [job.payload for job in store.jobs(state="dead")] == [2, 2]
+
+
 @pytest.mark.slow
 def test_cancelling_tells_prefetched_jobs_from_a_running_one(
     program: Program, queue: Queue

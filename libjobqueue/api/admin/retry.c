@@ -25,8 +25,9 @@ enum { MAX_UNGROUPED = 50000 };
 typedef struct {
     int64_t enqueued_at_ms, sequence;
     const char *id;
-    int *result_out; /* may be NULL */
-    int result;      /* of the check, and then of the store */
+    const char *keyed_ancestor; /* see jobq__retry_checker; NULL = none */
+    int *result_out;            /* may be NULL */
+    int result;                 /* of the check, and then of the store */
     uint8_t state;
 } candidate;
 
@@ -65,22 +66,41 @@ static int compare_push_order(const void *left, const void *right)
     return strcmp(a->id, b->id);
 }
 
-static int add_candidate(retrier *r, candidate_list *list, const jobq_info *job, int *result_out)
+/* The candidate's strings are borrowed until the next check. */
+static int check_candidate(retrier *r, const jobq_info *job, candidate *out)
 {
-    candidate item = candidate_of(job->record);
-
-    item.result_out = result_out;
-    item.result = jobq__retry_check(&r->checker, job);
-    if (item.result == JOBQ_EINVAL)
+    *out = candidate_of(job->record);
+    out->result = jobq__retry_check(&r->checker, job);
+    if (out->result == JOBQ_EINVAL) {
         jobq__action_explain_skip(r->run, jobq_error_message(jobq_error_last()));
-    else if (item.result < 0)
-        return item.result;
-    item.id = jobq__arena_copy(&list->ids, item.id, job->record->id.n);
+        return 0;
+    }
+    if (*r->checker.keyed_ancestor && !(r->checker.flags & JOBQ_RETRY_DRY_RUN))
+        out->keyed_ancestor = r->checker.keyed_ancestor;
+    return out->result;
+}
+
+static int append_candidate(candidate_list *list, candidate item)
+{
+    const char *ancestor = item.keyed_ancestor;
+
+    item.id = jobq__arena_copy(&list->ids, item.id, strlen(item.id));
+    if (ancestor)
+        item.keyed_ancestor = jobq__arena_copy(&list->ids, ancestor, strlen(ancestor));
     jobq__buf_add(&list->items, &item, sizeof(item));
-    if (!item.id || list->items.failed)
+    if (!item.id || (ancestor && !item.keyed_ancestor) || list->items.failed)
         return jobq__error_nomem();
     list->count++;
     return 0;
+}
+
+static int add_candidate(retrier *r, candidate_list *list, const jobq_info *job, int *result_out)
+{
+    candidate item;
+    const int rc = check_candidate(r, job, &item);
+
+    item.result_out = result_out;
+    return rc < 0 ? rc : append_candidate(list, item);
 }
 
 static candidate *sort_candidates(candidate_list *list)
@@ -120,6 +140,30 @@ static bool is_refusal(int result)
     return result < 0 && result != JOBQ_ENOTFOUND;
 }
 
+/* An ancestor was pushed earlier, so the store has already retried or refused it. */
+static int check_keyed_ancestor(retrier *r, candidate *job)
+{
+    char message[JOBQ_SKIP_REASON_SIZE];
+    jobq_batch found = {0};
+    const int rc = jobq__store_find(r->run->queue->store, jobq__slice(NULL, 0),
+                                    jobq__slice_text(job->keyed_ancestor), &found);
+
+    if (rc == 0 && found.first && found.first->state == JOBQ_DEAD) {
+        job->result = JOBQ_EINVAL;
+        jobq__format(message, sizeof(message),
+                     "cannot retry job \"%s\" without its ancestor \"%s\"; retry that job", job->id,
+                     job->keyed_ancestor);
+        jobq__action_explain_skip(r->run, message);
+    }
+    jobq__batch_free(&found);
+    return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(r->run->queue, rc);
+}
+
+static bool shares_batch(const candidate *first, const candidate *job)
+{
+    return job == first || (job->state == first->state && !job->keyed_ancestor);
+}
+
 /* Passes as many of the `count` jobs to the store as one call takes. Returns their number or an
  * error code. */
 static int retry_batch(retrier *r, candidate *jobs, size_t count)
@@ -136,7 +180,9 @@ static int retry_batch(retrier *r, candidate *jobs, size_t count)
     size_t n = 0;
     int rc;
 
-    for (; n < count && n < JOBQ__ACTION_BATCH && jobs[n].state == jobs->state; n++)
+    if (jobs->keyed_ancestor && (rc = check_keyed_ancestor(r, jobs)) < 0)
+        return rc;
+    for (; n < count && n < JOBQ__ACTION_BATCH && shares_batch(jobs, &jobs[n]); n++)
         if (jobs[n].result == 0)
             ids[update.count++] = jobq__slice_text(jobs[n].id);
     if ((rc = jobq__store_update_jobs(r->run->queue->store, &update)) < 0)
@@ -369,11 +415,16 @@ static int add_match(void *context, const jobq_info *job)
     filter_retry *call = context;
     const jobq_action *action = call->retrier.run->action;
     const size_t limit = action->budget_ms || action->dry_run ? JOBQ__ACTION_BATCH : MAX_UNGROUPED;
-    int rc;
+    candidate item;
+    int rc = check_candidate(&call->retrier, job, &item);
 
-    if (jobq_info_text(job, JOBQ_INFO_GROUP, NULL) && !action->dry_run)
-        return add_candidate(&call->retrier, &call->grouped, job, NULL);
-    rc = add_candidate(&call->retrier, &call->ungrouped, job, NULL);
+    if (rc < 0)
+        return rc;
+    /* The grouped jobs come last, and so must one that has to follow its ancestor. If a budget
+     * divides the scan, that job is left to its parent, which retries it (rule S12). */
+    if (item.keyed_ancestor || (jobq_info_text(job, JOBQ_INFO_GROUP, NULL) && !action->dry_run))
+        return append_candidate(&call->grouped, item);
+    rc = append_candidate(&call->ungrouped, item);
     return rc == 0 && call->ungrouped.count == limit
                ? retry_candidates(&call->retrier, &call->ungrouped)
                : rc;

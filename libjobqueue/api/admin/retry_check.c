@@ -57,6 +57,8 @@ static int will_reopen_call(jobq__retry_checker *checker, const jobq_info *paren
         checker->depth++;
         rc = jobq__retry_check(checker, parent);
         checker->depth--;
+        if (record->unique.p)
+            jobq__format(checker->keyed_ancestor, JOBQ_ID_SIZE, "%s", (const char *)record->id.p);
     }
     if (rc < 0)
         return rc == JOBQ_EINVAL ? 0 : rc;
@@ -110,7 +112,7 @@ static int check_flow(jobq__retry_checker *checker, const jobq_record *job,
                              (const char *)job->id.p, (int)flow->id.n, (const char *)flow->id.p,
                              jobq_flow_state_name((jobq_flow_state)summary.state));
     jobq__txn_free(&txn);
-    if (rc == 0)
+    if (rc == 0 && !*checker->keyed_ancestor)
         jobq__format(checker->open_flow, sizeof(checker->open_flow), "%.*s", (int)flow->id.n,
                      (const char *)flow->id.p);
     return rc;
@@ -123,6 +125,7 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
     jobq__arena arena = {0};
     int rc = jobq__header_read(record->header, &arena, &header);
 
+    checker->keyed_ancestor[0] = '\0';
     if (rc == 0) {
         rc = check_deadlines(checker, record, &header);
         rc = rc < 0 ? rc : check_flow(checker, record, &header.flow);

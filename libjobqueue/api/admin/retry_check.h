@@ -22,6 +22,10 @@ typedef struct {
     char open_flow[JOBQ_FLOW_ID_SIZE]; /* the last flow whose members were found able to run */
     int depth;                         /* how many ancestors of a job are being checked */
     jobq__cancelled_batch_cache batch;
+
+    /* Output of a successful check. If not "", the job runs only if this ancestor is retried too,
+     * which depends on whether its unique key is free by then. */
+    char keyed_ancestor[JOBQ_ID_SIZE];
 } jobq__retry_checker;
 
 /* Returns JOBQ_EINVAL, with an error that names the reason and the remedy, if the job would not
