@@ -41,6 +41,15 @@ class Live(Trial):
         if not self.workers:
             self.run_until_idle()
 
+    def erase(self):
+        """A killed pool may still have a failure hook that it has run, which no listing shows."""
+        killed = {kill["pool"] for kill in self.ledger.read("kill")}
+        self.wait_for(
+            "the leases of killed pools to end",
+            lambda: killed.isdisjoint(worker["name"] for worker in self.queue.workers()),
+        )
+        super().erase()
+
     def spawn(self, index):
         name, (queues, options) = f"pool{next(self.serial)}", POOLS[index]
         lease = SHORT_LEASE if "kill" in self.features else HOUR
