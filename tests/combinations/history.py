@@ -184,15 +184,20 @@ class History:
             return [run for run in limit.runs if group_of(run.spec) == group_of(spec)]
         return limit.runs
 
-    def may_be_held(self, spec, at):
-        """Whether a pause, or a limit without room, matches the job. Only valid in lockstep."""
+    def may_be_held(self, spec, at, admitted=()):
+        """Whether a pause, or a limit without room, matches the job. Only valid in lockstep.
+
+        The runs in `admitted` occupy their slots even if they are not running (rule U3).
+        """
         if any(p.first < at < p.last and matches(spec, p.subject) for p in self.pauses):
             return True
         for limit in (limit for limit in self.limits if limit.first < at < limit.last):
             for option in ("concurrency", "rate"):
                 if self.limit_applies(limit, option, spec, at, at):
-                    runs = [run for run in self.runs_sharing(limit, spec) if run.started < at]
-                    used = sum(option == "rate" or run.ended > at for run in runs)
+                    used = sum(
+                        run in admitted or run.started < at and (option == "rate" or run.ended > at)
+                        for run in self.runs_sharing(limit, spec)
+                    )
                     if used >= limit.options[option]:
                         return True
         return False

@@ -56,15 +56,27 @@ def due_times(history):
     return due
 
 
+def admitted_with(history, run, runs):
+    """Returns those of a queue's `runs` that one round may have admitted together with `run`."""
+    if not may_need_admission(history, run):
+        return []
+    index = runs.index(run)
+    nearby = runs[max(0, index - ADMITTED_AHEAD + 1) : index + ADMITTED_AHEAD]
+    return [other for other in nearby if other is not run]
+
+
 def overtakers(history, waiting, since):
     """Returns the runs of its queue that started while the job of `waiting` could have."""
-    return [
-        run
-        for run in history.runs
-        if since < run.started < waiting.started
-        and run.spec["options"]["queue"] == waiting.spec["options"]["queue"]
-        and not history.may_be_held(waiting.spec, run.started)
-    ]
+    queue = waiting.spec["options"]["queue"]
+    runs = [run for run in history.runs if run.spec["options"]["queue"] == queue]
+
+    def had_no_slot(run):
+        """A less urgent job must not have taken the slot (rule U10)."""
+        others = [other for other in admitted_with(history, run, runs) if other is not waiting]
+        admitted = [other for other in others if priority(other) >= priority(waiting)]
+        return history.may_be_held(waiting.spec, run.started, admitted)
+
+    return [run for run in runs if since < run.started < waiting.started and not had_no_slot(run)]
 
 
 def may_need_admission(history, run):
