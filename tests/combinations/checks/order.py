@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Jobs start in the promised order."""
+import itertools
+
 from history import was_revived
 from workload import group_of, is_ordered
 
@@ -108,6 +110,22 @@ def priority(run):
     return run.spec["options"].get("priority", 0)
 
 
+def count_revocations(history, ready):
+    """Returns how many of the admissions that followed these runs may have been revoked.
+
+    A changed limit does that (rule U6), and so does a more urgent ready job (rule U10).
+    """
+    return sum(
+        priority(later) > priority(run)
+        or any(
+            run.started < limit.first < later.started
+            for limit in history.limits
+            if limit.subject["queue"] == run.spec["options"]["queue"]
+        )
+        for run, later in itertools.pairwise(ready)
+    )
+
+
 def check_priority(history):
     """A job that could start does not wait behind less urgent ones (rules C1, U2, U10).
 
@@ -127,7 +145,8 @@ def check_priority(history):
         # Until its turn comes, one ready job starts for each job that is admitted.
         admitted = [run for run in runs if may_need_admission(history, run)]
         ready = [run for run in less_urgent if run not in admitted]
-        yield judge_overtakers(history, waiting, ready[len(admitted) :])
+        admissions = len(admitted) + count_revocations(history, ready)
+        yield judge_overtakers(history, waiting, ready[admissions:])
 
 
 def check_due_order(history):
