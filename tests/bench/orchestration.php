@@ -32,6 +32,10 @@ final class Orchestration extends Benchmark
                 $this->call('limit_group', $dsn, 'shop', '{"concurrency": 100000}');
                 $this->call('push_backlog', $dsn, $count, '{"group": "shop"}');
             },
+            'tag_limited_drain' => function (string $dsn) use ($count): void {
+                $this->call('limit_tag', $dsn, 'api', '{"concurrency": 100000}');
+                $this->call('push_backlog', $dsn, $count, '{"group": "shop", "tags": ["api"]}');
+            },
         ];
         foreach ($this->repetitions(10) as $_) {
             foreach ($fillers as $name => $fill) {

@@ -213,6 +213,7 @@ const TARGETS = [
     'aged_forget' => ['aged store against small: forget a dead job', 'ms', 'small_forget', '<= ratio', 2],
     'batch_drain' => ['drain of batch members, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
     'limited_drain' => ['drain under a limit not reached, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
+    'tag_limited_drain' => ['drain under a limit by tag, against by group', '/s', 'limited_drain', '>= ratio', 0.5],
     'many_blocked_latency' => [
         'latency behind 1,000,000 blocked, against 1,000',
         'ms',

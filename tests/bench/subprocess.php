@@ -155,6 +155,12 @@ function limit_group(string $dsn, string $group, string $options): array
     return [];
 }
 
+function limit_tag(string $dsn, string $tag, string $options): array
+{
+    (new Queue($dsn))->limit(QUEUE, ...['tag' => $tag] + json_decode($options, true));
+    return [];
+}
+
 function await_workers(string $dsn, string $count): array
 {
     $queue = new Queue($dsn);
