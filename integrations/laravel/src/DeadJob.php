@@ -44,6 +44,6 @@ final class DeadJob extends Base implements JobContract
 
     public function getRawBody(...$arguments): string
     {
-        return (string) $this->info->payload;
+        return (string) Payload::envelopeOf($this->info);
     }
 }

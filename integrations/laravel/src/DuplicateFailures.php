@@ -50,7 +50,8 @@ final class DuplicateFailures
         $this->recorded = [];
         foreach (($rows = $this->rows()) ? Queue::all($this->app) : [] as $driver) {
             foreach ($driver->deadJobs(null, reason: 'any') as $info) {
-                if (is_string($info->payload) && $rows->find($uuid = json_decode($info->payload)->uuid ?? '')) {
+                $envelope = Payload::envelopeOf($info);
+                if ($envelope !== null && $rows->find($uuid = json_decode($envelope)->uuid ?? '')) {
                     $this->recorded[] = [$driver, $info->id, $uuid];
                 }
             }

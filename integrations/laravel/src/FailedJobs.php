@@ -166,7 +166,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
             'id' => $info->id,
             'connection' => $driver->getConnectionName(),
             'queue' => $info->queue,
-            'payload' => is_string($info->payload) ? $info->payload : '{}',
+            'payload' => Payload::envelopeOf($info) ?? '{}',
             'exception' => isset($error['class'])
                 ? "{$error['class']}: {$error['message']} in {$error['location']}\nStack trace:\n{$error['trace']}"
                 : ($error['message'] ?? $info->reason) .

@@ -138,7 +138,7 @@ trait InspectsJobs
                         // skips jobs that Laravel did not push
                         $attempts =
                             $info->failures + $info->crashes + $info->releases + (int) ($state === State::Reserved);
-                        $jobs->push(InspectedJob::fromPayload($info->payload, $attempts, $queue));
+                        $jobs->push(InspectedJob::fromPayload(Payload::envelopeOf($info), $attempts, $queue));
                     }
                 }
             }

@@ -449,7 +449,7 @@ final class Job extends Base implements JobContract
             return json_encode([self::DEAD_ID_FIELD => $this->native->id] + $this->decoded, JSON_UNESCAPED_UNICODE);
         }
 
-        return (string) $this->native->payload;
+        return (string) Payload::envelopeOf($this->native);
     }
 
     /** Decoded once, because Laravel reads it many times for each job. */

@@ -449,7 +449,7 @@ final class PoolWorker extends Worker
                 ($last['outcome'] ?? null) === 'failed' &&
                 $last['class'] &&
                 !isset($last['trace']));
-        if ($info->state !== State::Dead || $failedByLaravel || !is_string($info->payload)) {
+        if ($info->state !== State::Dead || $failedByLaravel || Payload::envelopeOf($info) === null) {
             return;
         }
         $this->preparedUntilNs = 0;

@@ -25,7 +25,7 @@ use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
 use JobQueue\State;
 
-/** Laravel's queue driver for a jobqueue store. Laravel's JSON payload is stored unchanged, as a string. */
+/** Laravel's queue driver for a jobqueue store. Payload describes how a job is stored. */
 final class Queue extends Base implements QueueContract, ClearableQueue
 {
     use DetectsLostConnections;
@@ -261,7 +261,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $isLocked = $db?->getDriverName() === 'sqlite' && SharedDatabase::isInTransaction($db);
         $isHidden = $isLocked || isset($this->uncommitted[$id]);
         $job = $isHidden ? null : $this->native()->find($id);
-        $isEncrypted = is_string($job?->payload) && Job::isEncrypted(json_decode($job->payload, true));
+        $isEncrypted = Job::isEncrypted(json_decode(Payload::envelopeOf($job) ?? '{}', true));
         // Outside data that looks encrypted must arrive as it is.
         if (
             ($this->uncommitted[$id] ?? $isLocked) ||
@@ -325,11 +325,12 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $queue =
             $this->declared($job, QueueAttribute::class, 'queue') ??
             (($hasRoutes ? $this->resolveQueueFromQueueRoute($job) : null) ?? $parentQueue);
-        $message = $this->message($this->createPayload($job, $this->getQueue($queue)), $queue, delay: 0);
-        if ($parentIsEncrypted && !Job::isEncrypted($fields = json_decode($message['payload'], true))) {
+        $payload = $this->createPayload($job, $this->getQueue($queue));
+        if ($parentIsEncrypted && !Job::isEncrypted($fields = json_decode($payload, true))) {
             $fields['data']['command'] = encrypt($fields['data']['command']);
-            $message['payload'] = json_encode($fields, JSON_UNESCAPED_UNICODE);
+            $payload = json_encode($fields, JSON_UNESCAPED_UNICODE);
         }
+        $message = $this->message($payload, $queue, delay: 0);
         $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
 
         return [$message['job'], $message['payload']] +
@@ -580,7 +581,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
         return [
             'job' => self::name($fields['displayName'] ?? null),
-            'payload' => $payload,
+            'payload' => Payload::build($payload),
             // A batch knows its failed jobs by this UUID.
             'id' => Str::isUuid($fields['uuid'] ?? null) ? $fields['uuid'] : null,
             'queue' => $this->getQueue($queue),

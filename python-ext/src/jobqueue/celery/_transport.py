@@ -4,7 +4,7 @@
 
 The job's payload is a map:
 
-    args, kwargs    Celery's representation of the arguments, for people to read
+    $arguments      the named arguments, which operators see and select by
     body            the serialized arguments and canvas
     envelope        the other arguments of kombu.Message, as JSON
     id_was_known    the caller chose the task's id, so it may have been revoked before the push
@@ -46,9 +46,17 @@ def rate_limit_group(task_name: str) -> str:
     return f"task:{task_name}"
 
 
-def _as_utf8(text: Any) -> str:
-    """A payload cannot have lone surrogates, which Python uses for undecodable file names."""
-    return str(text).encode(errors="backslashreplace").decode()
+def build_payload(
+    app: Any, body: Any, envelope: dict[str, Any], id_was_known: bool, rate_limited: bool
+) -> dict[str, Any]:
+    """Returns the payload of the job for a task message."""
+    return {
+        "$arguments": {},
+        "body": body,
+        "envelope": json.dumps(envelope),
+        "id_was_known": id_was_known,
+        "rate_limited": rate_limited,
+    }
 
 
 def push(
@@ -66,14 +74,7 @@ def push(
         if group:
             raise ImproperlyConfigured(f'task "{name}" cannot have both a rate_limit and a group')
         group = rate_limit_group(name)
-    payload = {
-        "args": _as_utf8(headers.get("argsrepr")),
-        "kwargs": _as_utf8(headers.get("kwargsrepr")),
-        "body": body,
-        "envelope": json.dumps(envelope),
-        "id_was_known": id_was_known,
-        "rate_limited": rate_limited,
-    }
+    payload = build_payload(app, body, envelope, id_was_known, rate_limited)
     priority = job_priority(app, queue, envelope["properties"]["priority"])
     options = {"queue": queue, "group": group, "priority": priority}
     if hard_limit := (headers.get("timelimit") or [None])[0]:
