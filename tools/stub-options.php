@@ -42,6 +42,7 @@ const METHODS = [
 /* Options that accept additional types in PHP. */
 const WIDER = [
     'tags' => ['array|string|null', 'list<string>|string|null'],
+    'sensitive' => ['array|string|null', 'list<string>|string|null'],
     'output' => ['mixed', 'string|resource|(callable(string): mixed)|null'],
 ];
 /* type in the table => [PHP type, static analysis type] */

@@ -374,7 +374,7 @@ int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *val
     case JOBQ_TIME:
         return set_time(conf, name, value);
     default:
-        if (value->as.count > 0 || strcmp(name, "tags") == 0)
+        if (value->as.count > 0 || strcmp(name, "tags") == 0 || strcmp(name, "sensitive") == 0)
             return 0;
         return jobq__error_invalid(
             name, "%s: the list is empty; omit the option to use its default", name);

@@ -92,7 +92,7 @@ typedef struct {
     /* push */
     int64_t delay_ms, at_ms, priority, version;
     char *id, *unique, *group;
-    jobq__names tags;
+    jobq__names tags, sensitive;
     jobq__deadline_option retry_until, expires;
     int on_expire;    /* JOBQ__ON_EXPIRE_* */
     int unique_scope; /* JOBQ__UNIQUE_* */

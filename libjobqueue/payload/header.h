@@ -45,7 +45,7 @@ typedef struct {
 /* The push options that are stored as one string: X(key, option). Commas separate the elements of a
  * list. A row adds the slice OPTION to jobq__header, and the code that encodes, decodes and
  * displays it. The slice is absent if the option is not set, and NUL-terminated when decoded. */
-#define JOBQ__HEADER_STRINGS(X) X("g", tags)
+#define JOBQ__HEADER_STRINGS(X) X("g", tags) X("h", sensitive)
 #define JOBQ__HEADER_SLICE(key, option) jobq_slice option;
 
 /* A has_ flag is set if the option was given when the job was pushed. */

@@ -644,6 +644,8 @@ final class Job
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
+     * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
+     * @phpstan-param list<string>|string|null $sensitive
      * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
      * @param \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
      * @param \DateTimeInterface|\DateInterval|int|float|string|null $expires deadline for starting the job; an expired job is not run
@@ -654,7 +656,7 @@ final class Job
      * @phpstan-param array<string, string> $context
      * @throws ChildFailed
      */
-    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array $context = []): mixed {}
+    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array $context = []): mixed {}
 
     /**
      * Like call(), for child jobs that run at the same time. Waits until all have ended, and returns their results under the
@@ -1001,6 +1003,8 @@ final class Queue implements QueueInterface
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
+     * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
+     * @phpstan-param list<string>|string|null $sensitive
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
      * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
@@ -1022,7 +1026,7 @@ final class Queue implements QueueInterface
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string {}
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string {}
 
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
@@ -1065,7 +1069,7 @@ final class Queue implements QueueInterface
      * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
      * [], so that pushing from a generator uses constant memory.
      *
-     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
      * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
@@ -1391,6 +1395,8 @@ final class Queue implements QueueInterface
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
+     * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
+     * @phpstan-param list<string>|string|null $sensitive
      * @param ?string $unique deduplication key; only one waiting or running job per queue can have it
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
@@ -1404,7 +1410,7 @@ final class Queue implements QueueInterface
      * @return bool false if the schedule already existed with this definition
      * @throws \ValueError the cron expression is invalid or the time zone is unknown
      */
-    public function schedule(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?string $cron = null, \DateInterval|int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null, \DateInterval|int|float|null $delay = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, ?string $unique = null, ?string $uniqueScope = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): bool {}
+    public function schedule(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?string $cron = null, \DateInterval|int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null, \DateInterval|int|float|null $delay = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $unique = null, ?string $uniqueScope = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): bool {}
 
     /**
      * Stops a schedule from pushing jobs. The runs that fall into the pause are not made up.
@@ -1617,6 +1623,8 @@ interface QueueInterface
      * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
      * @param array|string|null $tags labels such as user:42, which the dashboard shows and searches
      * @phpstan-param list<string>|string|null $tags
+     * @param array|string|null $sensitive top-level keys of the payload whose values are never shown or searched
+     * @phpstan-param list<string>|string|null $sensitive
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
      * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
@@ -1638,7 +1646,7 @@ interface QueueInterface
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string;
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string;
 
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
@@ -1675,7 +1683,7 @@ interface QueueInterface
      * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
      * [], so that pushing from a generator uses constant memory.
      *
-     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
      * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */

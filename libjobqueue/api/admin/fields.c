@@ -93,7 +93,8 @@ void jobq__emit_options(const jobq_field_visitor *v, const jobq_info *info)
     double real;
 
     for (size_t i = 0; jobq_info_option(info, i, &name, &value); i++) {
-        const bool converts = jobq__conf_find_option(name)->type != JOBQ__TYPE_TEXT;
+        const jobq__option *option = jobq__conf_find_option(name);
+        const bool converts = option->type != JOBQ__TYPE_TEXT && option->type != JOBQ__TYPE_NAMES;
 
         if (converts && jobq__str_int(value, strlen(value), &integer))
             jobq__emit_int(v, name, integer);

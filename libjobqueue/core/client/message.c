@@ -330,19 +330,19 @@ static void fill_item(jobq_message *m, const char *queue, jobq_push *item)
     item->on_duplicate = (uint8_t)s->on_duplicate;
 }
 
-enum { JOINED_TAGS_SIZE = JOBQ__TAGS_MAX * (JOBQ__TAG_MAX_BYTES + 1) };
+enum { JOINED_NAMES_SIZE = JOBQ__TAGS_MAX * (JOBQ__TAG_MAX_BYTES + 1) };
 
-/* The option parser has limited the number and length of the tags. */
-static jobq_slice join_tags(const jobq__names *tags, char out[JOINED_TAGS_SIZE])
+/* The option parser has limited the number and length of the tags or sensitive keys. */
+static jobq_slice join_names(const jobq__names *list, char out[JOINED_NAMES_SIZE])
 {
     size_t used = 0;
 
-    for (size_t i = 0; i < tags->count; i++) {
-        const size_t n = strlen(tags->names[i]);
+    for (size_t i = 0; i < list->count; i++) {
+        const size_t n = strlen(list->names[i]);
 
         if (i > 0)
             out[used++] = ',';
-        memcpy(out + used, tags->names[i], n);
+        memcpy(out + used, list->names[i], n);
         used += n;
     }
     return jobq__slice(used ? out : NULL, used);
@@ -350,7 +350,7 @@ static jobq_slice join_tags(const jobq__names *tags, char out[JOINED_TAGS_SIZE])
 
 static int encode_message(jobq_message *m, int64_t max_payload, jobq_push *item)
 {
-    char tags[JOINED_TAGS_SIZE];
+    char tags[JOINED_NAMES_SIZE], sensitive[JOINED_NAMES_SIZE];
     jobq__header header;
     int format;
     int rc = get_body(m, &item->body.p, &item->body.n, &format);
@@ -360,7 +360,8 @@ static int encode_message(jobq_message *m, int64_t max_payload, jobq_push *item)
     if (rc < 0)
         return rc;
     fill_header(m, format, &header);
-    header.tags = join_tags(&m->options->s.tags, tags);
+    header.tags = join_names(&m->options->s.tags, tags);
+    header.sensitive = join_names(&m->options->s.sensitive, sensitive);
     jobq__buf_reset(&m->header);
     rc = jobq__header_write(&m->header, &header);
     item->header = jobq__slice(m->header.n ? m->header.p : NULL, m->header.n);

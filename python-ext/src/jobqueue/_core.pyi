@@ -64,6 +64,7 @@ class Queue:
         version: int | None = None,
         group: str | None = None,
         tags: list[str] | tuple[str, ...] | str | None = None,
+        sensitive: list[str] | tuple[str, ...] | str | None = None,
         unique: str | None = None,
         unique_scope: str | None = None,
         on_duplicate: str | None = None,

@@ -14,6 +14,7 @@ FIXED_OPTIONS = (
     "queue",
     "delay",
     "priority",
+    "sensitive",
     "unique_scope",
     "on_duplicate",
     "max_wait",
@@ -112,6 +113,7 @@ class CommonTaskOptions(_Handler, total=False):
     """For @task and @jobqueue.django.task."""
 
     delay: Seconds | None
+    sensitive: Sequence[str] | None
     unique_scope: Literal["until_done", "until_started"] | None
     on_duplicate: Literal["keep", "replace", "error"] | None
     max_wait: Seconds | None
@@ -153,6 +155,7 @@ class UsingOptions(TypedDict, total=False):
     version: int | None
     group: str | None
     tags: Sequence[str] | None
+    sensitive: Sequence[str] | None
     unique: str | None
     unique_scope: Literal["until_done", "until_started"] | None
     on_duplicate: Literal["keep", "replace", "error"] | None
