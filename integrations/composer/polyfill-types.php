@@ -356,6 +356,7 @@ final class JobInfo
     public readonly ?string $blockedBy;
     public readonly ?\DateTimeImmutable $blockedUntil;
     public readonly ?string $flowId;
+    public readonly array $arguments;
     public readonly mixed $payload;
     public readonly ?string $payloadError;
     public readonly array $context;
@@ -413,19 +414,19 @@ final class Queue implements QueueInterface
     public function queues(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function find(string $id): ?JobInfo { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function wait(string $id, \DateInterval|int|float $timeout): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function cancelAll(?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function cancelAll(?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function prune(bool $dryRun = false, \DateInterval|int|float|null $olderThan = null): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function cancel(string $id, bool $hard = false): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function steps(string $id): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function clear(string $queue): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function setCapacity(string $queue, int $n): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, mixed ...$options): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function removeLimit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, mixed ...$options): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function removeLimit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function limits(?string $queue = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function schedule(string $name, string|object $job, mixed $payload = null, mixed ...$options): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function pauseSchedule(string $name): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
@@ -435,8 +436,8 @@ final class Queue implements QueueInterface
     public function schedules(?string $queue = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function nextRuns(string $name, int $count = 5): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public static function previewSchedule(?string $cron = null, \DateInterval|int|float|null $every = null, ?string $timezone = null, int $count = 5, ?\DateTimeInterface $after = null): array { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
-    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function resume(?string $queue = null, ?string $group = null, ?string $name = null, ?string $tag = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function resume(?string $queue = null, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function pauses(?string $queue = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function isPaused(string $queue): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function restartWorkers(?string $queue = null, ?string $name = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }

@@ -258,7 +258,7 @@ static const jobq__command commands[] = {
     {
         .name = "pause",
         .arguments = "[QUEUE...]",
-        .summary = "pause queues, or one job name, tag or group",
+        .summary = "pause queues, or one job name, tag, argument or group",
         .details = "Running jobs finish normally, and pushes are still accepted. The global pause "
                    "set by --all is separate from the pauses of individual queues.",
         .options = JOBQ__OPTS_SELECTOR | JOBQ__OPTS_ALL_QUEUES | JOBQ__OPTS_TTL,

@@ -29,7 +29,7 @@ enum {
     JOBQ__OPTS_SIGNAL_KEY = 1 << 17,
     JOBQ__OPTS_MINUTES = 1 << 18,
     JOBQ__OPTS_WAIT = 1 << 19,
-    JOBQ__OPTS_SELECTOR = 1 << 20, /* --name, --tag and --group of a pause or limit */
+    JOBQ__OPTS_SELECTOR = 1 << 20, /* --name, --tag, --arg and --group of a pause or limit */
     JOBQ__OPTS_REMOVE_LIMIT = 1 << 21,
     JOBQ__OPTS_SCHEDULE = 1 << 22,
     JOBQ__OPTS_SERVE = 1 << 23,

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "core/codec.h"
-#include "payload/header.h"
+#include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -22,6 +22,7 @@ enum {
     JOBS_PER_CHUNK = 100,
     CHUNKS = JOBQ_RECENT_PER_QUEUE / JOBS_PER_CHUNK + 1, /* the newest may be almost empty */
     HEADER_MAX = 8192,
+    ARGUMENTS_MAX_BYTES = 2048,
     ENTRIES_PER_WRITE = 256,
     KEPT_NAMES = (JOBQ_NAMES_PER_QUEUE + 1) * (JOBQ__ACTIVITY_RETENTION_MS / JOBQ__NAME_PERIOD_MS),
     /* A process that ends sooner never counts its queues. */
@@ -69,9 +70,9 @@ struct jobq__queue_activity {
             &(a)->ended_at_ms, &(a)->wait_ms, &(a)->run_us, &(a)->tracked, &(a)->dedup_ms, \
             &(a)->usage.cpu_us, &(a)->usage.peak_kb                                        \
     }
-#define SUMMARY_STRINGS(a)                              \
-    {                                                   \
-        &(a)->id, &(a)->name, &(a)->header, &(a)->group \
+#define SUMMARY_STRINGS(a)                                               \
+    {                                                                    \
+        &(a)->id, &(a)->name, &(a)->header, &(a)->group, &(a)->arguments \
     }
 
 /* Numbers have seven bits per byte, lowest first. The top bit is set in all bytes but the last. */
@@ -184,22 +185,49 @@ int jobq__summaries_delete(jobq__store *store, jobq_slice queue,
 }
 
 /* The context is the application's data, and like the payload it must not outlive the job. */
-static jobq_slice strip_context(jobq__activity *activity, jobq_slice bytes)
+static jobq_slice strip_context(jobq__activity *activity, jobq__header *header, jobq_slice bytes)
 {
-    jobq__header header;
-    int rc;
-
-    if (bytes.n == 0)
-        return bytes;
-    jobq__arena_reset(&activity->arena);
-    rc = jobq__header_read(bytes, &activity->arena, &header);
-    if (rc == 0 && header.context_count > 0) {
-        header.context_count = 0;
+    if (header->context_count > 0) {
+        header->context_count = 0;
         jobq__buf_reset(&activity->header);
-        rc = jobq__header_write(&activity->header, &header);
+        if (jobq__header_write(&activity->header, header) < 0)
+            return jobq__slice(NULL, 0);
         bytes = jobq__slice(activity->header.p, activity->header.n);
     }
-    return rc == 0 && bytes.n <= HEADER_MAX ? bytes : jobq__slice(NULL, 0);
+    return bytes.n <= HEADER_MAX ? bytes : jobq__slice(NULL, 0);
+}
+
+/* A summary keeps all arguments or none. Otherwise it could keep a person's name, but not the id by
+ * which an erasure would find it. */
+static jobq_slice copy_arguments(jobq__activity *activity, const jobq__header *header,
+                                 jobq_slice body)
+{
+    jobq__buf *map = &activity->arguments;
+
+    jobq__buf_reset(map);
+    if (!jobq__arguments_encode(header, body, map) || map->failed || map->n > ARGUMENTS_MAX_BYTES)
+        return jobq__slice(NULL, 0);
+    return jobq__slice(map->p, map->n);
+}
+
+/* The summary is valid until the next call. */
+static jobq__ended_attempt summarize(jobq__activity *activity, const jobq__ended_attempt *attempt)
+{
+    static const jobq__header no_options = {.format = JOBQ_FORMAT_MSGPACK};
+    jobq__ended_attempt summary = *attempt;
+    jobq__header header;
+
+    if (attempt->header.n == 0) {
+        summary.arguments = copy_arguments(activity, &no_options, attempt->body);
+        return summary;
+    }
+    jobq__arena_reset(&activity->arena);
+    summary.header = jobq__slice(NULL, 0);
+    if (jobq__header_read(attempt->header, &activity->arena, &header) == 0) {
+        summary.header = strip_context(activity, &header, attempt->header);
+        summary.arguments = copy_arguments(activity, &header, attempt->body);
+    }
+    return summary;
 }
 
 /* ---- recording ------------------------------------------------------------------------------- */
@@ -341,9 +369,8 @@ void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *att
     activity->now_ms = attempt->ended_at_ms;
     count_name(queue, attempt, is_done, is_failure);
     if (is_done) {
-        jobq__ended_attempt summary = *attempt;
+        const jobq__ended_attempt summary = summarize(activity, attempt);
 
-        summary.header = strip_context(activity, attempt->header);
         add_summary(queue, &summary);
     }
 }
@@ -503,6 +530,7 @@ void jobq__activity_free(jobq__activity *activity)
     jobq__free(activity->queues);
     jobq__arena_free(&activity->arena);
     jobq__buf_free(&activity->header);
+    jobq__buf_free(&activity->arguments);
     *activity = (jobq__activity){0};
 }
 

@@ -41,6 +41,9 @@ enum { JOBQ__NAME_PERIOD_MS = 10 * 60000 };
  * a completed job. */
 typedef struct {
     jobq_slice queue, id, name, header, group; /* the last two may be absent */
+    /* An attempt has the body, unless that was lost, and a summary has only the arguments, as
+     * jobq__arguments_encode writes them. */
+    jobq_slice body, arguments;
     jobq_counters counters;
     int64_t version, priority, tracked, dedup_ms;
     int64_t enqueued_at_ms, ended_at_ms; /* on the store's clock */
@@ -54,11 +57,11 @@ typedef struct jobq__queue_activity jobq__queue_activity;
 typedef struct {
     jobq__queue_activity **queues; /* sorted by name */
     size_t count;
-    int64_t now_ms;    /* when the last attempt ended */
-    int64_t period;    /* the number of the period of the last flush */
-    jobq__arena arena; /* temporary memory for decoding a header */
-    jobq__buf header;  /* likewise for encoding one */
-} jobq__activity;      /* zero-initialise */
+    int64_t now_ms;              /* when the last attempt ended */
+    int64_t period;              /* the number of the period of the last flush */
+    jobq__arena arena;           /* temporary memory for decoding a header */
+    jobq__buf header, arguments; /* likewise for encoding a summary */
+} jobq__activity;                /* zero-initialise */
 
 /* Nothing is recorded if memory runs out. */
 void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *attempt, bool is_done,

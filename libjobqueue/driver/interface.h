@@ -83,6 +83,7 @@ typedef struct jobq_record {
     uint8_t flow_check; /* used by the core; drivers leave it 0 */
     int64_t dedup_ms;   /* see jobq_push */
     const struct jobq__hold *hold; /* used by the core; drivers leave it NULL */
+    jobq_slice arguments;          /* of a completed job's summary; drivers leave it absent */
     /* Set only by find and list: */
     int64_t sequence;         /* the push order of a group's jobs with the same enqueued_at_ms */
     jobq_slice reserved_by;   /* worker id */
@@ -659,6 +660,7 @@ typedef struct {
 /* What the coordinator needs to know about a waiting job in order to choose the next one. */
 typedef struct {
     jobq_slice id, name, header, lane;
+    jobq_slice body;    /* only if it was requested */
     uint8_t admission;  /* JOBQ_ADMISSION_* */
     bool was_attempted; /* it has failures, crashes, releases or suspensions */
     int64_t enqueued_at_ms;
@@ -680,12 +682,13 @@ typedef struct {
     size_t count;
 } jobq_peek_range;
 
-/* Reads waiting jobs without their bodies, with many lanes per round trip. It takes no locks, and
- * sees every change that was committed before it began. */
+/* Reads waiting jobs, with many lanes per round trip. It takes no locks, and sees every change
+ * that was committed before it began. */
 typedef struct {
     jobq_slice queue;
     jobq_peek_range *ranges; /* distinct lanes, or a single range without a lane */
     size_t range_count;      /* 1 to JOBQ_KV_MAX_ITEMS */
+    bool with_bodies;        /* for blocked jobs only */
     jobq_batch *out;
 } jobq_peek;
 

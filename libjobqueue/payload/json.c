@@ -22,12 +22,6 @@ typedef struct {
     size_t next_map;
 } json_printer;
 
-/* Returns the number of keys and values directly inside a container, or 0 for a scalar. */
-static size_t count_children(const jobq_token *t)
-{
-    return t->kind == JOBQ_LIST ? t->as.count : t->kind == JOBQ_MAP ? 2 * t->as.count : 0;
-}
-
 /* ---- first pass: find the maps that need "$map" ---------------------------------------------- */
 
 static bool needs_pairs(const jobq_token *map, const jobq_token *key)
@@ -44,7 +38,8 @@ static void classify_value(json_printer *j, const jobq_token *t)
 
     if (t->kind == JOBQ_MAP)
         jobq__buf_addc(&j->map_styles, PLAIN);
-    for (size_t i = 0; i < count_children(t) && jobq__reader_step(&j->reader, &child) > 0; i++) {
+    for (size_t i = 0; i < jobq__token_children(t) && jobq__reader_step(&j->reader, &child) > 0;
+         i++) {
         if (child.key && !j->map_styles.failed && needs_pairs(t, &child))
             j->map_styles.p[map] = AS_PAIRS;
         classify_value(j, &child);
@@ -91,7 +86,8 @@ static void add_container(json_printer *j, const jobq_token *t)
     jobq_token child;
 
     jobq__buf_adds(&j->out, styles[style].open);
-    for (size_t i = 0; i < count_children(t) && jobq__reader_step(&j->reader, &child) > 0; i++) {
+    for (size_t i = 0; i < jobq__token_children(t) && jobq__reader_step(&j->reader, &child) > 0;
+         i++) {
         if (i > 0)
             jobq__buf_adds(&j->out,
                            child.key ? styles[style].before_key : styles[style].before_value);
@@ -207,7 +203,7 @@ int jobq__reader_copy(jobq_reader *r, const jobq_token *first, jobq_writer *w)
     jobq_token t;
     int rc = w ? write_token(w, first) : 0;
 
-    for (size_t left = count_children(first); left > 0 && rc == 0; left--)
+    for (size_t left = jobq__token_children(first); left > 0 && rc == 0; left--)
         if ((rc = jobq__reader_step(r, &t)) > 0)
             rc = jobq__reader_copy(r, &t, w);
     return rc;

@@ -160,8 +160,20 @@ static void put_value(jobq__json *j, const jobq_field *field)
         jobq__json_string(j, field->error_name, error);
 }
 
+static bool is_hidden(const jobq__json *j, const jobq_field *field)
+{
+    return j->hidden_fields && field->name &&
+           jobq__str_list_contains(j->hidden_fields, field->name, strlen(field->name));
+}
+
 void jobq__json_field(void *j, const jobq_field *field)
 {
+    if (is_hidden(j, field)) {
+        jobq__json_null(j, field->name);
+        if (field->error_name) /* that error can quote the value */
+            jobq__json_null(j, field->error_name);
+        return;
+    }
     switch (field->type) {
     case JOBQ_FIELD_NULL:
     case JOBQ_FIELD_STRING:

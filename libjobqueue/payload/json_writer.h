@@ -12,6 +12,9 @@ typedef struct {
     FILE *out; /* NULL discards the output */
     int depth;
     bool needs_comma[16]; /* for each depth */
+    /* NULL, or the names of scalar fields that jobq__json_field writes as null, separated by
+     * spaces. */
+    const char *hidden_fields;
 } jobq__json;
 
 /* Opens the outermost object, which otherwise begins with its first member. In the functions below,

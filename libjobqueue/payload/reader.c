@@ -261,8 +261,6 @@ static int parse_string(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64_t 
     t->kind = kind;
     t->as.text.p = r->p + r->at;
     t->as.text.n = (size_t)n;
-    if (kind == JOBQ_STR && !jobq__utf8_valid(t->as.text.p, t->as.text.n))
-        return malformed(r, at, "a string is not valid UTF-8");
     r->at += (size_t)n;
     return 0;
 }
@@ -347,7 +345,7 @@ static int parse_typed(jobq_reader *r, jobq_token *t, unsigned format_byte, size
 }
 
 /* Returns 0 for a scalar, 1 for the start of a container, or an error code. */
-static int parse_value(jobq_reader *r, jobq_token *t)
+static inline int parse_value(jobq_reader *r, jobq_token *t)
 {
     size_t at = r->at;
     unsigned format_byte;
@@ -368,12 +366,28 @@ static int parse_value(jobq_reader *r, jobq_token *t)
     return parse_typed(r, t, format_byte, at);
 }
 
+bool jobq__msgpack_take(jobq_slice *input, jobq_token *token)
+{
+    jobq_reader r; /* parse_value uses only these fields */
+
+    r.p = input->p;
+    r.n = input->n;
+    r.at = r.pending = 0;
+    r.code = JOBQ_EPAYLOAD; /* a reader that has failed does not set the last error again */
+    if (parse_value(&r, token) < 0)
+        return false;
+    *input = (jobq_slice){r.p + r.at, r.n - r.at};
+    return true;
+}
+
 static int accept_value(jobq_reader *r, jobq_token *t, bool container, size_t at)
 {
     jobq__frame *f = r->depth ? &r->frames[r->depth - 1] : NULL;
     size_t offset = t->kind == JOBQ_STR ? (size_t)(t->as.text.p - r->p) : 0;
     int rc;
 
+    if (t->kind == JOBQ_STR && !jobq__utf8_valid(t->as.text.p, t->as.text.n))
+        return malformed(r, at, "a string is not valid UTF-8");
     if (f && jobq__frame_wants_key(f)) {
         rc = jobq__reader_key(r, t, JOBQ__KEY_INPUT, offset, at);
         if (rc < 0)

@@ -61,3 +61,11 @@ size_t jobq__api_message_length(const char *message)
 {
     return message ? jobq__utf8_truncate(message, strlen(message), JOBQ__API_MAX_MESSAGE) : 0;
 }
+
+/* Errors and logs are hidden with the payload because they often quote it. */
+const char *jobq__api_hidden_fields(const jobq__server *server)
+{
+    return server->options.hide_payloads
+               ? "arguments value message error_message failed_error trace log"
+               : NULL;
+}

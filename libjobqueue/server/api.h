@@ -34,6 +34,9 @@ int jobq__api_reply_ok(jobq__request *request, int rc);
 /* Cancels the job or flow whose id is the request's segment, and writes the reply. */
 int jobq__api_cancel(jobq__request *request);
 
+/* Returns the `hidden_fields` for the JSON of the server's replies. */
+const char *jobq__api_hidden_fields(const jobq__server *server);
+
 /* Writes the fields of a job that lists show, as an object. */
 void jobq__api_write_summary(jobq__json *json, const jobq_info *job);
 /* The handler of /api/newest. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/admin/fields.h"
 #include "server/background.h"
 #include "server/scan.h"
 
@@ -72,7 +73,7 @@ static int compare_groups(const void *a, const void *b)
 
 static void write_optional(jobq__json *json, const char *key, const char *string)
 {
-    jobq__json_string(json, key, *string ? string : NULL);
+    jobq__emit_string(JOBQ__JSON_FIELDS(json), key, *string ? string : NULL);
 }
 
 static void write_group(jobq__json *json, const dead_group *group)

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "api/admin/fields.h"
 #include "server/scan.h"
 #include "util/str.h"
 
@@ -54,7 +55,8 @@ typedef struct {
 static void visit_summary_field(void *user_data, const jobq_field *field)
 {
     static const char names[] = "id name queue state attempt priority group blocked_by flow_id "
-                                "enqueued_at available_at died_at reason reserved_by progress";
+                                "enqueued_at available_at died_at reason reserved_by progress "
+                                "arguments";
     summary_filter *filter = user_data;
 
     if (filter->depth == 0)
@@ -76,7 +78,10 @@ void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
     if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
         jobq__json_open(json, "last_error", '{');
         jobq__json_string(json, "class", class_name);
-        jobq__json_string_n(json, "message", message, jobq__api_message_length(message));
+        jobq__json_field(json, &(jobq_field){.name = "message",
+                                             .type = JOBQ_FIELD_STRING,
+                                             .string = message,
+                                             .length = jobq__api_message_length(message)});
         jobq__json_close(json, '}');
     } else {
         jobq__json_null(json, "last_error");
@@ -159,7 +164,8 @@ static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limi
 /* A search must not miss a job that was pushed after the last sample. */
 static bool is_search(const jobq_filter *filter)
 {
-    return filter->search || filter->name || filter->tag || filter->group || filter->key;
+    return filter->search || filter->name || filter->tag || filter->arg || filter->group ||
+           filter->key;
 }
 
 static int list_jobs(jobq__request *request)
@@ -217,14 +223,6 @@ static int write_flow(jobq__request *request, const jobq_info *job)
     return 0;
 }
 
-static void write_field_without_log(void *json, const jobq_field *field)
-{
-    if (field->name && strcmp(field->name, "log") == 0)
-        jobq__json_null(json, "log");
-    else
-        jobq__json_field(json, field);
-}
-
 static int get_job(jobq__request *request)
 {
     const bool is_hidden = request->server->options.hide_payloads;
@@ -236,8 +234,7 @@ static int get_job(jobq__request *request)
 
     if (rc < 0)
         return rc;
-    jobq_info_fields(
-        job, &(jobq_field_visitor){is_hidden ? write_field_without_log : jobq__json_field, json});
+    jobq_info_fields(job, JOBQ__JSON_FIELDS(json));
     write_derived_fields(json, job);
     jobq__json_bool(json, "cancel_requested", jobq_info_number(job, JOBQ_INFO_CANCEL) != 0);
     jobq_info_body(job, &size, NULL);
@@ -246,7 +243,7 @@ static int get_job(jobq__request *request)
     if (is_hidden)
         write_hidden_data(json);
     else
-        jobq_info_data_fields(job, /* payload_error */ NULL, JOBQ__JSON_FIELDS(json));
+        jobq__emit_visible_data(JOBQ__JSON_FIELDS(json), job);
     rc = write_flow(request, job);
     jobq_info_free(job);
     return rc;

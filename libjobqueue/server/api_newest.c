@@ -20,7 +20,8 @@ typedef struct {
 typedef struct {
     entry entries[JOBQ__API_MAX_ITEMS + 1]; /* newest first; the extra one is about to be dropped */
     size_t count, limit;
-    bool is_complete; /* no job that could be newer was left unread */
+    const char *hidden_fields; /* those of the reply */
+    bool is_complete;          /* no job that could be newer was left unread */
 } newest_jobs;
 
 static bool is_newer(const entry *a, const entry *b)
@@ -29,9 +30,10 @@ static bool is_newer(const entry *a, const entry *b)
                                                   : strcmp(a->id, b->id) > 0;
 }
 
-static bool render_summary(entry *e, const jobq_info *job)
+static bool render_summary(entry *e, const jobq_info *job, const char *hidden_fields)
 {
-    jobq__json json = {.out = open_memstream(&e->summary, &e->length), .depth = 1};
+    jobq__json json = {
+        .out = open_memstream(&e->summary, &e->length), .depth = 1, .hidden_fields = hidden_fields};
     bool is_written;
 
     if (!json.out)
@@ -52,7 +54,7 @@ static int add_job(newest_jobs *list, const jobq_info *job)
             return 0; /* it has changed its state during the request */
     if (position == list->limit)
         return 0;
-    if (!render_summary(&added, job)) {
+    if (!render_summary(&added, job, list->hidden_fields)) {
         free(added.summary);
         return JOBQ_ENOMEM;
     }
@@ -129,6 +131,7 @@ int jobq__api_list_newest(jobq__request *request)
         return rc < 0 ? rc : JOBQ_ENOMEM;
     list->limit = (size_t)rc;
     list->is_complete = true;
+    list->hidden_fields = request->json->hidden_fields;
     for (int state = 0; state < JOBQ_STATES && rc >= 0; state++)
         rc = add_state(request, list, (jobq_state)state);
     jobq__json_open(request->json, "jobs", '[');

@@ -69,9 +69,9 @@ static int get_queue(jobq__request *request)
 
 static jobq_selector read_selector(jobq__request *request)
 {
-    return (jobq_selector){jobq__request_string(request, "group"),
-                           jobq__request_string(request, "job"),
-                           jobq__request_string(request, "tag")};
+    return (jobq_selector){
+        jobq__request_string(request, "group"), jobq__request_string(request, "job"),
+        jobq__request_string(request, "tag"), jobq__request_string(request, "arg")};
 }
 
 static int pause_queue(jobq__request *request)
@@ -171,14 +171,14 @@ static int remove_limit(jobq__request *request)
 const jobq__route jobq__api_queue_routes[] = {
     {"GET", "/api/queues/{name}", .handle = get_queue},
     {"POST", "/api/queues/{name}/pause", .handle = pause_queue,
-     .parameters = "group, job, tag, ttl"},
+     .parameters = "group, job, tag, arg, ttl"},
     {"POST", "/api/queues/{name}/resume", .handle = resume_queue,
-     .parameters = "group, job, tag, all"},
+     .parameters = "group, job, tag, arg, all"},
     {"POST", "/api/queues/{name}/clear", .handle = clear_queue},
     {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .parameters = "value"},
     {"POST", "/api/queues/{name}/limit", .handle = set_limit,
-     .parameters = "group, job, tag, concurrency, rate, per, weight, ordered"},
+     .parameters = "group, job, tag, arg, concurrency, rate, per, weight, ordered"},
     {"POST", "/api/queues/{name}/remove-limit", .handle = remove_limit,
-     .parameters = "group, job, tag"},
+     .parameters = "group, job, tag, arg"},
     {0},
 };

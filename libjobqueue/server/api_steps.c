@@ -13,7 +13,6 @@ enum { NAME_SIZE = 256 };
 
 typedef struct {
     jobq__json *json;
-    bool hides_values;
     int64_t first, end; /* the positions of the page */
     int64_t total;
     /* The last suspended step, which may be on another page. Its name is "" if there is none. */
@@ -25,13 +24,10 @@ typedef struct {
 static void write_step(const step_list *list, const jobq_step_info *info)
 {
     const bool has_ended = info->started_at_ms && info->ended_at_ms;
-    jobq_step_info shown = *info;
     jobq__json *json = list->json;
 
-    if (list->hides_values)
-        shown.step.value = (jobq_step_value){0};
     jobq__json_open(json, NULL, '{');
-    jobq_step_fields(&shown, "value_error", JOBQ__JSON_FIELDS(json));
+    jobq_step_fields(info, "value_error", JOBQ__JSON_FIELDS(json));
     jobq__json_seconds(json, "duration", has_ended ? info->ended_at_ms - info->started_at_ms : -1);
     jobq__json_close(json, '}');
 }
@@ -71,7 +67,7 @@ static void write_waiting(const step_list *list)
 static int list_steps(jobq__request *request)
 {
     jobq__json *json = request->json;
-    step_list list = {.json = json, .hides_values = request->server->options.hide_payloads};
+    step_list list = {.json = json};
     char next[24];
     int rc = jobq__api_limit(request);
 

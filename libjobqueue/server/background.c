@@ -32,6 +32,7 @@ struct jobq__background_run {
     atomic_bool is_finished; /* until then, the remaining fields belong to the thread */
     int (*handle)(jobq__request *request);
     jobq__request request;
+    const char *hidden_fields;
     char *text; /* the members of the reply's object */
     size_t length;
     bool has_failed, was_sent;
@@ -41,7 +42,9 @@ struct jobq__background_run {
 static void *run_handler(void *argument)
 {
     jobq__background_run *run = argument;
-    jobq__json json = {.out = open_memstream(&run->text, &run->length), .depth = 1};
+    jobq__json json = {.out = open_memstream(&run->text, &run->length),
+                       .depth = 1,
+                       .hidden_fields = run->hidden_fields};
 
     run->request.json = &json;
     run->has_failed = !json.out || run->handle(&run->request) < 0 || ferror(json.out);
@@ -62,6 +65,7 @@ static int start_run(jobq__server *server, jobq__background_kind kind)
         return JOBQ_ENOMEM;
     run->started_at_ms = jobq__clock_wall_ms();
     run->handle = kinds[kind].handle;
+    run->hidden_fields = jobq__api_hidden_fields(server);
     rc = jobq_queue_clone(server->queue, &run->request.queue);
     if (rc == 0 && jobq__thread_start(&run->thread, run_handler, run) != 0) {
         jobq_queue_free(run->request.queue);

@@ -191,6 +191,7 @@ static int run_route(exchange *x, const jobq__route *route)
     x->reply->content_type = route->content_type ? route->content_type : json_type;
     if (!route->content_type)
         *request->json = jobq__json_begin(request->out);
+    request->json->hidden_fields = jobq__api_hidden_fields(request->server);
     rc = route->handle(request);
     /* A request that fails may still have made a part of its change. */
     if (x->is_change) {

@@ -20,12 +20,16 @@ int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out)
                                 .state = jobq__request_string(request, "state"),
                                 .name = jobq__request_string(request, "name"),
                                 .tag = jobq__request_string(request, "tag"),
+                                .arg = jobq__request_string(request, "arg"),
                                 .group = jobq__request_string(request, "group"),
                                 .reason = jobq__request_string(request, "reason"),
                                 .key = jobq__request_string(request, "key"),
                                 .search = jobq__request_string(request, "search"),
                                 .older_than_ms = older_than * 1000,
                                 .newer_than_ms = newer_than * 1000};
+    if (filter_out->arg && request->server->options.hide_payloads)
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "cannot select jobs by argument: this dashboard hides payloads");
     /* Searching hidden payloads would reveal them one character at a time. */
     filter_out->hide_payloads = filter_out->search && request->server->options.hide_payloads;
     return 0;

@@ -21,7 +21,11 @@ final class DashboardBatches
 {
     private const PAGE_SIZE = 25;
 
-    public function __construct(private readonly Application $app, private readonly BatchRepository $batches) {}
+    public function __construct(
+        private readonly Application $app,
+        private readonly BatchRepository $batches,
+        private readonly bool $hidesErrors,
+    ) {}
 
     /**
      * Returns a page of the batches or, with an id, one batch and a page of its failed jobs. $after is the previous
@@ -79,7 +83,7 @@ final class DashboardBatches
         return [
             'id' => $id,
             'name' => json_decode($row->payload ?? '{}')->displayName ?? null,
-            'error' => $row ? mb_scrub(Str::before($row->exception, "\n")) : null,
+            'error' => $row && !$this->hidesErrors ? mb_scrub(Str::before($row->exception, "\n")) : null,
             'is_dead' => isset($row->reason),
         ];
     }

@@ -52,10 +52,11 @@ final class DashboardController
         abort_if($isChange && !hash_equals($token, (string) $request->header(self::CSRF_HEADER)), 419);
 
         $settings = $this->settings->dashboard();
+        $hidesPayloads = (bool) ($settings['hide_payloads'] ?? false);
         $dashboard = new Dashboard(
             $this->app['queue']->connection(Settings::CONNECTION)->native(),
             readOnly: !$mayChange,
-            hidePayloads: (bool) ($settings['hide_payloads'] ?? false),
+            hidePayloads: $hidesPayloads,
         );
         // The route's parameter is decoded, which would lose an encoded slash in a queue's name.
         $segments = explode('/', $request->getPathInfo());
@@ -68,7 +69,9 @@ final class DashboardController
         // Otherwise back() in another tab would lead to the API.
         $request->headers->set('X-Requested-With', 'XMLHttpRequest');
         if (!$isChange && preg_match('~^/api/batches(?:/([\w-]+))?(?:\?|$)~', $target, $match)) {
-            return $this->app->make(DashboardBatches::class)->reply($match[1] ?? null, $request->query->get('after'));
+            $batches = $this->app->make(DashboardBatches::class, ['hidesErrors' => $hidesPayloads]);
+
+            return $batches->reply($match[1] ?? null, $request->query->get('after'));
         }
         [$status, $headers, $body] = $dashboard->handle(
             $request->getRealMethod(),

@@ -60,6 +60,7 @@ final class Settings
         'group' => 'a string',
         'job' => 'a string',
         'tag' => 'a string',
+        'arg' => 'a string',
         'concurrency' => 'a number',
         'rate' => 'a number',
         'per' => 'a number',

@@ -73,6 +73,7 @@ final class Configuration
         $limit->stringNode('group')->info('One group, or a prefix such as "shop:*" for each group that matches');
         $limit->stringNode('message')->info('The class of the messages to limit');
         $limit->stringNode('tag');
+        $limit->stringNode('arg');
         foreach (['concurrency', 'rate', 'weight'] as $name) {
             $limit->integerNode($name)->min(1);
         }

@@ -22,7 +22,7 @@ final class Limits
     /**
      * @param list<array{
      *     transport: string, group?: string, concurrency?: int, rate?: int, per?: float, weight?: int, ordered?: bool,
-     *     message?: string, tag?: string
+     *     message?: string, tag?: string, arg?: string
      * }> $limits
      */
     public function __construct(

@@ -31,8 +31,8 @@ static const char *find_selection_error(const jobq_action *action, const jobq_fi
         return "step needs the id of one job, and excludes fresh";
     if (has_filter || (f->state && strcmp(f->state, "any") != 0))
         return NULL;
-    return "specify ids, a filter (queue, state, name, tag, group, reason, age or search), or the "
-           "option \"all\"";
+    return "specify ids, a filter (queue, state, name, tag, arg, group, reason, age or search), or "
+           "the option \"all\"";
 }
 
 /* Returns the states that the action needs, unless they are selected. */

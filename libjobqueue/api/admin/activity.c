@@ -105,6 +105,7 @@ static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq__bu
            jobq__batch_copy_slice(out, &record->queue, job->queue) &&
            jobq__batch_copy_slice(out, &record->name, job->name) &&
            jobq__batch_copy_slice(out, &record->header, job->header) &&
+           jobq__batch_copy_slice(out, &record->arguments, job->arguments) &&
            jobq__batch_copy_slice(out, &record->group, job->group);
 }
 

@@ -42,17 +42,14 @@ static void explain_limit(jobq_info *info, jobq__usage usage, causes names)
 
 static void explain_selectors(jobq_info *info, jobq__queue_lanes *lanes, jobq_slice suffix)
 {
-    const jobq__shared_rule name = {.kind = JOBQ__BY_NAME,
-                                    .subject =
-                                        jobq__slice_text(jobq_display_name(info->record->name.p))};
-    const jobq_slice name_id = jobq__selector_id(lanes->txn, &name);
+    static const causes names[] = {[JOBQ__BY_NAME] = {"name_concurrency", "name_rate"},
+                                   [JOBQ__BY_TAG] = {"tag_concurrency", "tag_rate"},
+                                   [JOBQ__BY_ARGUMENT] = {"arg_concurrency", "arg_rate"}};
 
-    if (jobq__suffix_includes(suffix, name_id))
-        explain_limit(info, jobq__selector_usage_get(lanes, name_id),
-                      (causes){"name_concurrency", "name_rate"});
-    for (jobq_slice id; jobq__suffix_next(&suffix, &id);)
-        explain_limit(info, jobq__selector_usage_get(lanes, id),
-                      (causes){"tag_concurrency", "tag_rate"});
+    for (jobq__rule_kind kind = JOBQ__BY_NAME; kind <= JOBQ__BY_ARGUMENT; kind++)
+        for (jobq_slice rest = suffix, id; jobq__suffix_next(&rest, &id);)
+            if (jobq__selector_kind(lanes->rules, id) == kind)
+                explain_limit(info, jobq__selector_usage_get(lanes, id), names[kind]);
 }
 
 /* The more specific explanations come first. */
@@ -60,7 +57,8 @@ static void explain(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state 
                     jobq_info *info)
 {
     const jobq_record *job = info->record;
-    const jobq_slice suffix = jobq__suffix_for_job(txn, &queue->rules, job->name, job->header);
+    const jobq_slice suffix =
+        jobq__suffix_for_job(txn, &queue->rules, job->name, job->header, job->body);
     const jobq__lane *lane = jobq__lane_get(txn, &group->base, jobq__lane_suffix(job->group));
 
     explain_pause(info, &queue->lanes, group, suffix);

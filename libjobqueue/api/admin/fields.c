@@ -108,6 +108,15 @@ void jobq__emit_options(const jobq_field_visitor *v, const jobq_info *info)
     emit_tags(v, info);
 }
 
+static void emit_arguments(const jobq_field_visitor *v, const jobq_info *info)
+{
+    size_t n;
+    const void *map = jobq_info_arguments(info, &n);
+
+    JOBQ__EMIT(v, .name = "arguments", .type = JOBQ_FIELD_VALUE, .string = map, .length = n,
+               .integer = JOBQ_FORMAT_MSGPACK);
+}
+
 static void emit_progress(const jobq_field_visitor *v, const jobq_info *info)
 {
     const char *note;
@@ -198,6 +207,7 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     emit_info_string(v, "blocked_by", info, JOBQ_INFO_BLOCKED_BY, NULL);
     jobq__emit_time(v, "blocked_until", jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));
     emit_info_string(v, "flow_id", info, JOBQ_INFO_FLOW_ID, NULL);
+    emit_arguments(v, info);
     jobq__emit_marker(v, "options", JOBQ_FIELD_MAP);
     jobq__emit_options(v, info);
     jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
@@ -232,13 +242,14 @@ void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info)
     jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
 }
 
-void jobq_info_data_fields(const jobq_info *info, const char *payload_error,
-                           const jobq_field_visitor *v)
+static void emit_data(const jobq_field_visitor *v, const jobq_info *info, const char *payload_error,
+                      bool hides_sensitive)
 {
     const char *result_error = NULL;
     size_t n = 0;
     int format = 0;
-    const void *body = jobq_info_body(info, &n, &format);
+    const void *body = hides_sensitive ? jobq_info_visible_body(info, &n, &format)
+                                       : jobq_info_body(info, &n, &format);
 
     if (!payload_error && jobq_info_check(info) < 0)
         payload_error = jobq_error_message(jobq_error_last());
@@ -249,6 +260,17 @@ void jobq_info_data_fields(const jobq_info *info, const char *payload_error,
     JOBQ__EMIT(v, .name = "result", .type = JOBQ_FIELD_VALUE, .string = body, .length = n,
                .integer = format, .error_name = "result_error", .error = result_error);
     jobq__emit_context(v, info);
+}
+
+void jobq_info_data_fields(const jobq_info *info, const char *payload_error,
+                           const jobq_field_visitor *v)
+{
+    emit_data(v, info, payload_error, /* hides_sensitive */ false);
+}
+
+void jobq__emit_visible_data(const jobq_field_visitor *v, const jobq_info *info)
+{
+    emit_data(v, info, /* payload_error */ NULL, /* hides_sensitive */ true);
 }
 
 void jobq_step_fields(const jobq_step_info *info, const char *value_error_name,
@@ -327,6 +349,7 @@ static void emit_selector(const jobq_limit *limit, const jobq_field_visitor *v)
     jobq__emit_string(v, "group", limit->group);
     jobq__emit_string(v, "job", limit->job);
     jobq__emit_string(v, "tag", limit->tag);
+    jobq__emit_string(v, "arg", limit->arg);
 }
 
 void jobq_pauses_fields(const jobq_limits *pauses, const char *name, const jobq_field_visitor *v)

@@ -14,6 +14,7 @@
 #include "core/job/info.h"
 #include "core/job/retry.h"
 #include "orchestration/flows/format.h"
+#include "payload/arguments.h"
 #include "util/error.h"
 #include "util/hash.h"
 #include "util/str.h"
@@ -67,6 +68,8 @@ static int check_values(const jobq_filter *f)
                                    MAX_SEARCH_BYTES, strlen(f->search));
     if (f->tag && !*f->tag)
         return jobq__error_invalid("tag", "tag must not be empty");
+    if (f->arg && jobq__check_argument_selector(f->arg) < 0)
+        return JOBQ_EINVAL;
     if (f->group && jobq__check_group(f->group, strlen(f->group)) < 0)
         return jobq__error_invalid("group", "group must be " JOBQ__GROUP_FORMAT ", got \"%.140s\"",
                                    f->group);
@@ -107,7 +110,7 @@ int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jo
 
 bool jobq__filter_tests_jobs(const jobq_filter *f)
 {
-    return f->name || f->tag || f->group || f->key || f->search || f->older_than_ms ||
+    return f->name || f->tag || f->arg || f->group || f->key || f->search || f->older_than_ms ||
            f->newer_than_ms;
 }
 
@@ -236,6 +239,7 @@ bool jobq__selection_matches(const jobq__selection *s, const jobq_info *job, job
 
     return (!s->until_ms || has_age(s, job)) && (!f->name || has_name(job, f->name)) &&
            (!f->group || jobq__slice_equal(job->group, jobq__slice_text(f->group))) &&
-           (!f->tag || has_tag(job, f->tag)) && (!f->key || has_failure_key(job, f->key)) &&
+           (!f->tag || has_tag(job, f->tag)) && (!f->arg || jobq__info_has_argument(job, f->arg)) &&
+           (!f->key || has_failure_key(job, f->key)) &&
            (!f->search || jobq__job_contains(job, f->search, reader));
 }

@@ -92,7 +92,7 @@ bool jobq__job_contains(const jobq_info *job, const char *text, jobq_reader *rea
         return true;
     if (!reader)
         return false;
-    body = jobq_info_body(job, &n, &format);
+    body = jobq_info_visible_body(job, &n, &format);
     if (body_contains(reader, format, body, n, text))
         return true;
     body = jobq_info_result(job, &n, &format, NULL);

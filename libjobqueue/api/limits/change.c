@@ -14,6 +14,7 @@
 #include "orchestration/limits/admission.h"
 #include "orchestration/limits/rules.h"
 #include "orchestration/limits/state.h"
+#include "payload/arguments.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -50,22 +51,40 @@ static int check_group(jobq_slice group)
                                printable);
 }
 
+static jobq__rule_kind kind_of(jobq_selector jobs)
+{
+    if (jobs.job)
+        return JOBQ__BY_NAME;
+    if (jobs.tag)
+        return JOBQ__BY_TAG;
+    return jobs.arg ? JOBQ__BY_ARGUMENT : JOBQ__BY_GROUP;
+}
+
+static const char *subject_of(jobq_selector jobs)
+{
+    if (jobs.job)
+        return jobq_display_name(jobs.job);
+    if (jobs.tag)
+        return jobs.tag;
+    return jobs.arg ? jobs.arg : jobs.group;
+}
+
 static int read_selector(const char *name, size_t n, jobq_selector jobs, jobq__shared_rule *out)
 {
     jobq__error_clear();
     if (!name)
-        return jobq__error_invalid("queue", "a group, job name or tag requires a queue");
+        return jobq__error_invalid("queue", "a group, job name, tag or argument requires a queue");
     if (jobq__check_queue(name, n) < 0 || check_group(jobq__slice_text(jobs.group)) < 0 ||
-        (jobs.job && jobq__check_name(jobs.job, strlen(jobs.job)) < 0))
+        (jobs.job && jobq__check_name(jobs.job, strlen(jobs.job)) < 0) ||
+        (jobs.arg && jobq__check_argument_selector(jobs.arg) < 0))
         return JOBQ_EINVAL;
-    if (!!jobs.group + !!jobs.job + !!jobs.tag > 1)
-        return jobq__error_invalid("group", "select either a group, a job name or a tag");
+    if (!!jobs.group + !!jobs.job + !!jobs.tag + !!jobs.arg > 1)
+        return jobq__error_invalid("group",
+                                   "select either a group, a job name, a tag or an argument");
     if (jobs.tag && !jobq__is_queue_name(jobq__slice_text(jobs.tag)))
         return jobq__error_invalid("tag", "tag must be " JOBQ__QUEUE_FORMAT);
-    out->kind = jobs.job ? JOBQ__BY_NAME : jobs.tag ? JOBQ__BY_TAG : JOBQ__BY_GROUP;
-    out->subject = jobq__slice_text(jobs.job   ? jobq_display_name(jobs.job)
-                                    : jobs.tag ? jobs.tag
-                                               : jobs.group);
+    out->kind = kind_of(jobs);
+    out->subject = jobq__slice_text(subject_of(jobs));
     if (jobs.group && is_prefix(out->subject)) {
         out->kind = JOBQ__BY_PREFIX;
         out->subject.n--;
@@ -150,10 +169,10 @@ static int replace_rule(const jobq__txn *txn, jobq__shared_rules *rules, const r
     for (size_t i = 0; i < rules->count; i++)
         others += (rules->items[i].rule.paused_until_ms > 0) == change->is_pause;
     if (others >= max || rules->count == JOBQ__MAX_PAUSES + JOBQ__MAX_SHARED_LIMITS)
-        return jobq__error_invalid("group", "queue \"%.*s\" already has the maximum of %d %s",
-                                   (int)txn->queue.n, (const char *)txn->queue.p, max,
-                                   change->is_pause ? "pauses"
-                                                    : "limits with a prefix, job name or tag");
+        return jobq__error_invalid(
+            "group", "queue \"%.*s\" already has the maximum of %d %s", (int)txn->queue.n,
+            (const char *)txn->queue.p, max,
+            change->is_pause ? "pauses" : "limits with a prefix, job name, tag or argument");
     memmove(at + 1, at, (size_t)(end - at) * sizeof(*at));
     *at = item;
     rules->count++;
@@ -296,7 +315,7 @@ static int check_groups_resumed(jobq_queue *queue, jobq_slice name, jobq_slice g
 
 int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs)
 {
-    const char *subject = jobs.job ? jobs.job : jobs.tag ? jobs.tag : jobs.group;
+    const char *subject = subject_of(jobs);
     rule_change change = {.is_pause = true};
     int rc;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores and removes the pause of a queue's jobs with one name, tag or group.
+ * Stores and removes the pause of a queue's jobs with one name, tag, argument or group.
  */
 #ifndef JOBQ_API_LIMITS_CHANGE_H
 #define JOBQ_API_LIMITS_CHANGE_H

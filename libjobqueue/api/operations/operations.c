@@ -27,7 +27,7 @@ typedef struct {
     bool has_error_properties;     /* the document belongs to an error */
     jobq_argument queue, name, id, ids, group, reason, state, key, after, options, step;
     jobq_argument limit, count, minutes, capacity, older_than, duration, label;
-    jobq_argument tag, search, newer_than, all, dry_run, fresh, hard;
+    jobq_argument tag, arg, search, newer_than, all, dry_run, fresh, hard;
 } call;
 
 /* Expands to the two arguments, pointer and length, in which the public API takes a name. */
@@ -270,7 +270,7 @@ static int read_all_stats(call *c)
 
 static jobq_selector make_selector(const call *c)
 {
-    return (jobq_selector){c->group.string, c->name.string, c->tag.string};
+    return (jobq_selector){c->group.string, c->name.string, c->tag.string, c->arg.string};
 }
 
 static int pause_queue(call *c)
@@ -407,6 +407,7 @@ static jobq_filter make_filter(const call *c)
                          .state = c->state.string,
                          .name = c->name.string,
                          .tag = c->tag.string,
+                         .arg = c->arg.string,
                          .group = c->group.string,
                          .reason = c->reason.string,
                          .search = c->search.string,
@@ -659,14 +660,15 @@ typedef struct {
 #define ANY_QUEUE NULLABLE(queue, STRING)
 #define ID REQUIRED(id, ANY_ID)
 #define NAME REQUIRED(name, STRING)
-#define SELECTOR NULLABLE(group, STRING), NULLABLE(name, STRING), NULLABLE(tag, STRING)
+#define SELECTOR \
+    NULLABLE(group, STRING), NULLABLE(name, STRING), NULLABLE(tag, STRING), NULLABLE(arg, STRING)
 #define FLAG(member) DEFAULT(member, BOOL, false)
 #define LIMIT DEFAULT(limit, INT, 50)
 #define PAGE LIMIT, NULLABLE(after, STRING)
 #define STATE_FILTER ANY_QUEUE, NULLABLE(state, STATE)
-#define JOB_FILTER                                                                          \
-    NULLABLE(name, STRING), NULLABLE(tag, STRING), NULLABLE(group, STRING),                 \
-        NULLABLE(reason, STRING), NULLABLE(search, STRING), NULLABLE(older_than, DURATION), \
+#define JOB_FILTER                                                                                 \
+    NULLABLE(name, STRING), NULLABLE(tag, STRING), NULLABLE(arg, STRING), NULLABLE(group, STRING), \
+        NULLABLE(reason, STRING), NULLABLE(search, STRING), NULLABLE(older_than, DURATION),        \
         NULLABLE(newer_than, DURATION)
 #define ACTION STATE_FILTER, JOB_FILTER, FLAG(all), FLAG(dry_run)
 

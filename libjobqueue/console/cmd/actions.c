@@ -164,7 +164,7 @@ int jobq__cmd_forget(jobq__cli *cli)
     const jobq_filter *f = &cli->parsed.filter;
 
     /* Someone who erases a person's jobs must not believe that they are all gone. */
-    if (!f->state && !f->reason && (f->tag || f->group || f->search))
+    if (!f->state && !f->reason && (f->tag || f->arg || f->group || f->search))
         jobq__cli_notice(cli, "only dead jobs are selected; add --state=any for the others");
     return run_action(cli, &forget);
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "console/cmd/flows.h"
+#include "console/format/arguments.h"
 #include "console/format/job.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
@@ -35,13 +36,13 @@ static void begin_table(jobq__table *t, jobq__cli *cli, int layout)
 {
     if (layout == SEVERAL_STATES)
         jobq__table_begin(t, cli, "ID", "QUEUE", "NAME", ">ATTEMPT", "ENQUEUED", "STATE",
-                          "LAST ERROR", (char *)NULL);
+                          "ARGUMENTS", "LAST ERROR", (char *)NULL);
     else if (layout == JOBQ_DEAD)
-        jobq__table_begin(t, cli, "ID", "QUEUE", "NAME", ">ATTEMPTS", "DIED", "REASON", "ERROR",
-                          (char *)NULL);
+        jobq__table_begin(t, cli, "ID", "QUEUE", "NAME", ">ATTEMPTS", "DIED", "REASON", "ARGUMENTS",
+                          "ERROR", (char *)NULL);
     else
         jobq__table_begin(t, cli, "ID", "NAME", ">PRIORITY", ">ATTEMPT", "ENQUEUED",
-                          time_columns[layout].title, "TAGS",
+                          time_columns[layout].title, "TAGS", "ARGUMENTS",
                           layout == JOBQ_RESERVED ? "WORKER" : "LAST ERROR",
                           layout == JOBQ_BLOCKED ? "GROUP" : NULL, (char *)NULL);
 }
@@ -87,6 +88,7 @@ static void add_row(jobq__table *t, jobq__cli *cli, const jobq_info *info, int l
     jobq__table_add(t, format_state(cli, info, layout));
     if (!has_queue)
         jobq__table_add(t, format_tags(cli, info));
+    jobq__table_add(t, jobq__summarize_arguments(cli, info));
     jobq__table_add(t, layout == JOBQ_RESERVED ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY)
                                                : format_last_error(cli, info));
     if (layout == JOBQ_BLOCKED)

@@ -22,6 +22,7 @@ static void print_change(jobq__cli *cli, const char *queue, jobq_selector jobs, 
     jobq__json_string(cli->json, "group", jobs.group);
     jobq__json_string(cli->json, "job", jobs.job);
     jobq__json_string(cli->json, "tag", jobs.tag);
+    jobq__json_string(cli->json, "arg", jobs.arg);
     jobq__json_string(cli->json, "result", result);
     if (jobq__cli_prints_text(cli)) {
         printf("%s%s%s: limit %s\n", jobq__cli_sanitize(cli, queue), label ? " " : "",
@@ -86,8 +87,8 @@ static void print_limits(jobq__cli *cli, const jobq_limits *limits, const jobq_l
                       "ORDERED", (char *)NULL);
     jobq__json_open(cli->json, "limits", '[');
     for (size_t i = 0; (limit = jobq_limits_get(limits, i)) != NULL; i++) {
-        const char *jobs =
-            jobq__selector_label(cli, (jobq_selector){limit->group, limit->job, limit->tag});
+        const char *jobs = jobq__selector_label(
+            cli, (jobq_selector){limit->group, limit->job, limit->tag, limit->arg});
 
         jobq__table_add(&t, jobq__cli_sanitize(cli, limit->queue));
         jobq__table_add(&t, jobs ? jobs : "-");

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Displays the pauses of job names, tags and groups.
+ * Displays the pauses of job names, tags, arguments and groups.
  */
 #include "console/cmd/pauses.h"
 
@@ -11,9 +11,12 @@
 
 const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs)
 {
-    if (jobs.job || jobs.tag)
-        return jobq__cli_format(cli, "%s %s", jobs.job ? "name" : "tag",
-                                jobq__cli_sanitize(cli, jobs.job ? jobs.job : jobs.tag));
+    if (jobs.job)
+        return jobq__cli_format(cli, "name %s", jobq__cli_sanitize(cli, jobs.job));
+    if (jobs.tag)
+        return jobq__cli_format(cli, "tag %s", jobq__cli_sanitize(cli, jobs.tag));
+    if (jobs.arg)
+        return jobq__cli_format(cli, "arg %s", jobq__cli_sanitize(cli, jobs.arg));
     return jobs.group ? jobq__cli_sanitize(cli, jobs.group) : NULL;
 }
 
@@ -23,7 +26,7 @@ void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue)
     const jobq_selector jobs = cli->parsed.selector;
     const char *label = jobq__selector_label(cli, jobs);
     const jobq__selection selection = {
-        .filter = {.name = jobs.job, .tag = jobs.tag, .group = jobs.group}};
+        .filter = {.name = jobs.job, .tag = jobs.tag, .arg = jobs.arg, .group = jobs.group}};
     bool found = !label || (jobs.group && strchr(jobs.group, '*')); /* a filter has no prefixes */
 
     for (jobq_state state = 0; state < JOBQ_STATES && !found; state++) {
@@ -49,6 +52,6 @@ void jobq__print_job_pauses(jobq__cli *cli, const jobq_limits *pauses)
 
     for (size_t i = 0; jobq__cli_prints_text(cli) && (p = jobq_limits_get(pauses, i)) != NULL; i++)
         printf("%s %s: paused until %s\n", jobq__cli_sanitize(cli, p->queue),
-               jobq__selector_label(cli, (jobq_selector){p->group, p->job, p->tag}),
+               jobq__selector_label(cli, (jobq_selector){p->group, p->job, p->tag, p->arg}),
                p->until_ms ? jobq__cli_time(cli, p->until_ms) : "it is resumed");
 }

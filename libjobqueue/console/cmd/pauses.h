@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Describes the pauses and limits that select jobs by group, name or tag.
+ * Describes the pauses and limits that select jobs by group, name, tag or argument.
  */
 #ifndef JOBQ_CONSOLE_CMD_PAUSES_H
 #define JOBQ_CONSOLE_CMD_PAUSES_H
 
 #include "console/cli.h"
 
-/* Returns the group, "name NAME" or "tag TAG" for display, or NULL if nothing is selected. */
+/* Returns the group, "name NAME", "tag TAG" or "arg NAME=VALUE", or NULL if nothing is selected. */
 const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs);
 /* Warns if a sample of the queue's jobs has none that the command's selector matches. */
 void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue);

@@ -9,9 +9,11 @@
 #include <string.h>
 
 #include "api/admin/fields.h"
+#include "console/format/arguments.h"
 #include "console/format/print.h"
 #include "console/format/steps.h"
 #include "console/format/table.h"
+#include "core/job/info.h"
 #include "payload/json_text.h"
 
 const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_text_field field)
@@ -49,7 +51,7 @@ static jobq__decoded decode_payload(jobq__cli *cli, const jobq_info *info)
     jobq__decoded out = {0};
     size_t n;
     int format;
-    const void *body = jobq_info_body(info, &n, &format);
+    const void *body = jobq_info_visible_body(info, &n, &format);
 
     if (jobq_info_check(info) != 0 ||
         jobq_payload_to_json(format, body, n, &out.json, &out.length) < 0)
@@ -74,7 +76,7 @@ jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info)
 void jobq__job_json(jobq__json *j, const jobq_info *info)
 {
     jobq_info_fields(info, JOBQ__JSON_FIELDS(j));
-    jobq_info_data_fields(info, /* payload_error */ NULL, JOBQ__JSON_FIELDS(j));
+    jobq__emit_visible_data(JOBQ__JSON_FIELDS(j), info);
     jobq__json_bool(j, "snoozed", jobq_info_number(info, JOBQ_INFO_SNOOZED) != 0);
 }
 
@@ -152,11 +154,13 @@ static const char *describe_blockage(jobq__cli *cli, const jobq_info *info)
                   {"name_rate", "its name's rate limit is reached"},
                   {"tag_concurrency", "the concurrency limit of one of its tags is reached"},
                   {"tag_rate", "the rate limit of one of its tags is reached"},
+                  {"arg_concurrency", "the concurrency limit of one of its arguments is reached"},
+                  {"arg_rate", "the rate limit of one of its arguments is reached"},
                   {"queue_concurrency", "the queue's concurrency limit is reached"},
                   {"queue_rate", "the queue's rate limit is reached"},
                   {"ordered_retry", "an earlier job of its ordered group waits for a retry"},
                   {"ordered_held", "a pause or limit holds an earlier job of its ordered group"},
-                  {"paused", "its name, tag or group is paused"},
+                  {"paused", "its name, tag, argument or group is paused"},
                   {"turn", "waiting for its turn and a free worker"}};
     const char *cause = jobq__job_string(cli, info, JOBQ_INFO_BLOCKED_BY);
     const char *until = jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));
@@ -241,6 +245,22 @@ static void print_decoded(jobq__cli *cli, const char *label, jobq__decoded value
         printf("%-10s unavailable: %s\n", label, jobq__cli_sanitize(cli, value.error));
     }
     jobq_text_free(value.json);
+}
+
+static void print_payload(jobq__cli *cli, const jobq_info *info)
+{
+    const char *arguments[JOBQ__ARGUMENTS_MAX];
+    const size_t count = jobq__format_arguments(cli, info, arguments);
+    size_t size;
+
+    for (size_t i = 0; i < count; i++)
+        print_field(i ? "" : "arguments", arguments[i]);
+    jobq_info_body(info, &size, NULL);
+    if (jobq__info_has_envelope(info) && jobq_info_check(info) == 0)
+        print_field("payload", jobq__cli_format(
+                                   cli, "%zu bytes in the framework's format (see --json)", size));
+    else
+        print_decoded(cli, "payload", decode_payload(cli, info));
 }
 
 static void print_progress(jobq__cli *cli, const jobq_info *info)
@@ -359,7 +379,7 @@ static void print_details(jobq__cli *cli, const jobq_info *info)
     print_field("flow", jobq__job_string(cli, info, JOBQ_INFO_FLOW_ID));
     print_field("group", jobq__job_string(cli, info, JOBQ_INFO_GROUP));
     print_options_and_context(cli, info);
-    print_decoded(cli, "payload", decode_payload(cli, info));
+    print_payload(cli, info);
     print_progress(cli, info);
     print_decoded(cli, "result", jobq__job_result(cli, info));
     print_error(cli, info);

@@ -16,6 +16,7 @@
 #include "core/job/retry.h"
 #include "driver/common.h"
 #include "driver/lane.h"
+#include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -116,7 +117,8 @@ static jobq_info *decode_header(const jobq_info *const_info)
     if (info->header_read)
         return info;
     info->header_read = true;
-    jobq__header_read(info->record->header, &info->arena, &info->header);
+    info->header_is_valid =
+        jobq__header_read(info->record->header, &info->arena, &info->header) == 0;
     return info;
 }
 
@@ -224,6 +226,90 @@ int jobq_info_check(const jobq_info *info)
     return rc == JOBQ_ENOMEM
                ? rc
                : jobq__error_set(JOBQ_EPAYLOAD, "%s", jobq_error_message(jobq_error_last()));
+}
+
+/* ---- arguments ------------------------------------------------------------------------------- */
+
+/* Frees the buffer. Returns a copy that belongs to `info`, or an absent slice without memory. */
+static jobq_slice move_to_info(jobq_info *info, jobq__buf *bytes)
+{
+    const jobq_slice copy =
+        bytes->failed ? (jobq_slice){0} : jobq__arena_slice(&info->arena, bytes->p, bytes->n);
+
+    jobq__buf_free(bytes);
+    return copy.p ? copy : (jobq_slice){0};
+}
+
+/* Without the header, it is unknown which parts of the body are sensitive. */
+static jobq_slice readable_body(const jobq_info *info)
+{
+    return decode_header(info)->header_is_valid ? info->record->body : (jobq_slice){0};
+}
+
+const void *jobq_info_visible_body(const jobq_info *const_info, size_t *n_out, int *format_out)
+{
+    jobq_info *info = decode_header(const_info);
+    const jobq_slice body = readable_body(info);
+    const bool is_redacted = info->header.sensitive.n > 0 && body.n > 0;
+    jobq__buf redacted = {0};
+
+    if (!is_redacted) {
+        info->visible_body = body;
+    } else if (!info->visible_body.p) {
+        jobq__payload_redact(&info->header, body, &redacted);
+        info->visible_body = move_to_info(info, &redacted);
+    }
+    if (n_out)
+        *n_out = info->visible_body.n;
+    if (format_out)
+        *format_out = is_redacted ? JOBQ_FORMAT_MSGPACK : info->header.format;
+    return info->visible_body.p;
+}
+
+/* Returns the payload that has the job's arguments. A summary keeps them as a plain payload. */
+static jobq_slice find_arguments(const jobq_info *info, const jobq__header **header_out)
+{
+    static const jobq__header plain = {.format = JOBQ_FORMAT_MSGPACK};
+    const jobq_slice of_summary = info->record->arguments;
+
+    *header_out = of_summary.p ? &plain : &info->header;
+    return of_summary.p ? of_summary : readable_body(info);
+}
+
+const void *jobq_info_arguments(const jobq_info *const_info, size_t *n_out)
+{
+    jobq_info *info = (jobq_info *)const_info;
+
+    if (!info->arguments.p) {
+        const jobq__header *header;
+        const jobq_slice payload = find_arguments(info, &header);
+        struct jobq_error saved;
+        jobq__buf map = {0};
+
+        jobq__error_save(&saved);
+        jobq__arguments_encode(header, payload, &map);
+        info->arguments = move_to_info(info, &map);
+        if (jobq_payload_check(JOBQ_FORMAT_MSGPACK, info->arguments.p, info->arguments.n) < 0)
+            info->arguments = jobq__slice_text("\x80"); /* the empty map */
+        jobq__error_restore(&saved);
+    }
+    *n_out = info->arguments.n;
+    return info->arguments.p;
+}
+
+bool jobq__info_has_argument(const jobq_info *info, const char *selector)
+{
+    const jobq__header *header;
+    const jobq_slice payload = find_arguments(info, &header);
+    bool matches;
+
+    return jobq__arguments_match(header, payload, jobq__slice_text(selector), &matches) == 0 &&
+           matches;
+}
+
+bool jobq__info_has_envelope(const jobq_info *info)
+{
+    return jobq__payload_has_envelope(&info->header, readable_body(info));
 }
 
 /* ---- push options as strings ----------------------------------------------------------------- */

@@ -24,12 +24,13 @@ struct jobq_info {
     const jobq_record *record;
     jobq_slice group;  /* as the job was pushed, unlike the record's lane; absent = none */
     jobq__arena arena; /* owns the decoded fields */
-    bool header_read, result_read;
+    bool header_read, header_is_valid, result_read;
     bool deleted;           /* the job was deleted and is reconstructed from its failure hook */
     const char *blocked_by; /* static, or NULL */
     const char *cursor;     /* of the scan that returned the job, or NULL */
     int64_t blocked_until_ms;
     jobq__header header;
+    jobq_slice visible_body, arguments; /* absent until they are needed */
     jobq__stored_result result;
     jobq__info_option *options;
     size_t option_count;
@@ -45,5 +46,10 @@ jobq_info *jobq__info_new(jobq__page *p, const jobq_record *record);
 /* Describes a job from a copy of its push, without contacting the store. Returns NULL if there is
  * no memory. */
 jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state);
+
+/* Whether the job has the argument "NAME=VALUE". */
+bool jobq__info_has_argument(const jobq_info *info, const char *selector);
+/* Whether the payload consists of the arguments and a framework's envelope. */
+bool jobq__info_has_envelope(const jobq_info *info);
 
 #endif

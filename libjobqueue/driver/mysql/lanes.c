@@ -27,11 +27,11 @@ static int peek_blocked(mysql_store *store, jobq_peek *peek, size_t first)
     const size_t padded = jobq__mysql_padded_length(count);
     int64_t indexes[LANES_PER_QUERY], limits[LANES_PER_QUERY] = {0};
     jobq_slice lanes[LANES_PER_QUERY];
-    const mysql_call query = {.sql = SQL_BLOCKED_PEEK,
-                              .args =
-                                  ARGS(bytes_arg(peek->queue), int_list_arg(indexes, count),
-                                       bytes_list_arg(lanes, count), int_list_arg(limits, padded)),
-                              .repeat = padded};
+    const mysql_call query = {
+        .sql = peek->with_bodies ? SQL_BLOCKED_PEEK_WITH_BODIES : SQL_BLOCKED_PEEK,
+        .args = ARGS(bytes_arg(peek->queue), int_list_arg(indexes, count),
+                     bytes_list_arg(lanes, count), int_list_arg(limits, padded)),
+        .repeat = padded};
 
     for (size_t i = 0; i < count; i++) {
         indexes[i] = (int64_t)(first + i);

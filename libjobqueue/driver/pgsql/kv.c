@@ -169,6 +169,7 @@ int jobq__pgsql_peek(void *store, jobq_peek *peek)
     for (size_t i = 0; i < peek->range_count; i++)
         jobq__pgsql_append_int(&args, (int64_t)peek->ranges[i].limit);
     jobq__pgsql_add_int(&args, peek->ranges[0].below_priority);
+    jobq__pgsql_add_bool(&args, peek->with_bodies);
     rc = jobq__pgsql_call(store, SQL_PEEK, &args, PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_peeked_jobs(&rows.base, peek));
 }

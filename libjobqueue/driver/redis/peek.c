@@ -23,6 +23,7 @@ static int read_job(rds_iter *iter, jobq_batch *out, jobq_peeked_job *job)
                              .name = record.name,
                              .header = record.header,
                              .lane = record.group,
+                             .body = record.body,
                              .admission = record.admission,
                              .was_attempted =
                                  c->failures || c->crashes || c->releases || c->suspensions,
@@ -58,8 +59,9 @@ int jobq__redis_peek(void *handle, jobq_peek *peek)
 
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_PEEK, &peek->queue, 1, 1 + 2 * peek->range_count);
+    jobq__redis_begin_script(store, RDS_SCRIPT_PEEK, &peek->queue, 1, 2 + 2 * peek->range_count);
     jobq__redis_add_int(&store->conn, peek->ranges[0].below_priority);
+    jobq__redis_add_int(&store->conn, peek->with_bodies);
     for (size_t i = 0; i < peek->range_count; i++) {
         jobq__redis_add_slice(&store->conn, peek->ranges[i].lane);
         jobq__redis_add_int(&store->conn, (int64_t)peek->ranges[i].limit);

@@ -171,7 +171,20 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
 
 static int add_peeked_job(const jobq__sql_rows *row, jobq_batch *out, jobq__buf *jobs)
 {
-    enum { ID = 1, NAME, HEADER, LANE, ADMISSION, ATTEMPTED, ENQUEUED_AT, FIRST, RANK, TIME, SEQ };
+    enum {
+        ID = 1,
+        NAME,
+        HEADER,
+        LANE,
+        ADMISSION,
+        ATTEMPTED,
+        ENQUEUED_AT,
+        FIRST,
+        RANK,
+        TIME,
+        SEQ,
+        BODY
+    };
     jobq_peeked_job job = {.admission = (uint8_t)row->integer(row, ADMISSION),
                            .was_attempted = row->integer(row, ATTEMPTED) != 0,
                            .enqueued_at_ms = row->integer(row, ENQUEUED_AT),
@@ -181,7 +194,8 @@ static int add_peeked_job(const jobq__sql_rows *row, jobq_batch *out, jobq__buf 
                            .sequence = row->integer(row, SEQ)};
 
     if (!row->copy(row, ID, out, &job.id) || !row->copy(row, NAME, out, &job.name) ||
-        !row->copy(row, HEADER, out, &job.header) || !row->copy(row, LANE, out, &job.lane))
+        !row->copy(row, HEADER, out, &job.header) || !row->copy(row, LANE, out, &job.lane) ||
+        !row->copy(row, BODY, out, &job.body))
         return jobq__error_nomem();
     jobq__buf_add(jobs, &job, sizeof(job));
     return 0;

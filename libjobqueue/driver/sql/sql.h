@@ -110,7 +110,7 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
 
 /* Reads the jobs of some or all ranges of a peek. The rows of one range are adjacent. Columns: the
  * range's index, id, name, header, lane, admission, was_attempted, enqueued_at, goes_first, rank,
- * available_at, seq. */
+ * available_at, seq, body. */
 int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek);
 
 /* Reads a journal entry from the current row. Columns: seq, kind, group_name, old_admission,

@@ -16,7 +16,7 @@ static int peek_ranges(sqlite_store *store, jobq_peek *peek)
         sqlite_rows rows = jobq__sqlite_query(
             store, range->lane.p ? SQL_PEEK_BLOCKED : SQL_PEEK_ADMITTED,
             ARGS(INTEGER(queue), INTEGER((int64_t)i), INTEGER((int64_t)range->limit),
-                 STRING(range->lane), INTEGER(range->below_priority)));
+                 INTEGER(peek->with_bodies), STRING(range->lane), INTEGER(range->below_priority)));
 
         rc = jobq__sqlite_end_query(&rows, jobq__sql_read_peeked_jobs(&rows.base, peek));
     }

@@ -24,6 +24,9 @@ typedef struct {
     const char *state;
     const char *name; /* the job's name or its jobq_display_name */
     const char *tag, *group;
+    /* "NAME=VALUE", each 1 to 128 bytes: the job's argument NAME (see jobq_info_arguments) is
+     * exactly VALUE, or is a list that contains it. "42" matches both the number and the string. */
+    const char *arg;
     const char *reason; /* why the job is dead, or "any" */
     const char *key;    /* the jobq_info_failure_key of a dead job */
     /* Up to 256 bytes that occur in the id, name, group, a tag or the last error, or in a key,

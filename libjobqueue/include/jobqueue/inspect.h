@@ -48,9 +48,9 @@ typedef enum {
      * valid when the job leaves the list. */
     JOBQ_INFO_CURSOR,
     /* What a blocked job waits for: "group_concurrency" or "group_rate", and likewise with "name",
-     * "tag" or "queue"; "paused"; "ordered_retry" or "ordered_held" (an earlier job of its ordered
-     * group waits for a retry, or for a pause or limit); or "turn" (a free worker, and the jobs
-     * ahead of it). Set by jobq_queue_find and in lists. */
+     * "tag", "arg" or "queue"; "paused"; "ordered_retry" or "ordered_held" (an earlier job of its
+     * ordered group waits for a retry, or for a pause or limit); or "turn" (a free worker, and the
+     * jobs ahead of it). Set by jobq_queue_find and in lists. */
     JOBQ_INFO_BLOCKED_BY,
     JOBQ_INFO_FLOW_ID /* the flow of which the job is a member or callback */
 } jobq_info_text_field;
@@ -82,6 +82,14 @@ JOBQ_API const char *jobq_info_text(const jobq_info *info, jobq_info_text_field 
                                     size_t *n_out);
 JOBQ_API int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which);
 JOBQ_API const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out);
+/* Returns the body that may be shown to people or searched: the values of the push option
+ * `sensitive` are replaced with "(hidden)". Returns NULL if the job has no body, if its header is
+ * unreadable, or if there is no memory. */
+JOBQ_API const void *jobq_info_visible_body(const jobq_info *info, size_t *n_out, int *format_out);
+/* Returns the job's first 32 arguments (see doc/reference/payload.md) as a valid MessagePack map
+ * from names to scalars or lists of scalars. A summary has them too. The map is empty if they
+ * cannot be read. */
+JOBQ_API const void *jobq_info_arguments(const jobq_info *info, size_t *n_out);
 /* Reads the i-th key and value of the job's context. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t *key_n,
                                 const char **value, size_t *value_n);

@@ -4,8 +4,8 @@
  * job belongs to the group that its push option `group` names. Limits are saved in the store and
  * apply to all workers together. A job that waits for a limit is blocked, which uses no attempt.
  *
- * Jobs can also be limited by name or tag, and be paused. In these functions, `name` is the queue
- * (`n` bytes).
+ * Jobs can also be limited by name, tag or argument, and be paused. In these functions, `name` is
+ * the queue (`n` bytes).
  */
 #ifndef JOBQUEUE_LIMITS_H
 #define JOBQUEUE_LIMITS_H
@@ -20,9 +20,10 @@ typedef struct {
     /* One group, or with "shop:*" each group with that prefix separately. If several limits match
      * a group, each option comes from the longest match that sets it. */
     const char *group;
-    /* A job name, which is compared as by jobq_display_name, or a tag. A limit covers the total of
-     * these jobs, whatever their groups. A job obeys every pause and limit that matches it. */
-    const char *job, *tag;
+    /* A job name, which is compared as by jobq_display_name, a tag, or an argument as in
+     * jobq_filter. A limit covers the total of these jobs, whatever their groups. A job obeys every
+     * pause and limit that matches it. */
+    const char *job, *tag, *arg;
 } jobq_selector;
 
 /* Sets a limit, and replaces all options of an earlier limit with the same `name` and `jobs`.
@@ -30,8 +31,8 @@ typedef struct {
  * `ordered` require a group. Jobs that are already running are not affected.
  *
  * An unchanged limit costs one read and no write, so an application may set its limits whenever it
- * starts. Returns 0, JOBQ_EINVAL (also for the 101st prefix, name or tag) or a store error.
- * @since 0.1 */
+ * starts. Returns 0, JOBQ_EINVAL (also for the 101st prefix, name, tag or argument) or a store
+ * error. @since 0.1 */
 JOBQ_API int jobq_queue_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
                               const jobq_conf *options);
 
@@ -59,8 +60,8 @@ JOBQ_API int jobq_job_throttle(jobq_job *job, int64_t delay_ms);
 /* One limit or pause as it was set. A numeric option that it does not set is 0. */
 typedef struct {
     const char *queue;
-    const char *group, *job, *tag; /* as in jobq_selector */
-    int64_t until_ms;              /* the end of a pause, or 0 if it lasts until it is resumed */
+    const char *group, *job, *tag, *arg; /* as in jobq_selector */
+    int64_t until_ms; /* the end of a pause, or 0 if it lasts until it is resumed */
     int64_t concurrency, rate, per_ms, weight;
     int ordered; /* 1, 0, or -1 if not set */
     /* How much is in use, as last recorded by a worker. Both are -1 for a prefix, because each
@@ -68,7 +69,7 @@ typedef struct {
     int64_t concurrency_used; /* jobs that are running or about to */
     int64_t rate_used;        /* starts in the last `per_ms`, and jobs that are about to start */
     /* 1 if the record is damaged or from a later version. No option is then set, and the usage is
-     * -1. The queue's own limit also stands for prefixes, names, tags and pauses. */
+     * -1. The queue's own limit also stands for prefixes, names, tags, arguments and pauses. */
     int unreadable;
 } jobq_limit;
 
@@ -76,11 +77,11 @@ typedef struct {
 typedef struct jobq_limits jobq_limits;
 
 /* Lists the limits of one queue, or of all queues if `name` is NULL. For each queue, its own limit
- * is followed by job names, tags, prefixes and single groups, each sorted. Free *limits_out
- * with jobq_limits_free. Returns 0 or an error code. @since 0.1 */
+ * is followed by job names, tags, arguments, prefixes and single groups, each sorted. Free
+ * *limits_out with jobq_limits_free. Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_limits(jobq_queue *queue, const char *name, size_t n,
                                jobq_limits **limits_out);
-/* Likewise lists the pauses of groups, job names and tags. @since 0.1 */
+/* Likewise lists the pauses of groups, job names, tags and arguments. @since 0.1 */
 JOBQ_API int jobq_queue_pauses(jobq_queue *queue, const char *name, size_t n,
                                jobq_limits **pauses_out);
 /* Returns the number of limits in the snapshot, or 0 if `limits` is NULL. */

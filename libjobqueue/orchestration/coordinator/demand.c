@@ -92,7 +92,7 @@ static void match_queue(jobq__txn *txn, jobq_batch *fetched)
             continue;
         if (is_readable < 0)
             is_readable = jobq__shared_rules_load(txn, &rules);
-        suffix = jobq__suffix_for_job(txn, &rules, record->name, record->header);
+        suffix = jobq__suffix_for_job(txn, &rules, record->name, record->header, record->body);
         if (!is_readable || is_held(txn, &rules, record, suffix))
             hold_job(txn, fetched, record, suffix);
     }

@@ -74,7 +74,7 @@ bool jobq__limits_revoke_admissions(jobq__txn *txn, const jobq__shared_rule *lim
     jobq_peek_range ready = {.below_priority = JOBQ__TOP_PRIORITY + 1, .limit = JOBQ_KV_MAX_ITEMS};
 
     if (txn->flags & JOBQ_QUEUE_HAS_ADMITTED)
-        jobq__txn_peek(txn, &ready, 1);
+        jobq__txn_peek(txn, &ready, 1, /* with_bodies */ false);
     for (size_t i = 0; i < ready.count; i++)
         if (covers_lane(txn, limit, ready.jobs[i].lane))
             jobq__admission_revoke(txn, &ready.jobs[i]);
@@ -178,7 +178,7 @@ static void read_overtaken_jobs(admitter *self, const jobq__round *round)
     self->overtaken =
         (jobq_peek_range){.below_priority = round->min_priority, .limit = MAX_REVOKED};
     if (round->min_priority > 0 && self->queue.usage.admitted > 0)
-        jobq__txn_peek(self->txn, &self->overtaken, 1);
+        jobq__txn_peek(self->txn, &self->overtaken, 1, /* with_bodies */ false);
 }
 
 /* `names` is an array of jobq_slice. */

@@ -8,8 +8,8 @@
 
 #include "driver/common.h"
 
-/* A round reads at most this many jobs, and one more per lane. */
-enum { MAX_JOBS = JOBQ_KV_MAX_ITEMS - 1 };
+/* A round reads at most this many jobs, and one more per lane. Bodies may be large. */
+enum { MAX_JOBS = JOBQ_KV_MAX_ITEMS - 1, MAX_JOBS_WITH_BODIES = 200 };
 
 static bool is_ordered(const jobq__candidates *self)
 {
@@ -121,7 +121,8 @@ static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *
                                       const jobq_peeked_job *job)
 {
     jobq__txn *txn = self->queue->txn;
-    const jobq_slice suffix = jobq__suffix_for_job(txn, self->queue->rules, job->name, job->header);
+    const jobq_slice suffix =
+        jobq__suffix_for_job(txn, self->queue->rules, job->name, job->header, job->body);
     jobq__candidate candidate = {.stored = job, .job = *job, .source = source, .lane = source};
 
     if (!jobq__suffix_includes(source->suffix, suffix)) {
@@ -153,6 +154,8 @@ static void collect_candidates(jobq__candidates *self)
 
 void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size_t count)
 {
+    const bool with_bodies = count > 0 && jobq__rules_need_bodies(groups[0]->queue->rules);
+    const int64_t max_jobs = with_bodies ? MAX_JOBS_WITH_BODIES : MAX_JOBS;
     jobq_peek_range *ranges;
     size_t lanes = 0, filled = 0;
 
@@ -162,8 +165,8 @@ void jobq__candidates_read(jobq__txn *txn, jobq__candidates *const *groups, size
     if (txn->error || !ranges || lanes == 0)
         return;
     for (size_t i = 0; i < count; i++)
-        filled += add_ranges(groups[i], MAX_JOBS / (int64_t)lanes, ranges + filled);
-    jobq__txn_peek(txn, ranges, filled);
+        filled += add_ranges(groups[i], max_jobs / (int64_t)lanes, ranges + filled);
+    jobq__txn_peek(txn, ranges, filled, with_bodies);
     for (size_t i = 0; i < count && !txn->error; i++)
         collect_candidates(groups[i]);
 }

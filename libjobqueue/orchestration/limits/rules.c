@@ -24,7 +24,8 @@ bool jobq__rule_has_ended(const jobq__txn *txn, const jobq__rule *rule)
 
 bool jobq__rule_has_selector(const jobq__shared_rule *item)
 {
-    return item->kind == JOBQ__BY_NAME || item->kind == JOBQ__BY_TAG;
+    return item->kind == JOBQ__BY_NAME || item->kind == JOBQ__BY_TAG ||
+           item->kind == JOBQ__BY_ARGUMENT;
 }
 
 static void encode_rule(jobq__buf *out, const jobq__rule *rule)

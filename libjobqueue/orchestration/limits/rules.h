@@ -23,11 +23,18 @@ typedef struct {
     int64_t paused_until_ms; /* a stored rule has either this or the options above */
 } jobq__rule;
 
-typedef enum { JOBQ__BY_NAME, JOBQ__BY_TAG, JOBQ__BY_PREFIX, JOBQ__BY_GROUP } jobq__rule_kind;
+typedef enum {
+    JOBQ__BY_NAME,
+    JOBQ__BY_TAG,
+    JOBQ__BY_ARGUMENT,
+    JOBQ__BY_PREFIX,
+    JOBQ__BY_GROUP
+} jobq__rule_kind;
 
 typedef struct {
     jobq__rule_kind kind;
-    jobq_slice subject; /* a display name, a tag, a prefix without the "*", or a group */
+    jobq_slice
+        subject; /* a display name, a tag, NAME=VALUE, a prefix without its "*", or a group */
     jobq__rule rule;
 } jobq__shared_rule;
 
@@ -41,7 +48,7 @@ typedef struct {
 bool jobq__rule_is_empty(const jobq__rule *rule);
 /* Whether the rule is a pause that is over. The next round removes it. */
 bool jobq__rule_has_ended(const jobq__txn *txn, const jobq__rule *rule);
-/* Whether the rule is for a job name or a tag. */
+/* Whether the rule is for a job name, a tag or an argument. */
 bool jobq__rule_has_selector(const jobq__shared_rule *item);
 /* Replaces the options that `specific` sets, and keeps the longer pause. */
 void jobq__rule_override(jobq__rule *rule, const jobq__rule *specific);
@@ -59,7 +66,7 @@ bool jobq__shared_rules_load(jobq__txn *txn, jobq__shared_rules *out);
 /* Also sets the queue's flags. */
 void jobq__shared_rules_save(jobq__txn *txn, const jobq__shared_rules *rules);
 
-/* Returns the rule's group, its prefix followed by "*", or "" for a name or tag. */
+/* Returns the rule's group, its prefix followed by "*", or "" for a selector. */
 jobq_slice jobq__rule_group(jobq__txn *txn, const jobq__shared_rule *item);
 /* Whether the rule is for this group or a prefix of it. Not even "*" covers the default group. */
 bool jobq__rule_covers_group(const jobq__shared_rule *item, jobq_slice group);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Matches jobs with the pauses and limits of job names and tags (see selectors.h).
+ * Matches jobs with the pauses and limits of job names, tags and arguments (see selectors.h).
  */
 #include "orchestration/limits/selectors.h"
 
@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "config/settings.h"
-#include "payload/header.h"
+#include "payload/arguments.h"
 #include "util/error.h"
 #include "util/hash.h"
 
@@ -64,6 +64,26 @@ bool jobq__rules_have_selectors(const jobq__shared_rules *rules)
     return false;
 }
 
+bool jobq__rules_need_bodies(const jobq__shared_rules *rules)
+{
+    for (size_t i = 0; i < rules->count; i++)
+        if (rules->items[i].kind == JOBQ__BY_ARGUMENT)
+            return true;
+    return false;
+}
+
+jobq__rule_kind jobq__selector_kind(const jobq__shared_rules *rules, jobq_slice id)
+{
+    char item_id[ID_SIZE];
+
+    for (size_t i = 0; i < rules->count; i++) {
+        write_id(&rules->items[i], item_id);
+        if (jobq__slice_equal(id, jobq__slice(item_id, ID_SIZE)))
+            return rules->items[i].kind;
+    }
+    return JOBQ__BY_NAME;
+}
+
 /* ---- suffixes -------------------------------------------------------------------------------- */
 
 bool jobq__suffix_next(jobq_slice *suffix, jobq_slice *id_out)
@@ -92,16 +112,32 @@ bool jobq__suffix_includes(jobq_slice suffix, jobq_slice other)
 }
 
 /* `tags` is NULL or a list that is separated by commas. */
-static bool selects_job(const jobq__shared_rule *item, jobq_slice display_name, const char *tags)
+static bool has_tag(const char *tags, jobq_slice tag)
 {
-    if (item->kind != JOBQ__BY_TAG)
-        return item->kind == JOBQ__BY_NAME && jobq__slice_equal(item->subject, display_name);
     for (size_t n; tags && *tags; tags += n + (tags[n] == ',')) {
         n = strcspn(tags, ",");
-        if (jobq__slice_equal(item->subject, jobq__slice(tags, n)))
+        if (jobq__slice_equal(tag, jobq__slice(tags, n)))
             return true;
     }
     return false;
+}
+
+static bool selects_job(jobq__txn *txn, const jobq__shared_rule *item, jobq_slice display_name,
+                        const jobq__header *header, jobq_slice body)
+{
+    bool matches;
+
+    switch (item->kind) {
+    case JOBQ__BY_NAME:
+        return jobq__slice_equal(item->subject, display_name);
+    case JOBQ__BY_TAG:
+        return has_tag(header->tags.p, item->subject);
+    case JOBQ__BY_ARGUMENT:
+        jobq__txn_fail(txn, jobq__arguments_match(header, body, item->subject, &matches));
+        return matches;
+    default:
+        return false;
+    }
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -110,7 +146,7 @@ static int compare_ids(const void *a, const void *b)
 }
 
 jobq_slice jobq__suffix_for_job(jobq__txn *txn, const jobq__shared_rules *rules, jobq_slice name,
-                                jobq_slice header)
+                                jobq_slice header, jobq_slice body)
 {
     const jobq_slice display_name = jobq__slice_text(jobq_display_name(name.p));
     jobq__header fields = {0};
@@ -120,11 +156,11 @@ jobq_slice jobq__suffix_for_job(jobq__txn *txn, const jobq__shared_rules *rules,
     /* A job with an unreadable header has no tags. The worker that fetches it reports it. */
     if (!txn->error && jobq__header_read(header, jobq__txn_arena(txn), &fields) == JOBQ_ENOMEM)
         jobq__txn_fail(txn, jobq__error_nomem());
-    for (size_t i = 0; i < rules->count && n + ID_SIZE <= sizeof(suffix); i++) {
+    for (size_t i = 0; i < rules->count && !txn->error && n + ID_SIZE <= sizeof(suffix); i++) {
         const jobq__shared_rule *item = &rules->items[i];
 
         if (jobq__rule_has_ended(txn, &item->rule) ||
-            !selects_job(item, display_name, fields.tags.p))
+            !selects_job(txn, item, display_name, &fields, body))
             continue;
         write_id(item, suffix + n);
         /* A selector can have both a pause and a limit. */

@@ -26,6 +26,7 @@ static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *infl
         .id = jobq__slice_text(delivery->id),
         .name = jobq__slice(delivery->name, delivery->name_n),
         .header = inflight->record ? inflight->record->header : jobq__slice(NULL, 0),
+        .body = inflight->record ? inflight->record->body : jobq__slice(NULL, 0),
         .group =
             inflight->record ? jobq__lane_group(inflight->record->group) : jobq__slice(NULL, 0),
         .counters = delivery->counters,

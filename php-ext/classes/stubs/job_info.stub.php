@@ -41,7 +41,7 @@ final class JobInfo
     /** The group given to push(). */
     public readonly ?string $group;
     /**
-     * What a blocked job waits for: group_concurrency or group_rate, and likewise with name, tag or
+     * What a blocked job waits for: group_concurrency or group_rate, and likewise with name, tag, arg or
      * queue; paused; ordered_retry or ordered_held (an earlier job of its ordered group waits for a
      * retry, or for a pause or limit); or turn.
      */
@@ -50,6 +50,12 @@ final class JobInfo
     public readonly ?\DateTimeImmutable $blockedUntil;
     /** The id of the flow of which the job is a member or callback, or null. */
     public readonly ?string $flowId;
+    /**
+     * The job's named arguments, without the hidden ones. A long string or list is cut, and ends in "…".
+     *
+     * @var array<string|int, mixed>
+     */
+    public readonly array $arguments;
     /** The decoded payload, or null if $payloadError is set. */
     public readonly mixed $payload;
     /** The reason why the payload is not available. */

@@ -275,6 +275,7 @@ final class Queue implements QueueInterface
      *     if they were not retained, but then have no payload. State::Dead leaves out cancelled jobs unless there is a $reason.
      * @param string|null $name with or without the prefix of a framework
      * @param string|null $tag a whole tag
+     * @param string|null $arg "NAME=VALUE": the argument NAME is exactly VALUE, or is a list that contains it
      * @param string|null $reason why the job is dead (attempts_exhausted, timed_out, cancelled, ...), or "any"
      * @param string|null $search text in the id, name, group, tags, last error, payload or result; ignores the case of ASCII letters
      * @param \DateInterval|int|float|null $olderThan seconds since the job was pushed, or since a dead job died; likewise $newerThan
@@ -284,7 +285,7 @@ final class Queue implements QueueInterface
      * @phpstan-return list<JobInfo>
      * @implementation-alias jobqueue_administer
      */
-    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null): array {}
+    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null): array {}
 
     /**
      * Returns a page of dead jobs, newest first. Cancelled jobs need the $reason "cancelled" or "any".
@@ -306,7 +307,7 @@ final class Queue implements QueueInterface
      * @throws ActionIncomplete if jobs that a worker has reserved but may not have started remain after five seconds
      * @implementation-alias jobqueue_administer
      */
-    public function cancelAll(?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
+    public function cancelAll(?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
 
     /**
      * Requeues dead jobs and resets their counters, or makes delayed jobs due now. A filter (see jobs()) selects dead jobs unless $state
@@ -325,7 +326,7 @@ final class Queue implements QueueInterface
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      * @implementation-alias jobqueue_administer
      */
-    public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int {}
+    public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int {}
 
     /**
      * Deletes jobs without running failure hooks, and returns their number. The arguments are as in retry(). Without $state, a filter
@@ -335,7 +336,7 @@ final class Queue implements QueueInterface
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @implementation-alias jobqueue_administer
      */
-    public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false): int {}
+    public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false): int {}
 
     /**
      * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan
@@ -395,20 +396,21 @@ final class Queue implements QueueInterface
      *
      * @param string|null $group null limits the total of the queue's jobs, "shop:42" one group, and
      *     "shop:*" each group with that prefix separately. Each option comes from the longest match.
-     * @param string|null $name instead limits the jobs of this name that have no group
-     * @param string|null $tag likewise for a tag, except for jobs whose name has a limit
+     * @param string|null $name instead limits the total of the jobs with this name, in all groups
+     * @param string|null $tag likewise for a tag
+     * @param string|null $arg likewise for the value of an argument, as in "customer=42"
      * @param mixed $options concurrency, rate, per (seconds, default 1), and for groups weight and
      *     ordered; see doc/reference/configuration.md
      * @throws \ValueError no option is given, or the options contradict each other
      * @implementation-alias jobqueue_administer
      */
-    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, mixed ...$options): void {}
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, mixed ...$options): void {}
 
     /**
      * Removes the limit that was set for these jobs. Returns false if there was none.
      * @implementation-alias jobqueue_administer
      */
-    public function removeLimit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null): bool {}
+    public function removeLimit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): bool {}
 
     /**
      * Returns the limits of one queue or of all queues. Options that a limit does not set are null.
@@ -416,7 +418,7 @@ final class Queue implements QueueInterface
      * unreadable is true if the limit is damaged or was written by a later version.
      *
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool}>
+     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool}>
      * @implementation-alias jobqueue_administer
      */
     public function limits(?string $queue = null): array {}
@@ -501,26 +503,26 @@ final class Queue implements QueueInterface
 
     /**
      * Stops workers from reserving jobs of the queue. Jobs can still be pushed.
-     * One of $group, $name and $tag pauses only those jobs, including the ones that already wait.
+     * One of $group, $name, $tag and $arg pauses only those jobs, including the ones that already wait.
      *
      * @param string|null $queue null sets a global pause, independent of per-queue pauses
      * @param \DateInterval|int|float $ttl seconds; 0 pauses until resume() is called
      * @implementation-alias jobqueue_administer
      */
-    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null): void {}
+    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): void {}
 
     /**
      * Ends the pause that was set with the same arguments.
-     * @throws NotFound the group, name or tag is not paused
+     * @throws NotFound the group, name, tag or argument is not paused
      * @throws ActionIncomplete the global pause still applies to $queue or, without $queue, a queue's own pause remains
      * @implementation-alias jobqueue_administer
      */
-    public function resume(?string $queue = null, ?string $group = null, ?string $name = null, ?string $tag = null): void {}
+    public function resume(?string $queue = null, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): void {}
 
     /**
-     * Returns the paused groups, job names and tags of one queue or of all queues.
+     * Returns the paused groups, job names, tags and arguments of one queue or of all queues.
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, until: ?\DateTimeImmutable}>
+     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, until: ?\DateTimeImmutable}>
      * @implementation-alias jobqueue_administer
      */
     public function pauses(?string $queue = null): array {}

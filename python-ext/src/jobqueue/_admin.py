@@ -19,6 +19,7 @@ class Filter(TypedDict, total=False):
 
     name: str | None
     tag: str | None
+    arg: str | None  # "NAME=VALUE": the argument is exactly this, or is a list that contains it
     group: str | None
     reason: str | None
     search: str | None
@@ -101,13 +102,14 @@ class AdminMethods(_core.Queue):
         group: str | None = None,
         name: str | None = None,
         tag: str | None = None,
+        arg: str | None = None,
     ) -> None:
         """Stops workers from reserving jobs of the queue, or of all queues if it is None.
 
         The pause lasts until resume(), or for ttl seconds if ttl is not 0. Jobs can still be
-        pushed. One of group, name and tag pauses only those jobs, including waiting ones.
+        pushed. One of group, name, tag and arg pauses only those jobs, including waiting ones.
         """
-        self._administer("pause", queue, ttl, group, name, tag)
+        self._administer("pause", queue, ttl, group, name, tag, arg)
 
     def resume(
         self,
@@ -116,16 +118,17 @@ class AdminMethods(_core.Queue):
         group: str | None = None,
         name: str | None = None,
         tag: str | None = None,
+        arg: str | None = None,
     ) -> None:
-        """Ends a pause. Raises NotFound for a group, name or tag that is not paused.
+        """Ends a pause. Raises NotFound for a group, name, tag or arg that is not paused.
 
         Raises ActionIncomplete if the global pause still applies to `queue` or, without `queue`,
         if a queue's own pause remains.
         """
-        self._administer("resume", queue, group, name, tag)
+        self._administer("resume", queue, group, name, tag, arg)
 
     def pauses(self, queue: str | None = None) -> list[dict[str, Any]]:
-        """Lists the paused groups, names and tags, as dicts of queue, group, job, tag and until."""
+        """Lists the pauses of some jobs, as dicts of queue, group, job, tag, arg and until."""
         return self._administer("pauses", queue)
 
     def clear(self, queue: str) -> int:
@@ -295,6 +298,7 @@ class AdminMethods(_core.Queue):
         *,
         name: str | None = None,
         tag: str | None = None,
+        arg: str | None = None,
         concurrency: int | None = None,
         rate: int | None = None,
         per: Seconds | None = None,
@@ -305,7 +309,7 @@ class AdminMethods(_core.Queue):
 
         group=None limits the total of the queue's jobs, "shop:42" one group, and "shop:*" each
         group with that prefix separately. Each option comes from the longest match setting it.
-        name or tag instead limits such jobs if they have no group. A name goes before a tag.
+        name, tag or arg ("customer=42") instead limits the total of such jobs, in all groups.
 
         concurrency is the number of jobs that may run at once, and rate the number that may start
         in any `per` seconds (default 1). weight is a group's share of the starts (default 1). An
@@ -316,7 +320,7 @@ class AdminMethods(_core.Queue):
         contradict each other.
         """
         options = dict(concurrency=concurrency, rate=rate, per=per, weight=weight, ordered=ordered)
-        self._administer("limit", queue, group, name, tag, options)
+        self._administer("limit", queue, group, name, tag, arg, options)
 
     def remove_limit(
         self,
@@ -325,15 +329,16 @@ class AdminMethods(_core.Queue):
         *,
         name: str | None = None,
         tag: str | None = None,
+        arg: str | None = None,
     ) -> bool:
         """Removes the limit of these jobs. Returns False if there was none."""
-        return self._administer("remove_limit", queue, group, name, tag)
+        return self._administer("remove_limit", queue, group, name, tag, arg)
 
     def limits(self, queue: str | None = None) -> list[dict[str, Any]]:
         """Returns a dict for each limit of one queue or of all queues.
 
-        Its keys are queue, group, job, tag, concurrency, rate, per, weight, ordered (or None), and
-        concurrency_used and rate_used (None for a prefix, whose groups are counted separately). The
+        Its keys are queue, group, job, tag, arg, concurrency, rate, per, weight, ordered (or None),
+        and concurrency_used and rate_used (None for a prefix, whose groups are counted separately). The
         key unreadable is True if the limit is damaged or was written by a later version.
         """
         return self._administer("limits", queue)

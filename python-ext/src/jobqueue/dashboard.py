@@ -16,7 +16,7 @@ class Dashboard:
 
     The class checks nobody's identity: the application must authorise each request, and verify the
     CSRF token of each POST. Only POST requests change the store. read_only rejects them.
-    hide_payloads neither sends nor searches payloads, results and contexts.
+    hide_payloads neither sends nor searches payloads, arguments, results, errors and logs.
     """
 
     def __init__(

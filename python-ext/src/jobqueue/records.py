@@ -62,11 +62,13 @@ class JobInfo:
     unique: str | None = None  # the unique key
     group: str | None = None
     # What a blocked job waits for: "group_concurrency" or "group_rate", and likewise with "name",
-    # "tag" or "queue"; "paused"; "ordered_retry" or "ordered_held" (an earlier job of its ordered
-    # group waits for a retry, or for a pause or limit); or "turn".
+    # "tag", "arg" or "queue"; "paused"; "ordered_retry" or "ordered_held" (an earlier job of its
+    # ordered group waits for a retry, or for a pause or limit); or "turn".
     blocked_by: str | None = None
     blocked_until: datetime | None = None  # when that rate limit next lets a job start, if known
     flow_id: str | None = None  # the flow of which the job is a member or callback
+    # The named arguments, without the hidden ones. A long string or list is cut, and ends in "…".
+    arguments: dict[str, Any] = field(default_factory=dict)
     # Set by Queue.jobs() and dead(). Pass it as `after`, on any Queue, to get the following jobs.
     cursor: str | None = field(default=None, compare=False)
 

@@ -5,10 +5,11 @@
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    the priority below which ready jobs are read
---   ARGV[2..]  for each range: its lane ('': ready jobs), and the maximum number of jobs
+--   ARGV[2]    1 if blocked jobs are returned with their bodies, otherwise 0
+--   ARGV[3..]  for each range: its lane ('': ready jobs), and the maximum number of jobs
 --
--- Returns a list for each range. It has four values for each job: the encoded job without its body,
--- its metadata, its priority, and 1 if it goes ahead of the rest of its lane.
+-- Returns a list for each range. It has four values for each job: the encoded job, its metadata,
+-- its priority, and 1 if it goes ahead of the rest of its lane.
 
 --- @include "includes/base"
 --- @include "includes/blocked"
@@ -17,13 +18,13 @@
 --- @include "includes/records"
 --- @include "includes/streams"
 
-local queue, below_priority = KEYS[1], tonumber(ARGV[1])
+local queue, below_priority, with_bodies = KEYS[1], tonumber(ARGV[1]), ARGV[2] == '1'
 
 local function peek_blocked(lane, count)
     local values, from, to = {}, group_bounds(lane)
     visit_blocked(queue, from, to, count, function(record)
         append_all(values, {
-            without_body(record.job), record.meta, record.priority,
+            with_bodies and record.job or without_body(record.job), record.meta, record.priority,
             record.time == GOES_FIRST and 1 or 0,
         })
     end)
@@ -65,7 +66,7 @@ local function peek_admitted(count)
 end
 
 local ranges = {}
-for arg = 2, #ARGV, 2 do
+for arg = 3, #ARGV, 2 do
     local lane, count = ARGV[arg], tonumber(ARGV[arg + 1])
     ranges[#ranges + 1] = lane == '' and peek_admitted(count) or peek_blocked(lane, count)
 end

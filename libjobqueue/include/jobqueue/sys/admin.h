@@ -60,7 +60,7 @@ typedef struct {
     const jobq_conf *options;
 } jobq_argument;
 
-#define JOBQ_MAX_ARGUMENTS 14
+#define JOBQ_MAX_ARGUMENTS 15
 
 typedef struct jobq_operation jobq_operation;
 

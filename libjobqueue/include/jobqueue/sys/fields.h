@@ -64,7 +64,7 @@ typedef struct {
     void *user_data;
 } jobq_field_visitor;
 
-/* Visits a job's fields, except for the application's data. @since 0.1 */
+/* Visits a job's fields, except for those of jobq_info_data_fields. @since 0.1 */
 JOBQ_API void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *visitor);
 
 /* Visits the application's data in a job: `payload`, `result` and `context`. If `payload_error` is

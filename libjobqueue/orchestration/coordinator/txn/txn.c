@@ -286,13 +286,14 @@ jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key)
     return found->kv.value;
 }
 
-void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count)
+void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count, bool with_bodies)
 {
     for (size_t done = 0; done < count && !txn->error; done += JOBQ_KV_MAX_ITEMS) {
         jobq_peek peek = {.queue = txn->queue,
                           .ranges = ranges + done,
                           .range_count =
                               (size_t)jobq__min((int64_t)(count - done), JOBQ_KV_MAX_ITEMS),
+                          .with_bodies = with_bodies,
                           .out = &txn->batch};
 
         jobq__txn_fail(txn, jobq__store_peek(txn->store, &peek));

@@ -120,7 +120,7 @@ bool jobq__txn_next_page(jobq__txn *txn, jobq_kv_range *page);
  * jobq__txn_fetch if the key has not been read yet. */
 jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key);
 /* Reads any number of ranges of waiting jobs (see jobq_peek). */
-void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count);
+void jobq__txn_peek(jobq__txn *txn, jobq_peek_range *ranges, size_t count, bool with_bodies);
 
 /* Takes the claim, and reads what was prefetched. The caller sets claim_ms, `force` and the journal
  * limits in `read`, which receives the journal. Returns 1, 0 if another process has the claim, or

@@ -20,11 +20,11 @@ $$;
 -- Takes the ranges of a jobq_peek, and returns the columns of jobq__sql_read_peeked_jobs(). The
 -- function is STABLE so that it reads the gaps, the arrivals and the jobs from one snapshot.
 CREATE OR REPLACE FUNCTION @.peek(
-    queue_name text, lanes bytea[], limits bigint[], below_priority bigint
+    queue_name text, lanes bytea[], limits bigint[], below_priority bigint, with_bodies boolean
 ) RETURNS TABLE (
     range_index bigint, id text, name text, header bytea, lane bytea, admission smallint,
     was_attempted boolean, enqueued_at bigint, goes_first boolean, rank int, available_at bigint,
-    seq bigint
+    seq bigint, body bytea
 ) LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 DECLARE
     arrival_lanes bytea[];
@@ -32,7 +32,7 @@ DECLARE
     ignores_gaps boolean;
 BEGIN
     IF lanes[1] IS NULL THEN
-        RETURN QUERY SELECT 0::bigint, j.*, false, e.rank::int, e.available_at, e.seq
+        RETURN QUERY SELECT 0::bigint, j.*, false, e.rank::int, e.available_at, e.seq, NULL::bytea
         FROM generate_series(0, below_priority::int - 1) p(priority), LATERAL (
             SELECT * FROM @.ready x
             WHERE x.queue = queue_name AND x.rank = 2 * ({TOP_PRIORITY} - p.priority)
@@ -48,7 +48,8 @@ BEGIN
     END IF;
     RETURN QUERY SELECT r.ordinal - 1, head.*
     FROM unnest(lanes, limits) WITH ORDINALITY r(lane, max_jobs, ordinal), LATERAL (
-        SELECT j.*, e.place < 0, (e.place + {RANKS}) % {RANKS}, e.available_at, e.seq
+        SELECT j.*, e.place < 0, (e.place + {RANKS}) % {RANKS}, e.available_at, e.seq,
+            CASE WHEN with_bodies THEN (SELECT x.body FROM @.job x WHERE x.seq = e.seq) END
         FROM @.scan_blocked(queue_name, r.lane, NULL, CASE WHEN ignores_gaps THEN 0
                 ELSE arrival_times[array_position(arrival_lanes, r.lane)] END) e,
             @.peeked_job(e.seq) j

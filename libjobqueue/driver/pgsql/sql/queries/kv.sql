@@ -11,8 +11,8 @@ SELECT * FROM @.kv_read(
     :max_entries, :max_arrivals, :arrivals_after, :max_bytes);
 
 -- name: peek
--- params: queue, lanes, limits, below_priority
-SELECT * FROM @.peek(:queue, :lanes, :limits, :below_priority);
+-- params: queue, lanes, limits, below_priority, with_bodies
+SELECT * FROM @.peek(:queue, :lanes, :limits, :below_priority, :with_bodies);
 
 -- fragment: commit_arguments
 :queue, :claim, :wake_at, :flags, :keys, :values, :entry_kinds, :entry_txids, :entry_seqs,

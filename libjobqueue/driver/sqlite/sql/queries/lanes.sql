@@ -6,17 +6,17 @@
 -- fragment: peeked_columns(lane)
 :range, j.id, j.name, j.header, {lane}, j.admission,
     j.failures OR j.crashes OR j.releases OR j.suspensions, j.enqueued_at,
-    e.rank < 0, j.rank, e.available_at, e.seq
+    e.rank < 0, j.rank, e.available_at, e.seq, CASE WHEN :with_bodies THEN j.body END
 
 -- name: peek_blocked
--- params: queue, range, limit, lane
+-- params: queue, range, limit, with_bodies, lane
 SELECT {peeked_columns(e.group_name)}
 FROM jobqueue_blocked e CROSS JOIN jobqueue_job j ON j.seq = e.seq
 WHERE e.queue = :queue AND e.group_name = :lane
 ORDER BY e.rank, e.available_at, e.seq LIMIT :limit;
 
 -- name: peek_admitted
--- params: queue, range, limit, lane, below_priority
+-- params: queue, range, limit, with_bodies, lane, below_priority
 WITH RECURSIVE priorities (priority) AS (
     SELECT 0 UNION ALL SELECT priority + 1 FROM priorities WHERE priority < {TOP_PRIORITY})
 SELECT {peeked_columns(j.group_name)}

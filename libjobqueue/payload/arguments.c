@@ -1,0 +1,449 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads a job's named arguments from its payload (see arguments.h).
+ *
+ * A worker does this for the summary of every completed job. The payload is therefore read in
+ * place, without validating it again, and values are copied in their encoded form.
+ */
+#include "payload/arguments.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "payload/json_text.h"
+#include "payload/reader.h"
+#include "util/error.h"
+#include "util/str.h"
+
+#define ARGUMENTS_KEY "$arguments"
+#define ELLIPSIS "\xe2\x80\xa6"
+
+enum { NUMBER_SIZE = 24 };
+enum { MSGPACK_STR8 = 0xd9, MSGPACK_ARRAY16 = 0xdc, MSGPACK_MAP16 = 0xde };
+
+/* A value of the payload. */
+typedef struct {
+    jobq_token token;   /* the scalar, or the start of the container */
+    jobq_slice encoded; /* the whole value */
+} value;
+
+/* Iterates over the top-level entries of a payload. */
+typedef struct {
+    jobq_slice rest; /* the unread MessagePack */
+    size_t count, position;
+    bool has_keys;
+    const char *sensitive;  /* as in the header */
+    jobq_writer *converted; /* holds the MessagePack of a JSON body */
+    bool is_out_of_memory;
+    /* The current entry: */
+    jobq_slice name;
+    value value;
+    char digits[NUMBER_SIZE]; /* holds a name that is a number */
+} entries;
+
+/* ---- values ---------------------------------------------------------------------------------- */
+
+static bool equals(jobq_slice text, const char *p, size_t n)
+{
+    return text.n == n && memcmp(text.p, p, n) == 0;
+}
+
+static bool is_word(jobq_slice text, const char *word)
+{
+    return equals(text, word, strlen(word));
+}
+
+static bool has_prefix(const jobq_token *t, const char *prefix)
+{
+    return t->kind == JOBQ_STR && t->as.text.n >= strlen(prefix) &&
+           memcmp(t->as.text.p, prefix, strlen(prefix)) == 0;
+}
+
+static jobq_slice format_integer(const jobq_token *t, char digits[NUMBER_SIZE])
+{
+    if (t->kind == JOBQ_UINT)
+        snprintf(digits, NUMBER_SIZE, "%" PRIu64, t->as.unsigned_integer);
+    else
+        snprintf(digits, NUMBER_SIZE, "%" PRId64, t->as.integer);
+    return (jobq_slice){digits, strlen(digits)};
+}
+
+/* Takes a whole value off *input. */
+static inline bool take_value(jobq_slice *input, value *out)
+{
+    jobq_token child;
+
+    out->encoded = *input;
+    if (!jobq__msgpack_take(input, &out->token))
+        return false;
+    for (uint64_t left = jobq__token_children(&out->token); left > 0; left--) {
+        if (!jobq__msgpack_take(input, &child))
+            return false;
+        left += jobq__token_children(&child);
+    }
+    out->encoded.n -= input->n;
+    return true;
+}
+
+/* Returns the encoded keys and values inside a container. */
+static jobq_slice contents_of(const value *container)
+{
+    jobq_slice contents = container->encoded;
+    jobq_token start;
+
+    jobq__msgpack_take(&contents, &start);
+    return contents;
+}
+
+/* Python stores a UUID or date without an annotation as {"$py:uuid": "..."}. */
+static void unwrap_tagged_value(value *v)
+{
+    jobq_slice contents = contents_of(v);
+    jobq_token key;
+
+    if (v->token.as.count == 1 && jobq__msgpack_take(&contents, &key) && has_prefix(&key, "$py:"))
+        take_value(&contents, v);
+}
+
+static bool is_scalar_argument(const jobq_token *t)
+{
+    /* "jq1." begins the ciphertext of a Secret. */
+    return t->kind != JOBQ_LIST && t->kind != JOBQ_MAP && t->kind != JOBQ_BYTES &&
+           !has_prefix(t, "jq1.");
+}
+
+static bool take_element(jobq_slice *elements, value *out)
+{
+    if (!take_value(elements, out))
+        return false;
+    if (out->token.kind == JOBQ_MAP)
+        unwrap_tagged_value(out);
+    return true;
+}
+
+static bool is_argument(const value *v)
+{
+    value element;
+
+    if (v->token.kind != JOBQ_LIST)
+        return is_scalar_argument(&v->token);
+    for (jobq_slice elements = contents_of(v); take_element(&elements, &element);)
+        if (!is_scalar_argument(&element.token))
+            return false;
+    return true;
+}
+
+/* ---- entries --------------------------------------------------------------------------------- */
+
+/* Returns an empty slice if that fails. */
+static jobq_slice convert_json(entries *e, jobq_slice json)
+{
+    jobq_slice msgpack = {0};
+    int rc = JOBQ_ENOMEM;
+
+    e->converted = jobq_writer_new(SIZE_MAX);
+    if (e->converted)
+        rc = jobq_payload_from_json(e->converted, json.p, json.n);
+    if (rc == 0)
+        rc = jobq_writer_finish(e->converted, &msgpack.p, &msgpack.n);
+    e->is_out_of_memory = rc == JOBQ_ENOMEM;
+    return msgpack;
+}
+
+/* A scalar counts as a list of itself, and nil as an empty one. */
+static void enter(entries *e, jobq_slice encoded)
+{
+    jobq_token root;
+
+    e->rest = encoded;
+    e->count = 0;
+    if (!jobq__msgpack_take(&e->rest, &root) || root.kind == JOBQ_NIL)
+        return;
+    e->has_keys = root.kind == JOBQ_MAP;
+    if (root.kind == JOBQ_MAP || root.kind == JOBQ_LIST) {
+        e->count = root.as.count;
+    } else {
+        e->rest = encoded;
+        e->count = 1;
+    }
+}
+
+/* Returns the body as MessagePack, which is valid until close_entries. */
+static jobq_slice open_payload(entries *e, const jobq__header *header, jobq_slice body)
+{
+    memset(e, 0, offsetof(entries, name));
+    e->sensitive = header->sensitive.p;
+    if (header->format == JOBQ_FORMAT_JSON && body.n > 0)
+        body = convert_json(e, body);
+    enter(e, body);
+    return body;
+}
+
+static void close_entries(entries *e)
+{
+    if (e->converted)
+        jobq_writer_free(e->converted);
+}
+
+static bool is_sensitive(const entries *e, jobq_slice name)
+{
+    size_t n;
+
+    for (const char *key = e->sensitive; key && *key; key += n + (key[n] == ',')) {
+        n = strcspn(key, ",");
+        if (equals(name, key, n))
+            return true;
+    }
+    return false;
+}
+
+/* If the payload has an envelope, continues with the entries of "$arguments" and returns true. */
+static bool enter_adapter_arguments(entries *e)
+{
+    const jobq_slice name = {ARGUMENTS_KEY, strlen(ARGUMENTS_KEY)};
+    jobq_slice rest = e->rest;
+    jobq_token key;
+
+    if (!e->has_keys || !jobq__msgpack_take(&rest, &key) || key.kind != JOBQ_STR ||
+        !equals(name, key.as.text.p, key.as.text.n))
+        return false;
+    enter(e, is_sensitive(e, name) ? (jobq_slice){0} : rest);
+    e->sensitive = NULL; /* it lists the payload's keys, not those of this entry */
+    return true;
+}
+
+static inline bool next_entry(entries *e)
+{
+    jobq_token key;
+
+    if (e->position == e->count)
+        return false;
+    if (!e->has_keys)
+        key = (jobq_token){.kind = JOBQ_UINT, .as.unsigned_integer = e->position};
+    else if (!jobq__msgpack_take(&e->rest, &key))
+        return false;
+    if (key.kind == JOBQ_STR)
+        e->name = (jobq_slice){key.as.text.p, key.as.text.n};
+    else if (key.kind == JOBQ_INT || key.kind == JOBQ_UINT)
+        e->name = format_integer(&key, e->digits);
+    else
+        return false;
+    e->position++;
+    return take_value(&e->rest, &e->value);
+}
+
+static bool next_argument(entries *e)
+{
+    while (next_entry(e)) {
+        if (e->value.token.kind == JOBQ_MAP)
+            unwrap_tagged_value(&e->value);
+        if (e->name.n <= JOBQ__ARGUMENT_MAX_BYTES && !is_sensitive(e, e->name) &&
+            is_argument(&e->value))
+            return true;
+    }
+    return false;
+}
+
+bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body)
+{
+    entries e;
+    bool has_envelope;
+
+    open_payload(&e, header, body);
+    has_envelope = enter_adapter_arguments(&e);
+    close_entries(&e);
+    return has_envelope;
+}
+
+/* ---- matching -------------------------------------------------------------------------------- */
+
+/* An empty value is usually a variable that was not set. */
+int jobq__check_argument_selector(const char *selector)
+{
+    const size_t n = strlen(selector), name_n = strcspn(selector, "=");
+    const size_t value_n = name_n < n ? n - name_n - 1 : 0;
+    char printable[160];
+
+    if (name_n > 0 && name_n <= JOBQ__ARGUMENT_MAX_BYTES && value_n > 0 &&
+        value_n <= JOBQ__ARGUMENT_MAX_BYTES && jobq__utf8_valid(selector, n))
+        return 0;
+    jobq__str_one_line(printable, sizeof(printable), selector, n);
+    return jobq__error_invalid(
+        "arg", "arg must be NAME=VALUE, each 1 to %d bytes of UTF-8, as in customer=42; got \"%s\"",
+        JOBQ__ARGUMENT_MAX_BYTES, printable);
+}
+
+static bool time_matches(const jobq_timestamp *time, jobq_slice text)
+{
+    jobq__buf own = {0};
+    bool matches;
+
+    jobq__rfc3339_add(&own, time);
+    matches = is_word(text, jobq__buf_text(&own));
+    jobq__buf_free(&own);
+    return matches;
+}
+
+static bool scalar_matches(const jobq_token *t, jobq_slice text)
+{
+    char digits[NUMBER_SIZE];
+    double number;
+
+    switch (t->kind) {
+    case JOBQ_NIL:
+        return is_word(text, "null");
+    case JOBQ_BOOL:
+        return is_word(text, t->as.boolean ? "true" : "false");
+    case JOBQ_INT:
+    case JOBQ_UINT:
+        return equals(format_integer(t, digits), text.p, text.n);
+    case JOBQ_DOUBLE:
+        return jobq__str_double(text.p, text.n, &number) && number == t->as.number;
+    case JOBQ_TIME:
+        return time_matches(&t->as.time, text);
+    default:
+        return equals(text, t->as.text.p, t->as.text.n);
+    }
+}
+
+static bool value_matches(const value *v, jobq_slice text)
+{
+    value element;
+
+    if (v->token.kind != JOBQ_LIST)
+        return scalar_matches(&v->token, text);
+    for (jobq_slice elements = contents_of(v); take_element(&elements, &element);)
+        if (scalar_matches(&element.token, text))
+            return true;
+    return false;
+}
+
+int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slice selector,
+                          bool *matches_out)
+{
+    const char *name = selector.p, *sign = memchr(name, '=', selector.n);
+    const size_t name_n = sign ? (size_t)(sign - name) : 0;
+    entries e;
+
+    *matches_out = false;
+    open_payload(&e, header, body);
+    enter_adapter_arguments(&e);
+    while (sign && next_argument(&e))
+        if (equals(e.name, name, name_n)) {
+            *matches_out = value_matches(&e.value, (jobq_slice){sign + 1, selector.n - name_n - 1});
+            break;
+        }
+    close_entries(&e);
+    return e.is_out_of_memory ? JOBQ_ENOMEM : 0;
+}
+
+/* ---- encoding -------------------------------------------------------------------------------- */
+
+/* The string and its suffix must have fewer than 256 bytes. */
+static inline void add_string(jobq__buf *out, const char *p, size_t n, const char *suffix)
+{
+    const size_t length = n + strlen(suffix);
+    char *end;
+
+    if (!jobq__buf_reserve(out, 2 + length))
+        return;
+    end = out->p + out->n;
+    end[0] = (char)MSGPACK_STR8;
+    end[1] = (char)length;
+    memcpy(end + 2, p, n);
+    memcpy(end + 2 + n, suffix, length - n);
+    out->n += 2 + length;
+}
+
+/* A cut string must stay too long to match, even if the cut has to spare a whole character. */
+static void add_cut_string(jobq__buf *out, const char *p, size_t n)
+{
+    if (n > JOBQ__ARGUMENT_MAX_BYTES)
+        add_string(out, p, jobq__utf8_truncate(p, n, JOBQ__ARGUMENT_MAX_BYTES + 1), ELLIPSIS);
+    else
+        add_string(out, p, n, "");
+}
+
+/* A time becomes a string, which every language can decode whatever its year. */
+static void add_time(jobq__buf *out, const jobq_timestamp *time)
+{
+    jobq__buf text = {0};
+
+    jobq__rfc3339_add(&text, time);
+    if (text.failed)
+        out->failed = true;
+    else
+        add_cut_string(out, text.p, text.n);
+    jobq__buf_free(&text);
+}
+
+static void add_scalar(jobq__buf *out, const value *v)
+{
+    if (v->token.kind == JOBQ_STR)
+        add_cut_string(out, v->token.as.text.p, v->token.as.text.n);
+    else if (v->token.kind == JOBQ_TIME)
+        add_time(out, &v->token.as.time);
+    else
+        jobq__buf_add(out, v->encoded.p, v->encoded.n);
+}
+
+static void add_list(jobq__buf *out, const value *list)
+{
+    const bool is_cut = list->token.as.count > JOBQ__ARGUMENTS_MAX;
+    const size_t count = is_cut ? JOBQ__ARGUMENTS_MAX : list->token.as.count;
+    const uint8_t start[] = {MSGPACK_ARRAY16, 0, (uint8_t)(count + is_cut)};
+    jobq_slice elements = contents_of(list);
+    value element;
+
+    jobq__buf_add(out, start, sizeof(start));
+    for (size_t i = 0; i < count && take_element(&elements, &element); i++)
+        add_scalar(out, &element);
+    if (is_cut)
+        add_string(out, "", 0, ELLIPSIS);
+}
+
+bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__buf *out)
+{
+    static const uint8_t start[] = {MSGPACK_MAP16, 0, 0};
+    const size_t count_offset = out->n + sizeof(start) - 1;
+    size_t count = 0;
+    bool has_more;
+    entries e;
+
+    jobq__buf_add(out, start, sizeof(start));
+    open_payload(&e, header, body);
+    enter_adapter_arguments(&e);
+    for (; (has_more = next_argument(&e)) && count < JOBQ__ARGUMENTS_MAX; count++) {
+        add_string(out, e.name.p, e.name.n, "");
+        if (e.value.token.kind == JOBQ_LIST)
+            add_list(out, &e.value);
+        else
+            add_scalar(out, &e.value);
+    }
+    close_entries(&e);
+    out->failed |= e.is_out_of_memory;
+    if (!out->failed)
+        out->p[count_offset] = (char)count;
+    return !has_more;
+}
+
+void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out)
+{
+    entries e;
+    const jobq_slice msgpack = open_payload(&e, header, body);
+    jobq_slice entry = e.rest; /* begins with the key of the current entry */
+
+    jobq__buf_add(out, msgpack.p, msgpack.n - e.rest.n);
+    for (; next_entry(&e); entry = e.rest) {
+        const size_t key_n = entry.n - e.rest.n - e.value.encoded.n;
+
+        jobq__buf_add(out, entry.p, key_n);
+        if (is_sensitive(&e, e.name))
+            add_string(out, "", 0, "(hidden)");
+        else
+            jobq__buf_add(out, e.value.encoded.p, e.value.encoded.n);
+    }
+    close_entries(&e);
+    out->failed |= e.is_out_of_memory;
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads a job's named arguments from its payload (see "Arguments" in doc/reference/payload.md).
+ *
+ * The arguments are the payload's top-level scalars and lists of scalars, except for secrets and
+ * the entries that the header lists as sensitive. A framework's adapter instead supplies them under
+ * the key "$arguments", which must come first. The rest of such a payload is its envelope.
+ *
+ * A body may be damaged or absent. It is then read up to the first error.
+ */
+#ifndef JOBQ_PAYLOAD_ARGUMENTS_H
+#define JOBQ_PAYLOAD_ARGUMENTS_H
+
+#include "payload/header.h"
+
+enum {
+    JOBQ__ARGUMENT_MAX_BYTES = 128, /* of a name or value; a longer value counts as cut */
+    JOBQ__ARGUMENTS_MAX = 32        /* the arguments, and the elements of a list, that are shown */
+};
+
+/* Checks a selector of the form "NAME=VALUE". Returns 0 or JOBQ_EINVAL. */
+int jobq__check_argument_selector(const char *selector);
+/* Sets *matches_out to whether the argument NAME is VALUE, or is a list that contains it. Unlike
+ * the display, this considers any number of arguments. Returns 0 or JOBQ_ENOMEM. */
+int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slice selector,
+                          bool *matches_out);
+
+/* Appends the arguments as a MessagePack map, which as a payload has the same arguments. A string
+ * or list that is cut ends in "…". Returns false if there were too many arguments. */
+bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__buf *out);
+
+/* Whether the payload consists of "$arguments" and a framework's envelope. */
+bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body);
+/* Appends the payload as MessagePack, with the string "(hidden)" for each sensitive value. */
+void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out);
+
+#endif
