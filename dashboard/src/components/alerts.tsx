@@ -15,8 +15,8 @@ const INTERVAL_MS = 10_000;
 const MAX_QUEUES = 10;
 
 function PauseRow(pause: Pause) {
-    const { queue, job: name, group, tag, until } = pause;
-    const filter = { queue, name, group, tag };
+    const { queue, job: name, group, tag, arg, until } = pause;
+    const filter = { queue, name, group, tag, arg };
     const resume = () => post(path`queues/${queue}/resume`, targetOf(pause)).then(() => "Resumed.");
     return (
         <li class="row" key={criteria(filter)}>

@@ -1,8 +1,9 @@
-// The names, groups and tags that fill a queue, as far as its next jobs show.
+// The names, groups, tags and arguments that fill a queue, as far as its next jobs show.
 import { plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link } from "../lib/router";
-import type { JobList, Queue, QueueSummary } from "../lib/types";
+import type { JobList, JobSummary, Queue, QueueSummary } from "../lib/types";
+import { argumentSelectors } from "./arguments";
 import { Card, Properties } from "./page";
 
 const INTERVAL_MS = 15_000;
@@ -15,9 +16,9 @@ function Sample({ queue, state }: { queue: string; state: string }) {
     const list = usePoll<JobList>("jobs", { queue, state, limit: 200 }, INTERVAL_MS);
     const jobs = list.data?.jobs ?? [];
 
-    function mostCommon(param: string, field: "display_name" | "group" | "tags") {
+    function mostCommon(param: string, valuesOf: (job: JobSummary) => string | string[] | null) {
         const counts = new Map<string, number>();
-        for (const value of jobs.flatMap((job) => job[field] || [])) {
+        for (const value of jobs.flatMap((job) => valuesOf(job) || [])) {
             counts.set(value, (counts.get(value) ?? 0) + 1);
         }
         const top = [...counts].sort((a, b) => b[1] - a[1]).slice(0, VALUES_SHOWN);
@@ -37,9 +38,10 @@ function Sample({ queue, state }: { queue: string; state: string }) {
         >
             <Properties
                 entries={[
-                    ["Name", mostCommon("name", "display_name")],
-                    ["Group", mostCommon("group", "group")],
-                    ["Tag", mostCommon("tag", "tags")],
+                    ["Name", mostCommon("name", (job) => job.display_name)],
+                    ["Group", mostCommon("group", (job) => job.group)],
+                    ["Tag", mostCommon("tag", (job) => job.tags)],
+                    ["Argument", mostCommon("arg", argumentSelectors)],
                 ]}
             />
         </Card>

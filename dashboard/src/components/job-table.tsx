@@ -5,6 +5,7 @@ import { serverNow } from "../lib/api";
 import { duration, label, number } from "../lib/format";
 import { jobLink, link, queueLink } from "../lib/router";
 import type { JobSummary } from "../lib/types";
+import { ArgumentSummary } from "./arguments";
 import { StateBadge } from "./badge";
 import { Progress } from "./progress";
 import { Table, type Column } from "./table";
@@ -18,6 +19,8 @@ const BLOCKED_BY = {
     name_rate: "its name's rate limit",
     tag_concurrency: "a tag's concurrency limit",
     tag_rate: "a tag's rate limit",
+    arg_concurrency: "an argument's concurrency limit",
+    arg_rate: "an argument's rate limit",
     queue_concurrency: "the queue's concurrency limit",
     queue_rate: "the queue's rate limit",
     ordered_retry: "the retry of an earlier job in its group",
@@ -103,6 +106,7 @@ const COLUMNS: Column<JobSummary>[] = [
                     <Funnel />
                 </a>
                 <code class="id">{job.id}</code>
+                <ArgumentSummary job={job} />
                 <Tags tags={job.tags} />
             </>
         ),

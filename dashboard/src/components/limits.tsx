@@ -1,4 +1,4 @@
-// The limits of a queue, and the dialogs that limit or pause a job name, a group or a tag.
+// The limits of a queue, and the dialogs that limit or pause a job name, group, tag or argument.
 import { Plus, SlidersHorizontal } from "lucide-preact";
 import { post } from "../lib/api";
 import { criteria, duration, NONE, number } from "../lib/format";
@@ -14,11 +14,16 @@ import { Pager, Table, type Column } from "./table";
 
 interface TargetProps {
     queues: string[];
-    /** Has one job name, group or tag. Without any, it is the whole queue. */
-    target: Partial<Pick<Limit, "job" | "group" | "tag">>;
+    /** Has one job name, group, tag or argument. Without any, it is the whole queue. */
+    target: Partial<Pick<Limit, "job" | "group" | "tag" | "arg">>;
 }
 
-export const targetOf = ({ job, group, tag }: TargetProps["target"]) => ({ job, group, tag });
+export const targetOf = ({ job, group, tag, arg }: TargetProps["target"]) => ({
+    job,
+    group,
+    tag,
+    arg,
+});
 const describe = (target: TargetProps["target"]) => criteria(targetOf(target)) || "the whole queue";
 
 const postToQueues = (queues: string[], action: string, params: Params) =>
@@ -51,12 +56,6 @@ export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Parti
     return (
         <Dialog title={title} submitLabel="Save limit" onSubmit={save}>
             <p>This replaces any limit for the same jobs in {queues.join(", ")}.</p>
-            {(limit?.job || limit?.tag) && (
-                <p>
-                    It does not cover jobs that have a group
-                    {limit.tag && ", or whose name has a limit"}. A pause does.
-                </p>
-            )}
             {!limit && (
                 <InputField
                     label="Group"

@@ -1,4 +1,4 @@
-// Parses the API's replies without rounding the 64-bit integers in a job's payload, result or steps.
+// Parses the API's replies without rounding the 64-bit integers in the application's data.
 
 declare global {
     interface JSON {
@@ -15,8 +15,13 @@ function keepLargeInteger(_key: string, value: unknown, context?: { source?: str
 export function parseReply(text: string) {
     const reply = JSON.parse(text);
     if ("steps" in reply) return { ...reply, steps: JSON.parse(text, keepLargeInteger).steps };
+    // These fields are only displayed. All others must remain ordinary numbers.
+    if (Array.isArray(reply.jobs)) {
+        for (const [index, job] of JSON.parse(text, keepLargeInteger).jobs.entries()) {
+            reply.jobs[index].arguments = job.arguments;
+        }
+    }
     if (!("payload" in reply)) return reply;
-    // These two fields are only displayed. All others must remain ordinary numbers.
-    const { payload, result } = JSON.parse(text, keepLargeInteger);
-    return { ...reply, payload, result };
+    const exact = JSON.parse(text, keepLargeInteger);
+    return { ...reply, payload: exact.payload, arguments: exact.arguments, result: exact.result };
 }

@@ -84,7 +84,7 @@ function unserialize(bytes: string): unknown {
 export function phpProperties({ name, payload }: Job): unknown {
     try {
         if (name.startsWith("laravel:")) {
-            return unserialize(toBytes(JSON.parse(payload as string).data.command));
+            return unserialize(toBytes(JSON.parse(Object(payload).envelope).data.command));
         }
         // Messenger applies addslashes(), and then Base64 if the result is not valid UTF-8.
         const { body } = payload as { body: string };

@@ -2,8 +2,9 @@
 import { Ban, EyeOff, OctagonX, Play, RefreshCcw, RotateCcw, Send, Trash2 } from "lucide-preact";
 import { useMemo } from "preact/hooks";
 import { ActionButton, DialogButton } from "../components/action";
+import { ArgumentList } from "../components/arguments";
 import { StateBadge } from "../components/badge";
-import { Json, Value } from "../components/code";
+import { Json } from "../components/code";
 import { Dialog } from "../components/dialog";
 import { JobError } from "../components/job-error";
 import { JobProgress, shownState } from "../components/job-table";
@@ -160,41 +161,44 @@ function ValueCard({ title, value, error }: ValueProps) {
     );
 }
 
-/** Returns the arguments of a Python task by position and name. */
-function taskArguments({ payload }: Job) {
-    const { args, kwargs } = Object(payload);
-    return Array.isArray(args) && kwargs instanceof Object && { ...args, ...kwargs };
+/** The payload is folded if it is a framework's envelope, or has nothing but the arguments. */
+function ArgumentsCard({ job }: { job: Job }) {
+    const properties = useMemo(() => phpProperties(job), [job.payload]);
+    const hasEnvelope = "$arguments" in Object(job.payload);
+    const hasMore = JSON.stringify(job.payload ?? {}) !== JSON.stringify(job.arguments);
+    return (
+        <Card title="Arguments">
+            <ArgumentList job={job} />
+            {job.payload_error ? (
+                <p class="card-body muted">{job.payload_error}</p>
+            ) : (
+                <details open={hasMore && !hasEnvelope}>
+                    <summary class="card-body muted">
+                        {hasEnvelope ? "Envelope" : "Payload"}
+                    </summary>
+                    {properties !== undefined && (
+                        <Json label="Properties as JSON" value={properties} />
+                    )}
+                    <Json label="Payload as JSON" value={job.payload} />
+                </details>
+            )}
+        </Card>
+    );
 }
 
 function UserData({ job }: { job: Job }) {
-    const properties = useMemo(() => phpProperties(job) ?? taskArguments(job), [job.payload]);
     if (job.payload_hidden) {
         return (
             <Card title="Payload">
                 <Empty icon={EyeOff} title="Payloads are hidden">
-                    This dashboard is configured not to show them.
+                    This dashboard is configured not to show payloads, arguments or error messages.
                 </Empty>
             </Card>
         );
     }
     return (
         <>
-            {properties ? (
-                <Card title="Properties">
-                    <Properties
-                        entries={Object.entries(properties).map(([name, value]) => [
-                            name,
-                            <Value value={value} />,
-                        ])}
-                    />
-                    <details>
-                        <summary class="card-body muted">Raw payload</summary>
-                        <Json label="Payload as JSON" value={job.payload} />
-                    </details>
-                </Card>
-            ) : (
-                <ValueCard title="Payload" value={job.payload} error={job.payload_error} />
-            )}
+            <ArgumentsCard job={job} />
             {(job.result !== null || job.result_error) && (
                 <ValueCard title="Result" value={job.result} error={job.result_error} />
             )}

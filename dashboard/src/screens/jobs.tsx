@@ -64,14 +64,14 @@ function Newest() {
 
 /** Returns the API's filter for the URL, which has ages in minutes. */
 function readFilter() {
-    const { state, queue, name, tag, group, key, reason, search, signal, newer, older } =
+    const { state, queue, name, tag, arg, group, key, reason, search, signal, newer, older } =
         route.value.query;
     const ages = {
         newer_than: newer && Number(newer) * 60,
         older_than: older && Number(older) * 60,
     };
     const states = state === "cancelled" ? { state: "dead", reason: state } : { state, reason };
-    return { ...states, queue, name, tag, group, key, search, signal, ...ages };
+    return { ...states, queue, name, tag, arg, group, key, search, signal, ...ages };
 }
 
 type Filter = ReturnType<typeof readFilter>;
@@ -96,17 +96,19 @@ async function loadPage(params: Params, stopped: AbortSignal) {
     return list;
 }
 
+const TARGET_NOUNS: Record<string, string> = { job: "job type", arg: "argument" };
+
 function Actions({ filter, jobs }: { filter: Filter; jobs: JobSummary[] }) {
-    const { state, name, group, tag } = filter;
+    const { state, name, group, tag, arg } = filter;
     const queues = [...new Set(jobs.map((job) => job.queue))];
-    const targets = Object.entries({ job: name, group, tag }).filter(
+    const targets = Object.entries({ job: name, group, tag, arg }).filter(
         ([, value]) => value && jobs[0],
     );
     const orState = (fallback: string) => ({ ...filter, state: state || fallback });
     return (
         <div class="row">
             {targets.map(([kind, value]) => {
-                const [noun, target] = [kind === "job" ? "job type" : kind, { [kind]: value }];
+                const [noun, target] = [TARGET_NOUNS[kind] ?? kind, { [kind]: value }];
                 return (
                     <>
                         <PauseButton label={`Pause ${noun}`} queues={queues} target={target} />
@@ -198,13 +200,21 @@ function Listing({ filter }: { filter: Filter }) {
 
 /** The fields that the overview also has. */
 export function searchFilters() {
-    const fields = serverInfo.value?.hide_payloads ? "group or error" : "group, error or payload";
+    const hidesPayloads = serverInfo.value?.hide_payloads;
+    const fields = hidesPayloads ? "tag or group" : "tag, group, error or payload";
+    const argument = {
+        name: "arg",
+        label: "Argument",
+        placeholder: "Argument: name=value",
+        pattern: "[^=]+=.+",
+    };
     return [
         {
             name: "search",
             label: "Search jobs",
-            placeholder: `Text in a job's id, name, tag, ${fields}`,
+            placeholder: `Text in a job's id, name, ${fields}`,
         },
+        ...(hidesPayloads ? [] : [argument]),
         { name: "tag", label: "Tag", placeholder: "Exact tag" },
         { name: "group", label: "Group", placeholder: "Exact group" },
     ];

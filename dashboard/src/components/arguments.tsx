@@ -1,0 +1,81 @@
+// A job's named arguments. Each value links to the jobs that have it.
+import { link } from "../lib/router";
+import type { JobSummary } from "../lib/types";
+import { Properties } from "./page";
+
+/** A longer value has been cut, and selects no jobs. */
+const MAX_VALUE_BYTES = 128;
+const ARGUMENTS_PER_ROW = 4;
+const CHARACTERS_PER_ARGUMENT = 50;
+
+type JobProps = { job: Pick<JobSummary, "arguments"> };
+
+const entriesOf = ({ job }: JobProps) => Object.entries(job.arguments ?? {});
+const textOf = (value: unknown) =>
+    typeof value === "string" && value !== "" ? value : JSON.stringify(value);
+
+function isSelectable(value: unknown): boolean {
+    if (Array.isArray(value) || value === "" || value === "…") return false;
+    return new TextEncoder().encode(textOf(value)).length <= MAX_VALUE_BYTES;
+}
+
+/** Returns the values of the filter `arg` that select the job. */
+export function argumentSelectors(job: JobProps["job"]): string[] {
+    return entriesOf({ job }).flatMap(([name, values]) =>
+        [...new Set([values].flat())]
+            .filter(isSelectable)
+            .map((value) => `${name}=${textOf(value)}`),
+    );
+}
+
+function Argument({ name, value, text }: { name: string; value: unknown; text: string }) {
+    if (!isSelectable(value)) return <code>{text}</code>;
+    return (
+        <a href={link("jobs", { arg: `${name}=${textOf(value)}` })}>
+            <code>{text}</code>
+        </a>
+    );
+}
+
+function shorten(text: string): string {
+    const characters = [...text];
+    if (characters.length <= CHARACTERS_PER_ARGUMENT) return text;
+    return `${characters.slice(0, CHARACTERS_PER_ARGUMENT).join("")}…`;
+}
+
+/** The first arguments, for a row of a list. */
+export function ArgumentSummary(props: JobProps) {
+    const entries = entriesOf(props);
+    if (entries.length === 0) return null;
+    return (
+        <div class="row arguments">
+            {entries.slice(0, ARGUMENTS_PER_ROW).map(([name, value]) => (
+                <Argument name={name} value={value} text={shorten(`${name}=${textOf(value)}`)} />
+            ))}
+            {entries.length > ARGUMENTS_PER_ROW && (
+                <span class="detail">and {entries.length - ARGUMENTS_PER_ROW} more</span>
+            )}
+        </div>
+    );
+}
+
+function Values({ name, value }: { name: string; value: unknown }) {
+    const values = Array.isArray(value) && value.length > 0 ? value : [value];
+    return (
+        <div class="row arguments">
+            {values.map((each) => (
+                <Argument name={name} value={each} text={textOf(each)} />
+            ))}
+        </div>
+    );
+}
+
+export function ArgumentList(props: JobProps) {
+    const entries = entriesOf(props);
+    if (entries.length === 0) return <p class="card-body muted">No arguments to show.</p>;
+    return (
+        <Properties
+            entries={entries.map(([name, value]) => [name, <Values name={name} value={value} />])}
+        />
+    );
+}
