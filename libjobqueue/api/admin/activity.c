@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "api/admin/list.h"
+#include "core/job/info.h"
 #include "core/job/job_error.h"
 #include "util/alloc.h"
 #include "util/error.h"
@@ -174,12 +175,25 @@ int jobq_queue_recent(jobq_queue *queue, const char *name, size_t limit, jobq_li
     return rc < 0 ? rc : load_recent(queue, name, jobq__slice(NULL, 0), limit, list_out);
 }
 
+/* Summaries are best effort, so an error only leaves the job without arguments. */
+static void add_arguments_of_summary(jobq_queue *queue, jobq_info *job)
+{
+    jobq_list *list = NULL;
+
+    if (load_recent(queue, job->record->queue.p, job->record->id, JOBQ_RECENT_MAX, &list) == 0 &&
+        jobq_list_count(list) > 0)
+        jobq__info_copy_arguments(job, jobq_list_get(list, 0));
+    jobq_list_free(list);
+}
+
 int jobq_queue_find_recent(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out)
 {
     struct jobq_error not_found;
     jobq_list *list = NULL;
     int rc = jobq_queue_find(queue, id, n, info_out);
 
+    if (rc == 0 && (*info_out)->record->state == JOBQ_DONE && (*info_out)->record->body.n == 0)
+        add_arguments_of_summary(queue, *info_out);
     if (rc != JOBQ_ENOTFOUND || !id)
         return rc;
     jobq__error_save(&not_found);

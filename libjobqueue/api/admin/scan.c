@@ -209,6 +209,8 @@ static int load_retained(jobq_scan *scan)
         jobq__info_find(scan->handle, summary->queue, summary->id.p, summary->id.n, &stored);
     const bool is_retained = rc == 0 && stored->record->state == JOBQ_DONE;
 
+    if (is_retained && stored->record->body.n == 0)
+        jobq__info_copy_arguments(stored, scan->job);
     jobq_info_free(is_retained ? scan->job : stored);
     if (is_retained)
         scan->job = stored;

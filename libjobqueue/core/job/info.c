@@ -307,6 +307,14 @@ bool jobq__info_has_argument(const jobq_info *info, const char *selector)
            matches;
 }
 
+void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary)
+{
+    size_t n;
+    const void *map = jobq_info_arguments(summary, &n);
+
+    info->arguments = jobq__arena_slice(&info->arena, map, n);
+}
+
 bool jobq__info_has_envelope(const jobq_info *info)
 {
     return jobq__payload_has_envelope(&info->header, readable_body(info));
