@@ -32,8 +32,8 @@ foreach ([['sync'], ['sync', null, null, null, 2], ['sync', 'concurency' => 2], 
 }
 ?>
 --EXPECT--
-{"queue":"sync","group":null,"job":null,"tag":null,"concurrency":5,"rate":null,"per":null,"weight":null,"ordered":null,"concurrencyUsed":1,"rateUsed":0,"unreadable":false}
-{"queue":"sync","group":"shop:*","job":null,"tag":null,"concurrency":null,"rate":1,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null,"unreadable":false}
+{"queue":"sync","group":null,"job":null,"tag":null,"arg":null,"concurrency":5,"rate":null,"per":null,"weight":null,"ordered":null,"concurrencyUsed":1,"rateUsed":0,"unreadable":false}
+{"queue":"sync","group":"shop:*","job":null,"tag":null,"arg":null,"concurrency":null,"rate":1,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null,"unreadable":false}
 group_concurrency
 group_rate DateTimeImmutable
 limit removed: true

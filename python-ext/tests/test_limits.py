@@ -19,6 +19,7 @@ def test_sets_lists_and_removes_limits() -> None:
             "group": "shop:1",
             "job": None,
             "tag": None,
+            "arg": None,
             "concurrency": None,
             "rate": 100,
             "per": 60.0,

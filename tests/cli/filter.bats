@@ -56,3 +56,28 @@ load helpers
     start_jobqueue work --exec=./handler --lease=3 --drain=0.1
     wait_until jobqueue_prints hanging workers
 }
+
+# Rule A10.
+@test "--arg selects by an argument, which lists and show present" {
+    push a '{"$arguments": {"customer": 42, "to": ["ada", "bob"]}, "body": "O:3"}' --id=first
+    push a '{"customer": 421}' --id=second
+    run_jobqueue 0 jobs --arg customer=42
+    assert_stdout_contains first 'customer=42 to=[ada,bob]'
+    refute_stdout_contains second
+    run_jobqueue 0 show first
+    assert_stdout_contains 'arguments  customer=42'
+    refute_stdout_contains O:3
+    assert_usage_error NAME=VALUE cancel --arg customer
+}
+
+@test "only an export has the sensitive entries of a payload" {
+    push a '{"password": "swordfish"}' --id=a --sensitive=password
+    jobqueue show a --raw --json >export.json
+    jobqueue push --stdin <export.json
+    for command in 'show a' 'show a --json' jobs 'jobs --json'; do
+        # shellcheck disable=SC2086 # the command has several words
+        run_jobqueue 0 $command
+        refute_stdout_contains swordfish
+    done
+    jobqueue show a --raw | grep -q swordfish
+}

@@ -9,6 +9,7 @@ A *spec* describes a job, and is also its payload. It has the first three of the
     token        identifies the push on every store
     name         the job's name
     options      the push options
+    customer     an argument by which filters, pauses and limits select it
     plan         how its first runs end; later ones succeed
     seconds      how long a run takes
     release_for  the delay of a release
@@ -30,6 +31,7 @@ ALL_NAMES = (*NAMES, SHORT_LIVED, "callback", "tick")
 GROUPS = ("shop:1", "shop:2", "shop:3")
 ORDERED_GROUPS = ("account:1", "account:2")
 TAGS = ("red", "blue")
+CUSTOMERS = (4, 42)
 KEYS = ("k1", "k2", "k3")
 SCHEDULES = ("s0", "s1")
 HOUR = 3600
@@ -37,7 +39,7 @@ HOUR = 3600
 # The chance that a seed uses each feature. Without some features, the others meet more often.
 COMMON_FEATURES = """priority delay groups ordered tags unique idempotent expiry failures crashes
     timeouts throttle keep_dead keep_done steps calls flows schedules transactions limits rates
-    pauses cancel bulk_cancel retry delete restart""".split()
+    pauses cancel bulk_cancel retry delete restart arguments""".split()
 RARE_FEATURES = {"kill": 0.15, "clear": 0.3, "capacity": 0.3, "copy": 0.5}
 FEATURES = dict.fromkeys(COMMON_FEATURES, 0.75) | RARE_FEATURES
 # These need child processes, or their result depends on the time.
@@ -49,13 +51,14 @@ def message(spec):
 
 
 def matches(spec, filter):
-    """Whether a filter, pause or limit selects the job. Its keys are queue, name, tag and group."""
+    """Whether a filter, pause or limit selects the job by queue, name, tag, arg and group."""
     options, pattern = spec["options"], filter.get("group", "*")
     group = options.get("group", "")
     return (
         filter.get("queue") in (None, options["queue"])
         and filter.get("name") in (None, spec["name"])
         and filter.get("tag") in (None, *options.get("tags", ()))
+        and filter.get("arg") in (None, f"customer={spec.get('customer')}")
         and (group.startswith(pattern[:-1]) if pattern.endswith("*") else group == pattern)
     )
 
@@ -120,6 +123,8 @@ class Workload:
         options = self.options(may_be_ordered="parent" not in fields)  # rule S11
         name = SHORT_LIVED if self.maybe("keep_dead", 0.1) else self.one_of(*NAMES)
         spec = {"token": f"t{next(self.serial)}", "name": name, "options": options, **fields}
+        if self.maybe("arguments", 0.6):
+            spec["customer"] = self.one_of(*CUSTOMERS)
         if self.maybe("timeouts", 0.04):
             options["timeout"] = 0.03
             return {**spec, "hangs": True}
@@ -209,6 +214,8 @@ class Workload:
         """Returns what a pause or limit applies to."""
         name, tag, group = self.one_of(*NAMES), self.one_of(*TAGS), self.one_of(*groups)
         part = self.one_of({}, {"name": name}, {"tag": tag}, {"tag": tag}, {"group": group})
+        if self.maybe("arguments", 0.2):
+            part = {"arg": f"customer={self.one_of(*CUSTOMERS)}"}
         return {"queue": self.queue(), **part}
 
     def filter(self):

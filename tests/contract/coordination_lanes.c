@@ -101,6 +101,23 @@ static void test_coordination_peek_describes_a_job(void **state)
     expect_journal("g:1", "", "");
 }
 
+static void test_coordination_peek_reads_bodies_on_request(void **state)
+{
+    jobq_push item = grouped_item("a", "g", /* journaled */ false);
+    jobq_peek_range range = {.lane = TEXT("g"), .limit = 1};
+    jobq_batch batch = {0};
+    jobq_peek peek = {
+        .queue = TEXT("q"), .ranges = &range, .range_count = 1, .with_bodies = true, .out = &batch};
+
+    (void)state;
+    item.body = jobq__slice("b\0b", 3);
+    assert_int_equal(push_item(&item), 0);
+    assert_int_equal(peek_lane("g", 1).jobs->body.n, 0);
+    assert_ok(jobq__store_peek(store, &peek));
+    assert_true(jobq__slice_equal(range.jobs->body, item.body));
+    jobq__batch_free(&batch);
+}
+
 static void test_coordination_peek_tells_whether_a_job_was_attempted(void **state)
 {
     const jobq_counters counters[] = {{.stalls = 1, .snoozes = 1},
@@ -546,6 +563,7 @@ static void test_coordination_queue_has_eight_flags(void **state)
 
 const struct CMUnitTest coordination_lane_tests[] = {
     cmocka_unit_test(test_coordination_peek_describes_a_job),
+    cmocka_unit_test(test_coordination_peek_reads_bodies_on_request),
     cmocka_unit_test(test_coordination_peek_tells_whether_a_job_was_attempted),
     cmocka_unit_test(test_coordination_peek_has_the_order_of_admission),
     cmocka_unit_test(test_coordination_peek_and_move_many_lanes),

@@ -63,31 +63,38 @@ test("hidden payloads include the log", async ({ ui, site }) => {
     await expect(ui.main).not.toContainText("swordfish");
 });
 
-test("the properties of Laravel jobs and Messenger messages are decoded", async ({ ui, site }) => {
+test("the envelopes of Laravel and Messenger are folded and decoded", async ({ ui, site }) => {
     const command =
         'O:3:"A\\B":4:{s:5:"\0*\0to";s:6:"😀";";s:1:"e";E:3:"S:X";' +
         's:1:"n";a:2:{i:0;i:9007199254740993;i:1;N;}s:1:"r";r:1;}';
     const body = `O:1:"E":1:{s:7:"message";${command}}`.replace(/["\\]/g, "\\$&");
-    const [broken, ...ids] = site.push(
-        { name: "laravel:B", payload: JSON.stringify({ data: { command: command.slice(0, 30) } }) },
-        { name: "laravel:B", payload: JSON.stringify({ data: { command } }) },
-        { name: "message", payload: { body: body.replaceAll("\0", "\\0") } },
-    );
+    const $arguments = { customer: 42 };
+    const laravelJob = (command: string) => ({
+        name: "laravel:B",
+        payload: { $arguments, envelope: JSON.stringify({ data: { command } }) },
+    });
+    const [broken, ...ids] = site.push(laravelJob(command.slice(0, 30)), laravelJob(command), {
+        name: "message",
+        payload: { $arguments, body: body.replaceAll("\0", "\\0") },
+    });
+    const properties = ui.main.getByLabel("Properties as JSON");
     for (const id of ids) {
         await ui.open(`jobs/${id}`);
         await ui.expectLoaded(id);
-        await expect(ui.card("Properties").getByRole("definition")).toContainText([
-            "A\\B",
-            '😀";',
-            "S::X",
-            '[ "9007199254740993", null ]',
-        ]);
+        await expect(ui.card("Arguments").getByRole("definition")).toHaveText(["42"]);
         await expect(ui.main.getByLabel("Payload as JSON")).toBeHidden();
+        await ui.main.getByText("Envelope", { exact: true }).click();
+        expect(JSON.parse(await properties.innerText())).toMatchObject({
+            "@class": "A\\B",
+            to: '😀";',
+            e: "S::X",
+            n: ["9007199254740993", null],
+        });
     }
     await ui.open(`jobs/${broken}`);
     await ui.expectLoaded(broken);
-    await expect(ui.card("Payload")).toBeVisible();
-    await expect(ui.card("Properties")).toHaveCount(0);
+    await expect(ui.card("Arguments")).toBeVisible();
+    await expect(properties).toHaveCount(0);
 });
 
 test("Resume offers to end the global pause", async ({ ui, site }) => {

@@ -142,3 +142,17 @@ test("one person's jobs are erased in all states", async ({ ui, site, page }) =>
     await ui.expectLoaded("No jobs match");
     await site.expectQueue("unserved", { backlog: 1 });
 });
+
+test("a customer without a tag is found by an argument and paused", async ({ ui, site }) => {
+    site.push(...[42, 42, 421].map((customer) => ({ name: "sync", payload: { customer } })));
+    await ui.open("jobs");
+
+    await ui.main.getByRole("link", { name: "customer=42", exact: true }).first().click();
+    await expect(ui.main).toContainText("found 2");
+    await ui.expectAccessible("jobs with arguments");
+    await ui.button("Pause argument").click();
+    await ui.confirm("Pause");
+    await expect(ui.main.getByLabel("Pauses")).toContainText("arg customer=42");
+    site.startWorker("default");
+    await site.expectQueue("default", { backlog: 2, blocked: 2 });
+});
