@@ -86,7 +86,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/job.c classes/job_info.c classes/next.c classes/step.c \
     classes/pools.c classes/queue.c classes/queue_admin.c \
     classes/queue_push.c classes/queue_push_many.c classes/queue_view.c \
-    classes/queue_schedules.c classes/secret.c \
+    classes/named_arguments.c classes/queue_schedules.c classes/secret.c classes/sensitive.c \
     classes/flow_info.c classes/queue_flows.c \
     classes/state.c classes/stats.c classes/value_types.c classes/worker.c \
     codec/fields.c codec/result.c codec/statement.c codec/value_read.c codec/value_write.c \

@@ -14,6 +14,7 @@
 #include <zend_enum.h>
 #include <zend_observer.h>
 
+#include "classes/arginfo/arguments_arginfo.h"
 #include "classes/arginfo/console_arginfo.h"
 #include "classes/arginfo/dashboard_arginfo.h"
 #include "classes/arginfo/flow_info_arginfo.h"
@@ -97,6 +98,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_queue();
     php_jobq_register_next();
     php_jobq_register_worker();
+    register_class_JobQueue_Arguments();
     register_class_JobQueue_Pools();
     register_class_JobQueue_Console();
     register_class_JobQueue_Dashboard();

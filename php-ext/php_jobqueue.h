@@ -406,6 +406,16 @@ zend_result php_jobq_construct(zend_class_entry *ce, HashTable *arguments, zval 
 zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out,
                                   bool *mismatch_out);
 
+/* ---- classes/sensitive.c --------------------------------------------------------------------- */
+
+/* These examine #[\SensitiveParameter] in the constructors of a class and of its ancestors. A
+ * parameter is ordinary if one of them has it, and none marks it. */
+bool php_jobq_is_sensitive_class(const zend_class_entry *ce);
+bool php_jobq_is_sensitive_parameter(const zend_class_entry *ce, const zend_string *name);
+bool php_jobq_is_ordinary_parameter(const zend_class_entry *ce, const zend_string *name);
+/* Returns whether the value is or refers to an object of a sensitive class. Runs no user code. */
+bool php_jobq_contains_sensitive(zval *value);
+
 /* ---- classes/as_job_types.c ------------------------------------------------------------------ */
 
 /* How the objects of a class are stored as constructor arguments of a job. */

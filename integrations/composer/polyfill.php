@@ -22,6 +22,7 @@
     'JobQueue\NotRetryable',
     'JobQueue\PayloadValue',
     'JobQueue\QueueInterface',
+    'JobQueue\Arguments',
     'JobQueue\ArrayOf',
     'JobQueue\AsJob',
     'JobQueue\BigInt',

@@ -34,6 +34,18 @@ interface QueueInterface
     public function flowResult(string $id, string|int|null $key = null): mixed;
 }
 
+final class Arguments
+{
+    public static function of(
+        object|array $source,
+        array $ignored = [],
+        ?\Closure $convert = null,
+        bool $asSerialized = true,
+    ): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public static function isSensitiveClass(string $class): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function containsSensitive(mixed $value): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+}
+
 #[\Attribute(\Attribute::TARGET_PARAMETER | \Attribute::TARGET_PROPERTY | \Attribute::TARGET_FUNCTION | \Attribute::TARGET_METHOD)]
 final class ArrayOf
 {

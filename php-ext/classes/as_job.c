@@ -167,6 +167,25 @@ static zend_result fill_message(jobq_message *m, const zend_class_entry *ce, php
     return php_jobq_encode(jobq_message_payload(m), payload);
 }
 
+/* Sets the option `sensitive`. Flattening has checked that each parameter has a property. */
+static zend_result hide_sensitive_arguments(jobq_message *m, zend_object *object)
+{
+    const zend_class_entry *ce = object->ce;
+    const bool has_marks = php_jobq_is_sensitive_class(ce);
+    for (uint32_t i = 0; i < php_jobq_parameter_count(ce); i++) {
+        const php_jobq_declared declared = php_jobq_parameter(ce, i);
+        zend_string *name = declared.parameter;
+        const zend_property_info *info = zend_hash_find_ptr(&declared.scope->properties_info, name);
+        const bool is_sensitive = (has_marks && php_jobq_is_sensitive_parameter(ce, name)) ||
+                                  php_jobq_contains_sensitive(OBJ_PROP(object, info->offset));
+        if (is_sensitive && jobq_conf_add(jobq_message_options(m), "sensitive", ZSTR_VAL(name),
+                                          ZSTR_LEN(name)) < 0) {
+            return php_jobq_throw_last();
+        }
+    }
+    return SUCCESS;
+}
+
 zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
 {
     zval payload;
@@ -177,7 +196,7 @@ zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
     jobq_message_reset(m); /* a toPayload() method may have used it to push another job */
     zend_result result = fill_message(m, object->ce, entry, &payload);
     zval_ptr_dtor(&payload);
-    return result;
+    return result == FAILURE ? FAILURE : hide_sensitive_arguments(m, object);
 }
 
 /* ---- schedules ------------------------------------------------------------------------------- */

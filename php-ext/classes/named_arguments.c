@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Arguments::of(), which copies the named arguments of a Laravel job or Symfony message.
+ *
+ * Each copy_ function returns false, and leaves nothing in `out`, if the value is not an argument.
+ */
+#include "php_jobqueue.h"
+
+#include <ext/date/php_date.h>
+#include <zend_closures.h>
+#include <zend_enum.h>
+
+enum { MAX_ARGUMENTS = 32, MAX_ELEMENTS = 32, MAX_STRING_BYTES = 128 };
+enum { MAX_ID_DEPTH = 2 }; /* an OrderId may wrap a Uuid */
+
+#define ELLIPSIS "\xe2\x80\xa6"
+
+/* ---- values ---------------------------------------------------------------------------------- */
+
+/* A string that was cut is still too long, which tells the library that it matches nothing. */
+static bool copy_string(zend_string *string, zval *out)
+{
+    const char *text = ZSTR_VAL(string);
+    size_t n = MIN(ZSTR_LEN(string), MAX_STRING_BYTES);
+    while (((unsigned char)text[n] & 0xc0) == 0x80) { /* completes the last character */
+        n++;
+    }
+    if (!jobq_is_utf8(text, n)) {
+        return false;
+    }
+    ZVAL_STR(out, n == ZSTR_LEN(string) ? zend_string_copy(string)
+                                        : zend_string_concat2(text, n, ZEND_STRL(ELLIPSIS)));
+    return true;
+}
+
+static bool copy_date(zval *date, zval *out)
+{
+    const timelib_time *t = Z_PHPDATE_P(date)->time;
+    if (!t) {
+        return false;
+    }
+    const int offset = php_jobq_time_offset(date) / 60;
+    ZVAL_STR(out, zend_strpprintf(0, "%04d-%02d-%02dT%02d:%02d:%02d%c%02d:%02d", (int)t->y,
+                                  (int)t->m, (int)t->d, (int)t->h, (int)t->i, (int)t->s,
+                                  offset < 0 ? '-' : '+', abs(offset) / 60, abs(offset) % 60));
+    return true;
+}
+
+static zend_function *find_sleep(const zend_class_entry *ce)
+{
+    return zend_hash_find_ptr(&ce->function_table, ZSTR_KNOWN(ZEND_STR_SLEEP));
+}
+
+static bool is_ramsey_uuid(const zend_class_entry *ce)
+{
+    for (uint32_t i = 0; i < ce->num_interfaces; i++) {
+        if (zend_string_equals_literal(ce->interfaces[i]->name, "Ramsey\\Uuid\\UuidInterface")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An id is a Stringable that holds only scalars and other ids, and hides none of them. Other
+ * objects may render a template, read a stream or load an entity in __toString(). Laravel's UUIDs
+ * are ids although they refer to their codec. */
+static bool is_id(zend_object *object, int depth)
+{
+    const zend_class_entry *ce = object->ce;
+    if (!ce->__tostring || depth > MAX_ID_DEPTH) {
+        return false;
+    }
+    if (ce->__serialize || find_sleep(ce)) {
+        return is_ramsey_uuid(ce);
+    }
+    for (int i = 0; i < ce->default_properties_count; i++) {
+        const zval *value = OBJ_PROP_NUM(object, i);
+        const bool is_scalar = Z_TYPE_P(value) >= IS_NULL && Z_TYPE_P(value) <= IS_STRING;
+        if (!is_scalar && !(Z_TYPE_P(value) == IS_OBJECT && is_id(Z_OBJ_P(value), depth + 1))) {
+            return false;
+        }
+    }
+    return ce->type == ZEND_USER_CLASS && !php_jobq_is_sensitive_class(ce);
+}
+
+/* The dispatch does not depend on __toString(), so its error only omits the argument. The timeout
+ * of a job that is dispatching must not be lost, however. */
+static bool copy_id(zval *id, zval *out)
+{
+    zend_string *text = zval_try_get_string(id);
+    if (!text) {
+        const zend_class_entry *thrown = EG(exception)->ce;
+        if (instanceof_function(thrown, zend_ce_throwable) && thrown != php_jobq_ce_job_timeout &&
+            thrown != php_jobq_ce_job_stop) {
+            zend_clear_exception();
+        }
+        return false;
+    }
+    const bool is_copied = copy_string(text, out);
+    zend_string_release(text);
+    return is_copied;
+}
+
+static bool copy_value(zval *value, zval *convert, bool is_element, zval *out);
+
+static bool copy_object(zval *value, zval *convert, bool is_element, zval *out)
+{
+    zend_object *object = Z_OBJ_P(value);
+    zval converted;
+    if (object->ce->ce_flags & ZEND_ACC_ENUM) {
+        zval *scalar = object->ce->enum_backing_type == IS_UNDEF
+                           ? zend_enum_fetch_case_name(object)
+                           : zend_enum_fetch_case_value(object);
+        return copy_value(scalar, NULL, is_element, out);
+    }
+    if (instanceof_function(object->ce, php_date_get_interface_ce())) {
+        return copy_date(value, out);
+    }
+    if (is_id(object, 1)) {
+        return copy_id(value, out);
+    }
+    if (!convert || call_user_function(NULL, NULL, convert, &converted, 1, value) == FAILURE) {
+        return false;
+    }
+    const bool is_copied =
+        Z_TYPE(converted) > IS_NULL &&
+        copy_value(&converted, Z_TYPE(converted) == IS_ARRAY ? convert : NULL, is_element, out);
+    zval_ptr_dtor(&converted);
+    return is_copied;
+}
+
+static bool copy_list(HashTable *list, zval *convert, zval *out)
+{
+    zval *value, element;
+    array_init(out);
+    ZEND_HASH_FOREACH_VAL (list, value) {
+        if (zend_hash_num_elements(Z_ARRVAL_P(out)) == MAX_ELEMENTS) {
+            break;
+        }
+        if (!copy_value(value, convert, /* is_element */ true, &element)) {
+            zval_ptr_dtor(out);
+            return false;
+        }
+        add_next_index_zval(out, &element);
+    }
+    ZEND_HASH_FOREACH_END();
+    return true;
+}
+
+static bool copy_value(zval *value, zval *convert, bool is_element, zval *out)
+{
+    zval held; /* because the application's code may assign to the original */
+    ZVAL_DEREF(value);
+    if (Z_TYPE_P(value) == IS_STRING) {
+        return copy_string(Z_STR_P(value), out);
+    }
+    if (Z_TYPE_P(value) <= IS_DOUBLE) {
+        ZVAL_COPY_VALUE(out, value);
+        return Z_TYPE_P(value) != IS_DOUBLE || zend_finite(Z_DVAL_P(value));
+    }
+    bool is_copied = false;
+    ZVAL_COPY(&held, value);
+    if (Z_TYPE(held) == IS_OBJECT) {
+        is_copied = copy_object(&held, convert, is_element, out);
+    } else if (Z_TYPE(held) == IS_ARRAY && !is_element && zend_array_is_list(Z_ARRVAL(held))) {
+        is_copied = copy_list(Z_ARRVAL(held), convert, out);
+    }
+    zval_ptr_dtor(&held);
+    return is_copied;
+}
+
+/* ---- properties ------------------------------------------------------------------------------ */
+
+/* Returns a new reference to the name in a key. A key that is not public is "\0SCOPE\0NAME". */
+static zend_string *name_of(zend_string *key, zend_ulong index)
+{
+    if (!key) {
+        return zend_long_to_str((zend_long)index);
+    }
+    if (ZSTR_VAL(key)[0] != '\0' || ZSTR_LEN(key) == 0) {
+        return zend_string_copy(key);
+    }
+    const char *name = (const char *)zend_memrchr(ZSTR_VAL(key), '\0', ZSTR_LEN(key)) + 1;
+    return zend_string_init(name, strlen(name), false);
+}
+
+typedef struct {
+    HashTable *ignored;                /* by name; may be NULL */
+    zval kept;                         /* the result of __sleep(), or undefined */
+    const zend_class_entry *sensitive; /* the object's class, if it has a sensitive parameter */
+} selection;
+
+static bool is_kept(const zval *kept, const zend_string *key, const zend_string *name)
+{
+    const zval *entry;
+    if (Z_TYPE_P(kept) != IS_ARRAY) {
+        return Z_ISUNDEF_P(kept);
+    }
+    ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(kept), entry) {
+        if (Z_TYPE_P(entry) == IS_STRING &&
+            (zend_string_equals(Z_STR_P(entry), name) || zend_string_equals(Z_STR_P(entry), key))) {
+            return true;
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+    return false;
+}
+
+static bool is_selected(const selection *s, const zend_string *key, zend_string *name)
+{
+    if (s->ignored && zend_hash_exists(s->ignored, name)) {
+        return false;
+    }
+    if (s->sensitive && !php_jobq_is_ordinary_parameter(s->sensitive, name)) {
+        return false;
+    }
+    return is_kept(&s->kept, key ? key : name, name) && ZSTR_LEN(name) <= MAX_STRING_BYTES &&
+           jobq_is_utf8(ZSTR_VAL(name), ZSTR_LEN(name));
+}
+
+static void add_arguments(HashTable *arguments, HashTable *entries, const selection *s,
+                          zval *convert)
+{
+    zend_string *key;
+    zend_ulong index;
+    zval *value, copy;
+    ZEND_HASH_FOREACH_KEY_VAL_IND (entries, index, key, value) {
+        if (EG(exception) || zend_hash_num_elements(arguments) == MAX_ARGUMENTS) {
+            break;
+        }
+        zend_string *name = name_of(key, index);
+        if (is_selected(s, key, name) &&
+            copy_value(value, convert, /* is_element */ false, &copy)) {
+            zend_symtable_update(arguments, name, &copy);
+        }
+        zend_string_release(name);
+    }
+    ZEND_HASH_FOREACH_END();
+}
+
+/* Returns a new reference to the properties, or NULL if they are unknown. A class that only
+ * implements Serializable has a format of its own. */
+static HashTable *read_properties(zval *source, bool as_serialized, selection *s)
+{
+    zend_object *object = Z_OBJ_P(source);
+    const zend_class_entry *ce = object->ce;
+    s->sensitive = php_jobq_is_sensitive_class(ce) ? ce : NULL;
+    if (as_serialized && ce->__serialize) {
+        zval result;
+        zend_call_known_instance_method_with_0_params(ce->__serialize, object, &result);
+        if (Z_TYPE(result) == IS_ARRAY) {
+            return Z_ARRVAL(result);
+        }
+        zval_ptr_dtor(&result);
+        return NULL;
+    }
+    if (as_serialized && ce->serialize) {
+        return NULL;
+    }
+    if (as_serialized && find_sleep(ce)) {
+        zend_call_known_instance_method_with_0_params(find_sleep(ce), object, &s->kept);
+    }
+    return zend_get_properties_for(source, ZEND_PROP_PURPOSE_ARRAY_CAST);
+}
+
+ZEND_METHOD(JobQueue_Arguments, of)
+{
+    zval *source, *convert = NULL;
+    selection s = {0};
+    bool as_serialized = true;
+    ZEND_PARSE_PARAMETERS_START(1, 4)
+        Z_PARAM_ARRAY_OR_OBJECT(source)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_ARRAY_HT(s.ignored)
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(convert, zend_ce_closure)
+        Z_PARAM_BOOL(as_serialized)
+    ZEND_PARSE_PARAMETERS_END();
+    array_init(return_value);
+    if (Z_TYPE_P(source) == IS_ARRAY) {
+        add_arguments(Z_ARRVAL_P(return_value), Z_ARRVAL_P(source), &s, convert);
+        return;
+    }
+    HashTable *properties = read_properties(source, as_serialized, &s);
+    if (properties) {
+        add_arguments(Z_ARRVAL_P(return_value), properties, &s, convert);
+        zend_array_release(properties);
+    }
+    zval_ptr_dtor(&s.kept);
+}

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds the values that an application has marked with #[\SensitiveParameter] in a constructor.
+ * Built-in classes do not count: a Secret, for example, holds only its ciphertext.
+ */
+#include "php_jobqueue.h"
+
+static bool is_marked(const zend_function *constructor, uint32_t position)
+{
+    return constructor->common.attributes &&
+           zend_get_parameter_attribute_str(constructor->common.attributes,
+                                            ZEND_STRL("sensitiveparameter"), position);
+}
+
+/* Returns whether a constructor of the class or its ancestors has a parameter that is `marked` or
+ * not, and has this name unless that is NULL. */
+static bool has_parameter(const zend_class_entry *ce, const zend_string *name, bool marked)
+{
+    for (; ce && ce->constructor && ce->constructor->type == ZEND_USER_FUNCTION; ce = ce->parent) {
+        const zend_op_array *code = &ce->constructor->op_array;
+        const uint32_t count = code->num_args + ((code->fn_flags & ZEND_ACC_VARIADIC) != 0);
+        for (uint32_t i = 0; i < count; i++) {
+            if (is_marked(ce->constructor, i) == marked &&
+                (!name || zend_string_equals(code->arg_info[i].name, name))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool php_jobq_is_sensitive_class(const zend_class_entry *ce)
+{
+    return has_parameter(ce, NULL, /* marked */ true);
+}
+
+bool php_jobq_is_sensitive_parameter(const zend_class_entry *ce, const zend_string *name)
+{
+    return has_parameter(ce, name, /* marked */ true);
+}
+
+bool php_jobq_is_ordinary_parameter(const zend_class_entry *ce, const zend_string *name)
+{
+    return has_parameter(ce, name, /* marked */ false) &&
+           !php_jobq_is_sensitive_parameter(ce, name);
+}
+
+/* Appends an object or array to the set `found`, which borrows it. */
+static void add_container(HashTable *found, zval *value)
+{
+    ZVAL_DEINDIRECT(value);
+    ZVAL_DEREF(value);
+    if (Z_TYPE_P(value) == IS_OBJECT || (Z_TYPE_P(value) == IS_ARRAY && Z_REFCOUNTED_P(value))) {
+        zend_hash_index_add(found, (uintptr_t)Z_COUNTED_P(value) / ZEND_MM_ALIGNMENT, value);
+    }
+}
+
+/* The garbage collector's view of an object includes the contents of built-in collections, and does
+ * not initialize a lazy object. */
+static void add_contents(HashTable *found, zval container)
+{
+    zval *values = NULL, *value;
+    int count = 0;
+    HashTable *table = Z_TYPE(container) == IS_ARRAY
+                           ? Z_ARRVAL(container)
+                           : Z_OBJ_HT(container)->get_gc(Z_OBJ(container), &values, &count);
+    for (int i = 0; i < count; i++) {
+        add_container(found, &values[i]);
+    }
+    if (table) {
+        ZEND_HASH_FOREACH_VAL (table, value) {
+            add_container(found, value);
+        }
+        ZEND_HASH_FOREACH_END();
+    }
+}
+
+/* A breadth-first search, because objects can form cycles and long chains. */
+bool php_jobq_contains_sensitive(zval *value)
+{
+    HashTable found;
+    bool is_sensitive = false;
+    if (!Z_REFCOUNTED_P(value) || Z_TYPE_P(value) == IS_STRING) {
+        return false;
+    }
+    zend_hash_init(&found, 0, NULL, NULL, false);
+    add_container(&found, value);
+    for (uint32_t i = 0; i < zend_hash_num_elements(&found) && !is_sensitive; i++) {
+        const zval next = *ZEND_HASH_ELEMENT(&found, i);
+        is_sensitive = Z_TYPE(next) == IS_OBJECT && php_jobq_is_sensitive_class(Z_OBJCE(next));
+        add_contents(&found, next);
+    }
+    zend_hash_destroy(&found);
+    return is_sensitive;
+}
+
+ZEND_METHOD(JobQueue_Arguments, isSensitiveClass)
+{
+    zend_class_entry *ce = NULL;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_CLASS(ce)
+    ZEND_PARSE_PARAMETERS_END();
+    RETURN_BOOL(php_jobq_is_sensitive_class(ce));
+}
+
+ZEND_METHOD(JobQueue_Arguments, containsSensitive)
+{
+    zval *value;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_ZVAL(value)
+    ZEND_PARSE_PARAMETERS_END();
+    RETURN_BOOL(php_jobq_contains_sensitive(value));
+}

@@ -1,0 +1,56 @@
+--TEST--
+Arguments::of() copies bounded scalars, and nothing that a class hides
+--EXTENSIONS--
+jobqueue
+--FILE--
+<?php
+use JobQueue\{Arguments, Secret};
+
+enum Plan: string { case Pro = 'pro'; }
+enum Size { case Large; }
+class Id { function __construct(private mixed $value) {} function __toString() { return "$this->value"; } }
+class Token extends Id { function __construct(#[SensitiveParameter] $value) { parent::__construct($value); } }
+class Broken { function __toString() { throw new LogicException(); } }
+class Proxy { private string $name; function __toString() { exit('loaded'); } }
+class Base { private int $tenant = 3; }
+class Invoice extends Base { protected int $customer = 42; private ?int $coupon = null; public int $unset; }
+class Sleeps { private $a = 1, $b = 2; function __sleep() { return ['a']; } }
+class Serializes { public $pin = 1234; function __serialize() { return ['pin' => 'masked']; } }
+class SignIn
+{
+    public string $url;
+    function __construct(public int $user, #[SensitiveParameter] public string $password) { $this->url = "/$password"; }
+}
+class SignInAgain extends SignIn { function __construct($password) { parent::__construct(1, $password); } }
+
+function show(object|array $source): void { echo json_encode(Arguments::of($source)), "\n"; }
+
+show([Plan::Pro, Size::Large, new DateTime('2030-01-02 03:04:05 -03:30'), new Id(new Id(7)), [1.5, true, Plan::Pro]]);
+show([NAN, "\xff", [[1]], ['a' => 1], STDIN, new Broken(), new Proxy(), new Id(new Token('t')), "\xff" => 1]);
+show([new Secret('jq1.00000000.' . str_repeat('A', 40))]);
+array_map(show(...), [new Invoice(), new Sleeps(), new Serializes(), new SignIn(1, 'p'), new SignInAgain('p')]);
+
+$bounded = Arguments::of([str_repeat('a', 128), str_repeat('€', 99), range(1, 99), ...range(1, 99)]);
+var_dump(strlen($bounded[0]), $bounded[1] === str_repeat('€', 43) . '…', count($bounded[2]), count($bounded));
+
+$cycle = new ArrayObject([new Invoice()]);
+$cycle[] = $cycle;
+var_dump(Arguments::containsSensitive($cycle));
+$cycle[] = [new Id(new Token('t'))];
+var_dump(Arguments::containsSensitive($cycle));
+?>
+--EXPECT--
+["pro","Large","2030-01-02T03:04:05-03:30","7",[1.5,true,"pro"]]
+[]
+[]
+{"tenant":3,"customer":42,"coupon":null}
+{"a":1}
+{"pin":"masked"}
+{"user":1}
+{"user":1}
+int(128)
+bool(true)
+int(32)
+int(32)
+bool(false)
+bool(true)
