@@ -119,6 +119,17 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         }
     }
 
+    /** The rest of an encrypted job's chain was a part of its ciphertext. */
+    protected function ensureNextJobInChainIsDispatched($command, ...$arguments)
+    {
+        JobArguments::$continuesHiddenChain = Payload::isHidden($this->job->payload());
+        try {
+            parent::ensureNextJobInChainIsDispatched($command, ...$arguments);
+        } finally {
+            JobArguments::$continuesHiddenChain = false;
+        }
+    }
+
     /** The job has counted as successful when the batch's callbacks run, so they cannot fail it. */
     protected function ensureSuccessfulBatchJobIsRecorded($command, ...$arguments)
     {

@@ -5,6 +5,8 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use Illuminate\Contracts\Queue\ShouldBeEncrypted;
+use JobQueue\Arguments;
 use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 
@@ -18,10 +20,39 @@ use JobQueue\JobInfo;
  */
 final class Payload
 {
-    /** @return array<string, mixed> */
-    public static function build(string $envelope): array
+    /**
+     * The field of Laravel's payload in which the arguments survive a row in failed_jobs. It is false if the whole job
+     * is hidden.
+     */
+    public const ARGUMENTS_FIELD = 'jobqueueArguments';
+
+    /** @var array<string, bool> whether the objects of each class must be hidden */
+    private static array $hiddenClasses = [];
+
+    /**
+     * @param mixed $fields the decoded envelope
+     * @return array<string, mixed> the arguments `payload` and `sensitive` of JobQueue\Queue::push()
+     */
+    public static function build(string $envelope, mixed $fields): array
     {
-        return ['$arguments' => new \stdClass(), 'envelope' => $envelope];
+        $isHidden = self::isHidden($fields);
+        $arguments = match (true) {
+            $isHidden => [],
+            isset($fields['data']['commandName']) => $fields[self::ARGUMENTS_FIELD] ?? [],
+            default => ($fields['data'] ?? '') === '' ? [] : Arguments::of((array) $fields['data']),
+        };
+        $message = ['payload' => ['$arguments' => (object) $arguments, 'envelope' => $envelope]];
+        if ($isHidden || (isset($fields['data']['commandName']) && self::hasHiddenObject($fields['data']['command']))) {
+            $message['sensitive'] = ['envelope'];
+        }
+
+        return $message;
+    }
+
+    /** Whether the job with this decoded envelope is encrypted, or follows an encrypted job in a chain. */
+    public static function isHidden(mixed $fields): bool
+    {
+        return ($fields[self::ARGUMENTS_FIELD] ?? null) === false || Job::isEncrypted($fields);
     }
 
     /** Returns null for a job that Laravel did not push. */
@@ -30,5 +61,34 @@ final class Payload
         $envelope = is_array($job?->payload) ? $job->payload['envelope'] ?? null : null;
 
         return is_string($envelope) ? $envelope : null;
+    }
+
+    /**
+     * Searches the serialized job, because it has the rest of its chain only in that form. Laravel does not encrypt a
+     * member of a chain before its turn.
+     */
+    private static function hasHiddenObject(string $command): bool
+    {
+        preg_match_all('/O:\d+:"\K[^"]+/', $command, $matches);
+        foreach ($matches[0] as $class) {
+            if (self::$hiddenClasses[$class] ?? self::isHiddenClass($class)) {
+                return true;
+            }
+        }
+
+        return str_contains($command, 'shouldBeEncrypted";b:1;');
+    }
+
+    /** $class may also be a part of a string that only looks serialized. */
+    private static function isHiddenClass(string $class): bool
+    {
+        if (!rescue(static fn() => class_exists($class), report: false)) {
+            return false;
+        }
+
+        return self::$hiddenClasses[$class] =
+            Arguments::isSensitiveClass($class) ||
+            is_subclass_of($class, ShouldBeEncrypted::class) ||
+            !empty(get_class_vars($class)['shouldBeEncrypted']);
     }
 }

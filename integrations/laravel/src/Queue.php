@@ -328,6 +328,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $payload = $this->createPayload($job, $this->getQueue($queue));
         if ($parentIsEncrypted && !Job::isEncrypted($fields = json_decode($payload, true))) {
             $fields['data']['command'] = encrypt($fields['data']['command']);
+            $fields[Payload::ARGUMENTS_FIELD] = false;
             $payload = json_encode($fields, JSON_UNESCAPED_UNICODE);
         }
         $message = $this->message($payload, $queue, delay: 0);
@@ -442,8 +443,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     protected function createObjectPayload($job, $queue, ...$arguments)
     {
-        return parent::createObjectPayload($job, $queue, ...$arguments) +
-            (new JobOptions($job, $this->container->make(Store::class)))->payloadFields();
+        $fields = parent::createObjectPayload($job, $queue, ...$arguments);
+        $isHidden = JobArguments::$continuesHiddenChain || Job::isEncrypted($fields);
+        $fields[Payload::ARGUMENTS_FIELD] = $isHidden ? false : JobArguments::of($job);
+
+        return $fields + (new JobOptions($job, $this->container->make(Store::class)))->payloadFields();
     }
 
     /** The UUID becomes the job's id. It is chosen here, so that the hooks see it. */
@@ -581,7 +585,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
         return [
             'job' => self::name($fields['displayName'] ?? null),
-            'payload' => Payload::build($payload),
+            ...Payload::build($payload, $fields),
             // A batch knows its failed jobs by this UUID.
             'id' => Str::isUuid($fields['uuid'] ?? null) ? $fields['uuid'] : null,
             'queue' => $this->getQueue($queue),

@@ -1,0 +1,168 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Broadcasting\BroadcastEvent;
+use Illuminate\Database\Eloquent\Model;
+use Illuminate\Events\CallQueuedListener;
+use Illuminate\Events\InvokeQueuedClosure;
+use Illuminate\Mail\Mailable;
+use Illuminate\Mail\SendQueuedMailable;
+use Illuminate\Notifications\AnonymousNotifiable;
+use Illuminate\Notifications\Notification;
+use Illuminate\Notifications\SendQueuedNotifications;
+use Illuminate\Queue\CallQueuedClosure;
+use Illuminate\Queue\SerializesModels;
+use Illuminate\Support\Collection;
+use JobQueue\Arguments;
+
+/**
+ * Finds the named arguments of a job, listener, mailable, notification, broadcast event or closure.
+ *
+ * @internal
+ */
+final class JobArguments
+{
+    /** The properties with which an application configures a job. */
+    private const OPTIONS = [
+        'afterCommit',
+        'backoff',
+        'connection',
+        'delay',
+        'deleteWhenMissingModels',
+        'failOnTimeout',
+        'maxExceptions',
+        'queue',
+        'queuePriority',
+        'retryUntil',
+        'shouldBeEncrypted',
+        'timeout',
+        'tries',
+        'uniqueFor',
+    ];
+
+    /** @var array<class-string, array{array<string, mixed>, bool}> the results of describe() */
+    private static array $classes = [];
+
+    private static ?\Closure $convert = null;
+
+    /** Whether the next member of a hidden job's chain is being dispatched, on any connection. */
+    public static bool $continuesHiddenChain = false;
+
+    public static function of(object $job): array
+    {
+        self::$convert ??= self::convert(...);
+        $values = match (true) {
+            $job instanceof CallQueuedListener => self::ofListener($job),
+            $job instanceof SendQueuedMailable => self::recipientsOf($job->mailable) + self::ofObject($job->mailable),
+            $job instanceof SendQueuedNotifications => self::ofNotification($job),
+            $job instanceof BroadcastEvent => self::ofObject($job->event),
+            $job instanceof CallQueuedClosure => self::variablesOf($job->closure->getClosure()),
+            default => null,
+        };
+
+        return $values === null ? self::ofObject($job) : Arguments::of($values, [], self::$convert);
+    }
+
+    private static function ofObject(object $object): array
+    {
+        [$ignored, $serializesItself] = self::$classes[$object::class] ??= self::describe($object);
+        // Laravel also serializes a clone, so __sleep() may change its object.
+        if ($serializesItself && (new \ReflectionObject($object))->isCloneable()) {
+            $object = clone $object;
+        }
+
+        return Arguments::of($object, $ignored, self::$convert, $serializesItself);
+    }
+
+    /** A listener receives an event object, the model of an Eloquent event, or the values of a named event. */
+    private static function ofListener(CallQueuedListener $job): array
+    {
+        $values = [];
+        foreach ($job->class === InvokeQueuedClosure::class ? $job->data['arguments'] : $job->data as $key => $value) {
+            $values += match (true) {
+                $value instanceof Model => [lcfirst(class_basename($value)) => $value],
+                is_object($value) => Arguments::of([$key => $value], [], self::$convert) ?: self::ofObject($value),
+                default => [$key => $value],
+            };
+        }
+
+        return $values;
+    }
+
+    /** Laravel queues a job for each notifiable. */
+    private static function ofNotification(SendQueuedNotifications $job): array
+    {
+        $notifiable = $job->notifiables->first();
+        if (!($notifiable instanceof AnonymousNotifiable)) {
+            return ['notifiable' => $notifiable] + self::ofObject($job->notification);
+        }
+        $addresses = [];
+        foreach ($notifiable->routes as $route) {
+            foreach (is_array($route) ? $route : [$route] as $key => $value) {
+                $addresses[] = is_string($key) ? $key : $value; // A mail route can be [address => name].
+            }
+        }
+
+        return ['notifiable' => $addresses] + self::ofObject($job->notification);
+    }
+
+    private static function recipientsOf(object $mailable): array
+    {
+        $recipients = [];
+        foreach ($mailable instanceof Mailable ? ['to', 'cc', 'bcc'] : [] as $field) {
+            $recipients[$field] = array_column((array) $mailable->$field, 'address');
+        }
+
+        return array_filter($recipients);
+    }
+
+    private static function variablesOf(\Closure $closure): array
+    {
+        return (new \ReflectionFunction($closure))->getClosureUsedVariables();
+    }
+
+    /** getKey() would run accessors, and throws for a strict model that was selected without its key. */
+    private static function convert(object $value): mixed
+    {
+        return match (true) {
+            $value instanceof Model => is_string($key = $value->getKeyName())
+                ? $value->getAttributes()[$key] ?? null
+                : null,
+            $value instanceof Collection => array_values($value->all()),
+            default => null,
+        };
+    }
+
+    /**
+     * @return array{array<string, mixed>, bool} the properties that are not arguments, by name, and whether the class
+     *     has its own code for serializing. That of SerializesModels is too slow to run twice.
+     */
+    private static function describe(object $object): array
+    {
+        $ignored = self::OPTIONS;
+        $serializesModels =
+            method_exists($object, '__serialize') &&
+            (new \ReflectionMethod($object, '__serialize'))->getFileName() ===
+                (new \ReflectionClass(SerializesModels::class))->getFileName();
+        foreach (class_uses_recursive($object) + ($parents = class_parents($object)) as $type) {
+            $isFramework = isset($parents[$type])
+                ? $type === Mailable::class || $type === Notification::class
+                : str_starts_with($type, 'Illuminate\\') || str_starts_with($type, 'JobQueue\\');
+            // SerializesModels omits the private properties of parent classes.
+            if ($isFramework || ($serializesModels && isset($parents[$type]))) {
+                $filter = $isFramework ? null : \ReflectionProperty::IS_PRIVATE;
+                array_push($ignored, ...array_column((new \ReflectionClass($type))->getProperties($filter), 'name'));
+            }
+        }
+        $hasMethod =
+            method_exists($object, '__serialize') ||
+            method_exists($object, '__sleep') ||
+            $object instanceof \Serializable;
+
+        return [array_flip($ignored), $hasMethod && !$serializesModels];
+    }
+}
