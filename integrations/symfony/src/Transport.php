@@ -42,7 +42,7 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
 
 /**
  * A Messenger transport for one queue of a store (the database that holds the queues). Each message is one job, whose
- * payload is the output of Messenger's serializer: {body, headers}.
+ * payload PayloadBuilder describes.
  *
  * Every method throws TransportException if the store fails. A forked process can keep using the object.
  */
@@ -80,6 +80,8 @@ final class Transport implements
         TransportMessageIdStamp::class,
     ];
 
+    private readonly PayloadBuilder $payloads;
+
     /**
      * @internal use TransportFactory
      * @param string $storeKey equal for transports that have the same DSN and connection options
@@ -99,7 +101,9 @@ final class Transport implements
         private readonly SerializerInterface $serializer,
         private readonly LoggerInterface $logger,
         public readonly bool $tracing = false,
-    ) {}
+    ) {
+        $this->payloads = new PayloadBuilder($serializer);
+    }
 
     public function send(Envelope $envelope, mixed ...$arguments): Envelope
     {
@@ -121,6 +125,7 @@ final class Transport implements
         [$class, $payload] = $this->encode($envelope);
         // Messenger's retry strategy limits the tries.
         $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $stamp->job->context ?? []];
+        $options += PayloadBuilder::options($envelope);
         // A failure transport must keep every message, whatever its unique key.
         $failed = $envelope->last(SentToFailureTransportStamp::class) !== null;
         $retry = $stamp?->retrying !== null;
@@ -148,6 +153,7 @@ final class Transport implements
             self::pushOptions(JobOptions::of($envelope), $class, $delay, retry: false),
             static fn(mixed $value) => $value !== null,
         );
+        $options += PayloadBuilder::options($envelope);
 
         return [self::PREFIX . $class, $payload, 'queue' => $this->queue, 'tries' => 0] + $options;
     }
@@ -173,13 +179,8 @@ final class Transport implements
     /** @return array{string, array<string, mixed>} the message's class and the job's payload */
     private function encode(Envelope $envelope): array
     {
-        $encoded = $this->serializer->encode($envelope);
-
         // The name of an anonymous class contains a NUL byte.
-        return [
-            explode("\0", $envelope->getMessage()::class)[0],
-            ['body' => $encoded['body'], 'headers' => $encoded['headers'] ?? []],
-        ];
+        return [explode("\0", $envelope->getMessage()::class)[0], $this->payloads->build($envelope)];
     }
 
     /**
@@ -558,6 +559,7 @@ final class Transport implements
             );
         }
 
+        unset($payload['$arguments']);
         /** @var array{body: string, headers?: array<string, string>} $payload */
         $envelope = $this->serializer->decode($payload);
         // Since Symfony 8.1, a serializer returns its error as the message. With a RedeliveryStamp, that is what

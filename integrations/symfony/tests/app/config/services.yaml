@@ -25,6 +25,7 @@ doctrine_migrations:
 
 framework:
     secret: test
+    mailer: false
     scheduler: false
     serializer: false
     cache:

@@ -1,0 +1,101 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use JobQueue\Arguments;
+use Symfony\Component\Mailer\Messenger\SendEmailMessage;
+use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;
+use Symfony\Component\Messenger\Transport\Serialization\PhpSerializer;
+use Symfony\Component\Messenger\Transport\Serialization\Serializer;
+use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
+use Symfony\Component\Messenger\Transport\Serialization\SigningSerializer;
+use Symfony\Component\Mime\Address;
+use Symfony\Component\Mime\Email;
+
+/**
+ * Builds the payload that the store has for a message:
+ *
+ *     $arguments       the named arguments, which operators see and select by
+ *     body, headers    the output of the transport's serializer
+ *
+ * @internal
+ */
+final class PayloadBuilder
+{
+    /** @var class-string the serializer that determines the format of the body */
+    private readonly string $format;
+
+    public function __construct(private readonly SerializerInterface $serializer)
+    {
+        // Symfony decorates every serializer if any handler requires signed messages.
+        $parts = $serializer instanceof SigningSerializer ? get_mangled_object_vars($serializer) : [];
+        $inner = current(array_filter($parts, static fn(mixed $part) => $part instanceof SerializerInterface));
+        $this->format = ($inner ?: $serializer)::class;
+    }
+
+    /** @return array<string, mixed> */
+    public function build(Envelope $envelope): array
+    {
+        $encoded = $this->serializer->encode($envelope);
+        $message = $envelope->getMessage();
+        $arguments = match (true) {
+            // The application's own serializer may encrypt the message.
+            $this->format !== PhpSerializer::class && $this->format !== Serializer::class => [],
+            $message::class === SendEmailMessage::class => self::recipientsOf($message),
+            $this->format === PhpSerializer::class => Arguments::of($message),
+            default => self::argumentsOfJson($encoded['body'], $message),
+        };
+
+        return [
+            '$arguments' => (object) $arguments,
+            'body' => $encoded['body'],
+            'headers' => $encoded['headers'] ?? [],
+        ];
+    }
+
+    /** @return array{sensitive?: list<string>} the push option that hides the serialized message, if necessary */
+    public static function options(Envelope $envelope): array
+    {
+        $stored = [$envelope->getMessage()];
+        foreach ($envelope->all() as $stamps) {
+            if (!($stamps[0] instanceof NonSendableStampInterface)) {
+                $stored[] = $stamps;
+            }
+        }
+
+        return Arguments::containsSensitive($stored) ? ['sensitive' => ['body', 'headers']] : [];
+    }
+
+    /**
+     * Reads the body instead of the message, because normalizers may have omitted or encrypted properties.
+     *
+     * @return array<mixed>
+     */
+    private static function argumentsOfJson(string $body, object $message): array
+    {
+        $arguments = Arguments::of((array) json_decode($body, true));
+
+        return Arguments::containsSensitive($message)
+            ? array_intersect_key($arguments, Arguments::of($message, asSerialized: false))
+            : $arguments;
+    }
+
+    /** @return array<mixed> */
+    private static function recipientsOf(SendEmailMessage $message): array
+    {
+        $email = $message->getMessage();
+        $fields =
+            $email instanceof Email
+                ? ['to' => $email->getTo(), 'cc' => $email->getCc(), 'bcc' => $email->getBcc()]
+                : ['to' => $message->getEnvelope()?->getRecipients()];
+
+        return Arguments::of(
+            array_filter($fields),
+            convert: static fn(object $address) => $address instanceof Address ? $address->getAddress() : null,
+        );
+    }
+}
