@@ -1055,3 +1055,13 @@ def test_a_secret_is_an_encrypted_argument_and_result(project, monkeypatch):
             assert Secret(result.return_value).reveal() == "hsifdrows"
         """
     )
+
+
+def test_arguments_are_named_after_parameters(project):  # rule A10
+    project.run(
+        """
+        assert backend.queue.find(describe.enqueue(42).id).arguments == {"value": 42}
+        result = echo.enqueue(1, {}, to=["é"])
+        assert backend.queue.find(result.id).arguments == {"0": 1, "to": ["é"]}
+        """
+    )

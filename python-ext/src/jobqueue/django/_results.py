@@ -3,7 +3,8 @@
 """Converts between Django's tasks and results and jobqueue's jobs.
 
 A job's name is the task's module_path. Its payload is a map with the optional keys args, kwargs,
-priority (Django's, from -100 to 100) and run_after.
+priority (Django's, from -100 to 100) and run_after. They follow "$arguments", a copy of the
+arguments that operators see and select by.
 """
 from __future__ import annotations
 
@@ -15,6 +16,7 @@ from typing import Any
 
 from django.conf import settings
 
+from .._named_arguments import named_arguments, positional_names
 from ..errors import PayloadError
 from ..records import JobInfo, State
 from ..tasks import _mismatch
@@ -39,7 +41,9 @@ def message_of(result: Any) -> tuple[str, dict[str, Any], dict[str, Any]]:
     """Returns the name, payload and push options of the job for a new TaskResult."""
     task = result.task
     run_after = task.run_after and task.run_after.astimezone(UTC)  # naive without USE_TZ
+    names = positional_names(task.func, 1 if task.takes_context else 0)
     payload = {
+        "$arguments": named_arguments(names, result.args, result.kwargs),
         "args": result.args,
         "kwargs": result.kwargs,
         "priority": task.priority,
@@ -90,7 +94,7 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
         case _:
             raise _mismatch('a Django task requires a map with a list "args" and a map "kwargs"')
     # Ignoring such a key would run the task with its default arguments.
-    if unknown := payload.keys() - {"args", "kwargs", "priority", "run_after"}:
+    if unknown := payload.keys() - {"$arguments", "args", "kwargs", "priority", "run_after"}:
         raise _mismatch(
             f'the payload of a Django task has the unknown key "{min(map(str, unknown))}"; '
             'put arguments into "args" or "kwargs"'

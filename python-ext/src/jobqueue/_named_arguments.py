@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: MIT
+"""Copies the arguments of a Django or Celery task for the entry "$arguments" of its payload.
+
+Operators see this copy and select jobs by it. The task itself never reads it.
+"""
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Mapping, Sequence
+from datetime import date, time
+from decimal import Decimal
+from enum import Enum
+from functools import lru_cache
+from itertools import islice
+from typing import Any
+from uuid import UUID
+
+_MAX_ARGUMENTS = _MAX_ELEMENTS = 32
+_MAX_CHARACTERS = 128
+_OMITTED = object()
+POSITIONS = tuple(map(str, range(_MAX_ARGUMENTS)))
+
+
+@lru_cache(maxsize=4096)
+def positional_names(function: Callable[..., Any], skip: int = 0) -> tuple[str, ...]:
+    """Returns a name for each positional argument: that of its parameter, or else its position.
+
+    The framework supplies the first `skip` parameters.
+    """
+    try:
+        parameters = list(inspect.signature(function).parameters.values())[skip:]
+    except (TypeError, ValueError):  # some built-in functions have no signature
+        return POSITIONS
+    names = [p.name for p in parameters if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
+    return (*names, *POSITIONS[len(names) :])
+
+
+def named_arguments(
+    names: Sequence[str], args: Sequence[Any], kwargs: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Returns the arguments of a call that are scalars or lists of scalars, by name."""
+    arguments: dict[str, Any] = {}
+    for name, value in (*zip(names, args), *kwargs.items()):
+        if (copy := _copy(value)) is not _OMITTED and type(name) is str and name.isprintable():
+            arguments[name] = copy
+            if len(arguments) == _MAX_ARGUMENTS:
+                break
+    return arguments
+
+
+def _copy(value: Any, is_element: bool = False) -> Any:
+    """Compares exact types where a subclass, such as Secret, may be serialized in its own way."""
+    kind = type(value)
+    if kind is int:
+        return value if -(2**63) <= value < 2**63 else _copy(Decimal(value))
+    if kind is str:
+        if len(value) > _MAX_CHARACTERS:
+            value = value[:_MAX_CHARACTERS] + "…"  # still too long, so it matches nothing
+        # A payload cannot have lone surrogates, which Python uses for undecodable file names.
+        return value if value.isascii() else value.encode(errors="backslashreplace").decode()
+    if value is None or kind is bool or kind is float:
+        return value
+    if kind in (list, tuple, set, frozenset) and not is_element:
+        elements = [_copy(each, is_element=True) for each in islice(value, _MAX_ELEMENTS)]
+        return _OMITTED if _OMITTED in elements else elements
+    # isinstance() would evaluate a lazy object, such as Django's request.user.
+    if issubclass(kind, Enum):
+        return _copy(value.value, is_element)
+    if issubclass(kind, (UUID, Decimal)):
+        return _copy(str(value))
+    return value.isoformat() if issubclass(kind, (date, time)) else _OMITTED
