@@ -173,7 +173,7 @@ def test_an_unavailable_store_raises_the_error_of_an_unavailable_broker():
 def test_a_job_shows_the_name_id_and_arguments_of_its_task(app):
     job = app.queue.find(app.send_task("mail.send", [7], {"to": "é"}).id)
     assert (job.name, job.queue) == ("mail.send", "celery")
-    assert job.payload["body"].startswith("[[7], ")
+    assert job.arguments == {"0": 7, "to": "é"}
 
 
 def test_a_secret_is_an_encrypted_argument_and_result(project, monkeypatch):

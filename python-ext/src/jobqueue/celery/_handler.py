@@ -28,6 +28,7 @@ from .._core import Job
 from .._reporting import log, record_error
 from ..errors import NotRetryable
 from ..records import JobInfo
+from ._call import Call, as_parent
 from ._revocation import end_revocation, is_revoked, termination_signal
 from ._settings import starts_per_second
 from ._transport import Message, push, read_envelope, was_dead
@@ -73,7 +74,8 @@ class TaskHandler:
         if was_dead(job) and not job.is_cancelled():  # a revocation after the retry cancels the job
             end_revocation(self.app.queue, request.id)
         if self.has_rate_limit and not payload["rate_limited"]:  # the producer lacks the task
-            message = payload["body"], read_envelope(job)
+            call = Call(self.task, request.args, request.kwargs)
+            message = payload["body"], read_envelope(job), call
             return push(self.app, job.queue, *message, id_was_known=True, rate_limited=True)
         if payload["id_was_known"] and is_revoked(self.app.queue, request.id):
             self.app.queue.cancel(job.id)
@@ -83,7 +85,8 @@ class TaskHandler:
         request.on_reject = lambda logger, errors, requeue: job.release() if requeue else None
         signals.task_received.send(sender=self.worker, request=request)
         request.on_accepted(os.getpid(), time.monotonic())
-        result, failure, runtime, text = self._trace(job, request)
+        with as_parent(request):
+            result, failure, runtime, text = self._trace(job, request)
         request.on_success((1, result, runtime) if failure else (0, text, runtime))
         if not failure or failure.state == states.IGNORED or job._outcome is not None:
             return
@@ -147,8 +150,14 @@ class TaskHandler:
             is_cancelled and last.get("outcome") == "failed"
         ):
             return
-        request, task = self._request(info), self.task
-        if is_cancelled:
+        with as_parent(request := self._request(info)):  # for its error callbacks
+            self._report_failure(request, info, last, error)
+
+    def _report_failure(
+        self, request: Any, info: JobInfo, last: dict[str, Any], error: BaseException | None
+    ) -> None:
+        task = self.task
+        if info.reason == "cancelled":
             has_run = last.get("started") != last.get("ended")
             return self._report_revoked(
                 request, terminated=has_run and last["outcome"] == "stopped"

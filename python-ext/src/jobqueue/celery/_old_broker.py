@@ -16,9 +16,11 @@ from itertools import islice
 from typing import Any
 
 import celery
+from celery.utils.saferepr import saferepr
 from kombu.utils import json
 
 from .._reporting import log
+from ._call import HIDDEN, REPRS, Call
 from ._revocation import job_ids
 from ._transport import push
 
@@ -30,8 +32,25 @@ _UNACKED_SAMPLE = 200  # a worker's master must not read an unbounded hash
 Store = Callable[[str, Any], bool]
 
 
+def _read_call(app: Any, body: Any, headers: dict[str, Any]) -> Call:
+    """Sets HIDDEN unless the message has the representation that Celery computes by default."""
+    try:
+        args, kwargs, _ = json.loads(body)
+        call = Call(app.tasks.get(headers["task"]), list(args), dict(kwargs))
+    except Exception:  # another format, such as pickle, which is not safe to load
+        headers[HIDDEN] = True
+        return Call(None, (), {})
+    sizes = app.amqp.argsrepr_maxsize, app.amqp.kwargsrepr_maxsize
+    brackets = str.maketrans("", "", "()[],")  # JSON has turned tuples into lists
+    for key, value, size in zip(REPRS, (args, kwargs), sizes):
+        default = saferepr(value, size)
+        if str(headers.get(key, default)).translate(brackets) != default.translate(brackets):
+            headers[HIDDEN] = True
+    return call
+
+
 def store_message(app: Any, queue: str, message: Any) -> bool:
-    """Stores a kombu message without deserializing it. Returns False if it is not a task."""
+    """Stores a kombu message with its body unchanged. Returns False if it is not a task."""
     if message.errors or not {"task", "id"} <= message.headers.keys():
         return False
     headers = {key: value for key, value in message.headers.items() if key != "compression"}
@@ -50,11 +69,13 @@ def store_message(app: Any, queue: str, message: Any) -> bool:
     body = message.body
     if isinstance(body, bytes) and message.content_encoding == "utf-8":
         body = body.decode()  # as it was published, so that people can read and search it
+    call = _read_call(app, body, headers)
+    call.add_headers(headers)
     job = app.queue.find(job_ids(headers["id"])[0])
     stored = job.payload if job and job.queue == queue and isinstance(job.payload, dict) else {}
     # An interrupted move may have stored it already.
     if (stored.get("body"), stored.get("envelope")) != (body, json.dumps(envelope)):
-        push(app, queue, body, envelope, id_was_known=True)
+        push(app, queue, body, envelope, call, id_was_known=True)
     return True
 
 

@@ -33,6 +33,7 @@ from kombu.utils import json
 from .._core import Job
 from ..errors import DuplicateJob, OutcomeUnknown, StoreError
 from ..records import JobInfo
+from ._call import TAGS, Call, current_call, has_hidden_arguments
 from ._revocation import is_revoked, job_ids
 from ._settings import EVENTS, RPC, job_priority
 
@@ -47,11 +48,11 @@ def rate_limit_group(task_name: str) -> str:
 
 
 def build_payload(
-    app: Any, body: Any, envelope: dict[str, Any], id_was_known: bool, rate_limited: bool
+    call: Call, body: Any, envelope: dict[str, Any], id_was_known: bool, rate_limited: bool
 ) -> dict[str, Any]:
     """Returns the payload of the job for a task message."""
     return {
-        "$arguments": {},
+        "$arguments": call.arguments(envelope),
         "body": body,
         "envelope": json.dumps(envelope),
         "id_was_known": id_was_known,
@@ -64,6 +65,7 @@ def push(
     queue: str,
     body: Any,
     envelope: dict[str, Any],
+    call: Call,
     id_was_known: bool = False,
     rate_limited: bool = False,
 ) -> None:
@@ -74,9 +76,13 @@ def push(
         if group:
             raise ImproperlyConfigured(f'task "{name}" cannot have both a rate_limit and a group')
         group = rate_limit_group(name)
-    payload = build_payload(app, body, envelope, id_was_known, rate_limited)
+    payload = build_payload(call, body, envelope, id_was_known, rate_limited)
     priority = job_priority(app, queue, envelope["properties"]["priority"])
     options = {"queue": queue, "group": group, "priority": priority}
+    if TAGS in headers:
+        options["tags"] = headers[TAGS]
+    if has_hidden_arguments(body, headers):
+        options["sensitive"] = ["body", "envelope"]
     if hard_limit := (headers.get("timelimit") or [None])[0]:
         options["timeout"] = float(hard_limit)
     # A revoked task is due at once, so that a worker discards it while the revocation is known.
@@ -164,6 +170,8 @@ class Channel(virtual.Channel):
                 "task_protocol 2; use a kombu.Connection of your own for other messages"
             )
         flags = push_flags.get({})
+        call = current_call.get() or Call(None, (), {})
+        call.add_headers(message["headers"])
         envelope = {
             "content_type": message["content-type"],
             "content_encoding": message["content-encoding"],
@@ -172,7 +180,7 @@ class Channel(virtual.Channel):
             "delivery_info": {"exchange": exchange, "routing_key": routing_key},
         }
         for queue in self._bound_queues(exchange, routing_key) if exchange else [routing_key]:
-            _call_store(self.app, push, self.app, queue, message["body"], envelope, **flags)
+            _call_store(self.app, push, self.app, queue, message["body"], envelope, call, **flags)
 
     def _bound_queues(self, exchange: str, routing_key: str) -> Any:
         """The store keeps no bindings, so they come from the application's task_queues."""

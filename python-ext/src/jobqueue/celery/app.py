@@ -13,6 +13,7 @@ from kombu import Connection
 
 from ..queue import Queue
 from ..worker import Worker as BaseWorker
+from ._call import Call, current_call, hide_if_requested
 from ._control import Control
 from ._settings import open_store, starts_per_second
 from ._transport import Transport, push_flags
@@ -83,11 +84,16 @@ class CeleryMixin(_Base):
             "id_was_known": bool(options.get("task_id")),
             "rate_limited": bool(starts_per_second(options.get("task_type"))),
         }
-        token = push_flags.set(flags)
+        hide_if_requested(options)
+        task = options.get("task_type")
+        if task is None and (self.finalized or self.autofinalize):
+            task = self.tasks.get(name)
+        token, call_token = push_flags.set(flags), current_call.set(Call(task, (), {}))
         try:
             return super().send_task(name, *args, **options)
         finally:
             push_flags.reset(token)
+            current_call.reset(call_token)
 
     def Worker(self, **options: Any) -> Any:
         """Returns what `celery worker` and worker_main() run, with start(), stop() and exitcode."""

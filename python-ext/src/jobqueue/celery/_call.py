@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import"
+"""Finds the named arguments and the tags of a task's job, and whether its message is hidden."""
+from __future__ import annotations
+
+import inspect
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+from functools import lru_cache
+from typing import Any
+
+from celery import signals
+from kombu.compression import decompress
+
+from .._named_arguments import POSITIONS, named_arguments, positional_names
+from .._task_options import DeclaredPush
+
+TAGS = "jobqueue_tags"  # a header, and an option of @app.task
+HIDDEN = "jobqueue_hidden"  # a header: the task has its own argsrepr or kwargsrepr
+REPRS = "argsrepr", "kwargsrepr"
+_MAX_TAGS = 16
+# kombu's own serializers. That of an application may encrypt the arguments.
+_PLAIN_CONTENT_TYPES = {
+    "application/json",
+    "application/x-msgpack",
+    "application/x-python-serialize",
+    "application/x-yaml",
+}
+
+# The call that send_task() is publishing.
+current_call: ContextVar[Call | None] = ContextVar("current_call", default=None)
+# The headers of the task that this process is running, or whose failure it is reporting.
+_parent: ContextVar[Mapping[str, Any]] = ContextVar("parent", default={})
+
+
+@contextmanager
+def as_parent(request: Any) -> Iterator[None]:
+    """The tasks that are published in this block derive from the task of `request`."""
+    token = _parent.set(request.request_dict)
+    try:
+        yield
+    finally:
+        _parent.reset(token)
+
+
+class Call:
+    """A call before it is serialized. `task` is None if this process does not know the task."""
+
+    reprs: tuple[Any, Any] | None = None  # before the receivers of before_task_publish
+
+    def __init__(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
+        self.task, self.args, self.kwargs = task, args, kwargs
+
+    def arguments(self, envelope: dict[str, Any]) -> dict[str, Any]:
+        """Returns the entry "$arguments" of the job's payload."""
+        if HIDDEN in envelope["headers"] or envelope["content_type"] not in _PLAIN_CONTENT_TYPES:
+            return {}
+        names = POSITIONS if self.task is None else positional_names(self.task.run)
+        return named_arguments(names, self.args, self.kwargs)
+
+    def add_headers(self, headers: dict[str, Any]) -> None:
+        """Sets TAGS and HIDDEN. Raises ValueError if the task declares an invalid tag."""
+        parent = _parent.get()
+        if self.reprs and self.reprs != (headers.get("argsrepr"), headers.get("kwargsrepr")):
+            headers[HIDDEN] = True
+        tags = _as_list(headers.get(TAGS))
+        if getattr(self.task, TAGS, None):
+            values = dict(zip(positional_names(self.task.run), self.args), **self.kwargs)
+            tags += _declared(self.task).for_call(values, lambda name, value: value, {})["tags"]
+        if headers["task"] == "celery.chord_unlock" and len(self.args) > 1:  # it holds the body
+            tags += _as_list((self.args[1]["options"].get("headers") or {}).get(TAGS))
+        if tags := tags + _as_list(parent.get(TAGS)):
+            headers[TAGS] = list(dict.fromkeys(tags))[:_MAX_TAGS]
+
+
+def _as_list(tags: Any) -> list[str]:
+    if not tags:
+        return []
+    return tags.split(",") if isinstance(tags, str) else list(tags)
+
+
+@lru_cache(maxsize=4096)
+def _declared(task: Any) -> DeclaredPush:
+    return DeclaredPush(task.name, inspect.signature(task.run), {"tags": getattr(task, TAGS)})
+
+
+def hide_if_requested(options: dict[str, Any]) -> None:
+    """Adds HIDDEN to the options of send_task() if the call has its own representation.
+
+    A retry or replacement gets that of the running task, which Celery would drop.
+    """
+    parent, headers = _parent.get(), options.get("headers") or {}
+    for key in REPRS:
+        if HIDDEN in parent and options.get("task_id") == parent["id"]:
+            options.setdefault(key, parent.get(key) or "")
+        if options.get(key) is not None or key in headers:
+            options["headers"] = {**headers, HIDDEN: True}
+
+
+def _note_message(body: Any, headers: dict[str, Any], **details: Any) -> None:
+    """Completes the Call. The application's receivers run later, and may replace the reprs."""
+    if (call := current_call.get()) and "task" in headers:
+        call.args, call.kwargs = body[:2]
+        call.reprs = headers.get("argsrepr"), headers.get("kwargsrepr")
+
+
+signals.before_task_publish.connect(_note_message, weak=False)
+
+
+def has_hidden_arguments(body: Any, headers: dict[str, Any]) -> bool:
+    """Also true for the signatures in the body, such as callbacks and the rest of a chain."""
+    if HIDDEN in headers:
+        return True
+    if headers.get("compression"):
+        body = decompress(body, headers["compression"])
+    return "argsrepr" in body if isinstance(body, str) else b"argsrepr" in body

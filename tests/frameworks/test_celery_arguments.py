@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: MIT
+"""The named arguments and the tags of Celery's tasks, and what stays hidden (rules A10, P4)."""
+import json
+from datetime import date
+from decimal import Decimal
+from http import HTTPStatus
+from uuid import UUID
+
+import celery
+import pytest
+from celery import chain, chord, signals
+from jobqueue.celery import Celery
+from jobqueue.celery._old_broker import store_message
+from jobqueue.celery.testing import JobTester
+from kombu import serialization
+
+CARD = "4000-0000-0000-0002"
+TAGGED = {"headers": {"jobqueue_tags": ["ada"]}}
+app = Celery(broker="memory://", backend="cache+memory://")
+seen = []
+
+
+@app.task(name="charge", bind=True, autoretry_for=[OSError])
+def charge(self, customer=None, card=None, *rest, **named):
+    seen.append(app.queue.find(self.request.id))
+
+
+@app.task(name="declared", jobqueue_tags=["customer:{customer}", "{plan}"])
+def declared(customer, plan="free"):
+    raise ValueError
+
+
+@app.task(name="clean_up")
+def clean_up(id):
+    seen.append(app.queue.find(clean_up.request.id))
+
+
+@app.task(name="give_up", bind=True, max_retries=1)
+def give_up(self, card):
+    raise self.retry(countdown=0, headers={})
+
+
+@pytest.fixture(autouse=True)
+def tester():
+    seen.clear()
+    with JobTester(app.create_worker()) as tester:
+        yield tester
+
+
+def arguments(result):
+    return app.queue.find(result.id).payload["$arguments"]
+
+
+def tags(job):
+    return job.options.get("tags", [])
+
+
+def is_hidden(result):
+    return app.queue.find(result.id).options.get("sensitive") == "body,envelope"
+
+
+def test_arguments_are_named_after_parameters():
+    expected = {"customer": 42, "card": None, "2": [1, "é"], "note": 1.5}
+    assert arguments(charge.delay(42, None, (1, "é"), {"a": 1}, note=1.5)) == expected
+    assert arguments(app.send_task("charge", [42])) == {"customer": 42}
+    assert arguments(app.send_task("unknown", [42], {"a": True})) == {"0": 42, "a": True}
+
+
+@pytest.mark.parametrize("options", [{}, {"serializer": "pickle"}, {"compression": "zlib"}])
+def test_values_become_scalars(options):
+    values = [UUID(int=1), Decimal("1.50"), date(2030, 1, 2), HTTPStatus.OK, 2**70, "\udcff"]
+    expected = [str(UUID(int=1)), "1.50", "2030-01-02", 200, str(2**70), "\\udcff"]
+    result = charge.apply_async([values], **options)
+    assert arguments(result) == {"customer": expected} and not is_hidden(result)
+
+
+def test_the_copy_is_bounded():
+    copy = arguments(charge.delay("a" * 999, [0] * 99, *range(99)))
+    assert (copy["customer"], len(copy["card"]), len(copy)) == ("a" * 128 + "…", 32, 32)
+
+
+def test_nothing_is_copied_beside_the_output_of_a_custom_serializer():
+    serialization.register("reversed", lambda body: json.dumps(body)[::-1], None, "x/reversed")
+    assert arguments(charge.apply_async([CARD], serializer="reversed")) == {}
+
+
+@pytest.mark.parametrize(
+    "options", [{"argsrepr": ""}, {"kwargsrepr": "?"}, {"headers": {"argsrepr": "?"}}]
+)
+def test_a_representation_hides_the_arguments(options):
+    result = charge.apply_async([7, CARD], **options)
+    assert arguments(result) == {} and is_hidden(result)
+
+
+def test_a_signal_receiver_can_hide_the_arguments():
+    def redact(headers, **details):
+        headers["argsrepr"] = "?"
+
+    signals.before_task_publish.connect(redact)
+    result = charge.delay(7, CARD)
+    signals.before_task_publish.disconnect(redact)
+    assert arguments(result) == {} and is_hidden(result)
+
+
+@pytest.mark.parametrize("options", [{}, {"serializer": "pickle"}, {"compression": "zlib"}])
+def test_a_later_member_of_a_canvas_is_hidden_in_the_first(options):
+    first = chain(charge.s(1).set(**options), charge.s(CARD).set(argsrepr="?"))().parent
+    assert arguments(first) == {"customer": 1} and is_hidden(first)
+
+
+def test_a_retry_stays_hidden_and_tagged(tester):
+    give_up.apply_async([CARD], argsrepr="?", **TAGGED)
+    with pytest.raises(celery.exceptions.MaxRetriesExceededError):
+        tester.run_pending()
+    [job] = app.queue.dead()
+    assert (job.payload["$arguments"], tags(job)) == ({}, ["ada"])
+    assert is_hidden(job)
+
+
+@pytest.mark.parametrize(
+    "options, expected",
+    [({}, {"customer": [7]}), ({"argsrepr": "?"}, {}), ({"serializer": "pickle"}, {})],
+)
+def test_a_moved_message_has_arguments_unless_they_may_be_hidden(options, expected):
+    plain = celery.Celery(broker="memory://old", set_as_current=False)
+    result = plain.send_task("charge", ((7,),), **options)
+    with plain.connection() as connection:
+        store_message(app, "celery", connection.default_channel.basic_get("celery", no_ack=True))
+    assert (arguments(result), is_hidden(result)) == (expected, not expected)
+
+
+def test_an_error_callback_has_the_given_and_declared_tags(tester):
+    declared.apply_async([42], link_error=clean_up.s(), **TAGGED)
+    tester.run_pending(raise_errors=False)
+    assert [tags(job) for job in seen] == [["ada", "customer:42", "free"]]
+
+
+def test_tags_follow_a_canvas(tester):
+    chain(charge.si(), chord([charge.si(), charge.si()], charge.si())).apply_async(**TAGGED)
+    tester.run_pending()
+    assert [tags(job) for job in seen] == [["ada"]] * 4
+    assert not tags(app.queue.find(charge.delay().id))
