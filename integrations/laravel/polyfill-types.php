@@ -316,6 +316,7 @@ final class Job
     public readonly ?string $flowId;
     private function __construct() {  }
     public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function revise(array $item): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function throttle(\DateInterval|int|float $delay): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function fail(string|\Throwable $reason): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function delete(?\Throwable $error = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }

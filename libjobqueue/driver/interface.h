@@ -236,11 +236,15 @@ typedef struct {
     jobq_slice error;         /* replaces the last error; absent = keep the stored one */
     jobq_slice history;       /* appended, the last 10 are kept; absent = none */
     jobq_slice stored_result; /* DONE with keep_ms, DEAD, PROGRESS: opaque result or progress */
-    jobq_slice group;         /* BLOCK: the job's new group; absent = unchanged */
+    /* BLOCK, or RETRY with a body: the job's new group; absent = unchanged. The job loses its
+     * admission in the old one. */
+    jobq_slice group;
+    /* RETRY: if `body` is present, it replaces the job's, and so do `header` and `priority`. */
+    jobq_slice header, body;
     /* An optional failure-hook job, inserted atomically with a successful settlement. It is skipped
      * if its id already exists. */
     const struct jobq_push *failure_hook;
-    uint8_t op, reason;
+    uint8_t op, reason, priority;
     bool keep_tombstone; /* DONE with keep_ms: drop the body and retain the id for deduplication */
     bool awaits;         /* RETRY: the delay applies only while the job awaits an attachment */
     /* Output: 0, or why nothing changed: JOBQ_ELEASE, JOBQ_EINVAL (the store rejected a value) or

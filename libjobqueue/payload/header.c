@@ -11,6 +11,7 @@
  *   c  context, a map of strings
  *   f  the job's flow, as [id, home queue] or [id, home queue, key of the member]
  *   s  true to release the unique key when the job first starts
+ *   a  the number of tries that are added to the job's limit
  */
 #include "payload/header.h"
 
@@ -34,6 +35,7 @@ typedef enum {
     F_UNTIL_STARTED,
     F_CONTEXT,
     F_FLOW,
+    F_EXTRA_TRIES,
 #define STRING_ENUMERATOR(key, option) F_##option,
     JOBQ__HEADER_STRINGS(STRING_ENUMERATOR) F_COUNT
 } field;
@@ -60,6 +62,7 @@ static unsigned present_fields(const jobq__header *h)
     present |= (unsigned)h->drop_expired << F_DROP;
     present |= (unsigned)h->until_started << F_UNTIL_STARTED;
     present |= (unsigned)(h->flow.id.p != NULL) << F_FLOW;
+    present |= (unsigned)(h->extra_tries > 0) << F_EXTRA_TRIES;
 #define MARK_STRING(key, option) present |= (unsigned)(h->option.n > 0) << F_##option;
     JOBQ__HEADER_STRINGS(MARK_STRING)
     return present | (unsigned)(h->context_count > 0) << F_CONTEXT;
@@ -106,7 +109,7 @@ static size_t backoff_entries(const jobq__header *h)
 /* The keys, indexed by `field`. */
 #define KEY(key, ...) key
 static const char letters[F_COUNT + 1] =
-    JOBQ__HEADER_INTEGERS(KEY) "berRxXdscf" JOBQ__HEADER_STRINGS(KEY);
+    JOBQ__HEADER_INTEGERS(KEY) "berRxXdscfa" JOBQ__HEADER_STRINGS(KEY);
 
 static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
 {
@@ -137,6 +140,9 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
         break;
     case F_FLOW:
         put_flow(packer, &h->flow);
+        break;
+    case F_EXTRA_TRIES:
+        msgpack_pack_int64(packer, h->extra_tries);
         break;
 #define PUT_STRING(key, option)        \
     case F_##option:                   \
@@ -368,6 +374,9 @@ static void read_entry(header_reader *in)
         break;
     case F_FLOW:
         read_flow(in);
+        break;
+    case F_EXTRA_TRIES:
+        h->extra_tries = read_number(in, "\"a\" (extra tries) must be an integer >= 0");
         break;
 #define READ_STRING(key, option)                                                   \
     case F_##option:                                                               \

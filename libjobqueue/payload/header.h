@@ -58,6 +58,7 @@ typedef struct {
     uint8_t backoff_count;
     JOBQ__HEADER_INTEGERS(JOBQ__HEADER_VALUE)
     int64_t retry_until_ms, expires_ms;
+    int64_t extra_tries; /* one for each retry that a framework has asked for (jobq_job_revise) */
     int64_t backoff_ms[JOBQ__HEADER_BACKOFF_MAX];
     const jobq__pair *context;
     size_t context_count;

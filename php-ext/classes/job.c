@@ -236,6 +236,25 @@ ZEND_METHOD(JobQueue_Job, throttle)
     }
 }
 
+ZEND_METHOD(JobQueue_Job, revise)
+{
+    zval *item;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_ARRAY(item)
+    ZEND_PARSE_PARAMETERS_END();
+    jobq_message *message = jobq_message_new();
+    if (!message) {
+        php_jobq_throw_last();
+        RETURN_THROWS();
+    }
+    php_jobq_job *job =
+        php_jobq_message_fill_item(message, item) == SUCCESS ? require_undecided(ZEND_THIS) : NULL;
+    if (job) {
+        php_jobq_check(jobq_job_revise(job->job, message));
+    }
+    jobq_message_free(message);
+}
+
 ZEND_METHOD(JobQueue_Job, fail)
 {
     zend_object *exception = NULL;

@@ -522,6 +522,17 @@ final class Job
      */
     public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void {}
 
+    /**
+     * For a framework that retries a changed message: makes the following release() replace the job's payload, and
+     * those of the options priority, group, tags, timeout and sensitive that are given.
+     *
+     * @internal
+     * @param array $item as for Queue::pushMany()
+     * @phpstan-param array<mixed> $item
+     * @throws PayloadException the payload cannot be stored
+     */
+    public function revise(array $item): void {}
+
     /** Pauses the job's group, or else its name, for $delay seconds, and releases the job without counting that. */
     public function throttle(\DateInterval|int|float $delay): void {}
 
@@ -1276,7 +1287,8 @@ final class Queue implements QueueInterface
      * Returns a page of the jobs that match a filter: every argument that is not null. They are listed by state, dead and done jobs
      * newest first, and waiting jobs in the order in which they will run. The call may read all jobs of the selected queues and states.
      *
-     * @param State|string|null $state also "waiting" (ready, delayed or blocked) or "any". Recently completed jobs are listed as done even
+     * @param State|string|null $state also "waiting" (ready, delayed or blocked), "retrying" (waiting after a failed
+     *     attempt) or "any". Recently completed jobs are listed as done even
      *     if they were not retained, but then have no payload. State::Dead leaves out cancelled jobs unless there is a $reason.
      * @param string|null $name with or without the prefix of a framework
      * @param string|null $tag a whole tag
@@ -1313,7 +1325,8 @@ final class Queue implements QueueInterface
 
     /**
      * Requeues dead jobs and resets their counters, or makes delayed jobs due now. A filter (see jobs()) selects dead jobs unless $state
-     * is State::Delayed. Ids can be combined only with $state. Cancelled jobs need their own ids, or the $reason "cancelled" or "any".
+     * is "retrying" or State::Delayed. Ids can be combined only with a State.
+     * Cancelled jobs need their own ids, or the $reason "cancelled" or "any".
      *
      * @param array|string|null $ids one id or a non-empty list of ids; the id of a flow stands for its dead jobs
      * @phpstan-param non-empty-list<string>|string|null $ids

@@ -85,7 +85,9 @@ class Application:
         return "raise" if outcome == "crash" and not self.pool else outcome
 
     def apply_outcome(self, job, spec, outcome):
-        if outcome == "raise":
+        if outcome == "revise":
+            job._revise((job.name, {**spec, "revisions": spec.get("revisions", 0) + 1}, {}))
+        if outcome in ("raise", "revise"):
             raise PlannedFailure(spec["token"])
         if outcome == "fail":
             job.fail("planned")

@@ -58,6 +58,7 @@ RETRY_ALL = "retry_all", {"filter": {}, "reason": None}
 
 SCENARIOS = {
     "plain": [push("x"), work()],
+    "revise": [push("x", does={"plan": ["revise", "revise"]}, **SHOP), work(1), COPY, work()],
     "cancel": [push("x"), CANCEL, work()],
     "cancel_paused": [
         pause(tag="red"),
@@ -213,7 +214,11 @@ def test_difference_between_stores_is_noticed(tmp_path):
 
 
 # No client can cause these defects. Each is a second run with these changes in the ledger.
-REPEATED_RUNS = {"completes_once": {}, "ticks": {"id": "other"}}
+REPEATED_RUNS = {
+    "completes_once": {},
+    "ticks": {"id": "other"},
+    "revisions": {"spec": job("x", does={"revisions": 1})},
+}
 
 
 @pytest.mark.parametrize("check", REPEATED_RUNS)

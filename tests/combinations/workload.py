@@ -13,6 +13,7 @@ A *spec* describes a job, and is also its payload. It has the first three of the
     plan         how its first runs end; later ones succeed
     seconds      how long a run takes
     release_for  the delay of a release
+    revisions    how many runs with the outcome "revise" have replaced this payload
     hangs        every run lasts until its timeout
     steps        functions, sleeps, waits, and calls with the specs of their `children`
     parent       the token of the job that calls it
@@ -131,7 +132,7 @@ class Workload:
         if self.is_live:
             spec.update(seconds=self.one_of(0, 0, 0.01, 0.03, 0.1), release_for=self.duration(0.2))
         if self.maybe("failures", 0.35):
-            outcomes = ["raise", "raise", "raise", "release", "fail"]
+            outcomes = ["raise", "raise", "raise", "revise", "release", "fail"]
             outcomes += ["crash"] if self.maybe("crashes", 0.5) else []
             outcomes += ["throttle"] if "throttle" in self.features else []
             spec["plan"] = self.random.choices(outcomes, k=self.one_of(1, 1, 2, 3))
@@ -278,7 +279,12 @@ class Workload:
             ("resume", "pauses", 2.5, pick()),
             ("capacity", "capacity", 1.5, choose(queue=QUEUES, n=(0, 15, 30))),
             ("cancel", "cancel", 4, pick(hard=hard)),
-            ("cancel_all", "bulk_cancel", 2, filtered(state=("waiting", "any"), hard=hard)),
+            (
+                "cancel_all",
+                "bulk_cancel",
+                2,
+                filtered(state=("waiting", "retrying", "any"), hard=hard),
+            ),
             ("retry", "retry", 3, pick(fresh=(False, False, False, False, True))),
             ("retry_all", "retry", 2, filtered(reason=(None, "any"))),
             ("run_now", "retry", 1, filtered()),

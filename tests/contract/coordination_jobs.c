@@ -404,6 +404,81 @@ static void test_coordination_ordered_retry_keeps_its_turn(void **state)
     contract_check();
 }
 
+static jobq_settlement revised_retry(const jobq_record *job, const char *body, int64_t delay_ms)
+{
+    jobq_settlement retry = settlement(job, JOBQ_OP_RETRY);
+
+    retry.header = TEXT("new header");
+    retry.body = TEXT(body);
+    retry.priority = 7;
+    retry.delay_ms = delay_ms;
+    retry.history = TEXT("attempt");
+    return retry;
+}
+
+/* rule E4 */
+static void test_coordination_retry_replaces_the_payload(void **state)
+{
+    jobq_push items[] = {job_item("a", "q"), job_item("b", "q"), job_item("c", "q")};
+    jobq_push duplicate = job_item("duplicate", "q");
+    jobq_settlement settle[3];
+    jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = settle, .settle_count = 3};
+
+    (void)state;
+    items[1].unique = duplicate.unique = TEXT("key");
+    items[1].dedup_ms = 1000;
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(push_item(&items[i]), 0);
+    begin_worker("w", 30000);
+    assert_int_equal(reserve_jobs("w", "q", 3), 3);
+    settle[0] = settlement(got.first, JOBQ_OP_RETRY);
+    settle[0].history = TEXT("attempt");
+    settle[1] = revised_retry(got.first->next, "new b", 0);
+    settle[2] = revised_retry(got.first->next->next, "new c", 60000);
+    settle[2].header = (jobq_slice){0};
+    assert_ok(jobq__store_exchange(store, &x));
+    settle[1].body = TEXT("too late");
+    assert_int_equal(settle_with("w", &settle[1]), JOBQ_ELEASE);
+    assert_int_equal(find_job("b")->history_count, 1);
+    assert_int_equal(push_item(&duplicate), ITEM_CONFLICT);
+    contract_check();
+    make_due(61000);
+    assert_int_equal(reserve_jobs("w", "q", 3), 3);
+    expect_ids("b c a");
+    assert_true(jobq__slice_equal(got.first->header, TEXT("new header")));
+    assert_true(jobq__slice_equal(got.first->body, TEXT("new b")));
+    assert_true(got.first->priority == 7 && got.first->dedup_ms == 1000 && got.first->fence == 2);
+    assert_int_equal(got.first->next->header.n, 0);
+    assert_true(jobq__slice_equal(got.first->next->body, TEXT("new c")));
+    assert_true(jobq__slice_equal(got.first->next->next->body, items[0].body));
+}
+
+/* rule E4 */
+static void test_coordination_revised_retry_keeps_its_turn_only_in_its_group(void **state)
+{
+    const jobq_record *job = start_job(grouped_item("a", "g", true), ADMITTED | ORDERED);
+    jobq_settlement retry = revised_retry(job, "new", 60000);
+
+    (void)state;
+    assert_int_equal(settle_with("w", &retry), 0);
+    expect_job("a", JOB_DELAYED, "g", ORDERED);
+    make_due(61000);
+    expect_journal("g:1", "g:3>2 g:2>0", "");
+    admit("g", 1, ADMITTED | ORDERED);
+    retry = revised_retry(reserve_one("w", "q", "a"), "newer", 0);
+    retry.group = TEXT("h");
+    assert_int_equal(settle_with("w", &retry), 0);
+    expect_job("a", JOB_BLOCKED, "h", 0);
+    expect_journal("h:1", "g:3>0", "");
+    admit("h", 1, ADMITTED | ORDERED);
+    retry = revised_retry(reserve_one("w", "q", "a"), "newest", 60000);
+    retry.group = TEXT("g");
+    assert_int_equal(settle_with("w", &retry), 0);
+    expect_job("a", JOB_DELAYED, "g", 0);
+    expect_journal("", "h:3>0", "");
+    contract_check();
+}
+
 static void test_coordination_block(void **state)
 {
     jobq_push urgent = grouped_item("urgent", "g", false);
@@ -959,6 +1034,8 @@ const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_changes_of_a_job_are_ordered),
     cmocka_unit_test(test_coordination_retry_frees_the_slot),
     cmocka_unit_test(test_coordination_ordered_retry_keeps_its_turn),
+    cmocka_unit_test(test_coordination_retry_replaces_the_payload),
+    cmocka_unit_test(test_coordination_revised_retry_keeps_its_turn_only_in_its_group),
     cmocka_unit_test(test_coordination_block),
     cmocka_unit_test(test_coordination_done),
     cmocka_unit_test(test_coordination_done_event_has_only_the_result),

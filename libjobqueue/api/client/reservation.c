@@ -91,7 +91,8 @@ void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int6
     const jobq__attempt_end end = {.outcome = outcome,
                                    .delay_ms = delay_ms,
                                    .cancelled = res->cancel != JOBQ_CANCEL_NONE,
-                                   .in_step = job->running_step != NULL};
+                                   .in_step = job->running_step != NULL,
+                                   .is_revised = jobq__job_revision(job, outcome).p != NULL};
 
     jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
                        jobq__rng_unit(), out);
@@ -110,6 +111,7 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
                                   .version = job->version,
                                   .outcome = outcome,
                                   .started_at_ms = job->delivered_at_ms,
+                                  .revision = jobq__job_revision(job, outcome),
                                   .started = res->worker_id[0] != '\0',
                                   .failure_hook = true};
     char log[JOBQ__JOB_LOG_MAX];

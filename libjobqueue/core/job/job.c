@@ -326,7 +326,8 @@ int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_m
     if (rc < 0 || !job->ops->record_outcome)
         return rc;
     apply_steps(job, &outcome, &delay_ms);
-    job->ops->record_outcome(job, outcome, delay_ms);
+    if (!jobq__job_revision(job, outcome).p) /* a revision would be lost with this process */
+        job->ops->record_outcome(job, outcome, delay_ms);
     return 0;
 }
 

@@ -13,6 +13,7 @@
 #include "core/job/job_error.h"
 #include "core/job/result.h"
 #include "core/job/retry.h"
+#include "core/job/revision.h"
 #include "driver/driver.h"
 
 /* Store access that a job borrows from its owner for one statement. */
@@ -74,6 +75,7 @@ struct jobq_job {
     double percent;
     int result_format;
     jobq__buf note, result;       /* `result` is the body, or the reason why it cannot be stored */
+    jobq_slice revision;          /* encoded, in the arena; absent = none */
     jobq_batch scratch;           /* memory that the caller borrows until the next call */
     char fingerprint[65];         /* computed on first use */
     bool cooperative;             /* see jobq_job_set_cooperative */
@@ -118,6 +120,11 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
 static inline bool jobq__job_has_stored_result(const jobq_job *job)
 {
     return job->has_progress_or_result || job->policy.in_flow;
+}
+/* Returns the revision that a settlement with this outcome stores, or an absent slice. */
+static inline jobq_slice jobq__job_revision(const jobq_job *job, jobq_outcome outcome)
+{
+    return jobq__outcome_takes_revision(outcome) ? job->revision : (jobq_slice){0};
 }
 /* Borrow the store from the job's owner, and give it back. The first empties job->scratch, and
  * returns 0 or an error code. The second returns `rc`, the result of the operation. */

@@ -172,6 +172,8 @@ void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
         apply_push_options(policy, header, deadline_base_ms);
     if (policy->retry_until_at_ms && !policy->tries_given)
         policy->tries = 0;
+    if (header && policy->tries > 0 && header->extra_tries <= INT64_MAX - policy->tries)
+        policy->tries += header->extra_tries;
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
@@ -328,7 +330,7 @@ static void retry_or_bury(decision *d, int64_t failures)
 {
     int reason = reached_limit(d->policy, &d->out->counters, d->end->outcome, d->now_ms);
 
-    if (reason)
+    if (reason && !d->end->is_revised) /* a revision adds a try */
         bury(d, reason);
     else if (d->end->delay_ms >= 0)
         schedule_retry(d, d->end->delay_ms);
@@ -358,7 +360,7 @@ static void decide_failure(decision *d)
 static void decide_timeout(decision *d)
 {
     decide_failure(d);
-    if (d->policy->fail_on_timeout)
+    if (d->policy->fail_on_timeout && !d->end->is_revised)
         bury(d, JOBQ__REASON_TIMED_OUT);
 }
 
@@ -497,6 +499,8 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
     } else {
         decide_requeue(&d);
     }
-    if (end->cancelled && out->op != JOBQ_OP_DONE)
+    /* Only a retry stores a revision. The store then delivers a cancelled job again at once, and
+     * it is cancelled before it starts. */
+    if (end->cancelled && out->op != JOBQ_OP_DONE && !end->is_revised)
         bury(&d, JOBQ__REASON_CANCELLED);
 }

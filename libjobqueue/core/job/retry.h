@@ -132,6 +132,7 @@ typedef struct {
     int64_t delay_ms;              /* delay requested by the handler, or -1 */
     bool cancelled;                /* a cancelled job becomes dead unless it has completed */
     bool in_step;                  /* the function of a step was running */
+    bool is_revised;               /* the retry has a new payload (core/job/revision.h) */
     bool handler_exists_elsewhere; /* another live worker of the queue has the missing handler */
 } jobq__attempt_end;
 

@@ -10,6 +10,7 @@
 
 #include "core/job/failure_hook.h"
 #include "core/job/result.h"
+#include "core/job/revision.h"
 #include "driver/driver.h"
 
 bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
@@ -112,6 +113,8 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
                              .group = disposition->lane,
                              .counters = disposition->counters,
                              .stored_result = select_result(ended, disposition)};
+    if (ended->revision.n > 0 && out->op == JOBQ_OP_RETRY)
+        jobq__revision_apply(ended->revision, out);
     if (ended->error.n > 0)
         jobq__job_error_read(ended->error, arena, &error);
     if (ended->class_only)

@@ -34,7 +34,7 @@ typedef struct {
     int32_t version;
     jobq_outcome outcome;
     int64_t started_at_ms, ended_at_ms, now_ms;
-    jobq_slice error, result, progress; /* encoded; each may be empty */
+    jobq_slice error, result, progress, revision; /* encoded; each may be empty */
     jobq_usage usage;
     jobq__job_log log;
     bool started;             /* the job was passed to the application */

@@ -286,6 +286,25 @@ static int share(mysql_store *store, settle_batch *batch, const jobq_settlement 
     return is_large || index + 1 == MAX_JOBS_WITH_DATA ? run_shared_statement(store, batch) : 0;
 }
 
+static int fail_too_large(const char *what, size_t bytes, int64_t max_bytes)
+{
+    return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", 0,
+                                  "mysql: the %s has %zu bytes, but the server accepts at "
+                                  "most %lld (see max_allowed_packet)",
+                                  what, bytes, (long long)max_bytes);
+}
+
+static int revise(mysql_store *store, const jobq_settlement *s, const delivery *job)
+{
+    const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet);
+
+    if ((int64_t)(s->header.n + s->body.n) > max_bytes)
+        return fail_too_large("payload", s->header.n + s->body.n, max_bytes);
+    return jobq__mysql_run(store, SQL_JOB_REVISE,
+                           ARGS(int_arg(job->seq), bytes_arg(s->header), bytes_arg(s->body),
+                                int_arg(jobq__sql_rank(s->priority)), bytes_arg(s->group)));
+}
+
 static int apply(mysql_store *store, settle_batch *batch, const jobq_settlement *s,
                  const delivery *job)
 {
@@ -299,7 +318,8 @@ static int apply(mysql_store *store, settle_batch *batch, const jobq_settlement 
                                                               : SQL_JOB_SET_PROGRESS,
                                     ARGS(int_arg(job->seq), bytes_arg(s->stored_result)));
     }
-    rc = share(store, batch, s, job);
+    rc = s->body.p ? revise(store, s, job) : 0;
+    rc = rc ? rc : share(store, batch, s, job);
     if (rc == 0 && s->op == JOBQ_OP_DONE && s->keep_ms > 0 && s->keep_tombstone &&
         job->has_attachments)
         rc = jobq__mysql_delete_attachments(store, job->seq);
@@ -312,9 +332,10 @@ static void journal_settlement(mysql_store *store, const jobq_settlement *s, del
     mysql_journal_job *job = &settled->journal;
     jobq_journal_entry change = {.new_admission = job->admission};
 
-    if (s->op == JOBQ_OP_BLOCK && s->group.p) {
+    if ((s->op == JOBQ_OP_BLOCK || s->body.p) && s->group.p) {
         jobq__mysql_journal_change(store, job, (jobq_journal_entry){.new_admission = 0});
         job->group = s->group;
+        change.new_admission = 0;
     }
     if (s->op == JOBQ_OP_BLOCK || (s->op == JOBQ_OP_RETRY && retry_delay(s, settled) == 0)) {
         jobq__mysql_journal_available(store, job);
@@ -367,10 +388,7 @@ static int settle_one(mysql_store *store, settle_batch *batch, jobq_settlement *
     /* A journal entry holds both the result and the header. */
     max_bytes = jobq__mysql_max_job_bytes(store->max_packet) - (int64_t)job->journal.header.n;
     if ((int64_t)s->stored_result.n > max_bytes)
-        return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", 0,
-                                      "mysql: the result has %zu bytes, but the server accepts at "
-                                      "most %lld (see max_allowed_packet)",
-                                      s->stored_result.n, (long long)max_bytes);
+        return fail_too_large("result", s->stored_result.n, max_bytes);
     s->result = 0;
     journal_settlement(store, s, job);
     rc = apply(store, batch, s, job);

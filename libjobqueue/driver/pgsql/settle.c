@@ -6,8 +6,8 @@
  * A completion that only deletes its job is sent in a short format: its seq (the job's primary
  * key), its nonce (the random number of its reservation) and its result, which the journal may
  * need. All other settlements are sent in the full format, with their counters, details (error,
- * history, result and group) and failure-hook jobs. A failure-hook job runs the application's
- * `failed` callback for a dead job.
+ * history, result, group, header and body) and failure-hook jobs. A failure-hook job runs the
+ * application's `failed` callback for a dead job.
  *
  * A series is a run of consecutive settlements in the full format that differ only in their job,
  * delay, details and failure-hook job. The server applies a series with the same statements as a
@@ -20,7 +20,7 @@
 #include "util/alloc.h"
 
 /* The array elements per settlement in settle_many(), and per job in push_failure_hooks(). */
-enum { SETTLEMENT_NUMBERS = 17, HOOK_NUMBERS = 4, HOOK_STRINGS = 6 };
+enum { SETTLEMENT_NUMBERS = 18, HOOK_NUMBERS = 4, HOOK_STRINGS = 6 };
 
 /* ---- failure-hook jobs ----------------------------------------------------------------------- */
 
@@ -125,8 +125,8 @@ static bool may_share_series(const jobq_settlement *settlement)
 {
     const int op = settlement->op;
 
-    return op == JOBQ_OP_DONE || op == JOBQ_OP_RETRY || op == JOBQ_OP_DEAD ||
-           op == JOBQ_OP_REQUEUE || op == JOBQ_OP_BLOCK;
+    return op == JOBQ_OP_DONE || (op == JOBQ_OP_RETRY && !settlement->body.p) ||
+           op == JOBQ_OP_DEAD || op == JOBQ_OP_REQUEUE || op == JOBQ_OP_BLOCK;
 }
 
 static bool are_same_series(const jobq_settlement *a, const jobq_settlement *b)
@@ -170,6 +170,7 @@ static void append_numbers(pgsql_params *args, const jobq_settlement *settlement
                                                  counters->suspensions,
                                                  settlement->awaits,
                                                  counters->snoozed_for_ms,
+                                                 jobq__sql_rank(settlement->priority),
                                                  is_last};
 
     for (size_t i = 0; i < SETTLEMENT_NUMBERS; i++)
@@ -221,6 +222,8 @@ void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchan
     add_details(args, &list, offsetof(jobq_settlement, history));
     add_details(args, &list, offsetof(jobq_settlement, stored_result));
     add_details(args, &list, offsetof(jobq_settlement, group));
+    add_details(args, &list, offsetof(jobq_settlement, header));
+    add_details(args, &list, offsetof(jobq_settlement, body));
     add_failure_hooks(args, &list);
 }
 

@@ -125,6 +125,14 @@ static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int
     write_optional(out, settlement->op == JOBQ_OP_BLOCK ? settlement->group : absent);
 }
 
+static void write_revision(jobq__buf *out, const jobq_settlement *settlement)
+{
+    jobq__buf_addc(out, (char)settlement->priority);
+    write_optional(out, settlement->group);
+    write_optional(out, settlement->header);
+    jobq__buf_add(out, settlement->body.p, settlement->body.n);
+}
+
 /* Selects the cheapest operation that removes everything stored for the job. */
 static int write_delete(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
 {
@@ -162,6 +170,8 @@ static int write_data(jobq__buf *out, const jobq_settlement *settlement, uint8_t
         return settlement->keep_tombstone ? RDS_OP_RETAIN_TOMBSTONE : RDS_OP_RETAIN;
     case JOBQ_OP_RETRY:
         write_changes(out, settlement, settlement->delay_ms);
+        if (settlement->body.p)
+            write_revision(out, settlement);
         return settlement->awaits ? RDS_OP_AWAIT : RDS_OP_RETRY;
     case JOBQ_OP_REQUEUE:
         if (settlement->error.p || settlement->history.p)

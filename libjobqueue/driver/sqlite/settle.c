@@ -49,18 +49,34 @@ static int complete(sqlite_store *store, const jobq_settlement *settlement, int6
     return rc;
 }
 
+static int revise(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
+{
+    const int rc =
+        settlement->group.p ? jobq__sqlite_change_job(store, seq, (sqlite_change){0}) : 0;
+
+    if (rc < 0)
+        return rc;
+    return jobq__sqlite_execute(store, SQL_REVISE_JOB,
+                                ARGS(INTEGER(seq), BLOB(settlement->header), BLOB(settlement->body),
+                                     INTEGER(jobq__sql_rank(settlement->priority)),
+                                     STRING(settlement->group)));
+}
+
 static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
                  int64_t now_ms)
 {
     int64_t is_delayed = false;
-    int rc = jobq__sqlite_select_integer(
+    int rc = settlement->body.p ? revise(store, settlement, seq) : 0;
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__sqlite_select_integer(
         store, SQL_RETRY_JOB,
         ARGS(INTEGER(seq), INTEGER(jobq__sql_has_details(settlement)),
              COUNTER_ARGS(settlement->counters), INTEGER(now_ms),
              INTEGER(settlement->delay_ms > 0 ? settlement->delay_ms : 0),
              INTEGER(settlement->awaits)),
         &is_delayed);
-
     if (rc == 0)
         rc = jobq__sqlite_change_job(store, seq,
                                      (sqlite_change){.kept_flags = JOBQ_ADMISSION_ORDERED});

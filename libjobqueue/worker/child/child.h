@@ -84,6 +84,9 @@ int jobq__child_progress(jobq_job *job);
 /* Encodes the job's result. A large result may have to wait for the overflow buffer. */
 void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
                                jobq__result_message *result);
+/* Passes the job's revision in place of a result. If it cannot, the job is requeued. */
+void jobq__child_encode_revision(const jobq_worker *worker, const jobq_job *job,
+                                 jobq__result_message *result);
 int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access);
 void jobq__child_release_store(const jobq_job *job);
 /* If no job is running, closes the connections that have not been used for `min_idle_ms`. */

@@ -202,6 +202,8 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     }
     if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
         jobq__child_encode_result(worker, job, &result);
+    else if (jobq__job_revision(job, outcome).p)
+        jobq__child_encode_revision(worker, job, &result);
     write_result(job, &result);
     jobq__slot_end(slot, delivery_number);
     release_attempt(child, attempt_of(job));

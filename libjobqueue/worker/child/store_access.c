@@ -61,12 +61,10 @@ static bool write_large_result(const jobq_worker *worker, uint64_t delivery_numb
     return true;
 }
 
-void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
-                               jobq__result_message *result)
+static void attach_result_data(const jobq_worker *worker, jobq__result_message *result)
 {
     struct jobq__child *child = worker->child;
 
-    jobq__job_encode_result(job, /* with_result */ true, &child->result_data);
     result->result_n = (uint32_t)child->result_data.n;
     if (child->result_data.n <= JOBQ__RESULT_RING / 4)
         return;
@@ -75,6 +73,23 @@ void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
         result->result_n = 0;
     if (child->result_data.cap > RESULT_RETAINED_MAX)
         jobq__buf_free(&child->result_data);
+}
+
+void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
+                               jobq__result_message *result)
+{
+    jobq__job_encode_result(job, /* with_result */ true, &worker->child->result_data);
+    attach_result_data(worker, result);
+}
+
+void jobq__child_encode_revision(const jobq_worker *worker, const jobq_job *job,
+                                 jobq__result_message *result)
+{
+    jobq__buf_reset(&worker->child->result_data);
+    jobq__buf_add(&worker->child->result_data, job->revision.p, job->revision.n);
+    attach_result_data(worker, result);
+    if (result->result_n == 0)
+        result->outcome = JOBQ_OUTCOME_STOPPED;
 }
 
 /* ---- the connections for steps and fenced statements ----------------------------------------- */

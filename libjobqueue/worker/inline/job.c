@@ -229,6 +229,10 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         jobq__job_encode_result(job, /* with_result */ true, &state->result_data);
         jobq__inflight_set_result(state->current,
                                   jobq__slice(state->result_data.p, state->result_data.n));
+    } else if (jobq__job_revision(job, outcome).p) {
+        jobq__inflight_set_result(state->current, job->revision);
+        if (state->current->result_data.n == 0) /* out of memory */
+            outcome = JOBQ_OUTCOME_STOPPED;
     }
     jobq__inline_end_current(state, outcome, delay_ms);
     return 0;

@@ -5,6 +5,7 @@
  */
 #include "worker/scheduler/inflight.h"
 
+#include "core/job/revision.h"
 #include "util/alloc.h"
 
 void jobq__inflight_list_insert_before(jobq__inflight_list *list, jobq__inflight *next,
@@ -57,6 +58,12 @@ void jobq__inflight_set_result(jobq__inflight *inflight, jobq_slice encoded)
     jobq__free(inflight->own_result);
     inflight->own_result = encoded.n ? jobq__memdup(encoded.p, encoded.n) : NULL;
     inflight->result_data = jobq__slice(inflight->own_result, inflight->own_result ? encoded.n : 0);
+}
+
+jobq_slice jobq__inflight_revision(const jobq__inflight *inflight)
+{
+    return jobq__outcome_takes_revision(inflight->outcome) ? inflight->result_data
+                                                           : jobq__slice(NULL, 0);
 }
 
 void jobq__inflight_set_log(jobq__inflight *inflight, jobq__job_log log)

@@ -41,7 +41,7 @@ typedef struct jobq__inflight {
     jobq_usage usage;
     jobq_slice job_error; /* encoded; points into a result ring or own_job_error */
     char *own_job_error;
-    jobq_slice result_data; /* encoded; points into shared memory or own_result */
+    jobq_slice result_data; /* the encoded result or revision, in shared memory or own_result */
     char *own_result;
     bool result_in_overflow;
     jobq__job_log log; /* owns its text */
@@ -93,5 +93,7 @@ void jobq__inflight_set_log(jobq__inflight *inflight, jobq__job_log log);
 jobq__job_error jobq__inflight_error(const jobq__inflight *inflight, jobq__arena *arena);
 /* Whether the job ended because this worker has no handler for it. */
 bool jobq__inflight_is_snoozed(const jobq__inflight *inflight);
+/* Returns the encoded revision (core/job/revision.h) of an ended job, which may be empty. */
+jobq_slice jobq__inflight_revision(const jobq__inflight *inflight);
 
 #endif

@@ -235,7 +235,9 @@ void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
         !copy_unless_owned(&inflight->job_error, &inflight->own_job_error) ||
         !copy_unless_owned(&inflight->result_data, &inflight->own_result))
         return;
-    delivery->postponed.outcome = inflight->outcome;
+    /* Another dispatcher would not have the revision, so it must repeat the attempt. */
+    delivery->postponed.outcome =
+        jobq__inflight_revision(inflight).n > 0 ? JOBQ_OUTCOME_STOPPED : inflight->outcome;
     delivery->postponed.delay_ms = inflight->delay_ms;
     delivery->postponed.ran_us = inflight->ran_us;
     delivery->postponed.has_done_statement = inflight->has_done_statement;
@@ -289,7 +291,8 @@ void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__attempt_end end = {.outcome = inflight->outcome,
                              .delay_ms = inflight->delay_ms,
                              .cancelled = inflight->cancel != JOBQ_CANCEL_NONE,
-                             .in_step = delivery->in_step};
+                             .in_step = delivery->in_step,
+                             .is_revised = jobq__inflight_revision(inflight).n > 0};
 
     if (inflight->decided)
         return;

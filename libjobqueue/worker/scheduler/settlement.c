@@ -105,6 +105,7 @@ static jobq__ended_delivery describe(const jobq__scheduler *scheduler,
         .result = inflight->result_data,
         .progress = jobq__slice(inflight->progress.p,
                                 inflight->progress_unsaved ? inflight->progress.n : 0),
+        .revision = jobq__inflight_revision(inflight),
         .usage = inflight->usage,
         .log = inflight->log,
         .started = inflight->ran_us >= 0,
@@ -125,6 +126,18 @@ void jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflig
     jobq__settlement_build(&ended, &inflight->disposition, &scheduler->arena, &scheduler->buf, out);
     if (inflight->omit_details || (inflight->delivery->is_hook_job && out->op == JOBQ_OP_DONE))
         out->history = out->error = jobq__slice(NULL, 0);
+}
+
+/* A retry must not run with the old payload because the store has rejected the new one. */
+static bool bury_if_revision_rejected(jobq__inflight *inflight)
+{
+    if (inflight->status != JOBQ_EINVAL || jobq__inflight_revision(inflight).n == 0)
+        return false;
+    inflight->outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
+    inflight->decided = false;
+    jobq__inflight_set_error_message(
+        inflight, "the store rejected the payload of the retry, which may be too large");
+    return true;
 }
 
 /* If the store rejected a value, the settlement is retried once without the error and result. */
@@ -176,7 +189,7 @@ void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *infli
         postpone(scheduler, inflight);
         return;
     }
-    if (retry_without_details(scheduler, inflight))
+    if (bury_if_revision_rejected(inflight) || retry_without_details(scheduler, inflight))
         return;
     if (is_done_by_statement(inflight))
         mark_done(scheduler, inflight);

@@ -68,6 +68,17 @@ final class Job
      */
     public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void {}
 
+    /**
+     * For a framework that retries a changed message: makes the following release() replace the job's payload, and
+     * those of the options priority, group, tags, timeout and sensitive that are given.
+     *
+     * @internal
+     * @param array $item as for Queue::pushMany()
+     * @phpstan-param array<mixed> $item
+     * @throws PayloadException the payload cannot be stored
+     */
+    public function revise(array $item): void {}
+
     /** Pauses the job's group, or else its name, for $delay seconds, and releases the job without counting that. */
     public function throttle(\DateInterval|int|float $delay): void {}
 

@@ -60,7 +60,7 @@ def check_action_is_complete(history):
             ignores_state = action["state"] in ("any", None) and "parent" not in spec
             if not ignores_state and may_have_left_state(history, action, job):
                 continue
-            if action["state"] == "waiting" and not is_independent(spec):
+            if action["state"] in ("waiting", "retrying") and not is_independent(spec):
                 if after.get("reason") == "cancelled":  # with its parent or its flow
                     continue
             yield has_changed(action, job), f"{summarize(action)} missed {job}"

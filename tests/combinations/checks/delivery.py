@@ -104,6 +104,15 @@ def check_tries(history):
             yield attempts <= spec["options"].get("tries", 1), f"{token} had too many"
 
 
+def check_revisions(history):
+    """A job runs with the payload that its last revising attempt has left (rule E4)."""
+    for (_, token), runs in index_by(lambda run: (run.id, run.token), history.runs).items():
+        for run, later in zip(runs, runs[1:]):
+            if not history.may_be_unsettled(run):
+                expected = run.spec.get("revisions", 0) + (run.outcome == "revise")
+                yield later.spec.get("revisions", 0) == expected, token
+
+
 def check_timeouts(history):
     """Only jobs that hang time out, and each timeout is one failed attempt (rules I1, I2, F2)."""
     for job in (job for listing in history.events["dead"] for job in listing["jobs"]):

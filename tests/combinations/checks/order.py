@@ -53,7 +53,7 @@ def due_times(history):
             if since and not history.may_have(["retry"], token, since, run.started):
                 if not is_ordered(spec) and not spec.get("hangs"):
                     due[run] = since, number
-            is_retried = run.outcome == "raise" and not spec["options"]["backoff"]
+            is_retried = run.outcome in ("raise", "revise") and not spec["options"]["backoff"]
             since = run.ended if is_retried or run.outcome == "release" else None
     return due
 

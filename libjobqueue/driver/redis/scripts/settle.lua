@@ -24,7 +24,8 @@
 -- The operations and their data are listed in ../constants.h (RDS_OP_*). "Changes" are an 8-byte
 -- `operand`, the job's eight counters (includes/metadata.lua), and four optional strings: error,
 -- history entry, result and group. Each string is preceded by a byte that is 1 if it is present,
--- and by its 4-byte length. settle.c writes this format.
+-- and by its 4-byte length. The changes of a retry may be followed by a revision: the new priority
+-- (1 byte), the optional strings group and header, and the body. settle.c writes this format.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -42,6 +43,7 @@
 --- @include "includes/streams"
 
 local CHANGES = '<i8c64BI4c0BI4c0BI4c0BI4c0'
+local REVISION = '<BBI4c0BI4c0'
 
 local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
 local stream_count, arg = tonumber(ARGV[3]), 4
@@ -229,10 +231,10 @@ local function end_job(settlement, event, reason, result)
 end
 
 -- Decodes an operation's changes, and collects the error, history entry and result. Returns whether
--- there were any of these, and the operand, counters, result and group.
+-- there were any of these, and the operand, counters, result, group and revision.
 local function read_changes(id, data)
     local operand, counters, has_error, err, has_history, history_entry, has_result, result, _,
-        group = struct.unpack(CHANGES, data)
+        group, revision_start = struct.unpack(CHANGES, data)
     if has_error == 1 then
         append_pair(details, ERROR_PREFIX .. id, err)
         merged_fields[#merged_fields + 1] = HISTORY_PREFIX .. id -- `err` includes the history
@@ -245,7 +247,7 @@ local function read_changes(id, data)
         append_pair(details, RESULT_PREFIX .. id, result)
     end
     return has_error + has_history + has_result > 0, operand, counters, has_result == 1 and result,
-        group
+        group, data:sub(revision_start)
 end
 
 -- Returns the updated metadata of a job that leaves its stream, and keeps its progress.
@@ -297,11 +299,27 @@ local function unreserve(settlement, encoded_meta, admission)
     unreserved[#unreserved + 1] = settlement
 end
 
-local function retry(settlement, meta, delay_ms)
+-- Returns the admission that the job keeps. Afterwards, location_of() no longer applies.
+local function revise(settlement, revision, admission)
+    local priority, _, group, has_header, header, body_start = struct.unpack(REVISION, revision)
+    if group ~= '' then
+        journal_change(queue, settlement.job, admission, 0)
+        settlement.job, admission = with_group(settlement.job, settlement.id, group), 0
+    end
+    settlement.priority = priority
+    settlement.job =
+        with_payload(settlement.job, has_header == 1 and header, revision:sub(body_start))
+    return admission
+end
+
+local function retry(settlement, meta, delay_ms, revision)
     -- A job with a cancel request skips the delay, so that a worker cancels it promptly.
     local cancel = current_cancel_request(settlement)
     meta.available_at = cancel > 0 and now or now + math.max(delay_ms, 0)
     local encoded_meta, admission = encode_meta(meta, cancel), current_admission(settlement)
+    if revision ~= '' then
+        admission = revise(settlement, revision, admission)
+    end
     local kept = has_flag(admission, JOBQ_ADMISSION_ORDERED) and JOBQ_ADMISSION_ORDERED or 0
     if meta.available_at > now then
         journal_change(queue, settlement.job, admission, kept)
@@ -353,15 +371,15 @@ for i = 1, #settlements do
         delete_completed(settlement)
     else
         local meta = finish_delivery(settlement) -- first, because a result replaces the progress
-        local has_details, operand, counters, result, group = read_changes(id, data)
+        local has_details, operand, counters, result, group, revision = read_changes(id, data)
         meta.has_detail = meta.has_detail or has_details
         if op == RDS_OP_RETRY or op == RDS_OP_AWAIT or op == RDS_OP_MARK_DEAD then
             meta.counters = counters
         end
         if op == RDS_OP_RETRY then
-            retry(settlement, meta, operand)
+            retry(settlement, meta, operand, revision)
         elseif op == RDS_OP_AWAIT then
-            retry(settlement, meta, awaited_key(queue, id) and operand or 0)
+            retry(settlement, meta, awaited_key(queue, id) and operand or 0, revision)
         elseif op == RDS_OP_MARK_DEAD then
             mark_dead(settlement, meta, operand % 256, math.floor(operand / 256))
         elseif op == RDS_OP_BLOCK then

@@ -240,6 +240,17 @@ JOBQ_API void jobq_worker_remove_timeout(jobq_worker *worker);
  * effect outside a pool's child or when the whole worker is killed. Returns 0, or the error that
  * jobq_job_settle gives for invalid arguments or a settled job. */
 JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
+/* Sets the payload of the job's retry, for a framework that retries by publishing a changed
+ * message. The message's options priority, group, tags, timeout and sensitive replace the job's if
+ * they are set. Its name and other options are ignored. The message is copied.
+ *
+ * The revision is stored atomically with a settlement as FAILED, TIMED_OUT or RELEASED. Any other
+ * end of the attempt discards it, including a crash after jobq_job_record_outcome. The framework
+ * limits such retries itself, so the job gets one more try, unless it has been throttled.
+ *
+ * Returns 0, JOBQ_EPAYLOAD if the revision exceeds max_payload, JOBQ_EINVAL, JOBQ_ELEASE or
+ * JOBQ_ENOMEM. @since 0.1 */
+JOBQ_API int jobq_job_revise(jobq_job *job, jobq_message *message);
 /* Records why the handler's result cannot be stored. `text` is copied, and readers of the result
  * receive it as a payload error. @since 0.1 */
 JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n);

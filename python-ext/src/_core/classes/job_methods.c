@@ -192,6 +192,19 @@ static PyObject *job_throttle(core_job *self, PyObject *delay)
     return core_check(self->state, rc) ? Py_NewRef(Py_None) : NULL;
 }
 
+/* _revise((name, payload, options)); see jobq_job_revise */
+static PyObject *job_revise(core_job *self, PyObject *item)
+{
+    jobq_message *message = jobq_message_new();
+    int rc = 0;
+    if (core_member_fill(self->state, message, item) && require_active(self, "revise")) {
+        JOB_CALL(self, /* always_lock */ true, rc, jobq_job_revise(self->job, message));
+    }
+    PyObject *none = core_none_or_raise(self->state, rc);
+    jobq_message_free(message);
+    return none;
+}
+
 /* _done_statement(JOBQ_PLACEHOLDER_*, result) */
 static PyObject *job_done_statement(core_job *self, PyObject *args)
 {
@@ -417,6 +430,7 @@ PyMethodDef core_job_methods[] = {
     {"_set_cooperative", METHOD(job_set_cooperative), METH_NOARGS, NULL},
     {"_set_outcome", METHOD(job_set_outcome), METH_VARARGS, NULL},
     {"_throttle", METHOD(job_throttle), METH_O, NULL},
+    {"_revise", METHOD(job_revise), METH_O, NULL},
     {"_log", METHOD(job_log), METH_VARARGS, NULL},
     {"_progress", METHOD(job_progress), METH_VARARGS, NULL},
     {"_done_statement", METHOD(job_done_statement), METH_VARARGS, NULL},

@@ -86,6 +86,13 @@ UPDATE jobqueue_job SET key_state = NULL, has_successor = 0 WHERE seq = :seq;
 -- params: seq, result
 UPDATE jobqueue_job SET result = :result WHERE seq = :seq;
 
+-- name: job_revise
+-- params: seq, header, body, rank, group
+UPDATE jobqueue_job
+SET header = :header, body = :body, `rank` = :rank, group_name = IFNULL(:group, group_name),
+    admission = IF(:group IS NULL, admission, 0)
+WHERE seq = :seq;
+
 -- name: jobs_requeue
 -- params: seqs, group, results, errors, histories
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {requeue}, {end_delivery} WHERE seq IN (:seqs);

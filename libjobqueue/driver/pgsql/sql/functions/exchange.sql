@@ -22,7 +22,8 @@ CREATE OR REPLACE FUNCTION @.exchange(
     done_seqs bigint[], done_nonces bigint[], done_results bytea[],
     -- Arguments of settle_many().
     settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[],
-    group_names bytea[], hook_numbers bigint[], hook_strings bytea[],
+    group_names bytea[], new_headers bytea[], new_bodies bytea[],
+    hook_numbers bigint[], hook_strings bytea[],
     -- For each queue: the scan epoch of the marks, a PG_SCAN_* value, and its low-water marks.
     queues text[], epochs bigint[], scan_modes smallint[], marks_at bigint[], marks_seq bigint[],
     -- With max_jobs 0, only the status of the queues is reported. max_bytes is 0 for no limit.
@@ -87,7 +88,7 @@ BEGIN
     END IF;
     IF settlement_numbers IS NOT NULL THEN
         settled := @.settle_many(worker_key, now_ms, settlement_numbers, errors, history_entries,
-            results, group_names, hook_numbers, hook_strings);
+            results, group_names, new_headers, new_bodies, hook_numbers, hook_strings);
         settled_seqs := settled_seqs || settled.seqs;
         settled_nonces := settled_nonces || settled.nonces;
     END IF;

@@ -79,7 +79,8 @@ CREATE OR REPLACE FUNCTION @.settle_series(
     new_releases bigint DEFAULT NULL, new_stalls bigint DEFAULT NULL,
     new_snoozes bigint DEFAULT NULL, new_suspensions bigint DEFAULT NULL,
     new_snoozed_since bigint DEFAULT NULL, new_snoozed_for bigint DEFAULT NULL,
-    new_group bytea DEFAULT NULL, awaits boolean DEFAULT false
+    new_group bytea DEFAULT NULL, awaits boolean DEFAULT false,
+    new_header bytea DEFAULT NULL, new_body bytea DEFAULT NULL, new_rank bigint DEFAULT NULL
 ) RETURNS bigint[] LANGUAGE plpgsql AS $$
 DECLARE
     -- Either all jobs of a series have details, or none.
@@ -150,6 +151,14 @@ BEGIN
         END IF;
 
     WHEN {OP_RETRY} THEN
+        IF new_body IS NOT NULL THEN
+            PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE}) WHERE new_group IS NOT NULL;
+            UPDATE @.job j SET
+                header = new_header, body = new_body, rank = new_rank,
+                admission = CASE WHEN new_group IS NULL THEN j.admission ELSE 0 END,
+                group_name = coalesce(new_group, j.group_name)
+            WHERE j.seq = ANY (seqs);
+        END IF;
         PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE}, kept_flags => {ADMISSION_ORDERED});
         WITH updated AS (
             UPDATE @.job j SET
@@ -246,11 +255,12 @@ END $$;
 -- of all settlements into `numbers`, and marks the last settlement of each series.
 CREATE OR REPLACE FUNCTION @.settle_many(
     worker_key int, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[],
-    results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[],
+    results bytea[], group_names bytea[], new_headers bytea[], new_bodies bytea[],
+    hook_numbers bigint[], hook_strings bytea[],
     OUT seqs bigint[], OUT nonces bigint[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
-    field_count CONSTANT int := 17;
+    field_count CONSTANT int := 18;
     -- The fields of settlement i follow this position in `numbers`.
     base int;
     series_seqs bigint[];
@@ -271,7 +281,7 @@ BEGIN
         series_errors := series_errors || errors[i];
         series_entries := series_entries || history_entries[i];
         series_results := series_results || results[i];
-        CONTINUE WHEN numbers[base + 17] = 0;
+        CONTINUE WHEN numbers[base + 18] = 0;
 
         job_nonce := numbers[base + 2];
         op := numbers[base + 3];
@@ -286,6 +296,8 @@ BEGIN
                 new_snoozes => numbers[base + 11], new_snoozed_since => numbers[base + 12],
                 drop_body => numbers[base + 13] <> 0, new_suspensions => numbers[base + 14],
                 awaits => numbers[base + 15] <> 0, new_snoozed_for => numbers[base + 16],
+                new_rank => numbers[base + 17], new_header => new_headers[i],
+                new_body => new_bodies[i],
                 new_group => group_names[i], delays_ms => series_delays, errors => series_errors,
                 history_entries => series_entries, results => series_results);
         END IF;

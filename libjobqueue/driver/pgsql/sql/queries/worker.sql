@@ -5,13 +5,15 @@
 
 -- name: exchange
 -- params: worker_id, lease_ms, done_seqs, done_nonces, done_results
--- params: settlement_numbers, errors, history_entries, results, groups, hook_numbers, hook_strings
+-- params: settlement_numbers, errors, history_entries, results, groups, headers, bodies
+-- params: hook_numbers, hook_strings
 -- params: queues, epochs, scan_modes, marks_at, marks_seq
 -- params: max_jobs, max_rescued, max_bytes, nonce, due_mark, listener_key, deregister, wakeups
 -- params: running_seqs, running_nonces, skip_locked
 SELECT * FROM @.exchange(
     :worker_id, :lease_ms, :done_seqs, :done_nonces, :done_results,
-    :settlement_numbers, :errors, :history_entries, :results, :groups, :hook_numbers, :hook_strings,
+    :settlement_numbers, :errors, :history_entries, :results, :groups, :headers, :bodies,
+    :hook_numbers, :hook_strings,
     :queues, :epochs, :scan_modes, :marks_at, :marks_seq,
     :max_jobs, :max_rescued, :max_bytes, :nonce, :due_mark, :listener_key, :deregister, :wakeups,
     :running_seqs, :running_nonces, :skip_locked);

@@ -85,6 +85,19 @@ local function with_group(job, id, group)
         job:sub(group_end + 1)
 end
 
+-- Returns the job with another header (false: none) and body. The job must be well-formed.
+local function with_payload(job, header, body)
+    local format, flags, id_size, name_size, key_size, version, _, group_size =
+        struct.unpack(JOB_PREFIX, job)
+    local _, _, _, _, dedup_end = field_ends(job)
+    flags = flags - (has_flag(flags, RDS_HEADER) and RDS_HEADER or 0) + (header and RDS_HEADER or 0)
+    flags = flags + (has_flag(flags, RDS_BODY) and 0 or RDS_BODY)
+    header = header or ''
+    local prefix = struct.pack(JOB_PREFIX, format, flags, id_size, name_size, key_size, version,
+        #header, group_size)
+    return prefix .. job:sub(RDS_JOB_PREFIX_SIZE + 1, dedup_end) .. header .. body
+end
+
 local function body_size(job)
     local _, _, _, _, _, header_end = field_ends(job)
     return #job - (header_end or 0)

@@ -55,6 +55,12 @@ SET group_name = ifnull(:group_name, group_name), rescued = 0, rank = rank | 1, 
 WHERE seq = :seq
 RETURNING group_name IS NOT NULL;
 
+-- name: revise_job
+-- params: seq, header, body, rank, group_name
+UPDATE jobqueue_job
+SET header = :header, body = :body, rank = :rank, group_name = ifnull(:group_name, group_name)
+WHERE seq = :seq;
+
 -- name: retry_job
 -- A job with a cancel request skips the delay, so that a worker cancels it promptly. With
 -- :awaits, so does a job whose awaited key has been written.

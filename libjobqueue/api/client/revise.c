@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Builds the revision of a running job: the payload and options of its retry. Nothing is stored
+ * until the job is settled.
+ */
+#include <jobqueue/sys/worker.h>
+
+#include "core/client/message.h"
+#include "core/job/job.h"
+#include "core/job/revision.h"
+
+/* Writes the job's header with the options of `given`, which is the header of the message. */
+static int merge_headers(jobq_job *job, jobq_slice given, jobq__buf *out)
+{
+    jobq__header header = job->header, changes;
+    const int rc = jobq__header_read(given, &job->arena, &changes);
+
+    if (rc < 0)
+        return rc;
+    header.format = changes.format;
+    if (changes.has_timeout) {
+        header.has_timeout = true;
+        header.timeout_ms = changes.timeout_ms;
+    }
+    if (changes.tags.p)
+        header.tags = changes.tags;
+    if (changes.sensitive.p)
+        header.sensitive = changes.sensitive;
+    /* A manual retry resets the failures, but not the header. */
+    if (header.extra_tries > job->counters.failures)
+        header.extra_tries = job->counters.failures;
+    header.extra_tries += !job->is_throttled;
+    return jobq__header_write(out, &header);
+}
+
+/* The whole revision must fit into the buffer that a pool has for a result. */
+static int set_revision(jobq_job *job, const jobq_push *item)
+{
+    const int64_t max_size = jobq__job_max_result(job);
+    jobq__buf encoded = {0};
+    int rc = 0;
+
+    jobq__revision_write(&encoded, item);
+    if (encoded.n > (size_t)max_size)
+        rc = jobq__error_set(JOBQ_EPAYLOAD,
+                             "the retry of job \"%s\" has %zu bytes, max_payload allows %lld",
+                             job->id, encoded.n, (long long)max_size);
+    else if (encoded.failed ||
+             !(job->revision = jobq__arena_slice(&job->arena, encoded.p, encoded.n)).p)
+        rc = jobq__error_nomem();
+    jobq__buf_free(&encoded);
+    return rc;
+}
+
+int jobq_job_revise(jobq_job *job, jobq_message *message)
+{
+    jobq__buf header = {0};
+    jobq_push item;
+    int rc;
+
+    jobq__error_clear();
+    if (!job || !job->ops || !message)
+        return jobq__error_set(JOBQ_EINVAL, "a revision needs a running job and a message");
+    if ((rc = jobq__job_check_open(job, JOBQ_EINVAL)) < 0 ||
+        (rc = jobq__message_prepare(message, job->queue.p, jobq__job_max_result(job), &item)) < 0)
+        return rc;
+    if (!jobq__conf_is_set(message->options, priority))
+        item.priority = job->priority;
+    rc = merge_headers(job, item.header, &header);
+    item.header = jobq__slice(header.n ? header.p : NULL, header.n);
+    rc = rc < 0 ? rc : set_revision(job, &item);
+    jobq__buf_free(&header);
+    return rc;
+}
