@@ -125,8 +125,8 @@ static const jobq__command commands[] = {
         .arguments = "[ID...|all]",
         .summary = "requeue dead jobs, or run delayed jobs now",
         .details = "A filter selects dead jobs, whose attempt counters are reset, unless it has "
-                   "--state=delayed. Cancelled jobs are retried only by id or with "
-                   "--reason=cancelled.",
+                   "--state=retrying or --state=delayed. Cancelled jobs are retried only by id or "
+                   "with --reason=cancelled.",
         .options = ACTION_OPTIONS | JOBQ__OPTS_FRESH,
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,

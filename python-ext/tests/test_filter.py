@@ -11,7 +11,7 @@ import pytest
 from conftest import Program, wait_for
 from stores import STORES, fresh_store
 
-from jobqueue import ActionIncomplete, JobInfo, NotFound, Queue, QueueFull, Worker
+from jobqueue import ActionIncomplete, Job, JobInfo, NotFound, Queue, QueueFull, Worker
 
 STATES = ["dead", "reserved", "ready", "blocked", "delayed", "done"]
 
@@ -144,7 +144,7 @@ def test_lists_and_actions_select_the_same_jobs(filter: Any, expected: list[str]
         ("forget", {"state": "any", "search": ""}, "1 to 256 bytes"),
         ("forget", {"state": "waiting", "tags": "a"}, "unexpected keyword argument 'tags'"),
         ("forget", {"state": "waiting", "ids": []}, "the list is empty"),
-        ("retry", {"state": "waiting"}, "dead or delayed, got waiting"),
+        ("retry", {"state": "waiting"}, "retrying or delayed, got waiting"),
     ],
 )
 def test_an_invalid_selection_changes_nothing(
@@ -284,3 +284,45 @@ def test_cancelling_tells_prefetched_jobs_from_a_running_one(
         process.kill()
         process.communicate()
     assert len(program.records()) == 1
+
+
+@pytest.fixture
+def broken(store: Queue) -> Queue:
+    """Has the retries "due", "failed" and "step", and three jobs that are delayed on purpose."""
+
+    def fail(job: Job) -> None:
+        job.log("sending")
+        raise TypeError("broken")
+
+    def handle(job: Job, payload: Any) -> None:
+        if job.id == "released":
+            job.release(600)
+        elif job.id == "step":
+            job.step("send", lambda: fail(job))
+        elif job.id == "sleeping" and job.failures:
+            job.sleep("wait", 600)
+        else:
+            fail(job)
+
+    store.push("mail", id="planned", delay=600)
+    for id, backoff in {"failed": 600, "step": 600, "released": 600, "sleeping": 0}.items():
+        store.push("mail", id=id, tries=5, backoff=backoff)
+    Worker(store, processes=0, output="quiet").handle("mail", handle).run(stop_when_empty=True)
+    store.push("mail", id="due", tries=5)
+    store.reserve().retry(0, TypeError("broken"))
+    return store
+
+
+def test_retrying_lists_the_jobs_that_wait_after_a_failure(broken: Queue) -> None:
+    assert sorted(ids(broken.jobs(state="retrying"))) == ["due", "failed", "step"]
+    assert len(broken.jobs(state="retrying", search="TypeError")) == 3
+    assert "sending" in broken.find("failed").history[-1]["log"]
+    assert "sending" in broken.find("step").log
+
+
+@pytest.mark.parametrize(("action", "count"), [("retry", 2), ("cancel_all", 3), ("forget", 3)])
+def test_an_action_on_retries_leaves_other_delayed_jobs(
+    broken: Queue, action: str, count: int
+) -> None:
+    assert getattr(broken, action)(state="retrying") == count
+    assert sorted(ids(broken.jobs(state="delayed"))) == ["planned", "released", "sleeping"]

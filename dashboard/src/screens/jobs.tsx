@@ -20,7 +20,7 @@ import { path, type Params } from "../lib/url";
 const INTERVAL_MS = 5000;
 const PAGE_SIZE = 50;
 const SEARCH_MS = 3000;
-const WAITING = ["waiting", "ready", "delayed", "blocked"];
+const WAITING = ["waiting", "ready", "delayed", "retrying", "blocked"];
 const STATES = [...WAITING, "reserved", "done", "dead", "cancelled"];
 const TABS = [
     { value: "", label: "All" },
@@ -125,7 +125,9 @@ function Actions({ filter, jobs }: { filter: Filter; jobs: JobSummary[] }) {
                 );
             })}
             {(!state || state === "dead") && <BulkButton verb="Retry" filter={orState("dead")} />}
-            {state === "delayed" && <BulkButton label="Run all now" verb="Run" filter={filter} />}
+            {(state === "delayed" || state === "retrying") && (
+                <BulkButton label="Run all now" verb="Run" filter={filter} />
+            )}
             {(!state || WAITING.includes(state)) && (
                 <BulkButton verb="Cancel" filter={orState("waiting")} />
             )}

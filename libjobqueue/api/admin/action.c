@@ -50,7 +50,7 @@ static const char *find_state_error(const jobq_action *action, const jobq__selec
     if (states == JOBQ__ONLY_DELAYED)
         return action->fresh || action->step ? "fresh and step need the state dead" : NULL;
     return selection->filter.state && states != JOBQ__ONLY_DEAD
-               ? "a retry needs the state dead or delayed"
+               ? "a retry needs the state dead, retrying or delayed"
                : NULL;
 }
 
@@ -74,6 +74,8 @@ static int select_jobs(const jobq_filter *filter, const jobq_action *action, job
         return rc;
     if (action->kind == JOBQ_ACTION_CANCEL)
         out->states &= JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED;
+    if (action->kind == JOBQ_ACTION_RETRY && jobq__filter_selects_retries(f))
+        out->states = JOBQ__ONLY_DELAYED; /* the others are due already */
     /* Cancelled jobs would otherwise outlast every pruning. */
     if (action->kind == JOBQ_ACTION_DELETE && !f->state && !f->reason && !f->key)
         out->reason = 0;

@@ -44,14 +44,14 @@ static int parse_states(const char *name, unsigned *states_out)
 
     if (strcmp(name, "any") == 0)
         *states_out = JOBQ_ANY_STATE;
-    else if (strcmp(name, "waiting") == 0)
+    else if (strcmp(name, "waiting") == 0 || strcmp(name, "retrying") == 0)
         *states_out = JOBQ__ANY_WAITING;
     else if (jobq_state_parse(name, &state) == 0)
         *states_out = JOBQ_STATE_BIT(state);
     else
         return jobq__error_invalid("state",
                                    "state must be ready, delayed, blocked, reserved, done, dead, "
-                                   "waiting or any, got \"%.64s\"",
+                                   "waiting, retrying or any, got \"%.64s\"",
                                    name);
     return 0;
 }
@@ -108,10 +108,15 @@ int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jo
     return f->reason || f->key || out->states == JOBQ__ONLY_DEAD ? select_dead(out) : 0;
 }
 
+bool jobq__filter_selects_retries(const jobq_filter *f)
+{
+    return f->state && strcmp(f->state, "retrying") == 0;
+}
+
 bool jobq__filter_tests_jobs(const jobq_filter *f)
 {
     return f->name || f->tag || f->arg || f->group || f->key || f->search || f->older_than_ms ||
-           f->newer_than_ms;
+           f->newer_than_ms || jobq__filter_selects_retries(f);
 }
 
 /* ---- failure keys ---------------------------------------------------------------------------- */
@@ -206,6 +211,20 @@ static bool has_failure_key(const jobq_info *job, const char *key)
     return strcmp(own, key) == 0;
 }
 
+/* The failures of a step are not in the job's counters. Its backoff is the only delay of a
+ * suspended job that awaits nothing (see jobq__settlement_build). */
+static bool is_retrying(const jobq_record *job)
+{
+    const jobq_counters *counters = &job->counters;
+
+    if (job->awaited.p) /* it sleeps, or waits for a signal or for child jobs */
+        return false;
+    if (counters->failures > 0 || counters->crashes > 0)
+        return true;
+    return job->state == JOBQ_DELAYED && job->error.p && counters->suspensions > 0 &&
+           counters->releases == 0;
+}
+
 /* Callbacks, and members that other members have added, are new jobs when they are enqueued. */
 static int64_t push_time(const jobq__selection *s, const jobq_info *job)
 {
@@ -238,6 +257,7 @@ bool jobq__selection_matches(const jobq__selection *s, const jobq_info *job, job
     const jobq_filter *f = &s->filter;
 
     return (!s->until_ms || has_age(s, job)) && (!f->name || has_name(job, f->name)) &&
+           (!jobq__filter_selects_retries(f) || is_retrying(job->record)) &&
            (!f->group || jobq__slice_equal(job->group, jobq__slice_text(f->group))) &&
            (!f->tag || has_tag(job, f->tag)) && (!f->arg || jobq__info_has_argument(job, f->arg)) &&
            (!f->key || has_failure_key(job, f->key)) &&

@@ -31,6 +31,8 @@ typedef struct {
 
 /* `filter` may be NULL. Returns 0 or JOBQ_EINVAL. */
 int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jobq__selection *out);
+/* Whether the state is "retrying", which is a test of the waiting jobs. */
+bool jobq__filter_selects_retries(const jobq_filter *filter);
 /* Whether the filter has more than a queue, state and reason. */
 bool jobq__filter_tests_jobs(const jobq_filter *filter);
 /* Tests all but the queue, state and reason, by which the store lists jobs. Payloads and results

@@ -242,7 +242,8 @@ static int load_page(jobq_scan *scan)
         .older_than_ms = f->older_than_ms,
         .limit = scan->page_size,
         .after = jobq__slice_text(scan->store_cursor[0] ? scan->store_cursor : NULL),
-        .keys_only = scan->selection.needs_only_ids && !f->tag && !f->arg && !f->key && !f->search};
+        .keys_only = scan->selection.needs_only_ids && !f->tag && !f->arg && !f->key &&
+                     !f->search && !jobq__filter_selects_retries(f)};
     const int rc = (scan->is_for_action ? jobq__list_read : jobq__list_load)(scan->handle, &listing,
                                                                              &scan->page);
 

@@ -124,6 +124,9 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
     if (jobq__history_is_recorded(ended->outcome, out)) {
         encode_history(ended, out, &error, scratch);
         out->history = copy_to_arena(arena, scratch);
+    } else if (out->awaits && out->delay_ms > 0 && ended->error.n > 0) {
+        /* A failed step will be retried. Its backoff is a plain delay, which an operator can end. */
+        out->awaits = false;
     } else if (out->op != JOBQ_OP_DEAD) {
         return;
     }

@@ -19,8 +19,9 @@ JOBQ_BEGIN_DECLS
 typedef struct {
     size_t size; /* sizeof(jobq_filter) */
     const char *queue;
-    /* The name of a state, "waiting" (ready, delayed or blocked) or "any". "done" includes the
-     * summaries of jobq_queue_recent. "dead" leaves out cancelled jobs unless `reason` is set. */
+    /* The name of a state, "waiting" (ready, delayed or blocked), "retrying" (waiting after a
+     * failed attempt) or "any". "done" includes the summaries of jobq_queue_recent.
+     * "dead" leaves out cancelled jobs unless `reason` is set. */
     const char *state;
     const char *name; /* the job's name or its jobq_display_name */
     const char *tag, *group;
@@ -94,7 +95,7 @@ JOBQ_API int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out);
 /* The comments say which jobs a filter without a state selects. */
 typedef enum {
     JOBQ_ACTION_CANCEL, /* waiting jobs */
-    JOBQ_ACTION_RETRY,  /* dead jobs; with the state "delayed", it makes jobs due now */
+    JOBQ_ACTION_RETRY,  /* dead jobs; with "delayed" or "retrying", it makes jobs due now */
     JOBQ_ACTION_DELETE  /* dead jobs, including cancelled ones; running jobs are always skipped */
 } jobq_action_kind;
 

@@ -271,7 +271,8 @@ final class Queue implements QueueInterface
      * Returns a page of the jobs that match a filter: every argument that is not null. They are listed by state, dead and done jobs
      * newest first, and waiting jobs in the order in which they will run. The call may read all jobs of the selected queues and states.
      *
-     * @param State|string|null $state also "waiting" (ready, delayed or blocked) or "any". Recently completed jobs are listed as done even
+     * @param State|string|null $state also "waiting" (ready, delayed or blocked), "retrying" (waiting after a failed
+     *     attempt) or "any". Recently completed jobs are listed as done even
      *     if they were not retained, but then have no payload. State::Dead leaves out cancelled jobs unless there is a $reason.
      * @param string|null $name with or without the prefix of a framework
      * @param string|null $tag a whole tag
@@ -311,7 +312,8 @@ final class Queue implements QueueInterface
 
     /**
      * Requeues dead jobs and resets their counters, or makes delayed jobs due now. A filter (see jobs()) selects dead jobs unless $state
-     * is State::Delayed. Ids can be combined only with $state. Cancelled jobs need their own ids, or the $reason "cancelled" or "any".
+     * is "retrying" or State::Delayed. Ids can be combined only with a State.
+     * Cancelled jobs need their own ids, or the $reason "cancelled" or "any".
      *
      * @param array|string|null $ids one id or a non-empty list of ids; the id of a flow stands for its dead jobs
      * @phpstan-param non-empty-list<string>|string|null $ids

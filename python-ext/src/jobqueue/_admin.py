@@ -180,9 +180,9 @@ class AdminMethods(_core.Queue):
     ) -> list[JobInfo]:
         """Returns up to `limit` (1 to 1000) jobs that match every argument that is not None.
 
-        state may also be "waiting" (ready, delayed or blocked) or "any". "done" includes recently
-        completed jobs that were not retained, which have no payload. "dead" leaves out cancelled
-        jobs unless there is a reason.
+        state may also be "waiting" (ready, delayed or blocked), "retrying" (waiting after a failed
+        attempt) or "any". "done" includes recently completed jobs that were not retained, which
+        have no payload. "dead" leaves out cancelled jobs unless there is a reason.
 
         name, tag, group and reason (why the job is dead, or "any") match exactly. search finds text
         in the id, name, group, tags, last error, payload or result, ignoring the case of ASCII
@@ -246,9 +246,9 @@ class AdminMethods(_core.Queue):
         """Requeues dead jobs with reset counters, or runs delayed jobs now. Returns their number.
 
         Select jobs with ids (one id or an iterable), with all=True, or with a filter as in jobs().
-        A filter selects dead jobs unless its state is "delayed". dry_run only counts the jobs. They
-        keep their stored steps and signals unless `fresh` is set. Cancelled jobs need their own
-        ids, or the reason "cancelled" or "any".
+        A filter selects dead jobs unless its state is "retrying" or "delayed". dry_run only counts
+        the jobs. They keep their stored steps and signals unless `fresh` is set. Cancelled jobs
+        need their own ids, or the reason "cancelled" or "any".
 
         With one id, `step` names a step that runs again with those after it. A job that would not
         run, or would only replay the failure of a step, is skipped. That raises ActionIncomplete,
