@@ -649,7 +649,7 @@ bool php_jobq_is_not_retryable(const php_jobq_attempt *a, zend_class_entry *thro
 typedef struct {
     zend_string *class_name, *message, *location, *trace;
 } php_jobq_error_text;
-php_jobq_error_text php_jobq_error_text_of(zend_object *exception);
+php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job /* or NULL */);
 void php_jobq_error_text_free(php_jobq_error_text *text);
 /* Set the job's last error. They run no user code. */
 void php_jobq_record_exception(jobq_job *job, zend_object *exception);

@@ -6,6 +6,7 @@
  */
 #include "worker/worker.h"
 
+#include <jobqueue/sys/binding.h>
 #include <jobqueue/sys/pools.h>
 #include <string.h>
 #include <unistd.h>
@@ -511,12 +512,14 @@ void jobq_worker_remove_timeout(jobq_worker *worker)
 
 void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 {
+    const jobq_slice masked = jobq_job_mask(&worker->job, jobq__slice(text, n));
+
     if (jobq__worker_is_forked(worker))
         return;
     if (worker->role == JOBQ_ROLE_CHILD)
-        jobq__child_retire(worker, text, n);
+        jobq__child_retire(worker, masked.p, masked.n);
     else if (worker->inline_state)
-        jobq__inline_fatal(worker, text, n);
+        jobq__inline_fatal(worker, masked.p, masked.n);
 }
 
 /* ---- callable from any process of the worker ------------------------------------------------- */

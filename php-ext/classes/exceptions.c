@@ -149,7 +149,7 @@ ZEND_METHOD(JobQueue_StepFailed, __construct)
         Z_PARAM_PATH_STR(name)
         Z_PARAM_OBJ_OF_CLASS(original, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_error_text text = php_jobq_error_text_of(original);
+    php_jobq_error_text text = php_jobq_error_text_of(original, NULL);
     const jobq_step step = {.error_class = ZSTR_VAL(text.class_name),
                             .error_message = ZSTR_VAL(text.message),
                             .error_where = ZSTR_VAL(text.location),

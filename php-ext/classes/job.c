@@ -363,6 +363,17 @@ ZEND_METHOD(JobQueue_Job, log)
     }
 }
 
+ZEND_METHOD(JobQueue_Job, mask)
+{
+    zend_string *text;
+    if (zend_parse_parameters(ZEND_NUM_ARGS(), "S", &text) == FAILURE) {
+        RETURN_THROWS();
+    }
+    const jobq_slice masked = jobq_job_mask(php_jobq_job_from(Z_OBJ_P(ZEND_THIS))->job,
+                                            (jobq_slice){ZSTR_VAL(text), ZSTR_LEN(text)});
+    RETURN_STRINGL(masked.p, masked.n);
+}
+
 ZEND_METHOD(JobQueue_Job, extend)
 {
     ZEND_PARSE_PARAMETERS_NONE();

@@ -193,7 +193,9 @@ ZEND_METHOD(JobQueue_Secret, reveal)
         zval_ptr_dtor(&tag);
     }
     zend_string_release(raw);
-    if (Z_TYPE_P(return_value) != IS_STRING && !EG(exception)) {
+    if (Z_TYPE_P(return_value) == IS_STRING) {
+        php_jobq_check(jobq_secret_register(Z_STRVAL_P(return_value), Z_STRLEN_P(return_value)));
+    } else if (!EG(exception)) {
         throw_invalid("Secret: authentication failed, because the ciphertext was changed");
     }
 }

@@ -274,7 +274,7 @@ static int store_failure(step_object *self, zend_object *thrown)
                           zend_read_property(thrown->ce, thrown, ZEND_STRL("seconds"), true, &rv));
     }
     zend_clear_exception(); /* an unusable code or delay must not hide the failure */
-    php_jobq_error_text text = php_jobq_error_text_of(thrown);
+    php_jobq_error_text text = php_jobq_error_text_of(thrown, self->job->job);
     const jobq_step_failure failure = {
         .error_class = ZSTR_VAL(text.class_name),
         .message = ZSTR_VAL(text.message),

@@ -631,6 +631,12 @@ final class Job
     public function log(string $message): void {}
 
     /**
+     * Replaces the secrets that were revealed during this attempt by "***", as in the job's stored error and log. Use
+     * it for text that you store elsewhere, and only until the attempt has ended.
+     */
+    public function mask(#[\SensitiveParameter] string $text): string {}
+
+    /**
      * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
      * $function. See doc/guides/steps.md.
      *
@@ -1885,7 +1891,7 @@ final class Secret implements \Stringable
     public static function useKeys(#[\SensitiveParameter] ?string $keys): void {}
 
     /**
-     * Returns the plaintext.
+     * Returns the plaintext, which is then masked in the stored error, stack trace and log of the running attempt.
      *
      * @throws QueueException if this process lacks the key
      * @throws InvalidSecret if the ciphertext was changed

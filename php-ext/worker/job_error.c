@@ -91,14 +91,17 @@ static void append_location(smart_str *out, zend_object *exception)
     smart_str_append_long(out, Z_TYPE_P(line) == IS_LONG ? Z_LVAL_P(line) : 0);
 }
 
-static void append_chain(smart_str *out, zend_object *exception)
+static void append_chain(smart_str *out, zend_object *exception, jobq_job *job)
 {
     zend_object *outer = exception;
     for (int i = 0; i < CHAIN_MAX && (exception = php_jobq_exception_previous(exception)) &&
                     smart_str_get_len(out) < TRACE_MAX;
          i++) {
+        const char *message = php_jobq_exception_text(exception, ZEND_STR_MESSAGE);
+        /* The library would not recognize a secret that is cut here. */
+        message = jobq_job_mask(job, (jobq_slice){message, strlen(message)}).p;
         smart_str_append_printf(out, "\nPrevious: %s: %.4096s in ", ZSTR_VAL(exception->ce->name),
-                                php_jobq_exception_text(exception, ZEND_STR_MESSAGE));
+                                message);
         append_location(out, exception);
         smart_str_appendc(out, '\n');
         append_trace(out, exception, outer);
@@ -113,7 +116,7 @@ static zend_string *read_string(zend_object *exception, const char *name)
     return Z_TYPE_P(value) == IS_STRING ? zend_string_copy(Z_STR_P(value)) : ZSTR_EMPTY_ALLOC();
 }
 
-php_jobq_error_text php_jobq_error_text_of(zend_object *exception)
+php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job)
 {
     smart_str location = {0}, trace = {0};
     zend_string *message = read_string(exception, "message");
@@ -124,7 +127,7 @@ php_jobq_error_text php_jobq_error_text_of(zend_object *exception)
     }
     append_location(&location, exception);
     append_trace(&trace, exception, NULL);
-    append_chain(&trace, exception);
+    append_chain(&trace, exception, job);
     const char *name = ZSTR_VAL(exception->ce->name); /* an anonymous class's path follows a NUL */
     return (php_jobq_error_text){zend_string_init(name, strlen(name), false), message,
                                  smart_str_extract(&location), smart_str_extract(&trace)};
@@ -140,7 +143,7 @@ void php_jobq_error_text_free(php_jobq_error_text *text)
 
 void php_jobq_record_exception(jobq_job *job, zend_object *exception)
 {
-    php_jobq_error_text text = php_jobq_error_text_of(exception);
+    php_jobq_error_text text = php_jobq_error_text_of(exception, job);
     jobq_job_set_error(job, ZSTR_VAL(text.class_name), ZSTR_LEN(text.class_name),
                        ZSTR_VAL(text.message), ZSTR_LEN(text.message), ZSTR_VAL(text.location),
                        ZSTR_LEN(text.location), ZSTR_VAL(text.trace), ZSTR_LEN(text.trace));

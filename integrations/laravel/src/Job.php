@@ -340,11 +340,18 @@ final class Job extends Base implements JobContract
         // because isCancelled() may be a second behind.
         $this->cancelled = (bool) rescue(fn() => $this->driver->native()->find($this->native->id)?->cancel);
         $failer = $this->container->make('queue.failer');
+        $masked = MaskedException::of($this->failure, $this->native);
         try {
-            $this->cancelled && $this->container->instance('queue.failer', new NullFailedJobProvider());
+            if ($this->cancelled) {
+                $this->container->instance('queue.failer', new NullFailedJobProvider());
+            } elseif ($masked) {
+                $this->container->instance('queue.failer', new MaskingFailedJobProvider($failer, $masked));
+            }
             parent::fail($e, ...$arguments);
         } finally {
-            $this->cancelled && $this->container->instance('queue.failer', $failer);
+            if ($this->cancelled || $masked) {
+                $this->container->instance('queue.failer', $failer);
+            }
             $this->transactions->afterRecordingFailure();
         }
     }

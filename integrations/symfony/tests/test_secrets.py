@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Messages with a JobQueue\\Secret (rule P3)."""
 import pytest
+from symfony_app import POOL, TRANSPORT
 
 SERIALIZATION = "Symfony\\Component\\Messenger\\Transport\\Serialization"
 
@@ -38,3 +39,22 @@ def test_only_an_unknown_key_is_retried(app, key_id, attempts):
 def test_options_cannot_be_derived_from_a_secret(app):
     command = app.console("app:run", r"$this->bus->dispatch(new Sync(JobQueue\Secret::of('a')))")
     assert "cannot use a Secret" in command.output(1)
+
+
+@pytest.mark.parametrize("worker", [TRANSPORT, POOL])
+def test_a_revealed_secret_is_masked_in_the_stamps_of_a_failed_message(make_app, worker):
+    with make_app(worker) as app:
+        app.env["JOBQUEUE_KEYS"] = "A" * 43 + "="
+        app.php_options.append("-dzend.exception_ignore_args=0")
+        app.send(
+            r"""$call = fn ($url) => throw new DomainException($url, 7, new Exception($url));
+            $call('key=' . JobQueue\Secret::of(strrev('hsifdrows'))->reveal())""",
+            to="first",
+        )
+        app.work_until_empty("first")
+        stamp = app.run(
+            """[$failed] = [...$this->transports->get('second')->all()];
+            return serialize($failed->last(Stamp\\ErrorDetailsStamp::class))"""
+        )
+        assert "DomainException" in stamp and stamp.count("key=***") == 3
+        assert "swordfish" not in stamp

@@ -155,7 +155,7 @@ static jobq__job_error copy_error(jobq_job *job, const char *name, const jobq_st
 
     jobq__format(where, sizeof(where), "step \"%s\"%s%s", name, *location ? " at " : "", location);
     return jobq__job_error_copy(
-        &job->arena,
+        job, &job->arena,
         (jobq__job_error){jobq__slice_text(failure->error_class ? failure->error_class : ""),
                           jobq__slice_text(failure->message ? failure->message : ""),
                           jobq__slice_text(where),

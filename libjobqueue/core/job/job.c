@@ -7,10 +7,12 @@
 #include "core/job/job.h"
 
 #include <jobqueue/steps.h>
+#include <jobqueue/sys/binding.h>
 #include <jobqueue/sys/worker.h>
 #include <string.h>
 
 #include "core/job/failure_hook.h"
+#include "core/job/secrets.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -28,6 +30,7 @@ void jobq__job_reset(jobq_job *job)
                       .scratch = job->scratch,
                       .ops = job->ops,
                       .owner = job->owner,
+                      .secrets_epoch = jobq__secrets_begin_epoch(),
                       .max_result = job->max_result};
     jobq__arena_reset(&job->arena);
     jobq__arena_reset(&job->job_error_arena);
@@ -201,8 +204,16 @@ static jobq_slice copy_sanitized(jobq__arena *arena, jobq_slice raw, size_t max)
     return jobq__slice(out, jobq__job_error_sanitize(out, size, raw));
 }
 
-jobq__job_error jobq__job_error_copy(jobq__arena *arena, jobq__job_error error)
+jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text)
 {
+    return job ? jobq__secrets_mask(job->secrets_epoch, text, &job->arena) : text;
+}
+
+jobq__job_error jobq__job_error_copy(const jobq_job *job, jobq__arena *arena, jobq__job_error error)
+{
+    /* Masking comes first, because a truncated or escaped secret would not be recognized. */
+    error.message = jobq__secrets_mask(job->secrets_epoch, error.message, arena);
+    error.trace = jobq__secrets_mask(job->secrets_epoch, error.trace, arena);
     return (jobq__job_error){copy_sanitized(arena, error.class_name, JOBQ__JOB_ERROR_CLASS_MAX),
                              copy_sanitized(arena, error.message, JOBQ__JOB_ERROR_MESSAGE_MAX),
                              copy_sanitized(arena, error.where, JOBQ__JOB_ERROR_WHERE_MAX),
@@ -217,7 +228,7 @@ void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, c
         {class_name, class_n}, {message, message_n}, {where, where_n}, {trace, trace_n}};
 
     jobq__arena_reset(&job->job_error_arena);
-    job->job_error = jobq__job_error_copy(&job->job_error_arena, error);
+    job->job_error = jobq__job_error_copy(job, &job->job_error_arena, error);
 }
 
 /* ---- settlement ------------------------------------------------------------------------------ */

@@ -70,6 +70,7 @@ struct jobq_job {
     jobq__job_error job_error; /* set by jobq_job_set_error; uses the arena below */
     jobq__arena job_error_arena;
     jobq__log_ring *own_log; /* NULL until the first message, and with ops->open_log */
+    uint64_t secrets_epoch;  /* began with this attempt; see secrets.h */
     /* Progress and result (handler_ops.c). */
     bool has_progress_or_result, has_percent, has_note, has_result, has_result_error;
     double percent;
@@ -110,8 +111,10 @@ int jobq__job_check_uninterrupted(const jobq_job *job);
 void jobq__job_suspend(jobq_job *job, int64_t delay_ms);
 /* Counts the job's tries, crashes, releases and timeout from now, because a step was stored. */
 void jobq__job_reset_limits(jobq_job *job);
-/* Returns a sanitized copy with NUL-terminated strings, or placeholders if memory runs out. */
-jobq__job_error jobq__job_error_copy(jobq__arena *arena, jobq__job_error error);
+/* Returns a masked and sanitized copy with NUL-terminated strings, or placeholders if memory runs
+ * out. */
+jobq__job_error jobq__job_error_copy(const jobq_job *job, jobq__arena *arena,
+                                     jobq__job_error error);
 int64_t jobq__job_max_result(const jobq_job *job); /* in bytes */
 /* Encodes the latest progress and, optionally, the result. Call this only if one of them was set.
  * `out` is empty if there is nothing to store or memory ran out. */

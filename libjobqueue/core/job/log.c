@@ -5,6 +5,7 @@
 #include "core/job/log.h"
 
 #include "core/job/job.h"
+#include "core/job/secrets.h"
 #include "util/alloc.h"
 
 static jobq__log_ring *open_ring(jobq_job *job)
@@ -23,10 +24,14 @@ void jobq_job_log(jobq_job *job, const char *message, size_t n)
     jobq__log_ring *ring = message ? open_ring(job) : NULL;
     char text[JOBQ__JOB_LOG_MESSAGE_MAX + 1];
     uint64_t end, lines = 0;
+    jobq__arena arena = {0};
+    jobq_slice masked;
 
     if (!ring)
         return;
-    n = jobq__job_error_sanitize(text, JOBQ__JOB_LOG_MESSAGE_MAX, jobq__slice(message, n));
+    masked = jobq__secrets_mask(job->secrets_epoch, jobq__slice(message, n), &arena);
+    n = jobq__job_error_sanitize(text, JOBQ__JOB_LOG_MESSAGE_MAX, masked);
+    jobq__arena_free(&arena);
     if (n == 0 || text[n - 1] != '\n')
         text[n++] = '\n';
     end = atomic_load(&ring->byte_count);

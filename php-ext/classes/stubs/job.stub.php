@@ -177,6 +177,12 @@ final class Job
     public function log(string $message): void {}
 
     /**
+     * Replaces the secrets that were revealed during this attempt by "***", as in the job's stored error and log. Use
+     * it for text that you store elsewhere, and only until the attempt has ended.
+     */
+    public function mask(#[\SensitiveParameter] string $text): string {}
+
+    /**
      * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
      * $function. See doc/guides/steps.md.
      *

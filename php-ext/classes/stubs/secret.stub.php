@@ -35,7 +35,7 @@ final class Secret implements \Stringable
     public static function useKeys(#[\SensitiveParameter] ?string $keys): void {}
 
     /**
-     * Returns the plaintext.
+     * Returns the plaintext, which is then masked in the stored error, stack trace and log of the running attempt.
      *
      * @throws QueueException if this process lacks the key
      * @throws InvalidSecret if the ciphertext was changed

@@ -114,6 +114,16 @@ static PyObject *outcome_name(PyObject *Py_UNUSED(module), PyObject *outcome)
                             : PyUnicode_FromString(jobq_outcome_display_name((jobq_outcome)value));
 }
 
+static PyObject *register_secret(PyObject *module, PyObject *bytes)
+{
+    char *p;
+    Py_ssize_t n;
+    if (PyBytes_AsStringAndSize(bytes, &p, &n) < 0) {
+        return NULL;
+    }
+    return core_none_or_raise(core_state_of(module), jobq_secret_register(p, (size_t)n));
+}
+
 static PyMethodDef functions[] = {
     {"encode", encode, METH_O, "encode(value, /)\n--\n\nSerializes a payload to bytes."},
     {"decode", decode, METH_O, "decode(body, /)\n--\n\nDeserializes a payload from bytes."},
@@ -121,6 +131,7 @@ static PyMethodDef functions[] = {
      "drivers()\n--\n\nReturns the names of the built-in drivers."},
     {"check_event", check_event, METH_VARARGS, NULL},
     {"outcome_name", outcome_name, METH_O, NULL},
+    {"register_secret", register_secret, METH_O, NULL},
     {"preview_schedule", core_preview_schedule, METH_VARARGS, NULL},
     {"validate_task", core_validate_task, METH_VARARGS, NULL},
     {"interrupt", core_interrupt, METH_VARARGS, NULL},

@@ -114,7 +114,7 @@ def _format_exception(error: BaseException) -> str:
 
 def _format_traceback(error: BaseException) -> str:
     try:
-        text = _format_exception(error)[:_TRACE_MAX]
+        text = _format_exception(error)  # the library truncates it, after masking secrets
         return _PASSWORD.sub(r"\1:***@", text) if "://" in text else text
     except BaseException:  # a failing __repr__, or a stack overflow
         return ""

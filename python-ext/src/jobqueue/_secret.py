@@ -12,6 +12,7 @@ from base64 import b64decode, b64encode
 from importlib import import_module
 from typing import Any
 
+from . import _core
 from .errors import InvalidSecret, QueueError
 
 CIPHERTEXT = re.compile(r"jq1\.[0-9a-f]{8}\.[A-Za-z0-9+/=]*")
@@ -65,13 +66,17 @@ class Secret(str):
         return cls(prefix + b64encode(nonce + data).decode())
 
     def reveal(self) -> str:
-        """Decrypts. Raises QueueError without the key, or InvalidSecret if the text was changed."""
+        """Decrypts. Raises QueueError without the key, or InvalidSecret if the text was changed.
+
+        The plaintext is then masked in the stored error, traceback and log of the running attempt.
+        """
         prefix = self[:_PREFIX_SIZE]
         if (cipher := _ciphers().get(prefix)) is None:
             raise _configuration_error(f"JOBQUEUE_KEYS lacks the key with the id {prefix[4:-1]}")
         try:
             data = b64decode(self[_PREFIX_SIZE:], validate=True)
             data = cipher.decrypt(data[:_NONCE_SIZE], data[_NONCE_SIZE:], prefix.encode())
+            _core.register_secret(data)
             return data.decode(errors="surrogateescape")
         except (ValueError, import_module("cryptography.exceptions").InvalidTag):
             pass  # its traceback can hold the unauthenticated plaintext

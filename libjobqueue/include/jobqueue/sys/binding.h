@@ -104,6 +104,16 @@ JOBQ_API jobq_info *jobq_flow_next_stored(jobq_flow *flow);
 JOBQ_API int jobq_job_execute_encoded(jobq_job *job, int format, const void *p, size_t n,
                                       jobq_param *value_out);
 
+/* ---- secrets --------------------------------------------------------------------------------- */
+
+/* Reports that a secret was revealed. From now on, "***" replaces it in the error messages, stack
+ * traces and logs of all attempts that are running in this process. The bytes are copied.
+ * Thread-safe. Returns 0 or JOBQ_ENOMEM. @since 0.1 */
+JOBQ_API int jobq_secret_register(const char *plaintext, size_t n);
+/* Masks those secrets in text that the caller stores or truncates itself. Returns `text`, also if
+ * `job` is NULL, or a NUL-terminated copy that lives as long as the job. @since 0.1 */
+JOBQ_API jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text);
+
 /* ---- utilities ------------------------------------------------------------------------------- */
 
 /* Returns whether the bytes are valid UTF-8, which jobq_writer_str requires. @since 0.1 */

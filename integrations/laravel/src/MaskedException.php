@@ -1,0 +1,36 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use JobQueue\Job as Native;
+
+/**
+ * The message and text of another exception, without the secrets that a job has revealed.
+ *
+ * @internal
+ */
+final class MaskedException extends \RuntimeException
+{
+    private string $text;
+
+    /** Returns null if the exception quotes no secret. */
+    public static function of(\Throwable $original, Native $job): ?self
+    {
+        $text = $job->mask((string) $original);
+        if ($text === (string) $original) {
+            return null;
+        }
+        $masked = new self($job->mask($original->getMessage()));
+        $masked->text = $text;
+
+        return $masked;
+    }
+
+    public function __toString(): string
+    {
+        return $this->text;
+    }
+}
