@@ -3,7 +3,7 @@
 import asyncio
 import itertools
 import json
-import logging
+import logging.config
 import os
 import signal
 import sys
@@ -51,11 +51,31 @@ def redacts(job: Job, payload: Any) -> None:
         return True
 
     logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
-    log.info("first")
+    logging.info("first")
     logging.root.handlers[0].addFilter(redact)
     logging.root.addHandler(logging.StreamHandler())
     log.info("a secret")
     raise ValueError
+
+
+def configures(job: Job, payload: Any) -> None:
+    stream = {"class": "logging.StreamHandler"}
+    own = {"handlers": ["plain"], "propagate": False}
+    logging.config.dictConfig(
+        {
+            "version": 1,
+            "disable_existing_loggers": False,
+            "filters": {"shop": {"name": "shop"}},
+            "handlers": {"plain": {**stream}, "filtered": {**stream, "filters": ["shop"]}},
+            "root": {"handlers": ["filtered"]},
+            "loggers": {"audit": own, "billing": own, "shop.cart": {"handlers": ["plain"]}},
+        }
+    )
+
+
+def uses_loggers(job: Job, names: list[str]) -> None:
+    for name in names:
+        logging.getLogger(name).warning(name)
 
 
 def uses_thread(job: Job, payload: Any) -> None:
@@ -78,7 +98,7 @@ if __name__ == "__main__":
     options = {"processes": 1, "tries": 2, "backoff": 0, "keep_done": 600} | json.loads(sys.argv[2])
     concurrency = 2 if options.pop("overlap", False) else 1
     worker = Worker(Queue(sys.argv[1]), **options)
-    for handler in ends, waits, floods, redacts, uses_thread, prints:
+    for handler in ends, waits, floods, redacts, configures, uses_loggers, uses_thread, prints:
         worker.handle(handler.__name__, handler)
     worker.handle("overlaps", overlaps, async_concurrency=concurrency)
     sys.exit(worker.run(stop_when_empty=True))

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Rule N11: the log of each attempt. The handlers are in job_log_worker.py."""
 import json
+import logging
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -10,7 +11,7 @@ from typing import Any
 
 import pytest
 from conftest import HANG_SECONDS, wait_for
-from jobqueue import JobInfo, Queue
+from jobqueue import JobInfo, Queue, Worker
 from stores import fresh_store
 
 
@@ -84,6 +85,30 @@ def test_the_configuration_of_logging_applies(queue: Queue, dsn: str) -> None:
     id = queue.push("redacts", tries=1)
     work(dsn)
     assert logs(queue, id) == ["INFO first\nINFO a ***"]
+
+
+@pytest.mark.parametrize(
+    "options, expected",
+    [({}, "shop.cart"), ({"job_loggers": ["billing", "shop.cart"]}, "billing\nshop.cart")],
+)
+def test_other_logs_are_copied_only_if_listed(
+    queue: Queue, dsn: str, options: Any, expected: str
+) -> None:
+    queue.push("configures")
+    id = queue.push("uses_loggers", ["audit", "billing", "filtered", "shop.cart"])
+    assert "audit\nbilling\nshop.cart\nshop.cart\n" in work(dsn, **options).stderr
+    assert logs(queue, id) == [expected]
+
+
+def test_a_worker_leaves_logging_as_it_was(queue: Queue) -> None:
+    def state() -> Any:
+        handlers = [(handler, handler.filters[:]) for handler in logging.root.handlers]
+        return logging.getLogRecordFactory(), logging.root.filters[:], handlers
+
+    before = state()
+    queue.push("logs")
+    Worker(queue).handle("logs", lambda job, payload: logging.warning("line")).run_next()
+    assert state() == before
 
 
 def test_a_thread_logs_for_its_job(queue: Queue, dsn: str) -> None:

@@ -58,6 +58,9 @@ return [
     // Whether the last lines that a job logs are stored with each attempt.
     'job_log' => true,
 
+    // The channels whose lines are stored in addition to those of the default channel.
+    'job_log_channels' => [],
+
     // The comma-separated keys of JobQueue\Secret. The first one encrypts. ShouldBeEncrypted does not use them.
     'secret_keys' => env('JOBQUEUE_KEYS'),
 

@@ -46,6 +46,7 @@ final class Settings
         'pools' => 'an array',
         'environments' => 'an array',
         'dashboard' => 'an array',
+        'job_log_channels' => 'an array',
         'secret_keys' => 'a string',
     ];
     private const DASHBOARD_KEYS = [
@@ -149,6 +150,11 @@ final class Settings
             empty($file['secret_keys']) || Secret::of('');
         } catch (QueueException $e) {
             throw new \InvalidArgumentException("Invalid configuration: jobqueue.secret_keys: {$e->getMessage()}");
+        }
+        foreach ($file['job_log_channels'] ?? [] as $name) {
+            if (!is_string($name) || !$this->app['config']->has("logging.channels.$name")) {
+                throw self::invalid('jobqueue.job_log_channels', $name, 'a list of channels in config/logging.php');
+            }
         }
         foreach ($file['replaces'] ?? [] as $name) {
             in_array($name, $this->replaced(), true) ||

@@ -19,3 +19,41 @@ def test_a_revealed_secret_is_masked_in_the_failed_job(make_app, monkeypatch, wo
         )
         assert json.loads(stored)[0][0]["exception"].startswith("RuntimeException: key=*** in ")
         assert "swordfish" not in stored
+
+
+def work_and_read_log(app):
+    app.configure({"queue.failed.driver": "jobqueue"})
+    app.work()
+    return app.php(
+        "echo Queue::connection()->native()->dead(Queue::getQueue())[0]->history[0]['log'];"
+    )
+
+
+def test_a_job_log_has_only_the_default_and_the_listed_channels(pool):
+    """Rule N11."""
+    channel = {"driver": "single", "path": f"{pool.storage}/logs/other.log"}
+    pool.configure(
+        {
+            "logging.channels.audit": channel,
+            "logging.channels.billing": channel,
+            "logging.channels.stack.ignore_exceptions": True,
+            "jobqueue.job_log_channels": ["billing"],
+        }
+    )
+    pool.php(
+        """dispatch(function () {
+            Log::info('default');
+            Log::channel('audit')->info('audit');
+            Log::channel('billing')->info('billing');
+            Log::stack(['stack', 'billing'])->info('both');
+            throw new Exception();
+        });"""
+    )
+    messages = [line.split()[-1] for line in work_and_read_log(pool).splitlines()]
+    assert messages == ["default", "billing", "both"]
+
+
+def test_an_encrypted_job_has_no_log(pool):
+    """Rule N11."""
+    pool.php(r"dispatch(new Fixtures\EncryptedLoggingJob());")
+    assert work_and_read_log(pool) == "" and "diagnosis" in pool.log()

@@ -37,6 +37,11 @@ final class Configuration
                 ->arrayPrototype()
                 ->children(),
         );
+        $root
+            ->children()
+            ->arrayNode('job_log_channels')
+            ->info('The Monolog channels to copy to job logs, in addition to "app"')
+            ->stringPrototype();
         self::dashboard($root->children()->arrayNode('dashboard')->addDefaultsIfNotSet()->children());
     }
 

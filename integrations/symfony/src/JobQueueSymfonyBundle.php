@@ -60,7 +60,18 @@ final class JobQueueSymfonyBundle extends AbstractBundle
         mixed ...$arguments,
     ): void {
         $isDevelopment = in_array($container->env(), ['dev', 'test'], true);
-        /** @var array{pools: array<mixed>, limits: array<mixed>, dashboard: array{logger: string}} $config */
+        /**
+         * @var array{
+         *     pools: array<mixed>,
+         *     limits: array<mixed>,
+         *     job_log_channels: list<string>,
+         *     dashboard: array{logger: string}
+         * } $config
+         */
+        $channels = array_map(
+            static fn(string $name) => service("monolog.logger.$name"),
+            array_diff($config['job_log_channels'], ['app']),
+        );
         $container
             ->services()
             ->set('jobqueue.store_connections', StoreConnections::class)
@@ -137,7 +148,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->tag('messenger.transport_factory')
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.job_log', JobLog::class)
-            ->args([service('logger')])
+            ->args([service('logger'), ...$channels])
             ->tag('kernel.event_listener')
             ->set('jobqueue.tracing_middleware', TracingMiddleware::class)
             ->set('jobqueue.transaction_guard', TransactionGuard::class)

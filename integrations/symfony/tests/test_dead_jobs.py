@@ -220,8 +220,11 @@ def test_a_cancelled_message_is_retried_by_its_id(pool):
     assert pool.notes() == ["ran"]
 
 
-def test_an_attempt_has_what_monolog_received(app):
+def test_an_attempt_has_what_the_default_channel_received(app):
     """Rule N11."""
-    [id] = app.send("App\\Logging::$logger->info('order {id}', ['id' => 7]); " + FAIL)
+    [id] = app.send(
+        "App\\Logging::$audit->info('card'); "
+        "App\\Logging::$logger->info('order {id}', ['id' => 7]); " + FAIL
+    )
     app.work_until_empty("async", on_boot="App\\Logging::install($this->events)")
     assert app.run(f"return {STORE}->find('{id}')->history[0]['log']") == "INFO order 7"

@@ -123,6 +123,7 @@ class Attempt:
         if getsignal(signal.SIGURG) is not _core.interrupt:  # a handler replaced it
             signal.signal(signal.SIGURG, _core.interrupt)
         self.runner.awaited = False
+        worker._job_log.attach()
         if worker._is_child:
             _job_log.exclusive_job = self.job
         else:

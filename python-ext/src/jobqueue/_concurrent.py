@@ -39,6 +39,7 @@ class ConcurrentAttempt(Attempt):
 
     async def arun(self) -> None:
         """The async equivalent of run()."""
+        self.worker._job_log.attach()
         _job_log.current_job.set(self.job)
         transactions = self.transactions
         transactions.concurrent_jobs += 1

@@ -134,8 +134,8 @@ class JobMethods:
     def log(self: Any, message: str) -> None:
         """Adds up to 1024 bytes to the job's log, whose last 4096 bytes are kept with the attempt.
 
-        A worker also adds what the handlers of `logging` write. This never blocks, and does nothing
-        after the attempt has ended.
+        A worker also adds what the root logger's handlers write. This never blocks, and does
+        nothing after the attempt has ended.
         """
         self._log(str(message).encode(errors="backslashreplace"))
 

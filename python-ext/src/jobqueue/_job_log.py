@@ -1,18 +1,14 @@
 # SPDX-License-Identifier: MIT
-"""Copies what the application's log handlers write during a job to the job's log.
-
-A handler of our own would disable logging.lastResort and basicConfig(), and would bypass the
-filters and formatters that redact secrets. Each existing handler gets a last filter instead. The
-record factory adds it, because the application may configure logging at any time.
-"""
+"""Copies the application's default log, and that of listed loggers, to the running job's log."""
 from __future__ import annotations
 
 import copy
 import logging
+import sys
 import weakref
+from collections.abc import Iterable
 from contextlib import suppress
 from contextvars import ContextVar
-from typing import Any
 
 from ._core import Job
 
@@ -22,55 +18,106 @@ exclusive_job: Job | None = None
 
 # These report the job's outcome, which is stored anyway.
 _IGNORED_LOGGERS = {"jobqueue.attempts", "django.tasks", "django_tasks", "celery.app.trace"}
+# A record can propagate through several of the copied loggers.
 _copied: weakref.WeakSet[logging.LogRecord] = weakref.WeakSet()
-_factory: object = None
 
 
-class _CopyToJob(logging.Filter):
-    def __init__(self, handler: logging.Handler) -> None:
+class JobLogHandler(logging.Handler):
+    """Writes a record to the job's log as the first of a logger's handlers that accepts it does.
+
+    It borrows that handler's level, filters and formatter, so that what they hide stays hidden.
+    """
+
+    def __init__(self, logger: logging.Logger) -> None:
         super().__init__()
-        self.handler = weakref.proxy(handler)
+        self.logger = logger
 
-    def filter(self, record: logging.LogRecord) -> bool:
-        job = exclusive_job or current_job.get()
-        with suppress(Exception):  # the handler reports a record that cannot be formatted
-            if job and record.name not in _IGNORED_LOGGERS and record not in _copied:
-                _copied.add(record)
-                job.log(self.handler.format(_without_traceback(record)))
-        return True
+    def emit(self, record: logging.LogRecord) -> None:
+        if not (job := _job_of(record)):
+            return
+        with suppress(Exception):  # the other handler reports a record that cannot be formatted
+            for handler in self.logger.handlers:
+                if accepted := _filter(handler, record):
+                    _copied.add(record)
+                    job.log(_format(handler, accepted))
+                    return
 
 
-def _without_traceback(record: logging.LogRecord) -> logging.LogRecord:
-    """A traceback would displace the lines before it."""
+def _job_of(record: logging.LogRecord) -> Job | None:
+    if record.name in _IGNORED_LOGGERS or record in _copied:
+        return None
+    return exclusive_job or current_job.get()
+
+
+def _filter(handler: logging.Handler, record: logging.LogRecord) -> logging.LogRecord | None:
+    """Returns the record as the handler would write it, or None."""
+    if isinstance(handler, (JobLogHandler, logging.NullHandler)) or record.levelno < handler.level:
+        return None
+    module = sys.modules.get("logging.handlers")
+    if module and isinstance(handler, (module.QueueHandler, module.MemoryHandler)):
+        return None  # the handlers behind these are unknown, and may redact the record
     record = copy.copy(record)
+    result: object = handler.filter(record)
+    if isinstance(result, logging.LogRecord):  # since Python 3.12
+        return result
+    return record if result else None
+
+
+def _format(handler: logging.Handler, record: logging.LogRecord) -> str:
+    """Leaves out the traceback, which would displace the lines before it."""
+    record = copy.copy(record)
+    if record.exc_text:  # from the formatter's first call, or from a filter that redacts it
+        record.exc_text = record.exc_text.rstrip().rpartition("\n")[2]
     if record.exc_info and record.exc_info[1]:
         record.exc_info = type(record.exc_info[1]), record.exc_info[1], None
-    return record
+    return handler.format(record)
 
 
-def _add_filters(name: str) -> None:
-    logger: logging.Logger | None = logging.getLogger(name)
-    handlers: list[logging.Handler] = [logging.lastResort] if logging.lastResort else []
-    while logger:
-        handlers += logger.handlers
-        logger = logger.parent
-    for handler in handlers:
-        if not (handler.filters and isinstance(handler.filters[-1], _CopyToJob)):
-            others = [item for item in handler.filters if not isinstance(item, _CopyToJob)]
-            handler.filters = [*others, _CopyToJob(handler)]
+def _copy_last_resort(record: logging.LogRecord) -> bool:
+    """logging.lastResort is the default log of an application that has configured none."""
+    if (job := _job_of(record)) and logging.lastResort:
+        with suppress(Exception):
+            job.log(_format(logging.lastResort, record))
+    return True
 
 
-def install() -> None:
-    """Wraps the record factory, unless that is done already."""
-    global _factory
-    previous = logging.getLogRecordFactory()
+class JobLog:
+    """Keeps a JobLogHandler on the root logger and on the listed loggers while a worker runs."""
 
-    def make_record(*args: Any, **kwargs: Any) -> logging.LogRecord:
-        record = previous(*args, **kwargs)
-        if exclusive_job or current_job.get():
-            with suppress(Exception):  # a handler need not derive from Handler
-                _add_filters(record.name)
-        return record
+    def __init__(self) -> None:
+        self._handlers = [JobLogHandler(logging.getLogger())]
 
-    if previous is not _factory:
-        logging.setLogRecordFactory(_factory := make_record)
+    def add_loggers(self, names: Iterable[str]) -> None:
+        if isinstance(names, str) or not isinstance(names, Iterable):
+            raise TypeError(f"job_loggers: expected a list of names, got {type(names).__name__}")
+        self._handlers += [JobLogHandler(logging.getLogger(name)) for name in names]
+
+    def start(self) -> None:
+        logging.getLogger().addFilter(self._on_root_record)
+        if logging.lastResort:
+            logging.lastResort.addFilter(_copy_last_resort)
+
+    def attach(self) -> None:
+        """Runs before each attempt, because the application may have configured logging again.
+
+        A JobLogHandler is never a logger's only one, which would disable basicConfig() and
+        lastResort.
+        """
+        for handler in self._handlers:
+            if present := handler.logger.handlers:
+                if handler not in present:
+                    handler.logger.addHandler(handler)
+                elif len(present) == 1:
+                    handler.logger.removeHandler(handler)
+
+    def _on_root_record(self, record: logging.LogRecord) -> bool:
+        """Functions such as logging.warning() call basicConfig() in the middle of an attempt."""
+        self.attach()
+        return True
+
+    def stop(self) -> None:
+        logging.getLogger().removeFilter(self._on_root_record)
+        if logging.lastResort:
+            logging.lastResort.removeFilter(_copy_last_resort)
+        for handler in self._handlers:
+            handler.logger.removeHandler(handler)

@@ -52,10 +52,12 @@ class _Handler:
 class Worker:
     """Runs jobs: Worker(queue, tasks=[send_invoice], processes=4).run(["high", "default"]).
 
-    `tasks` are registered as with register(). Other keyword arguments are the worker options in
-    doc/reference/configuration.md, with durations in seconds or as a timedelta. `output` may also
-    be an open file or a callable that receives each log line. An invalid option raises ValueError
-    or TypeError.
+    `tasks` are registered as with register(). A job's log is a copy of what the root logger's
+    handlers write, and `job_loggers` names further loggers that have handlers of their own.
+
+    Other keyword arguments are the worker options in doc/reference/configuration.md, with durations
+    in seconds or as a timedelta. `output` may also be an open file or a callable that receives each
+    log line. An invalid option raises ValueError or TypeError.
 
     Register everything before run(); the registration methods return self. A worker runs in the
     main thread, and only one may run per process. Call run() outside any event loop. stop(),
@@ -70,6 +72,7 @@ class Worker:
         queue: Queue,
         *,
         tasks: Iterable[Task[..., Any] | ModuleType] = (),
+        job_loggers: Iterable[str] = (),
         **options: Unpack[WorkerOptions],
     ) -> None:
         self._output, library_options = _split_output(dict(options))
@@ -79,6 +82,8 @@ class Worker:
         self.queue = queue
         self._runner = Runner(self._core)
         self._transactions = Transactions()
+        self._job_log = _job_log.JobLog()
+        self._job_log.add_loggers(job_loggers)
         self._handlers: list[_Handler] = []
         self._pools: Pools = {}
         self._pool_options: dict[str, Any] = {}  # of the pool that this process runs
@@ -481,12 +486,13 @@ class Worker:
             if isinstance(error, SystemExit):
                 exit_status = _process.exit_status(error)
             else:
-                _job_log.install()
+                self._job_log.start()
                 jobs, exit_status = self._loop()
             if not single_job:
                 self._fire_child_stopping()
         finally:
             Transactions.active = None
+            self._job_log.stop()
             if not single_job:
                 self._runner.close()
             code = self._core.finish()
@@ -510,7 +516,7 @@ class Worker:
             _signals.guard(self._core, inherited, _process.MASTER_SIGNALS)
             if isinstance(error, SystemExit):
                 self._core.retire("a listener of child.started called sys.exit()")
-            _job_log.install()
+            self._job_log.start()
             if self._has_concurrent_handlers():
                 ConcurrentLoop(self).run()
             else:

@@ -44,7 +44,8 @@ class CeleryWorker(Worker):
 
     def __init__(self, app: Any, options: dict[str, Any] | None = None) -> None:
         app.loader.init_worker()  # imports the task modules
-        super().__init__(app.queue)
+        super().__init__(app.queue, job_loggers=app.conf.get("jobqueue_job_loggers", ()))
+        self._job_log.add_loggers(["celery.task"])  # the default log of tasks does not propagate
         self.app = app
         self.options = options or {}
         self.hostname = host_format(default_nodename(self.options.get("hostname")))

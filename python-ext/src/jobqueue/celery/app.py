@@ -118,6 +118,7 @@ class Celery(CeleryMixin, celery.Celery):
       broker_url "memory://", the store is always in memory.
     - jobqueue_worker: worker options, such as {"max_processes": 16}.
     - jobqueue_log_level: the level of Celery's loggers in `jobqueue work` ("WARNING").
+    - jobqueue_job_loggers: the loggers to copy to a job's log, besides the root and task loggers.
     - jobqueue_beat: whether the workers send the periodic tasks. By default, `jobqueue work` does,
       and `celery worker` leaves them to `celery beat`.
 

@@ -19,12 +19,16 @@ final class Logging
 {
     public static Logger $logger;
 
+    /** Another channel with the same handlers. */
+    public static Logger $audit;
+
     public static function install(EventDispatcherInterface $events): void
     {
         $nested = new TestHandler();
         $nested->pushProcessor(new PsrLogMessageProcessor());
         $nested->setFormatter(new LineFormatter("%level_name% %message%\n"));
         self::$logger = new Logger('app', [new FingersCrossedHandler($nested, 'error'), new TestHandler()]);
+        self::$audit = new Logger('audit', self::$logger->getHandlers());
         $events->addListener(WorkerMessageReceivedEvent::class, new JobLog(self::$logger));
     }
 }
