@@ -102,8 +102,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
      */
     public static function all(Application $app): array
     {
-        return collect(extension_loaded('jobqueue') ? $app['config']['queue.connections'] : [])
-            ->map(fn($config, $name) => self::of($app, (string) $name))
+        // Only the names are passed on, so that no stack trace has the connections' passwords.
+        return collect(extension_loaded('jobqueue') ? array_keys($app['config']['queue.connections']) : [])
+            ->mapWithKeys(fn($name) => [$name => self::of($app, (string) $name)])
             ->filter()
             ->all();
     }

@@ -223,9 +223,14 @@ final class Settings
             );
     }
 
-    public static function invalid(string $key, mixed $value, string $allowed): \InvalidArgumentException
-    {
+    public static function invalid(
+        string $key,
+        #[\SensitiveParameter] mixed $value,
+        string $allowed,
+    ): \InvalidArgumentException {
         $shown = json_encode($value, JSON_UNESCAPED_SLASHES | JSON_UNESCAPED_UNICODE | JSON_PARTIAL_OUTPUT_ON_ERROR);
+        // A misplaced DSN or connection has a password.
+        $shown = preg_replace('~(://|"password":")(?:[^"\\\\]|\\\\.)*~', '$1…', $shown);
 
         return new \InvalidArgumentException("Invalid configuration: $key must be $allowed, got $shown");
     }

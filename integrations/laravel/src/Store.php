@@ -94,11 +94,7 @@ final class Store
             is_string($store) && preg_match('~^redis(?::([^/]+))?$~', $store, $match) === 1 => $this->redis(
                 $match[1] ?? 'default',
             ),
-            default => throw Settings::invalid(
-                'store',
-                is_string($store) ? preg_replace('~://.*~s', '://…', $store) : $store,
-                self::ALLOWED,
-            ),
+            default => throw Settings::invalid('store', $store, self::ALLOWED),
         };
     }
 
@@ -117,7 +113,7 @@ final class Store
     public function queueConnectionsOf(Connection $db): array
     {
         $namespace = static fn(array $c) => [$c['search_path'] ?? ($c['schema'] ?? 'public'), $c['prefix'] ?? ''];
-        $belongs = function (array $config) use ($db, $namespace): bool {
+        $belongs = function (#[\SensitiveParameter] array $config) use ($db, $namespace): bool {
             $name = $this->databaseOf($config);
             $central = self::parse($this->central['connections'][$name ?? $this->central['default']]);
             $store = new \JobQueue\Queue($name === null ? $this->dsn($config) : $this->database($name));
@@ -129,7 +125,7 @@ final class Store
         // A missing extension or an invalid store is reported when the queue is used.
         return array_filter(
             $this->app['config']['queue.connections'],
-            fn($config) => ($config['driver'] ?? null) === 'jobqueue' &&
+            fn(#[\SensitiveParameter] $config) => ($config['driver'] ?? null) === 'jobqueue' &&
                 rescue(fn() => $belongs($config), report: false),
         );
     }
@@ -245,7 +241,11 @@ final class Store
                     $name,
                     Arr::except($all + ($all['clusters'] ?? []), ['client', 'options', 'clusters']),
                 ));
-        $nodes = array_map(self::parse(...), isset($entry[0]) ? Arr::except($entry, 'options') : [$entry]);
+        $nodes = [];
+        // A stack trace would show the arguments of array_map().
+        foreach (isset($entry[0]) ? Arr::except($entry, 'options') : [$entry] as $node) {
+            $nodes[] = self::parse($node);
+        }
         // The order in which Laravel's connectors merge the settings.
         $options = array_merge(
             $all['options'] ?? [],
@@ -351,7 +351,11 @@ final class Store
 
     private static function parse(#[\SensitiveParameter] array|string $config): array
     {
-        return (new ConfigurationUrlParser())->parseConfiguration($config);
+        try {
+            return (new ConfigurationUrlParser())->parseConfiguration($config);
+        } catch (\InvalidArgumentException $e) {
+            throw new \InvalidArgumentException($e->getMessage()); // The original's stack trace has the URL.
+        }
     }
 
     private static function unknown(

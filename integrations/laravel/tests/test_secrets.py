@@ -57,3 +57,31 @@ def test_an_encrypted_job_has_no_log(pool):
     """Rule N11."""
     pool.php(r"dispatch(new Fixtures\EncryptedLoggingJob());")
     assert work_and_read_log(pool) == "" and "diagnosis" in pool.log()
+
+
+def test_no_password_reaches_sentry(pool):
+    """Rule P2."""
+    dsn = "redis://:swordfish@127.0.0.1:1"
+    connections = [
+        {"dsn": dsn},
+        {"dsn": f"{dsn}?timout=5"},
+        {"dsn": [dsn]},
+        {"store": dsn},
+        {"store": "redis"},
+    ]
+    pool.configure({"cases": connections, "database.redis.default.url": f"{dsn}:port"})
+    events = pool.php(
+        r"""ini_set('zend.exception_ignore_args', 0);
+        Sentry\init(['before_send' => function ($event) {
+            echo json_encode(print_r($event->getExceptions(), true)), "\n";
+        }]);
+        foreach (config('cases') as $i => $case) {
+            config(['queue.connections' => ["case$i" => ['driver' => 'jobqueue'] + $case]]);
+            try {
+                JobQueue\Laravel\Queue::all(app())["case$i"]->size();
+            } catch (Throwable $e) {
+                Sentry\captureException($e);
+            }
+        }"""
+    )
+    assert ["swordfish" in event for event in events.splitlines()] == [False] * len(connections)

@@ -46,8 +46,11 @@ final class TransportDsn
      * @param array<mixed> $options
      * @param \Closure(string): string $dsnOfConnection returns the DSN for the name of a Doctrine connection
      */
-    public function __construct(#[\SensitiveParameter] string $dsn, array $options, \Closure $dsnOfConnection)
-    {
+    public function __construct(
+        #[\SensitiveParameter] string $dsn,
+        #[\SensitiveParameter] array $options,
+        \Closure $dsnOfConnection,
+    ) {
         [$address, $query] = explode('?', $dsn, 2) + [1 => ''];
         if ($address === '') {
             throw new InvalidArgumentException(

@@ -50,8 +50,11 @@ final class TransportFactory implements TransportFactoryInterface
     ) {}
 
     /** @param array<mixed> $options */
-    public function supports(#[\SensitiveParameter] string $dsn, array $options, mixed ...$arguments): bool
-    {
+    public function supports(
+        #[\SensitiveParameter] string $dsn,
+        #[\SensitiveParameter] array $options,
+        mixed ...$arguments,
+    ): bool {
         return str_starts_with($dsn, self::SCHEME);
     }
 
@@ -64,7 +67,7 @@ final class TransportFactory implements TransportFactoryInterface
      */
     public function createTransport(
         #[\SensitiveParameter] string $dsn,
-        array $options,
+        #[\SensitiveParameter] array $options,
         SerializerInterface $serializer,
         mixed ...$arguments,
     ): Transport|FailureView|FileTransport {
@@ -103,8 +106,11 @@ final class TransportFactory implements TransportFactoryInterface
         }
     }
 
-    private function create(TransportDsn $dsn, string $name, SerializerInterface $serializer): Transport
-    {
+    private function create(
+        #[\SensitiveParameter] TransportDsn $dsn,
+        string $name,
+        SerializerInterface $serializer,
+    ): Transport {
         $queue = $dsn->take('queue') ?? $name;
         if (!is_string($queue)) {
             throw new InvalidArgumentException(
@@ -158,7 +164,7 @@ final class TransportFactory implements TransportFactoryInterface
         );
     }
 
-    private static function number(TransportDsn $dsn, string $name, int $min, int $max): ?float
+    private static function number(#[\SensitiveParameter] TransportDsn $dsn, string $name, int $min, int $max): ?float
     {
         $value = $dsn->take($name);
         if ($value !== null && (!is_numeric($value) || $value < $min || $value > $max)) {
@@ -170,7 +176,7 @@ final class TransportFactory implements TransportFactoryInterface
         return $value === null ? null : (float) $value;
     }
 
-    private static function flag(TransportDsn $dsn, string $name): ?bool
+    private static function flag(#[\SensitiveParameter] TransportDsn $dsn, string $name): ?bool
     {
         if (($value = $dsn->take($name)) === null) {
             return null;

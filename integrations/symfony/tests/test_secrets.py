@@ -47,7 +47,7 @@ def test_a_revealed_secret_is_masked_in_the_stamps_of_a_failed_message(make_app,
         app.env["JOBQUEUE_KEYS"] = "A" * 43 + "="
         app.php_options.append("-dzend.exception_ignore_args=0")
         app.send(
-            r"""$call = fn ($url) => throw new DomainException($url, 7, new Exception($url));
+            r"""$call = fn ($url) => throw new DomainException($url, 7, new Error($url));
             $call('key=' . JobQueue\Secret::of(strrev('hsifdrows'))->reveal())""",
             to="first",
         )
@@ -58,3 +58,25 @@ def test_a_revealed_secret_is_masked_in_the_stamps_of_a_failed_message(make_app,
         )
         assert "DomainException" in stamp and stamp.count("key=***") == 3
         assert "swordfish" not in stamp
+
+
+def test_no_password_reaches_sentry(app):
+    """Rule P2."""
+    app.php_options.append("-dzend.exception_ignore_args=0")
+    app.env["PASSWORD"] = "swordfish"
+    events = app.run(
+        rf"""Sentry\init(['before_send' => function ($event) use (&$events) {{
+            $events[] = print_r($event->getExceptions(), true);
+        }}]);
+        $dsn = 'jobqueue:redis://:' . getenv('PASSWORD') . '@127.0.0.1:1';
+        foreach ([[$dsn, []], ["$dsn?timout=5", []], [$dsn, ['auth' => getenv('PASSWORD')]]] as $case) {{
+            try {{
+                (new JobQueue\Symfony\TransportFactory())
+                    ->createTransport($case[0], $case[1], new {SERIALIZATION}\PhpSerializer())->get();
+            }} catch (Throwable $e) {{
+                Sentry\captureException($e);
+            }}
+        }}
+        return $events"""
+    )
+    assert ["swordfish" in event for event in events] == [False] * 3

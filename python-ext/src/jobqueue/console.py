@@ -11,6 +11,7 @@ import sys
 from typing import Any
 
 from . import _core
+from ._passwords import Dsn, take_arguments
 from ._reload import watch_loaded_modules, watch_traceback
 from .errors import QueueError
 from .worker import Worker
@@ -73,6 +74,7 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
 
     def load(source: str, dsn: str | None) -> _core.Worker | int:
         nonlocal worker
+        dsn = dsn and Dsn(dsn)
         _prepare_work(dsn)
         try:
             loaded = _import_worker(source)
@@ -88,6 +90,7 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
 
     def work(dsn: str | None, queues: list[str], overrides: Any) -> int:
         assert worker is not None
+        dsn = dsn and Dsn(dsn)
         if given is not None:
             _prepare_work(dsn)
             if dsn is not None:
@@ -95,7 +98,7 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
             watch_loaded_modules()
         return _run_worker(worker, queues, overrides)
 
-    argv = sys.argv if argv is None else argv
+    argv = [Dsn(a) if isinstance(a, str) else a for a in (sys.argv if argv is None else argv)]
     runtime = f"python {platform.python_version()}"
     if given is None:
         return _core.console(argv, None, load, work, runtime, False)
@@ -119,4 +122,4 @@ def main(program: str = "jobqueue") -> int:
     """
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
-    return run([program, *sys.argv[1:]])
+    return run([program, *take_arguments()])

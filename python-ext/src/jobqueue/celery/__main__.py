@@ -14,6 +14,7 @@ from typing import Any
 
 from celery.app.utils import find_app
 
+from .._passwords import Dsn, take_arguments
 from ._old_broker import Broker, RedisBroker, open_broker, store_message
 from ._settings import as_names
 from .app import CeleryMixin
@@ -28,7 +29,7 @@ def _parser() -> argparse.ArgumentParser:
     add("command", choices=["move"])
     add("-A", "--app", required=True, help="the switched application, as for `celery -A`")
     add("-Q", "--queues", help="names with commas (default: task_queues and those of live workers)")
-    add("-b", "--broker", help="the broker's URL (default: broker_url)")
+    add("-b", "--broker", type=Dsn, help="the broker's URL (default: broker_url)")
     add("--unacked", action="store_true", help="Redis: also move what killed workers had taken")
     add("--follow", action="store_true", help="keep moving new tasks until stopped")
     return parser
@@ -70,7 +71,7 @@ def main() -> int:
     """Runs the command in sys.argv, and returns its exit code."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     parser = _parser()
-    arguments = parser.parse_args()
+    arguments = parser.parse_args(take_arguments())
     try:
         app = find_app(arguments.app)
     except (ImportError, AttributeError) as error:

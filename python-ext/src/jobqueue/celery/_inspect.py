@@ -104,7 +104,7 @@ class Inspection:
         return [queue.as_dict(recurse=True) for queue in queues]
 
     def stats(self, node: str, **_: Any) -> Any:
-        conf, oldest, size = self.app.conf, self.nodes[node][0], self._concurrency(node)
+        app, oldest, size = self.app, self.nodes[node][0], self._concurrency(node)
         pids = [
             pid
             for worker in self.nodes[node]
@@ -124,9 +124,9 @@ class Inspection:
                 "implementation": f"celery.concurrency.{pool}:TaskPool",
                 "max-concurrency": size,
                 "processes": (pids + [None] * size)[:size],  # None until the next heartbeat
-                "max-tasks-per-child": conf.worker_max_tasks_per_child or "N/A",
+                "max-tasks-per-child": app.conf.worker_max_tasks_per_child or "N/A",
                 "put-guarded-by-semaphore": False,
-                "timeouts": [conf.task_soft_time_limit or 0, conf.task_time_limit or 0],
+                "timeouts": [app.conf.task_soft_time_limit or 0, app.conf.task_time_limit or 0],
                 "writes": "N/A",
             },
         }

@@ -93,9 +93,13 @@ class Node:
 
     def answer_pings(self) -> None:
         """Connects to the broker, so call it only after the worker has decided to preload."""
-        conf = self.worker.app.conf
-        if not self._pings and conf.worker_enable_remote_control and is_redis(conf.broker_read_url):
-            self._pings = PingResponder(self.worker.app, self.worker.hostname)
+        app = self.worker.app
+        if (
+            not self._pings
+            and app.conf.worker_enable_remote_control
+            and is_redis(app.conf.broker_read_url)
+        ):
+            self._pings = PingResponder(app, self.worker.hostname)
             self.worker.timer.call_repeatedly(POLL_SECONDS, self._pings.poll)
 
     def _send_ready(self) -> None:

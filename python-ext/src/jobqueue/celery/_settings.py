@@ -17,6 +17,7 @@ from celery.exceptions import ImproperlyConfigured
 from celery.utils.nodenames import node_format
 from celery.utils.time import rate
 
+from .._passwords import Dsn
 from .._process import instances
 from ..queue import Queue
 
@@ -35,13 +36,14 @@ class NoStore(ImproperlyConfigured, ConnectionError):
     """Applications catch OSError, because Celery without a broker fails to connect to localhost."""
 
 
-def open_store(conf: Any) -> Queue:
+def open_store(app: Any) -> Queue:
     """Returns the application's Queue, or raises ImproperlyConfigured."""
     try:
-        dsn = _dsn(conf)
+        dsn = Dsn(_dsn(app.conf))
         defaults = {key: value for key, value in _STORE_DEFAULTS.items() if f"{key}=" not in dsn}
-        return Queue(dsn, queue=conf.task_default_queue, **defaults)
+        return Queue(dsn, queue=app.conf.task_default_queue, **defaults)
     except ValueError as error:
+        error.__traceback__ = None  # the variables of _dsn() have the password
         raise NoStore(
             f"jobqueue cannot select a store: {error}; set jobqueue_dsn or $JOBQUEUE_DSN to the "
             "DSN of a Redis, PostgreSQL, MySQL or SQLite database"
@@ -139,9 +141,9 @@ def starts_per_second(task: Any) -> float:
     return float(rate(task.rate_limit))
 
 
-def _pool_options(conf: Any, command: dict[str, Any], concurrency: int) -> dict[str, Any]:
-    tasks = command.get("max_tasks_per_child") or conf.worker_max_tasks_per_child
-    kilobytes = command.get("max_memory_per_child") or conf.worker_max_memory_per_child
+def _pool_options(app: Any, command: dict[str, Any], concurrency: int) -> dict[str, Any]:
+    tasks = command.get("max_tasks_per_child") or app.conf.worker_max_tasks_per_child
+    kilobytes = command.get("max_memory_per_child") or app.conf.worker_max_memory_per_child
     options = {
         "processes": concurrency,
         "recycle_jobs": int(tasks or 0),
@@ -150,22 +152,25 @@ def _pool_options(conf: Any, command: dict[str, Any], concurrency: int) -> dict[
     }
     if sizes := as_names(command.get("autoscale")):  # the maximum, and a minimum other than 0
         options |= {"max_processes": int(sizes[0]), "processes": int([*sizes, "1"][1]) or 1}
-    if conf.get("worker_disable_prefetch"):
+    if app.conf.get("worker_disable_prefetch"):
         options["prefetch"] = 0
     return options
 
 
 def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
     """Returns the worker options that behave like Celery's worker with its settings and options."""
-    conf, command = worker.app.conf, worker.options
+    app, command = worker.app, worker.options
     options: dict[str, Any] = {"preload": "auto", "processes": 0, "timeout": 0}
     if worker.pool_cls != "solo":
-        options |= _pool_options(conf, command, worker.concurrency)
+        options |= _pool_options(app, command, worker.concurrency)
     if command.get("hostname"):
         options["name"] = worker.hostname
     if command.get("logfile"):
         options["output"] = os.path.abspath(node_format(command["logfile"], worker.hostname))
-    if queue_count > 1 and conf.broker_transport_options.get("queue_order_strategy") != "priority":
+    if (
+        queue_count > 1
+        and app.conf.broker_transport_options.get("queue_order_strategy") != "priority"
+    ):
         options["weights"] = [1] * queue_count
     # Django and Sentry receive these signals, which must not force an unsafe fork on macOS.
     if sys.platform == "linux" and any(
@@ -173,24 +178,23 @@ def worker_options(worker: Any, queue_count: int) -> dict[str, Any]:
         for s in (signals.celeryd_init, signals.worker_init, signals.celeryd_after_setup)
     ):
         options["preload"] = True  # a child that loaded the application would call them again
-    return {**options, **conf.get("jobqueue_worker", {})}
+    return {**options, **app.conf.get("jobqueue_worker", {})}
 
 
 def find_errors(app: Any, pool: str, runs_beat: bool) -> Iterator[str]:
     """Yields each feature without which tasks would not run as they did."""
-    conf = app.conf
-    if str(conf.result_backend).startswith("rpc"):
+    if str(app.conf.result_backend).startswith("rpc"):
         yield RPC
     if pool not in ("prefork", "solo"):
         yield f'the pool "{pool}" is not supported; remove --pool or worker_pool to use processes'
     if (monkey := sys.modules.get("gevent.monkey")) and monkey.is_module_patched("socket"):
         yield "gevent is not supported; do not apply its monkey patches in the worker"
-    if conf.task_protocol != 2:
-        yield f"task_protocol {conf.task_protocol} is not supported; use 2"
-    if conf.worker_direct:
+    if app.conf.task_protocol != 2:
+        yield f"task_protocol {app.conf.task_protocol} is not supported; use 2"
+    if app.conf.worker_direct:
         yield "worker_direct is not supported; give the worker a queue of its own with --queue"
     for key in "worker_consumer", "worker_autoscaler":
-        if not str(conf[key]).startswith("celery.worker."):
+        if not str(app.conf[key]).startswith("celery.worker."):
             yield f"a custom {key} is not supported; remove it"
     for name, queue in app.amqp.queues.items():
         if queue.exchange.type == "fanout":
@@ -199,7 +203,7 @@ def find_errors(app: Any, pool: str, runs_beat: bool) -> Iterator[str]:
         if task.Strategy != celery.Task.Strategy:
             yield f'task "{name}": a custom Strategy, as in celery-batches, is not supported'
     for other in instances(celery.Celery):
-        is_same_broker = conf.broker_url and other.conf.broker_url == conf.broker_url
+        is_same_broker = app.conf.broker_url and other.conf.broker_url == app.conf.broker_url
         if is_same_broker and not (hasattr(other, "queue") and other.queue.dsn == app.queue.dsn):
             yield (
                 f'the Celery application "{other.main}" would publish where no worker reads; '
@@ -208,8 +212,8 @@ def find_errors(app: Any, pool: str, runs_beat: bool) -> Iterator[str]:
     if runs_beat:
         if "django_celery_beat.models" in sys.modules:
             yield f"workers cannot run the schedules in django_celery_beat's models; {KEEP_BEAT}"
-        elif not str(conf.beat_scheduler).startswith("celery.beat"):
-            yield f'workers cannot run the beat_scheduler "{conf.beat_scheduler}"; {KEEP_BEAT}'
+        elif not str(app.conf.beat_scheduler).startswith("celery.beat"):
+            yield f'workers cannot run the beat_scheduler "{app.conf.beat_scheduler}"; {KEEP_BEAT}'
 
 
 def asks_for_events(conf: Any) -> bool:

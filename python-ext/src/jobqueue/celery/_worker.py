@@ -64,12 +64,12 @@ class CeleryWorker(Worker):
         self.on("child.stopping", self._on_child_stopping)
 
     def _read_settings(self) -> None:
-        conf, options = self.app.conf, self.options
-        pool = options.get("pool") or options.get("pool_cls") or conf.worker_pool
+        app, options = self.app, self.options
+        pool = options.get("pool") or options.get("pool_cls") or app.conf.worker_pool
         self.pool_cls = _settings.pool_name(pool)  # Celery's Django support reads this
-        concurrency = options.get("concurrency") or conf.worker_concurrency
+        concurrency = options.get("concurrency") or app.conf.worker_concurrency
         self.concurrency = int(concurrency or 0) or os.cpu_count()
-        self._runs_beat = bool(conf.get("jobqueue_beat", not self._is_celery_command))
+        self._runs_beat = bool(app.conf.get("jobqueue_beat", not self._is_celery_command))
 
     def task_signal_handler(self, number: int) -> Any:
         """Returns the handler that a task or worker_process_init has set for a Unix signal."""
@@ -104,10 +104,10 @@ class CeleryWorker(Worker):
 
     def _set_up(self, queues: list[str]) -> None:
         """Follows the order of Celery's worker, because receivers may change the application."""
-        app, conf, options = self.app, self.app.conf, self.options
+        app, options = self.app, self.options
         options.setdefault("queues", queues)
         trace.setup_worker_optimizations(app, self.hostname)
-        signals.celeryd_init.send(self.hostname, instance=self, conf=conf, options=options)
+        signals.celeryd_init.send(self.hostname, instance=self, conf=app.conf, options=options)
         self._read_settings()
         try:
             app.amqp.queues.select(queues)
@@ -119,16 +119,16 @@ class CeleryWorker(Worker):
         signals.worker_init.send(self)
         self._has_custom_logging = bool(
             app.log.setup(
-                options.get("loglevel") or conf.get("jobqueue_log_level", "WARNING"),
+                options.get("loglevel") or app.conf.get("jobqueue_log_level", "WARNING"),
                 options.get("logfile"),
                 colorize=False if options.get("no_color") else None,
                 hostname=self.hostname,
             )
         )
-        signals.celeryd_after_setup.send(self.hostname, instance=self, conf=conf)
+        signals.celeryd_after_setup.send(self.hostname, instance=self, conf=app.conf)
         if options.get("task_events"):
-            conf.worker_send_task_events = True
-        app._has_warned_of_events = _settings.asks_for_events(conf)  # _start_node() does
+            app.conf.worker_send_task_events = True
+        app._has_warned_of_events = _settings.asks_for_events(app.conf)  # _start_node() does
 
     def _served_queues(self) -> list[str]:
         return [queue.name for queue in self.app.amqp.queues.consume_from.values()]

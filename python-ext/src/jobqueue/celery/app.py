@@ -54,7 +54,7 @@ class CeleryMixin(_Base):
     @cached_property
     def queue(self) -> Queue:
         """The Queue that holds the tasks. Raises ImproperlyConfigured if no store is configured."""
-        return open_store(self.conf)
+        return open_store(self)
 
     def create_worker(self) -> BaseWorker:
         """Imports the task modules, and returns the worker that `jobqueue work` runs.

@@ -9,6 +9,7 @@ from urllib.parse import quote, urlencode
 
 from django.core.exceptions import ImproperlyConfigured
 
+from .._passwords import Dsn
 from ..queue import Queue
 
 # The OPTIONS of a PostgreSQL database that Django or psycopg interprets. The others are libpq's.
@@ -32,12 +33,15 @@ def store_dsn_of(connection: Any) -> str:
 
     That is the database which the alias named at the first call, or its test database.
     """
-    alias, settings = connection.alias, connection.settings_dict
-    now = settings["NAME"], settings["HOST"], settings["PORT"], settings["OPTIONS"].get("service")
+    alias, now = connection.alias, _location(connection.settings_dict)
     first = _configured.setdefault(alias, now)
     if now == first or alias not in _store_dsns or _is_test_database(connection, first[0]):
         _store_dsns[alias] = dsn_of(connection)  # the password may have changed
     return _store_dsns[alias]
+
+
+def _location(settings: dict[str, Any]) -> tuple[Any, ...]:
+    return settings["NAME"], settings["HOST"], settings["PORT"], settings["OPTIONS"].get("service")
 
 
 def tenant_of(connection: Any) -> str:
@@ -62,7 +66,7 @@ def _is_test_database(connection: Any, real_name: Any) -> bool:
 def dsn_of(connection: Any) -> str:
     """Returns the DSN of a Django connection's database, or raises ImproperlyConfigured."""
     if connection.vendor == "postgresql":
-        return _postgresql_dsn(connection.settings_dict)
+        return Dsn(_postgresql_dsn(connection.settings_dict))
     if connection.vendor != "sqlite":
         raise ImproperlyConfigured(
             f"jobqueue cannot derive a DSN from the {connection.vendor} database "

@@ -12,6 +12,7 @@ from urllib.parse import quote
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 
+from .._passwords import hide_in_settings
 from ..queue import Queue
 
 _STRING = (str, "a string")
@@ -43,6 +44,7 @@ def setting(*keys: Any) -> Iterator[None]:
 
 def checked_entry(alias: str, entry: dict[str, Any]) -> dict[str, Any]:
     """Returns the entry without options that are None. Raises ImproperlyConfigured."""
+    hide_in_settings(entry)
     with setting("TASKS", alias):
         entry = _checked(entry, _ENTRY)
         options = _checked(entry.get("OPTIONS", {}), _OPTIONS)

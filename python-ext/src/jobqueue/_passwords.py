@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: MIT
+"""Keeps the passwords of DSNs from error reporters, which record the repr() of local variables.
+
+A function that can raise holds a DSN only as a Dsn. It has no variable for a mapping that contains
+a password, such as Celery's app.conf.
+"""
+from __future__ import annotations
+
+import re
+import sys
+from typing import Any
+
+# Everything after these is hidden, because the password of a malformed DSN can be anywhere.
+_CREDENTIALS = re.compile(r"(:/+(?=.*@)|://|password\s*=).*", re.IGNORECASE | re.DOTALL)
+
+
+def _mask(text: str) -> str:
+    return _CREDENTIALS.sub(r"\1***", text)
+
+
+class Dsn(str):
+    """A string that may contain a DSN, and whose repr() has no password."""
+
+    def __repr__(self) -> str:
+        return repr(_mask(self[:]))
+
+
+def hide_in_settings(settings: dict[str, Any]) -> None:
+    """Replaces the DSNs in nested dicts by equal Dsn objects, also under a mistyped key.
+
+    It works in place, because the frames of the callers and Django's error reports show the dicts.
+    """
+    for key, value in settings.items():
+        if isinstance(value, dict):
+            hide_in_settings(value)
+        elif type(value) is str and _CREDENTIALS.search(value):
+            settings[key] = Dsn(value)
+
+
+def take_arguments() -> list[str]:
+    """Returns the program's arguments, and masks them in sys.argv, which Sentry always sends."""
+    arguments: list[str] = [Dsn(argument) for argument in sys.argv[1:]]
+    sys.argv[1:] = map(_mask, sys.argv[1:])
+    return arguments
