@@ -184,6 +184,16 @@ def test_a_secret_is_an_encrypted_argument_and_result(project, monkeypatch):
     assert Secret(result.get(90)).reveal() == "hsifdrows"
 
 
+def test_a_revealed_secret_is_masked_in_the_error_and_the_log(project, monkeypatch):
+    """Rules N11 and P3."""
+    monkeypatch.setenv("JOBQUEUE_KEYS", "A" * 43 + "=")
+    id = project.app.send_task("quote_secret", [Secret.of("swordfish")]).id
+    project.work()
+    job = project.queue.find(id)
+    assert "swordfish" not in str([job.last_error, job.history])
+    assert all(f"{how} key=***" in job.history[0]["log"] for how in ("logged", "printed"))
+
+
 def test_a_queue_can_be_counted_and_purged_through_kombu(app):
     app.send_task("note")
     with app.connection() as connection:

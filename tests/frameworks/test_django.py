@@ -1040,6 +1040,22 @@ def test_a_failure_is_logged_with_its_cause_and_reaches_sentry_once(project):
 
 
 @on_sqlite
+def test_a_revealed_secret_is_masked_in_the_error_and_the_log(project, monkeypatch):
+    """Rules N11 and P3."""
+    monkeypatch.setenv("JOBQUEUE_KEYS", "A" * 43 + "=")
+    project.run(
+        """
+        from jobqueue import Secret
+
+        result = quote_secret.enqueue(Secret.of("swordfish"))
+        work()
+        assert "OSError: key=***" in refreshed(result).errors[-1].traceback
+        assert backend.queue.find(result.id).history[0]["log"] == "key=***"
+        """
+    )
+
+
+@on_sqlite
 def test_a_secret_is_an_encrypted_argument_and_result(project, monkeypatch):
     monkeypatch.setenv("JOBQUEUE_KEYS", "A" * 43 + "=")
     project.run(

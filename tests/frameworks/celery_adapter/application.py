@@ -8,6 +8,7 @@ import threading
 import time
 from pathlib import Path
 
+from celery.utils.log import get_task_logger
 from jobqueue import Secret
 from jobqueue.celery import Celery
 
@@ -37,6 +38,14 @@ def read(path):
 @app.task(name="reverse_secret")
 def reverse_secret(token):
     return Secret.of(Secret(token).reveal()[::-1])
+
+
+@app.task(name="quote_secret")
+def quote_secret(token):
+    url = f"key={Secret(token).reveal()}"
+    get_task_logger(__name__).warning("logged %s", url)
+    print(f"printed {url}")
+    raise OSError(url)
 
 
 @app.task(name="hang")

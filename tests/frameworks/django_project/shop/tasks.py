@@ -2,6 +2,7 @@
 """Django tasks and native tasks. Importing this module also records Django's task signals."""
 import asyncio
 import json
+import logging
 import os
 import time
 
@@ -65,6 +66,13 @@ def echo(*args, **kwargs):
 @task
 def reverse_secret(token):
     return jobqueue.Secret.of(jobqueue.Secret(token).reveal()[::-1])
+
+
+@task
+def quote_secret(token):
+    url = f"key={jobqueue.Secret(token).reveal()}"
+    logging.getLogger(__name__).warning(url)
+    raise OSError(url)
 
 
 @task(takes_context=True)
