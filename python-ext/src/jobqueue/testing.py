@@ -233,6 +233,10 @@ class JobTester:
             raise AssertionError(f"jobs are still pending after {_MAX_JOBS} have run")
         return ran
 
+    def _is_expected(self, attempt: Attempt) -> bool:
+        """Whether a test continues after this attempt, which has raised no exception."""
+        return attempt.outcome in _SUCCESSFUL
+
     def _record_attempt(self, attempt: Attempt) -> None:
         self._transactions.check()  # before the coordinator sees what the job has rolled back
         job, error = attempt.job, attempt.error or attempt.decode_error
@@ -243,7 +247,7 @@ class JobTester:
             error = AssertionError(
                 f'the job "{job.name}" has no handler; add one with worker.register(task)'
             )
-        elif error is None and attempt.outcome not in _SUCCESSFUL:
+        elif error is None and not self._is_expected(attempt):
             outcome = _core.outcome_name(attempt.outcome)
             error = AssertionError(f'the job "{job.name}" ended with the outcome {outcome}')
         if error is not None:

@@ -29,9 +29,10 @@ from .._reporting import log, record_error
 from ..errors import NotRetryable
 from ..records import JobInfo
 from ._call import Call, as_parent
+from ._retry import TaskRun
 from ._revocation import end_revocation, is_revoked, termination_signal
 from ._settings import starts_per_second
-from ._transport import Message, push, read_envelope, was_dead
+from ._transport import Message, job_group, read_envelope, was_dead
 
 if TYPE_CHECKING:
     from ._worker import CeleryWorker
@@ -74,9 +75,7 @@ class TaskHandler:
         if was_dead(job) and not job.is_cancelled():  # a revocation after the retry cancels the job
             end_revocation(self.app.queue, request.id)
         if self.has_rate_limit and not payload["rate_limited"]:  # the producer lacks the task
-            call = Call(self.task, request.args, request.kwargs)
-            message = payload["body"], read_envelope(job), call
-            return push(self.app, job.queue, *message, id_was_known=True, rate_limited=True)
+            return self._apply_rate_limit(job, request)
         if payload["id_was_known"] and is_revoked(self.app.queue, request.id):
             self.app.queue.cancel(job.id)
             return job.release()
@@ -85,18 +84,41 @@ class TaskHandler:
         request.on_reject = lambda logger, errors, requeue: job.release() if requeue else None
         signals.task_received.send(sender=self.worker, request=request)
         request.on_accepted(os.getpid(), time.monotonic())
-        with as_parent(request):
+        run = TaskRun(job, request.request_dict)
+        with as_parent(request), run.as_current():
             result, failure, runtime, text = self._trace(job, request)
         request.on_success((1, result, runtime) if failure else (0, text, runtime))
-        if not failure or failure.state == states.IGNORED or job._outcome is not None:
+        if failure or run.retry_at is not None:
+            self._set_outcome(run, request, failure)
+
+    def _apply_rate_limit(self, job: Job, request: Any) -> None:
+        """Moves the job into the group that enforces the limit. This counts as no attempt."""
+        arguments = Call(self.task, request.args, request.kwargs).arguments(read_envelope(job))
+        payload = {**job.payload, "$arguments": arguments, "rate_limited": True}
+        group = job_group(request.request_dict, rate_limited=True)
+        job.log("The task did not run. It waits for its rate_limit.")
+        job._throttle(0)
+        job._revise((job.name, payload, {"group": group}))
+        job.release()
+
+    def _set_outcome(self, run: TaskRun, request: Any, failure: Any) -> None:
+        """`failure` is the tracer's TraceInfo, or None if the task returned after a retry()."""
+        job = run.job
+        if job._outcome is not None:
             return
         if self.worker._core.received_interrupt()[0] and job.is_cancelled():
             return  # a terminated task counts as revoked, whatever it raised
-        if failure.state != states.RETRY:
-            job.fail(failure.retval)
-        elif isinstance(cause := failure.retval.exc, BaseException):
-            record_error(job, cause)  # the retry is another job, but the metrics count a failure
+        if not failure or failure.state == states.IGNORED:
+            return run.end(None)
+        error = failure.retval.exc if failure.state == states.RETRY else failure.retval
+        if failure.state == states.RETRY and isinstance(error, BaseException):
             log.warning("Task %s[%s]: %s", request.name, request.id, str(failure.retval))
+        if run.retry_at is not None:
+            run.end(failure.retval)
+        elif failure.state != states.RETRY:
+            job.fail(error)
+        elif isinstance(error, BaseException):
+            record_error(job, error)  # the retry is in another queue; the metrics count a failure
 
     def _request(self, job: Job | JobInfo) -> Any:
         try:

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
 """The job ids of a task, and the records of its revocation.
 
-revoke() cancels the task's jobs. A retry or a later task of a chain has no job yet, so it also
-leaves a marker: a completed, retained job whose id is derived from the task's. A second marker has
-the Unix signal of a termination, if that is not SIGTERM.
+revoke() cancels the task's jobs. A later task of a chain has no job yet, so it also leaves a
+marker: a completed, retained job whose id is derived from the task's. A second marker has the Unix
+signal of a termination, if that is not SIGTERM.
 """
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _USABLE_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,99}")
 
 
 def job_ids(task_id: Any) -> tuple[str, str]:
-    """A task has two job ids, because it publishes its retry while its own job still exists."""
+    """The second id is for replace() and retry(queue=...), during which the first job exists."""
     id = str(task_id)
     if not _USABLE_ID.fullmatch(id):
         id = hashlib.sha256(id.encode()).hexdigest()

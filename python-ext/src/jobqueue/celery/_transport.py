@@ -9,6 +9,7 @@ The job's payload is a map:
     envelope        the other arguments of kombu.Message, as JSON
     id_was_known    the caller chose the task's id, so it may have been revoked before the push
     rate_limited    the job is in the group that enforces the task's rate_limit
+    earlier_runs    only in a retry: how often the job had run when this message was published
 
 See https://docs.celeryq.dev/en/stable/internals/protocol.html for the message (version 2).
 """
@@ -34,6 +35,7 @@ from .._core import Job
 from ..errors import DuplicateJob, OutcomeUnknown, StoreError
 from ..records import JobInfo
 from ._call import TAGS, Call, current_call, has_hidden_arguments
+from ._retry import consumed_jobs, current_run
 from ._revocation import is_revoked, job_ids
 from ._settings import EVENTS, RPC, job_priority
 
@@ -45,6 +47,14 @@ _LEASE_SECONDS = 3600  # the visibility timeout of kombu's Redis transport
 
 def rate_limit_group(task_name: str) -> str:
     return f"task:{task_name}"
+
+
+def job_group(headers: dict[str, Any], rate_limited: bool) -> str | None:
+    name: str = headers["task"]
+    group: str | None = headers.get("jobqueue_group")
+    if rate_limited and group:
+        raise ImproperlyConfigured(f'task "{name}" cannot have both a rate_limit and a group')
+    return rate_limit_group(name) if rate_limited else group
 
 
 def build_payload(
@@ -60,6 +70,26 @@ def build_payload(
     }
 
 
+def _build_options(
+    app: Any, queue: str, body: Any, envelope: dict[str, Any], rate_limited: bool
+) -> dict[str, Any]:
+    headers = envelope["headers"]
+    options: dict[str, Any] = {
+        "queue": queue,
+        "group": job_group(headers, rate_limited),
+        "priority": job_priority(app, queue, envelope["properties"]["priority"]),
+    }
+    if TAGS in headers:
+        options["tags"] = headers[TAGS]
+    if has_hidden_arguments(body, headers):
+        options["sensitive"] = ["body", "envelope"]
+    if hard_limit := (headers.get("timelimit") or [None])[0]:
+        options["timeout"] = float(hard_limit)
+    if headers.get("eta"):
+        options["at"] = maybe_make_aware(datetime.fromisoformat(headers["eta"]), app.conf.timezone)
+    return options
+
+
 def push(
     app: Any,
     queue: str,
@@ -71,23 +101,18 @@ def push(
 ) -> None:
     """Stores a task message. As in Celery, it runs even if another message has its task id."""
     headers = envelope["headers"]
-    name, group = headers["task"], headers.get("jobqueue_group")
-    if rate_limited:
-        if group:
-            raise ImproperlyConfigured(f'task "{name}" cannot have both a rate_limit and a group')
-        group = rate_limit_group(name)
+    name = headers["task"]
     payload = build_payload(call, body, envelope, id_was_known, rate_limited)
-    priority = job_priority(app, queue, envelope["properties"]["priority"])
-    options = {"queue": queue, "group": group, "priority": priority}
-    if TAGS in headers:
-        options["tags"] = headers[TAGS]
-    if has_hidden_arguments(body, headers):
-        options["sensitive"] = ["body", "envelope"]
-    if hard_limit := (headers.get("timelimit") or [None])[0]:
-        options["timeout"] = float(hard_limit)
+    options = _build_options(app, queue, body, envelope, rate_limited)
+    if (run := current_run.get()) and run.is_retry(headers):
+        if queue == run.job.queue and run.retry_at is None:
+            if options["group"] == job_group(run.headers, run.job.payload["rate_limited"]):
+                del options["group"]  # naming it would cost the job its turn in an ordered group
+            return run.revise(payload, options)
+        options["context"] = {"retry_of": run.job.id}  # a job cannot change its queue
     # A revoked task is due at once, so that a worker discards it while the revocation is known.
-    if headers.get("eta") and not (id_was_known and is_revoked(app.queue, headers["id"])):
-        options["at"] = maybe_make_aware(datetime.fromisoformat(headers["eta"]), app.conf.timezone)
+    if "at" in options and id_was_known and is_revoked(app.queue, headers["id"]):
+        del options["at"]
     for id in job_ids(headers["id"]):
         with suppress(DuplicateJob):
             app.queue.push(name, payload, id=id, **options)
@@ -128,7 +153,8 @@ class Message(kombu.Message):
 
     def __init__(self, job: Job | JobInfo, **options: Any) -> None:
         super().__init__(job.payload["body"], job, **read_envelope(job), **options)
-        if job.attempt > 1 or job.releases:
+        runs = job.attempt - 1 + job.releases  # 0 again after a manual retry
+        if runs and runs != job.payload.get("earlier_runs"):
             self.delivery_info["redelivered"] = True
 
 
@@ -242,17 +268,19 @@ class Channel(virtual.Channel):
         for queue, no_ack, callback in list(self.subscriptions.values()):
             if self.qos.can_consume() and (message := self.basic_get(queue, no_ack)):
                 has_delivered = True
+                if not no_ack:
+                    consumed_jobs.add(message.delivery_tag, message.headers)
                 callback(message)
         if not has_delivered:
             raise Empty
 
     def basic_ack(self, job: Job, *args: Any, **options: Any) -> None:
         super().basic_ack(job, *args, **options)
-        job.done()
+        consumed_jobs.acknowledge(job)
 
     def basic_reject(self, job: Job, requeue: bool = False, *args: Any, **options: Any) -> None:
         super().basic_reject(job, False, *args, **options)
-        return job.release() if requeue else job.fail("a consumer rejected the message")
+        consumed_jobs.reject(job, requeue)
 
 
 class Transport(virtual.Transport):

@@ -10,6 +10,8 @@ from celery import Task, signals
 from kombu.serialization import prepare_accept_content
 
 from .. import testing
+from .._attempt import Attempt
+from .._core import OUTCOME_FAILED
 from ..records import JobInfo
 from ._transport import Message
 from ._worker import CeleryWorker
@@ -31,6 +33,12 @@ class JobTester(testing.JobTester):
         signals.task_failure.connect(record)
         self._at_exit.callback(signals.task_failure.disconnect, record)
         return super().__enter__()
+
+    def _is_expected(self, attempt: Attempt) -> bool:
+        """As in Celery's eager mode, a task that calls retry() does not fail the test."""
+        is_task = attempt.job.name in self.worker.app.tasks
+        is_retry = is_task and attempt.explicit_outcome and attempt.outcome == OUTCOME_FAILED
+        return is_retry or super()._is_expected(attempt)
 
     def pushed(self, task: object = None, /, **arguments: Any) -> list[JobInfo]:
         """Also selects Celery tasks, by parameter name however the arguments were passed."""

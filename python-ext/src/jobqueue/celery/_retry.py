@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import"
+"""Turns the message that Task.retry() publishes into the next attempt of the running job (rule E4).
+
+Celery publishes that message while the task is still running. It becomes the job's revision, which
+is stored when the task has ended.
+"""
+from __future__ import annotations
+
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Any
+
+from celery import signals
+from celery.exceptions import Retry
+
+from .._core import Job
+
+current_run: ContextVar[TaskRun | None] = ContextVar("current_run", default=None)
+
+
+class TaskRun:
+    """One run of a task, with the headers of its message and the retry that it has asked for."""
+
+    def __init__(self, job: Job, headers: dict[str, Any]) -> None:
+        self.job, self.headers = job, headers
+        self.retry_at: float | None = None  # a Unix time
+        self._handled_error: BaseException | None = None
+
+    @contextmanager
+    def as_current(self) -> Iterator[None]:
+        token = current_run.set(self)
+        try:
+            yield
+        finally:
+            current_run.reset(token)
+
+    def is_retry(self, headers: dict[str, Any]) -> bool:
+        """A task that replace() publishes has the same id too, but does not count a retry."""
+        is_same_task = (headers["id"], headers["task"]) == (self.headers["id"], self.job.name)
+        return is_same_task and (headers.get("retries") or 0) > (self.headers.get("retries") or 0)
+
+    def revise(self, payload: dict[str, Any], options: dict[str, Any]) -> None:
+        """Takes the arguments with which the retry would otherwise be pushed."""
+        payload = {**payload, "earlier_runs": self.job.attempt + self.job.releases}
+        self.job._revise((self.job.name, payload, options))
+        self.retry_at = options["at"].timestamp() if "at" in options else 0
+        self._handled_error = sys.exc_info()[1]
+
+    def end(self, raised: Any) -> None:
+        """Retries the job if the task has asked for that, even if it went on with throw=False."""
+        if self.retry_at is None or self.job._outcome is not None:
+            return
+        cause = raised.exc if isinstance(raised, Retry) else raised
+        candidates = cause, self._handled_error, raised, Retry("the task called retry()")
+        error = next(each for each in candidates if isinstance(each, BaseException))
+        self.job.release(max(self.retry_at - time.time(), 0), error=error)
+
+
+class ConsumedJobs:
+    """The unsettled jobs that Celery's own worker has received, as in celery.contrib.testing.
+
+    That worker acknowledges a message when its task starts, possibly in another thread. The job is
+    completed only when the task has ended, because until then it may ask for a retry.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._waiting: dict[str, TaskRun] = {}  # by task id
+        self._running: dict[Job, bool] = {}  # whether the message has been acknowledged
+
+    def add(self, job: Job, headers: dict[str, Any]) -> None:
+        # Connecting at import would slow down each task of jobqueue's own worker.
+        signals.task_prerun.connect(self._on_prerun, weak=False, dispatch_uid=__name__)
+        signals.task_postrun.connect(self._on_postrun, weak=False, dispatch_uid=__name__)
+        with self._lock:
+            self._waiting[headers["id"]] = TaskRun(job, headers)
+
+    def acknowledge(self, job: Job) -> None:
+        with self._lock:
+            self._forget(job)
+            if job in self._running:
+                self._running[job] = True
+            elif job._outcome is None:
+                job.done()
+
+    def reject(self, job: Job, requeue: bool) -> None:
+        with self._lock:
+            self._forget(job)
+            if job._outcome is None:
+                return job.release() if requeue else job.fail("a consumer rejected the message")
+
+    def _forget(self, job: Job) -> None:
+        self._waiting = {id: run for id, run in self._waiting.items() if run.job is not job}
+
+    def _on_prerun(self, task_id: str, **details: Any) -> None:
+        with self._lock:
+            if run := self._waiting.pop(task_id, None):
+                self._running[run.job] = False
+                current_run.set(run)
+
+    def _on_postrun(self, task_id: str, retval: Any, **details: Any) -> None:
+        run = current_run.get()
+        with self._lock:
+            if run and run.job in self._running and run.headers["id"] == task_id:
+                current_run.set(None)
+                run.end(retval)
+                if self._running.pop(run.job) and run.job._outcome is None:
+                    run.job.done()
+
+
+consumed_jobs = ConsumedJobs()
