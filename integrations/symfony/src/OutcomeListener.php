@@ -77,8 +77,8 @@ final class OutcomeListener implements EventSubscriberInterface
             $event->addStamps(new RedeliveryStamp(0)); // Storing a step has renewed the retries.
         }
         try {
-            // The job's payload cannot change, and its next attempt has to know which handlers to skip. See
-            // Transport::receive().
+            // The next attempt has to know which handlers to skip, also if the job becomes dead and is retried
+            // later. See Transport::receive().
             $note = Transport::noteOf($event->getEnvelope());
             if ($note !== '' || $stamp->job?->fence > 1) {
                 $stamp->job?->progress(0, $note);

@@ -66,6 +66,9 @@ final class Transport implements
 
     private const PAGE_SIZE = 100;
 
+    /** The number of tags that a job can have. */
+    private const MAX_TAGS = 16;
+
     /** The size of a progress note. */
     private const MAX_NOTE_BYTES = 1024;
 
@@ -110,12 +113,10 @@ final class Transport implements
         $stamp = $envelope->last(JobStamp::class);
         $milliseconds = $envelope->last(DelayStamp::class)?->getDelay() ?? 0;
         $delay = max(0, $milliseconds) / 1000;
-        if (
-            $stamp?->retrying &&
-            $stamp->transport === $this &&
-            ($job = $stamp->job) &&
-            ($this->isUnchanged($envelope, $job) || $this->mustKeep($stamp) || $this->isCancelled($job->id))
-        ) {
+        if ($stamp?->retrying && $stamp->transport === $this && ($job = $stamp->job)) {
+            if (!$stamp->settled) {
+                $this->reviseIfChanged($job, $envelope);
+            }
             // The job itself is retried, so it keeps its id, history, unique key and place in its group. The store has
             // counted an abort.
             $this->release($stamp, $delay, $stamp->abort ? null : self::causeOf($stamp->retrying));
@@ -128,15 +129,10 @@ final class Transport implements
         $options += PayloadBuilder::options($envelope);
         // A failure transport must keep every message, whatever its unique key.
         $failed = $envelope->last(SentToFailureTransportStamp::class) !== null;
-        $retry = $stamp?->retrying !== null;
-        $options += $failed
-            ? ['delay' => $delay]
-            : self::pushOptions(JobOptions::of($envelope), $class, $delay, $retry);
+        $options += $failed ? ['delay' => $delay] : self::pushOptions(JobOptions::of($envelope), $class, $delay);
         // On the Doctrine transport, a negative delay puts a message ahead.
         $options['priority'] ??= $milliseconds < 0 ? 1 : null;
-        $id = $this->call(
-            fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $failed || $retry),
-        );
+        $id = $this->call(fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $failed));
 
         return $envelope->with(new TransportMessageIdStamp($id));
     }
@@ -150,7 +146,7 @@ final class Transport implements
         [$class, $payload] = $this->encode($envelope);
         $delay = max(0, $envelope->last(DelayStamp::class)?->getDelay() ?? 0) / 1000;
         $options = array_filter(
-            self::pushOptions(JobOptions::of($envelope), $class, $delay, retry: false),
+            self::pushOptions(JobOptions::of($envelope), $class, $delay),
             static fn(mixed $value) => $value !== null,
         );
         $options += PayloadBuilder::options($envelope);
@@ -210,31 +206,45 @@ final class Transport implements
     }
 
     /** @return array<string, mixed> */
-    private static function pushOptions(JobOptions $job, string $class, float $delay, bool $retry): array
+    private static function pushOptions(JobOptions $job, string $class, float $delay): array
     {
         $options = ['delay' => $delay, 'priority' => $job->priority, 'group' => $job->group, 'tags' => $job->tags];
+        $options['unique'] = $job->key($class);
+        if ($job->debounce === null) {
+            return $options;
+        }
 
-        return match (true) {
-            // The running job has the key. With "replace", its copy waits for the key instead of being dropped.
-            $job->debounce === null => $options + [
-                'unique' => ($key = $job->key($class)),
-                'onDuplicate' => $retry && $key !== null ? 'replace' : null,
-            ],
-            $retry => $options, // It must not replace a newer message.
-            default => [
-                'delay' => max($delay, $job->debounce),
-                'unique' => $job->key($class),
-                'onDuplicate' => 'replace',
-                'maxWait' => $job->maxWait,
-            ] + $options,
-        };
+        return ['delay' => max($delay, $job->debounce), 'onDuplicate' => 'replace', 'maxWait' => $job->maxWait] +
+            $options;
+    }
+
+    /** Makes the job's retry store the envelope, if the attempt has changed the message or its stamps. */
+    private function reviseIfChanged(Job $job, Envelope $envelope): void
+    {
+        $stored = $this->decode($job);
+        if ($this->isUnchanged($envelope, $stored)) {
+            return;
+        }
+        // receive() derives the later stamps of these classes from the job's failures.
+        foreach ([DelayStamp::class, ErrorDetailsStamp::class, RedeliveryStamp::class] as $class) {
+            $envelope = $envelope->withoutAll($class)->with(...$stored->all($class));
+        }
+        [$old, $new] = [JobOptions::of($stored), JobOptions::of($envelope)];
+        $options = PayloadBuilder::options($envelope) + [
+            'priority' => $new->priority,
+            // Naming the same group would cost the job its turn in an ordered group.
+            'group' => $new->group === $old->group ? null : $new->group,
+            'tags' => array_slice(array_unique([...$job->tags, ...$new->tags]), 0, self::MAX_TAGS),
+        ];
+        [, $payload] = $this->encode($envelope);
+        $this->call(static fn() => $job->revise([$job->name, $payload] + $options));
     }
 
     /**
      * Returns whether receive() can rebuild the envelope from the job. It cannot if the attempt changed the message or
      * added a stamp.
      */
-    private function isUnchanged(Envelope $envelope, Job $job): bool
+    private function isUnchanged(Envelope $envelope, Envelope $stored): bool
     {
         $encode = fn(Envelope $whole) => $this->serializer->encode(
             array_reduce(
@@ -243,7 +253,6 @@ final class Transport implements
                 $whole,
             ),
         );
-        $stored = $this->decode($job);
 
         return strlen(self::noteOf($envelope)) <= self::MAX_NOTE_BYTES &&
             !array_diff(self::handlersOf($stored), self::handlersOf($envelope)) &&

@@ -6,6 +6,8 @@ from symfony_app import POOL, TRANSPORT
 STORE = "$this->transports->get('async')->store"
 DISPATCH = """$dispatch = fn ($message, ...$stamps) => $this->bus->dispatch($message, $stamps)
     ->last(Stamp\\TransportMessageIdStamp::class)->getId()"""
+ADD_STAMP = """$this->events->addListener(Event\\WorkerMessageReceivedEvent::class,
+    fn ($event) => $event->addStamps(new Stamp\\ValidationStamp([])))"""
 DESCRIBE = (
     "$describe = fn ($job) => [$job->priority, $job->group, $job->unique, $job->options['tags']]"
 )
@@ -69,26 +71,44 @@ def test_the_options_survive_retries_and_the_retry_command(pool, changed):
     assert pool.notes() == [[9, "shop:1", "App\\Sync:1", ["shop:1"], count] for count in stamps]
 
 
-def test_an_ordered_group_waits_for_a_retry(pool):
+@pytest.mark.parametrize("worker", [TRANSPORT, POOL])
+def test_a_changed_message_keeps_its_job(make_app, worker):
+    """Rule E4."""
+    change = """$this->events->addListener(Event\\WorkerMessageReceivedEvent::class, function ($event) {
+        $event->getEnvelope()->getMessage()->moveToNextShop();
+        $this->note(Stamp\\RedeliveryStamp::getRetryCountFromEnvelope($event->getEnvelope()));
+    })"""
+    with make_app(worker) as app:
+        id = app.run(f"{DISPATCH}; return $dispatch(new Sync(1, 'throw new DomainException()'))")
+        app.work("async", on_boot=change, stop_after=3).output()
+        assert (app.notes(), app.failed_ids()) == ([0, 1, 2], [id])
+        attempts, errors, shop, options = app.run(
+            f"""{DESCRIBE}; $job = {STORE}->find('{id}');
+            return [$job->attempt, array_column($job->history, 'class'), $job->arguments['shop'], $describe($job)]"""
+        )
+        assert (attempts, errors, shop) == (3, ["DomainException"] * 3, 3)
+        assert options == [2, "shop:3", "App\\Sync:1", ["shop:1", "shop:2", "shop:3"]]
+
+
+@pytest.mark.parametrize("on_boot", ["", ADD_STAMP], ids=["unchanged", "changed"])
+def test_an_ordered_group_waits_for_a_retry(pool, on_boot):
     pool.run(f"{STORE}->limit('async', 'account', ordered: true)")
     pool.send(
         "$this->note(1); if ($this->first()) throw new Error()",
         "$this->note(2)",
         stamps="new JobOptions(group: 'account')",
     )
-    pool.work("async", stop_after=3).output()
+    pool.work("async", on_boot=on_boot, stop_after=3).output()
     assert pool.notes() == [1, 1, 2]
 
 
 @pytest.mark.parametrize("worker", [TRANSPORT, POOL])
 def test_an_attempt_that_threw_is_a_failure_even_if_a_copy_replaces_the_job(make_app, worker):
-    """The stamp makes each retry a copy, and Doctrine's failure transport stores the last one."""
-    add_stamp = """$this->events->addListener(Event\\WorkerMessageReceivedEvent::class,
-        fn ($event) => $event->addStamps(new Stamp\\ValidationStamp([])))"""
+    """The stamp changes each retry, and Doctrine's failure transport stores a copy of the last."""
     with make_app(worker) as app:
         app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
         app.send("throw new DomainException('boom')", stamps="new JobOptions(unique: 'a')")
-        app.work("async", on_boot=add_stamp, stop_after=3).output()
+        app.work("async", on_boot=ADD_STAMP, stop_after=3).output()
         counts = app.run(
             f"""$stats = {STORE}->stats('async');
             $sum = fn ($name) => array_sum(array_column($stats->perMinute, $name));

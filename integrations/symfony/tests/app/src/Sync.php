@@ -11,5 +11,10 @@ use JobQueue\Symfony\JobOptions;
 #[JobOptions(priority: 2, group: 'shop:{shop}', unique: '{shop}', tags: ['shop:{shop}'])]
 final class Sync
 {
-    public function __construct(private readonly mixed $shop, public readonly string $code = '') {}
+    public function __construct(private mixed $shop, public readonly string $code = '') {}
+
+    public function moveToNextShop(): void
+    {
+        $this->shop++;
+    }
 }
