@@ -13,7 +13,8 @@ final class SendInvoice implements Illuminate\Contracts\Queue\ShouldQueue
     public function __construct(public int $id, private string $email, private float $amount) {}
 }
 
-require "$argv[1]/bootstrap/app.php"->make(Illuminate\Contracts\Console\Kernel::class)->bootstrap();
+$app = require "$argv[1]/bootstrap/app.php";
+$app->make(Illuminate\Contracts\Console\Kernel::class)->bootstrap();
 config(['queue.default' => 'measured', 'queue.connections.measured' => ['driver' => 'jobqueue', 'dsn' => $argv[2]]]);
 foreach (['warm-up', 'measured'] as $round) {
     for ($i = 0; $i < $argv[3]; $i++) {
