@@ -28,6 +28,9 @@ final class JobOptions
     private const MAX_TAGS = 16;
     private const MAX_TAG_BYTES = 128;
 
+    /** @var array<string, array<string, object|false>> the results of findAttribute(), by class and attribute */
+    private static array $attributes = [];
+
     /** The application's object. Laravel wraps anything but a job in a job of its own. */
     private readonly object $subject;
 
@@ -232,13 +235,20 @@ final class JobOptions
      */
     private function attribute(string $name): ?object
     {
+        $attribute = self::$attributes[$this->subject::class][$name] ??= $this->findAttribute($name);
+
+        return $attribute ?: null;
+    }
+
+    private function findAttribute(string $name): object|false
+    {
         for ($class = new \ReflectionClass($this->subject); $class; $class = $class->getParentClass()) {
             if ($attributes = $class->getAttributes($name)) {
                 return $attributes[0]->newInstance();
             }
         }
 
-        return null;
+        return false;
     }
 
     private static function text(mixed $value): string

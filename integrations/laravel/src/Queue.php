@@ -258,7 +258,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool
     {
         // The store's own connection cannot read the job if this process has locked SQLite, or has not committed it.
-        $db = $this->joinedConnection();
+        $db = $this->joinedConnection($this->native());
         $isLocked = $db?->getDriverName() === 'sqlite' && SharedDatabase::isInTransaction($db);
         $isHidden = $isLocked || isset($this->uncommitted[$id]);
         $job = $isHidden ? null : $this->native()->find($id);
@@ -505,7 +505,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 ->make(SharedDatabase::class)
                 ->undoOnRollback($database, $native, fn() => $push($producer, false));
         }
-        if (!($connection = $this->joinedConnection())) {
+        if (!($connection = $this->joinedConnection($native))) {
             return $push($producer, false);
         }
         $inTransaction = SharedDatabase::isInTransaction($connection);
@@ -522,10 +522,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
     }
 
-    private function joinedConnection(): ?Connection
+    private function joinedConnection(Native $native): ?Connection
     {
-        $native = $this->native();
-
         return $this->emulatesDatabase || $this->hasSeparateFile
             ? null
             : $this->container->make(SharedDatabase::class)->connection($native, $this->database);

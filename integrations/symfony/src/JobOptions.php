@@ -22,6 +22,9 @@ final class JobOptions implements StampInterface
 {
     private const MAX_KEY_BYTES = 255;
 
+    /** @var array<class-string, array<class-string, self>> the results of attributesOf() */
+    private static array $attributes = [];
+
     /**
      * @param int|null $priority 0 (the default) to 9; higher runs first within the transport
      * @param string|null $group the customer or resource that the message belongs to; groups take turns and can have
@@ -58,20 +61,9 @@ final class JobOptions implements StampInterface
     {
         $message = $envelope->getMessage();
         $options = new self();
-        foreach (
-            [
-                ...array_values(class_implements($message)),
-                ...array_reverse(array_values(class_parents($message))),
-                $message::class,
-            ]
-            as $class
-        ) {
-            foreach ((new \ReflectionClass($class))->getAttributes(self::class) as $attribute) {
-                $options = $options->with(
-                    $attribute->newInstance(),
-                    static fn(string $text) => self::fillIn($text, $message, $class),
-                );
-            }
+        self::$attributes[$message::class] ??= self::attributesOf($message);
+        foreach (self::$attributes[$message::class] as $class => $attribute) {
+            $options = $options->with($attribute, static fn(string $text) => self::fillIn($text, $message, $class));
         }
         foreach ($envelope->all(self::class) as $stamp) {
             $options = $options->with($stamp, strval(...));
@@ -89,6 +81,22 @@ final class JobOptions implements StampInterface
         $key = $this->unique === null && $this->debounce === null ? null : "$class:$this->unique";
 
         return strlen($key ?? '') > self::MAX_KEY_BYTES ? hash('sha256', (string) $key) : $key;
+    }
+
+    /** @return array<class-string, self> by the interface or class that has the attribute, most specific last */
+    private static function attributesOf(object $message): array
+    {
+        $attributes = [];
+        foreach (
+            [...class_implements($message), ...array_reverse(class_parents($message)), $message::class]
+            as $class
+        ) {
+            foreach ((new \ReflectionClass($class))->getAttributes(self::class) as $attribute) {
+                $attributes[$class] = $attribute->newInstance();
+            }
+        }
+
+        return $attributes;
     }
 
     /** @param \Closure(string): string $expand */
