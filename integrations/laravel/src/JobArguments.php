@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Broadcasting\BroadcastEvent;
+use Illuminate\Contracts\Queue\ShouldBeEncrypted;
 use Illuminate\Database\Eloquent\Model;
 use Illuminate\Events\CallQueuedListener;
 use Illuminate\Events\InvokeQueuedClosure;
@@ -69,6 +70,10 @@ final class JobArguments
 
     private static function ofObject(object $object): array
     {
+        // Laravel does not encrypt an event that asks for it, but its values are not meant to be shown.
+        if ($object instanceof ShouldBeEncrypted) {
+            return [];
+        }
         [$ignored, $serializesItself] = self::$classes[$object::class] ??= self::describe($object);
         // Laravel also serializes a clone, so __sleep() may change its object.
         if ($serializesItself && (new \ReflectionObject($object))->isCloneable()) {

@@ -34,6 +34,7 @@ def test_each_kind_of_job_has_arguments(app):
         "batch": [{"value": 42}, SHOWN],
         "chain": [{"value": 1}, SHOWN],
         "encrypted": [{}, HIDDEN],
+        "encrypted event": [{}, HIDDEN],
         "sensitive": [{"user": 1}, HIDDEN],
         "nested sensitive": [{}, HIDDEN],
         "chained sensitive": [{"value": 1}, HIDDEN],
