@@ -84,7 +84,8 @@ def send_child():
 @app.task
 def log(text):
     logging.getLogger("library").warning(text)
-    return [type(handler).__name__ for handler in logging.getLogger().handlers]
+    names = [type(handler).__name__ for handler in logging.getLogger().handlers]
+    return [name for name in names if name != "JobLogHandler"]  # writes only to the job's log
 
 
 @signals.setup_logging.connect
