@@ -69,10 +69,12 @@ def test_no_password_reaches_sentry(app):
             $events[] = print_r($event->getExceptions(), true);
         }}]);
         $dsn = 'jobqueue:redis://:' . getenv('PASSWORD') . '@127.0.0.1:1';
-        foreach ([[$dsn, []], ["$dsn?timout=5", []], [$dsn, ['auth' => getenv('PASSWORD')]]] as $case) {{
+        $cases = [[$dsn, []], ["$dsn?timout=5", []], [$dsn, ['auth' => getenv('PASSWORD')]]];
+        foreach ($cases as $case) {{
             try {{
                 (new JobQueue\Symfony\TransportFactory())
-                    ->createTransport($case[0], $case[1], new {SERIALIZATION}\PhpSerializer())->get();
+                    ->createTransport($case[0], $case[1], new {SERIALIZATION}\PhpSerializer())
+                    ->get();
             }} catch (Throwable $e) {{
                 Sentry\captureException($e);
             }}
