@@ -151,6 +151,9 @@ static PHP_RSHUTDOWN_FUNCTION(jobqueue)
     if (PG(last_error_file)) { /* `work --reload` waits for a change of the file that failed */
         jobq_console_loaded(ZSTR_VAL(PG(last_error_file)), ZSTR_LEN(PG(last_error_file)));
     }
+    if (php_jobq_is_last_error_fatal()) {
+        php_jobq_jobs_record_fatal();
+    }
     JQG(attempt) = NULL;
     php_jobq_queues_replace(NULL, NULL, NULL);
     php_jobq_secret_keys_replace(NULL);

@@ -246,6 +246,8 @@ void php_jobq_job_read_counters(php_jobq_job *job);
 void php_jobq_job_leave_boundary(php_jobq_job *job);
 /* Invalidates the object after its job has ended. User code may still hold a reference. */
 void php_jobq_job_detach(php_jobq_job *job);
+/* Settles the open jobs of Queue::reserve() as crashed, with the last error of PHP. */
+void php_jobq_jobs_record_fatal(void);
 void php_jobq_job_info_make(zval *out, const jobq_info *info, bool with_payload);
 /* Creates a RecordedException from a dead job's last error, or null if there is none. */
 void php_jobq_recorded_make(zval *out, const jobq_info *info);
@@ -551,6 +553,7 @@ const zend_function *php_jobq_function_of(zval *callable);
 zend_result php_jobq_reject_generator(const zend_function *function);
 /* Formats the last PHP error into a buffer without allocating memory. */
 size_t php_jobq_last_error(char *out, size_t size);
+bool php_jobq_is_last_error_fatal(void);
 /* Writes the pending exception to PHP's error log and clears it. */
 void php_jobq_report_exception(const char *source);
 void php_jobq_report(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);

@@ -320,6 +320,8 @@ final class Job
     public function throttle(\DateInterval|int|float $delay): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function fail(string|\Throwable $reason): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function delete(?\Throwable $error = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function markTimedOut(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function markNotAttempted(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function defer(callable $cleanup): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function onInterrupt(callable $callback): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function extend(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }

@@ -279,6 +279,37 @@ ZEND_METHOD(JobQueue_Job, delete)
     set_outcome(require_undecided(ZEND_THIS), JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY, error);
 }
 
+ZEND_METHOD(JobQueue_Job, markTimedOut)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    php_jobq_job *job = require_undecided(ZEND_THIS);
+    if (job) {
+        jobq_job_mark_timed_out(job->job);
+    }
+}
+
+ZEND_METHOD(JobQueue_Job, markNotAttempted)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    php_jobq_job *job = require_undecided(ZEND_THIS);
+    if (job) {
+        jobq_job_mark_not_attempted(job->job);
+    }
+}
+
+void php_jobq_jobs_record_fatal(void)
+{
+    char message[2048];
+    const size_t n = php_jobq_last_error(message, sizeof(message));
+    for (uint32_t i = 1; i < EG(objects_store).top; i++) {
+        zend_object *object = EG(objects_store).object_buckets[i];
+        if (IS_OBJ_VALID(object) && object->ce == php_jobq_ce_job &&
+            php_jobq_job_from(object)->kind == PHP_JOBQ_RESERVED) {
+            jobq_job_fatal(php_jobq_job_from(object)->job, message, n);
+        }
+    }
+}
+
 static php_jobq_job *require_reserved(zval *self)
 {
     php_jobq_job *job = require_undecided(self);

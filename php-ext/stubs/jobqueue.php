@@ -548,6 +548,19 @@ final class Job
     public function delete(?\Throwable $error = null): void {}
 
     /**
+     * Records this attempt as a timeout, for a framework that has its own retry rules and failure callbacks. Call it just
+     * before fail(), delete(), or release() with an error. After fail(), the reason is `timed_out`, and no failure hook runs.
+     */
+    public function markTimedOut(): void {}
+
+    /**
+     * Like markTimedOut(), for a delivery that only lets the framework react to earlier attempts. It uses no try, and
+     * appears in neither the history nor the metrics. If the previous attempt timed out, crashed or exited, fail() gives
+     * the job that attempt's reason and error.
+     */
+    public function markNotAttempted(): void {}
+
+    /**
      * Registers a cleanup that runs after the handler returns or throws, before the outcome is
      * stored. Cleanups run in reverse order. If one throws, the attempt fails.
      *

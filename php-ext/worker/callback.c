@@ -27,7 +27,7 @@ static void clear_last_error(void)
     PG(last_error_lineno) = 0;
 }
 
-static bool is_last_error_fatal(void)
+bool php_jobq_is_last_error_fatal(void)
 {
     return PG(last_error_message) && (PG(last_error_type) & E_FATAL_ERRORS);
 }
@@ -36,7 +36,7 @@ static bool is_last_error_fatal(void)
  * way, and is recognized by status 255 together with a fatal last error. */
 static php_jobq_call_status classify_unwind(void)
 {
-    bool fatal = EG(exit_status) == 255 && is_last_error_fatal();
+    bool fatal = EG(exit_status) == 255 && php_jobq_is_last_error_fatal();
     zend_clear_exception();
     return fatal ? PHP_JOBQ_FATAL : PHP_JOBQ_EXITED;
 }

@@ -42,7 +42,7 @@ def run(request, tmp_path):
 @pytest.mark.parametrize("job_timeout", [0, 3600])
 def test_a_step_times_out_before_its_job_would(run, job_timeout):
     reason, step = run(job_timeout, timeout=0.1, inside=3600, after=0)
-    assert (reason, step.state, step.error_class) == ("not_retryable", "failed", "timed_out")
+    assert (reason, step.state, step.error_class) == ("timed_out", "failed", "timed_out")
     assert "0.1 s" in step.error_message
 
 

@@ -7,6 +7,7 @@
  */
 #include "api/client/reservation.h"
 
+#include <jobqueue/sys/worker.h>
 #include <string.h>
 
 #include "api/admin/prune.h"
@@ -70,12 +71,16 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
     jobq_queue *queue = res->queue;
 
     jobq__metrics_count_outcome(&queue->metrics, &attempt, outcome, disposition);
-    jobq__queue_flush_due_metrics(queue);
+    /* After these outcomes the process is about to die, and may not close the queue. */
+    if (outcome == JOBQ_OUTCOME_TIMED_OUT || outcome == JOBQ_OUTCOME_CRASHED)
+        jobq__queue_flush_metrics(queue);
+    else
+        jobq__queue_flush_due_metrics(queue);
     if (jobq__outcome_counter[outcome] >= 0)
         queue->counters[jobq__outcome_counter[outcome]]++;
     else if (outcome == JOBQ_OUTCOME_LEASE_LOST)
         queue->counters[JOBQ__COUNT_LEASE_REJECTED]++;
-    else if (outcome != JOBQ_OUTCOME_SUSPENDED)
+    else if (outcome != JOBQ_OUTCOME_SUSPENDED && disposition->cause == JOBQ__CAUSE_OUTCOME)
         queue->counters[JOBQ__COUNT_REQUEUED]++;
     if (disposition->op == JOBQ_OP_DEAD)
         queue->counters[JOBQ__COUNT_DEAD]++;
@@ -92,7 +97,8 @@ void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int6
                                    .delay_ms = delay_ms,
                                    .cancelled = res->cancel != JOBQ_CANCEL_NONE,
                                    .in_step = job->running_step != NULL,
-                                   .is_revised = jobq__job_revision(job, outcome).p != NULL};
+                                   .is_revised = jobq__job_revision(job, outcome).p != NULL,
+                                   .cause = job->cause};
 
     jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
                        jobq__rng_unit(), out);
@@ -113,7 +119,7 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
                                   .started_at_ms = job->delivered_at_ms,
                                   .revision = jobq__job_revision(job, outcome),
                                   .started = res->worker_id[0] != '\0',
-                                  .failure_hook = true};
+                                  .failure_hook = !disposition->omits_failure_hook};
     char log[JOBQ__JOB_LOG_MAX];
 
     ended.log = jobq__log_ring_read(job->own_log, log);
@@ -224,8 +230,9 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
         if (settlement.result == JOBQ_ELEASE) { /* completed in the caller's transaction */
             outcome = JOBQ_OUTCOME_DONE;
             disposition.op = JOBQ_OP_DONE;
+            disposition.cause = JOBQ__CAUSE_OUTCOME;
         }
-        count_outcome(res, outcome, &disposition);
+        count_outcome(res, jobq__outcome_to_report(outcome, &disposition), &disposition);
         release_worker_record(res);
         if (res->is_coordinated)
             jobq__coordinate_after_settlement(res->queue, job->queue);
@@ -375,6 +382,15 @@ static const jobq__job_ops reservation_ops = {
     .release_store = release_store,
 };
 
+void jobq_job_fatal(jobq_job *job, const char *text, size_t n)
+{
+    if (!job || job->ops != &reservation_ops ||
+        reservation_of(job)->fork_generation != jobq__fork_generation())
+        return;
+    jobq_job_set_error(job, NULL, 0, text, n, NULL, 0, NULL, 0);
+    jobq_job_settle(job, JOBQ_OUTCOME_CRASHED, reservation_of(job)->lease_ms);
+}
+
 jobq__reservation *jobq__reservation_new(jobq_queue *queue, int64_t lease_ms)
 {
     jobq__reservation *res = jobq__zalloc(sizeof(*res));
@@ -385,6 +401,7 @@ jobq__reservation *jobq__reservation_new(jobq_queue *queue, int64_t lease_ms)
     }
     res->queue = queue;
     res->lease_ms = lease_ms;
+    res->fork_generation = jobq__fork_generation();
     res->job.ops = &reservation_ops;
     res->job.max_result = queue->conf->s.max_payload;
     return res;

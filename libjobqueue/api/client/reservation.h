@@ -29,6 +29,7 @@ typedef struct {
     bool reply_lost;            /* a settlement was sent, but its reply was lost */
     bool done_elsewhere;        /* the caller may have completed the job in its own transaction */
     jobq__buf error, result, scratch; /* for building settlements */
+    int64_t fork_generation;          /* of the process that reserved the job */
 } jobq__reservation;
 
 /* Returns NULL if out of memory. Free the reservation by passing its job to jobq_job_free. */

@@ -234,17 +234,9 @@ int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure
 static jobq_step_failure read_interruption(jobq_job *job)
 {
     jobq_step_failure failure = {.error_class = "crashed", .message = JOBQ__LOST_TEXT};
-    jobq__job_store_access access = {0};
+    const jobq_record *found = jobq__job_find_record(job);
     jobq__history_entry entry;
-    const jobq_record *found;
-    int rc = jobq__job_acquire_store(job, &access);
 
-    if (rc < 0)
-        return failure;
-    rc = jobq__store_find(access.store, job->queue, jobq__slice_text(job->id), &job->scratch);
-    found = jobq__job_release_store(job, &access, /* for_done */ false, rc) < 0
-                ? NULL
-                : job->scratch.first;
     for (size_t i = 0; found && i < found->history_count; i++)
         if (jobq__history_entry_read(found->history[i], &job->scratch.arena, &entry) &&
             entry.outcome.p && strcmp(entry.outcome.p, "released") != 0)

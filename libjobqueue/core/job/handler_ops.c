@@ -170,6 +170,18 @@ int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool 
     return rc;
 }
 
+const jobq_record *jobq__job_find_record(jobq_job *job)
+{
+    jobq__job_store_access access = {0};
+    int rc = jobq__job_acquire_store(job, &access);
+
+    if (rc < 0)
+        return NULL;
+    rc = jobq__store_find(access.store, job->queue, jobq__slice_text(job->id), &job->scratch);
+    rc = jobq__job_release_store(job, &access, /* for_done */ false, rc);
+    return rc < 0 ? NULL : job->scratch.first;
+}
+
 int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq_param *value_out)
 {
     jobq__job_store_access access = {0};

@@ -336,6 +336,7 @@ int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_m
     rc = check_settle_args(job, outcome, delay_ms);
     if (rc < 0 || !job->ops->record_outcome)
         return rc;
+    jobq__job_apply_cause(job, &outcome);
     apply_steps(job, &outcome, &delay_ms);
     if (!jobq__job_revision(job, outcome).p) /* a revision would be lost with this process */
         job->ops->record_outcome(job, outcome, delay_ms);
@@ -351,6 +352,7 @@ int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (rc < 0)
         return rc;
     job->handler_outcome = outcome;
+    jobq__job_apply_cause(job, &outcome);
     apply_steps(job, &outcome, &delay_ms);
     rc = job->ops->settle(job, outcome, delay_ms);
     if (rc == 0 || rc == JOBQ_ELEASE) { /* after other errors the caller may try again */

@@ -69,8 +69,10 @@ struct jobq_job {
     uint32_t concurrency_slot; /* index among the running jobs of this process */
     jobq__job_error job_error; /* set by jobq_job_set_error; uses the arena below */
     jobq__arena job_error_arena;
-    jobq__log_ring *own_log; /* NULL until the first message, and with ops->open_log */
-    uint64_t secrets_epoch;  /* began with this attempt; see secrets.h */
+    jobq__cause cause;
+    jobq__job_error previous_error; /* see jobq_job_mark_not_attempted; in `arena` */
+    jobq__log_ring *own_log;        /* NULL until the first message, and with ops->open_log */
+    uint64_t secrets_epoch;         /* began with this attempt; see secrets.h */
     /* Progress and result (handler_ops.c). */
     bool has_progress_or_result, has_percent, has_note, has_result, has_result_error;
     double percent;
@@ -133,6 +135,10 @@ static inline jobq_slice jobq__job_revision(const jobq_job *job, jobq_outcome ou
  * returns 0 or an error code. The second returns `rc`, the result of the operation. */
 int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access);
 int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc);
+/* Reads the stored job, with its error and history, into job->scratch. Returns NULL on errors. */
+const jobq_record *jobq__job_find_record(jobq_job *job);
+/* Makes job->cause, the job's error and the outcome agree before the job is settled. */
+void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome);
 /* Clears the job for reuse, keeping its buffers and its owner. */
 void jobq__job_reset(jobq_job *job);
 void jobq__job_release_memory(jobq_job *job);

@@ -50,13 +50,16 @@ void jobq__retry_count_interrupted_step(jobq_counters *counters)
 
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement)
 {
-    if (outcome == JOBQ_OUTCOME_DONE)
+    if (outcome == JOBQ_OUTCOME_UNSTARTED)
+        return false;
+    if (outcome == JOBQ_OUTCOME_DONE ||
+        (outcome == JOBQ_OUTCOME_TIMED_OUT && settlement->op == JOBQ_OP_DONE))
         return settlement->keep_ms > 0 && !settlement->keep_tombstone;
     if (outcome == JOBQ_OUTCOME_UNKNOWN_NAME || outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
         return settlement->op == JOBQ_OP_DEAD;
     if (outcome == JOBQ_OUTCOME_SUSPENDED)
         return settlement->op == JOBQ_OP_DEAD;
-    return outcome != JOBQ_OUTCOME_UNSTARTED;
+    return true;
 }
 
 /* ---- effective options ----------------------------------------------------------------------- */
@@ -339,6 +342,11 @@ static void retry_or_bury(decision *d, int64_t failures)
                                                    d->policy->jitter, d->random));
 }
 
+static bool was_attempted(const decision *d)
+{
+    return d->end->cause.kind != JOBQ__CAUSE_EARLIER_ATTEMPT;
+}
+
 static void decide_done(decision *d)
 {
     reset_streaks(d);
@@ -353,7 +361,7 @@ static void decide_failure(decision *d)
 
     reset_streaks(d);
     d->out->counters.stalls = d->end->in_step || (before.stalls > 0 && before.suspensions > 0);
-    d->out->counters.failures++;
+    d->out->counters.failures += was_attempted(d);
     retry_or_bury(d, d->out->counters.failures);
 }
 
@@ -434,8 +442,9 @@ static void decide_final(decision *d)
     };
 
     reset_streaks(d);
-    d->out->counters.failures += d->end->outcome != JOBQ_OUTCOME_UNDECODABLE;
-    bury(d, reason[d->end->outcome]);
+    d->out->counters.failures += d->end->outcome != JOBQ_OUTCOME_UNDECODABLE && was_attempted(d);
+    d->out->omits_failure_hook = d->end->cause.kind != JOBQ__CAUSE_OUTCOME;
+    bury(d, d->end->cause.reason ? d->end->cause.reason : reason[d->end->outcome]);
 }
 
 /* Snoozes a job that this worker has no handler for, and marks it dead once it has waited for
@@ -490,7 +499,7 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
     /* cppcheck-suppress ctuuninitvar ; written, not read */
     decision d = {policy, end, now_ms, random, out};
 
-    *out = (jobq__disposition){.counters = *counters};
+    *out = (jobq__disposition){.counters = *counters, .cause = end->cause.kind};
     if (end->in_step && jobq__outcome_interrupts_step(end->outcome)) {
         decide_interrupted_step(&d);
     } else if ((unsigned)end->outcome < JOBQ_OUTCOMES) {

@@ -65,9 +65,22 @@ void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options);
 /* Applies the options track and idempotent_for, which are not in the header. */
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record);
 
+/* What really ended an attempt whose outcome the handler has chosen (cause.c). */
+enum {
+    JOBQ__CAUSE_OUTCOME,        /* what the outcome says */
+    JOBQ__CAUSE_TIMEOUT,        /* see jobq_job_mark_timed_out */
+    JOBQ__CAUSE_EARLIER_ATTEMPT /* see jobq_job_mark_not_attempted */
+};
+typedef struct {
+    uint8_t kind;   /* JOBQ__CAUSE_* */
+    uint8_t reason; /* replaces the reason of a job that the handler fails; 0 = none */
+} jobq__cause;
+
 /* A disposition: the policy's decision on what happens to the job next. */
 typedef struct {
-    uint8_t op, reason; /* JOBQ_OP_*, JOBQ__REASON_* */
+    uint8_t op, reason;      /* JOBQ_OP_*, JOBQ__REASON_* */
+    uint8_t cause;           /* JOBQ__CAUSE_* */
+    bool omits_failure_hook; /* DEAD: a framework has reported the failure already */
     int64_t delay_ms, keep_ms;
     bool keep_tombstone;    /* keep only the job's id, for deduplication */
     bool awaits;            /* RETRY: a signal or the end of child jobs ends the delay */
@@ -76,6 +89,16 @@ typedef struct {
     bool is_skipped;        /* DONE: the job is a member of a stopped flow, and did not run */
     jobq_slice lane;        /* BLOCK: the job's new lane; absent = unchanged */
 } jobq__disposition;
+
+/* Returns the outcome that the history, the metrics and the log show. */
+static inline jobq_outcome jobq__outcome_to_report(jobq_outcome outcome,
+                                                   const jobq__disposition *disposition)
+{
+    if (disposition->cause == JOBQ__CAUSE_OUTCOME)
+        return outcome;
+    return disposition->cause == JOBQ__CAUSE_TIMEOUT ? JOBQ_OUTCOME_TIMED_OUT
+                                                     : JOBQ_OUTCOME_UNSTARTED;
+}
 
 /* The history message of a job that was cancelled while waiting. */
 #define JOBQ__CANCELLED_TEXT "cancelled before it started"
@@ -134,6 +157,7 @@ typedef struct {
     bool in_step;                  /* the function of a step was running */
     bool is_revised;               /* the retry has a new payload (core/job/revision.h) */
     bool handler_exists_elsewhere; /* another live worker of the queue has the missing handler */
+    jobq__cause cause;
 } jobq__attempt_end;
 
 /* Decides what happens to a job after an attempt. `now_ms` is on the store's clock. `random` is a

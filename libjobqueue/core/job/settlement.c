@@ -61,8 +61,9 @@ static const jobq_push *build_failure_hook(const jobq__ended_delivery *ended, in
     return jobq__failure_hook_build(arena, &dead);
 }
 
-static void encode_history(const jobq__ended_delivery *ended, const jobq_settlement *settlement,
-                           const jobq__job_error *error, jobq__buf *out)
+static void encode_history(const jobq__ended_delivery *ended, jobq_outcome outcome,
+                           const jobq_settlement *settlement, const jobq__job_error *error,
+                           jobq__buf *out)
 {
     jobq__history_entry entry = {.started_at_ms = ended->started_at_ms,
                                  .ended_at_ms = ended->ended_at_ms,
@@ -73,7 +74,7 @@ static void encode_history(const jobq__ended_delivery *ended, const jobq_settlem
                                  .had_concurrent_jobs = ended->had_concurrent_jobs};
 
     entry.log = ended->log;
-    entry.outcome = jobq__slice_text(jobq_outcome_display_name(ended->outcome));
+    entry.outcome = jobq__slice_text(jobq_outcome_display_name(outcome));
     /* The trace of a job's final attempt is stored only once, in its last error. */
     if (settlement->op != JOBQ_OP_DEAD)
         entry.trace = error->trace;
@@ -99,6 +100,7 @@ static jobq_slice select_result(const jobq__ended_delivery *ended,
 void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,
                             jobq__arena *arena, jobq__buf *scratch, jobq_settlement *out)
 {
+    const jobq_outcome outcome = jobq__outcome_to_report(ended->outcome, disposition);
     jobq__job_error error = {0};
 
     *out = (jobq_settlement){.token = ended->token,
@@ -121,14 +123,14 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
         error = (jobq__job_error){.class_name = error.class_name};
     if (ended->failure_hook && out->op == JOBQ_OP_DEAD)
         out->failure_hook = build_failure_hook(ended, out->reason, &error, arena);
-    if (jobq__history_is_recorded(ended->outcome, out)) {
-        encode_history(ended, out, &error, scratch);
+    if (jobq__history_is_recorded(outcome, out)) {
+        encode_history(ended, outcome, out, &error, scratch);
         out->history = copy_to_arena(arena, scratch);
     } else if (out->awaits && out->delay_ms > 0 && ended->error.n > 0) {
         /* A failed step will be retried. Its backoff is a plain delay, which an operator can end. */
         out->awaits = false;
-    } else if (out->op != JOBQ_OP_DEAD) {
-        return;
+    } else if (out->op != JOBQ_OP_DEAD && ended->outcome != JOBQ_OUTCOME_FAILED) {
+        return; /* only FAILED stores its error without having been an attempt */
     }
     if (ended->error.n > 0 && ended->class_only) {
         jobq__job_error_write(scratch, &error);

@@ -184,6 +184,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     atomic_store(&run_of(job)->delivery_number, 0);
     result.has_reset_limits = job->has_reset_counters;
     result.in_step = job->running_step != NULL;
+    result.cause = job->cause;
     result.has_done_statement =
         atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
     if (jobq__outcome_was_started(outcome)) {
@@ -240,6 +241,7 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
         return;
     if (!jobq__job_error_is_empty(&job->job_error))
         record_error(job);
+    run->recorded_cause = job->cause;
     atomic_store(&run->recorded_outcome, outcome);
     atomic_store(&run->recorded_delay_ms, delay_ms);
     atomic_store(&run->recorded_delivery, delivery_of(job));

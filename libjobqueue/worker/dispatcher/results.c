@@ -81,6 +81,7 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
     }
     inflight->has_done_statement = message->has_done_statement;
     inflight->delivery->in_step = message->in_step;
+    inflight->delivery->cause = message->cause;
     if (message->has_reset_limits)
         jobq__retry_reset_counters(&inflight->delivery->counters);
     locate_result(scheduler, inflight, message, n);
@@ -241,6 +242,7 @@ static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, jobq__inf
         jobq__logger_error(scheduler->logger, "a child died after settling job %s: %s",
                            inflight->delivery->id, cause);
     inflight->delay_ms = atomic_load(&run->recorded_delay_ms);
+    inflight->delivery->cause = run->recorded_cause;
     return (jobq_outcome)atomic_load(&run->recorded_outcome);
 }
 

@@ -223,6 +223,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (rc < 0)
         return rc;
     jobq__stdio_guard_restore(&worker->stdio);
+    state->current->delivery->cause = job->cause;
     if (!jobq__job_error_is_empty(&job->job_error))
         jobq__inflight_set_error(state->current, &job->job_error);
     if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {

@@ -59,6 +59,7 @@ typedef struct {
     uint8_t has_reset_limits;   /* see jobq__job_reset_limits */
     uint8_t in_step;            /* see jobq__attempt_end */
     uint8_t after_exit; /* store the result only when the child and its subprocesses are gone */
+    jobq__cause cause;
 } jobq__result_message;
 
 /* Life cycle of a slot (slot.c):
@@ -104,6 +105,7 @@ typedef struct {
     char running_step[JOBQ__RUNNING_STEP_SIZE];
     /* An outcome recorded before the handler returns. The child writes recorded_delivery last. */
     jobq__atomic_u32 recorded_outcome;
+    jobq__cause recorded_cause;
     jobq__atomic_i64 recorded_delay_ms;
     jobq__atomic_u64 recorded_delivery;
 } jobq__run;
@@ -216,6 +218,7 @@ typedef struct {
     bool was_rescued;              /* its previous worker died */
     bool is_coordinated;           /* its settlement may write to the coordinator's journal */
     bool in_step;                  /* see jobq__attempt_end */
+    jobq__cause cause;             /* likewise */
     uint16_t concurrency;          /* the handler's limit per child */
     struct {
         jobq_outcome outcome;

@@ -55,6 +55,7 @@ static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
     delivery->delivered_mono_ms = scheduler->now_ms;
     delivery->waited_ms = jobq__metrics_wait_ms(record, delivery->delivered_at_ms);
     delivery->in_step = false;
+    delivery->cause = (jobq__cause){0};
     delivery->number = 0;
     delivery->slot = 0;
 }

@@ -79,6 +79,7 @@ static bool has_handler(const jobq__scheduler *scheduler, const jobq__delivery *
 bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return !inflight->delivery->is_hook_job && inflight->disposition.op == JOBQ_OP_DEAD &&
+           !inflight->disposition.omits_failure_hook &&
            (scheduler->worker->runs_hooks || !has_handler(scheduler, inflight->delivery));
 }
 

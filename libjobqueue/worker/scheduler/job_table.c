@@ -292,7 +292,8 @@ void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
                              .delay_ms = inflight->delay_ms,
                              .cancelled = inflight->cancel != JOBQ_CANCEL_NONE,
                              .in_step = delivery->in_step,
-                             .is_revised = jobq__inflight_revision(inflight).n > 0};
+                             .is_revised = jobq__inflight_revision(inflight).n > 0,
+                             .cause = delivery->cause};
 
     if (inflight->decided)
         return;

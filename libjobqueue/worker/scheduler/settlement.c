@@ -198,6 +198,9 @@ void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *infli
     if (inflight->delivery->is_hook_job) {
         jobq__hooks_complete(scheduler, inflight);
     } else {
+        inflight->outcome = jobq__outcome_to_report(inflight->outcome, &inflight->disposition);
+        if (inflight->outcome == JOBQ_OUTCOME_UNSTARTED)
+            inflight->ran_us = -1;
         jobq__report_settlement(scheduler, inflight);
         jobq__hooks_record_death(scheduler, inflight);
     }

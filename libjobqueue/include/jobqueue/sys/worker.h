@@ -251,6 +251,23 @@ JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_
  * Returns 0, JOBQ_EPAYLOAD if the revision exceeds max_payload, JOBQ_EINVAL, JOBQ_ELEASE or
  * JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_job_revise(jobq_job *job, jobq_message *message);
+/* The next two functions are for a framework that has its own retry rules and failure callbacks.
+ * Call one just before settling the job as DONE, FAILED or FAILED_BY_HANDLER. That outcome decides
+ * what happens to the job, but is not recorded as the cause. After FAILED_BY_HANDLER, no failure
+ * hook runs.
+ *
+ * This one records the attempt as a timeout, in the history, the metrics and a dead job's reason.
+ * @since 0.1 */
+JOBQ_API void jobq_job_mark_timed_out(jobq_job *job);
+/* Declares that this delivery only lets the framework react to earlier attempts. It uses no try,
+ * and appears in neither the history nor the metrics. If the job is failed after an attempt that
+ * timed out, crashed or exited, it gets that attempt's reason and error. They are read from the
+ * store; if that fails, the caller's error is kept. @since 0.1 */
+JOBQ_API void jobq_job_mark_not_attempted(jobq_job *job);
+/* Settles a job from jobq_queue_reserve as CRASHED, because its process is about to die of the
+ * error `text`. The job returns after one lease period, as it would without this call. Does nothing
+ * for a settled job or in a forked process, and ignores store errors. @since 0.1 */
+JOBQ_API void jobq_job_fatal(jobq_job *job, const char *text, size_t n);
 /* Records why the handler's result cannot be stored. `text` is copied, and readers of the result
  * receive it as a payload error. @since 0.1 */
 JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n);

@@ -205,6 +205,15 @@ static PyObject *job_revise(core_job *self, PyObject *item)
     return none;
 }
 
+static PyObject *job_mark_timed_out(core_job *self, PyObject *Py_UNUSED(ignored))
+{
+    if (!require_active(self, "_mark_timed_out")) {
+        return NULL;
+    }
+    jobq_job_mark_timed_out(self->job);
+    Py_RETURN_NONE;
+}
+
 /* _done_statement(JOBQ_PLACEHOLDER_*, result) */
 static PyObject *job_done_statement(core_job *self, PyObject *args)
 {
@@ -431,6 +440,7 @@ PyMethodDef core_job_methods[] = {
     {"_set_outcome", METHOD(job_set_outcome), METH_VARARGS, NULL},
     {"_throttle", METHOD(job_throttle), METH_O, NULL},
     {"_revise", METHOD(job_revise), METH_O, NULL},
+    {"_mark_timed_out", METHOD(job_mark_timed_out), METH_NOARGS, NULL},
     {"_log", METHOD(job_log), METH_VARARGS, NULL},
     {"_progress", METHOD(job_progress), METH_VARARGS, NULL},
     {"_done_statement", METHOD(job_done_statement), METH_VARARGS, NULL},

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Keeps the real cause of a failure when the handler chooses the outcome (rule D10). A framework
+ * with its own retry rules releases, fails or deletes a job after a timeout or a crash, and that
+ * outcome alone would hide what has happened.
+ */
+#include <jobqueue/sys/worker.h>
+#include <string.h>
+
+#include "core/job/job.h"
+#include "util/error.h"
+
+/* Returns the reason of a job whose last attempt was aborted with the named outcome, and
+ * JOBQ__REASON_NONE for any other name. */
+static uint8_t find_abort_reason(const char *outcome)
+{
+    if (!outcome)
+        return JOBQ__REASON_NONE;
+    if (strcmp(outcome, "timed_out") == 0)
+        return JOBQ__REASON_TIMED_OUT;
+    if (strcmp(outcome, "crashed") == 0 || strcmp(outcome, "lease_lost") == 0)
+        return JOBQ__REASON_CRASHED;
+    return strcmp(outcome, "exited") == 0 ? JOBQ__REASON_ATTEMPTS_EXHAUSTED : JOBQ__REASON_NONE;
+}
+
+void jobq_job_mark_timed_out(jobq_job *job)
+{
+    if (job)
+        job->cause = (jobq__cause){JOBQ__CAUSE_TIMEOUT, JOBQ__REASON_TIMED_OUT};
+}
+
+static void read_previous_attempt(jobq_job *job)
+{
+    const jobq_record *found = jobq__job_find_record(job);
+    jobq__history_entry last;
+
+    if (!found || found->history_count == 0 ||
+        !jobq__history_entry_read(found->history[found->history_count - 1], &job->arena, &last))
+        return;
+    job->cause.reason = find_abort_reason(last.outcome.p);
+    if (job->cause.reason == JOBQ__REASON_NONE)
+        return;
+    /* The last error has the complete trace, but a rescue leaves that of an older attempt. */
+    if (strcmp(last.outcome.p, "lease_lost") == 0 ||
+        !jobq__job_error_read(found->error, &job->arena, &job->previous_error))
+        job->previous_error = (jobq__job_error){.message = last.message};
+}
+
+void jobq_job_mark_not_attempted(jobq_job *job)
+{
+    if (!job)
+        return;
+    job->cause = (jobq__cause){.kind = JOBQ__CAUSE_EARLIER_ATTEMPT};
+    /* A manual retry resets the counters, but keeps the history. */
+    if (job->counters.failures + job->counters.crashes > 0)
+        read_previous_attempt(job);
+    jobq__error_clear();
+}
+
+void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome)
+{
+    const bool is_final =
+        *outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER || *outcome == JOBQ_OUTCOME_NOT_RETRYABLE;
+
+    if (job->cause.kind == JOBQ__CAUSE_OUTCOME) {
+        /* The error class of an interrupted step is the outcome of that run (rule S3). */
+        if (is_final && job->steps)
+            job->cause.reason = find_abort_reason(job->job_error.class_name.p);
+    } else if (job->suspended ||
+               (!is_final && *outcome != JOBQ_OUTCOME_DONE && *outcome != JOBQ_OUTCOME_FAILED)) {
+        job->cause = (jobq__cause){0};
+    } else if (job->cause.kind == JOBQ__CAUSE_TIMEOUT) {
+        if (*outcome == JOBQ_OUTCOME_FAILED)
+            *outcome = JOBQ_OUTCOME_TIMED_OUT;
+    } else if (is_final && job->cause.reason != JOBQ__REASON_NONE) {
+        job->job_error = job->previous_error;
+    }
+}
