@@ -15,15 +15,18 @@ use Illuminate\Queue\Jobs\SyncJob;
 use Illuminate\Queue\ManuallyFailedException;
 use Illuminate\Queue\MaxAttemptsExceededException;
 use Illuminate\Queue\TimeoutExceededException;
+use Illuminate\Queue\Worker;
 use Illuminate\Support\Carbon;
 use JobQueue\ChildFailed;
 use JobQueue\InvalidStepValue;
 use JobQueue\Job as Native;
+use JobQueue\JobInfo;
 use JobQueue\JobTimeout;
 use JobQueue\LeaseLost;
 use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\PayloadException;
+use JobQueue\RecordedException;
 use JobQueue\SignalTimedOut;
 use JobQueue\Step;
 use JobQueue\StepFailed;
@@ -58,6 +61,9 @@ final class Job extends Base implements JobContract
 
     /** @internal The timeout that is being reported, with the stack trace of the place where the job was. */
     public ?TimeoutExceededException $timeoutError = null;
+
+    /** @internal Called when Laravel has decided to run the job. */
+    public ?\Closure $onFire = null;
 
     private readonly int $reservedAtNs;
     private readonly TransactionGuard $transactions;
@@ -214,13 +220,21 @@ final class Job extends Base implements JobContract
         );
     }
 
-    /** @internal Ends the run if a step has timed out, so that this uses a try of the step instead of an attempt. */
+    /**
+     * Ends the run after a timeout. In a step, that uses a try of the step instead of an attempt.
+     *
+     * @internal
+     */
     public function timedOut(): void
     {
         if ($this->inStep) {
             $this->thrown = new JobTimeout("{$this->resolveName()} has timed out.");
             $this->abandon();
             $this->suspended = true;
+        } elseif (!$this->inPool && (Worker::$killOnTimeout ?? true)) {
+            // queue:work is about to kill itself, which the store would take for a crash.
+            $this->thrown = TimeoutExceededException::forJob($this);
+            rescue($this->abandon(...));
         }
     }
 
@@ -266,6 +280,7 @@ final class Job extends Base implements JobContract
 
     public function fire(...$arguments)
     {
+        $this->onFire?->__invoke($this);
         $this->container->make(JobLog::class)->begin($this);
         $this->driver->tracing
             ? WorkerTracing::run($this->native, $this->attempts(), fn() => $this->fireGuarded($arguments))
@@ -324,9 +339,6 @@ final class Job extends Base implements JobContract
         if ($this->isSuspended() || ($this->inStep && $e instanceof TimeoutExceededException)) {
             return;
         }
-        if ($e instanceof MaxAttemptsExceededException && !$this->fired) {
-            $this->native->log('The job did not run again. This delivery only let Laravel fail it.');
-        }
         if ($e instanceof TimeoutExceededException) {
             $this->endRun(); // The process is about to be killed, so the job will not end.
         } elseif ($this->isInTransaction()) {
@@ -338,7 +350,11 @@ final class Job extends Base implements JobContract
         $this->failure = $e instanceof \Throwable ? $e : new ManuallyFailedException('The job was failed manually.');
         // A cancelled job gets no row in failed_jobs, from which `queue:retry all` would run it. The store is asked
         // because isCancelled() may be a second behind.
-        $this->cancelled = (bool) rescue(fn() => $this->driver->native()->find($this->native->id)?->cancel);
+        $info = rescue(fn() => $this->driver->native()->find($this->native->id));
+        $this->cancelled = (bool) $info?->cancel;
+        if ($info && $this->isAboutEarlierAttempts($this->failure) && !$this->previousAttempt) {
+            self::addLastError($this->failure, $info);
+        }
         $failer = $this->container->make('queue.failer');
         $masked = MaskedException::of($this->failure, $this->native);
         try {
@@ -369,7 +385,12 @@ final class Job extends Base implements JobContract
         if ($this->isInTransaction()) {
             $this->container->make('db.transactions')->addCallback(fn() => $this->isInTransaction() || $this->delete());
         } elseif ($this->failed && (FailedJobs::isConfigured($this->container) || $this->needsDeadJob())) {
-            $this->settle(fn() => $this->native->fail($this->failure ?? 'The job was marked as failed.'));
+            $this->settle(
+                fn() => $this->native->fail($this->failure ?? 'The job was marked as failed.'),
+                $this->failure,
+            );
+        } elseif ($this->failure) {
+            $this->settle(fn() => $this->native->delete($this->failure), $this->failure);
         } elseif ($this->result !== null && !$this->inPool) {
             $this->settle($this->storeResult(...));
         } else {
@@ -577,12 +598,8 @@ final class Job extends Base implements JobContract
      */
     private function releaseInStore(int|float $seconds): void
     {
-        $this->settle(
-            fn() => $this->native->release(
-                max(0, $seconds),
-                $this->thrown && !$this->native->isCancelled() ? $this->thrown : null,
-            ),
-        );
+        $error = !$this->settled && $this->thrown && !$this->native->isCancelled() ? $this->thrown : null;
+        $this->settle(fn() => $this->native->release(max(0, $seconds), $error), $error);
     }
 
     private function isInTransaction(): bool
@@ -590,13 +607,46 @@ final class Job extends Base implements JobContract
         return $this->running && $this->transactions->isOpen();
     }
 
-    private function settle(\Closure $operation): void
+    /** Whether Laravel is failing the job without running it. */
+    private function isAboutEarlierAttempts(?\Throwable $error): bool
+    {
+        return $error instanceof TimeoutExceededException
+            ? $this->previousAttempt
+            : $error instanceof MaxAttemptsExceededException && !$this->fired;
+    }
+
+    /**
+     * If the last attempt ended its process, "attempted too many times" would not say why or where. The exception is
+     * changed in place, because Laravel goes on to throw and report it.
+     */
+    private static function addLastError(\Throwable $e, JobInfo $info): void
+    {
+        $last = last($info->history);
+        if (
+            $info->failures + $info->crashes === 0 ||
+            !in_array($last['outcome'] ?? null, ['timed_out', 'crashed', 'exited', 'lease_lost'], true)
+        ) {
+            return;
+        }
+        $cause = $last['message'] ?? $last['outcome'];
+        (new \ReflectionProperty($e, 'message'))->setValue($e, "{$e->getMessage()} Last error: $cause");
+        // After a lost lease, the stored error is that of an older attempt.
+        RecordedException::applyTrace($e, $last['outcome'] === 'lease_lost' ? null : $info->lastError);
+    }
+
+    /** @param \Throwable|null $error the failure that $operation stores */
+    private function settle(\Closure $operation, ?\Throwable $error = null): void
     {
         if ($this->settled || $this->postponed) {
             return;
         }
         $this->settled = true; // If the store is down, the job is delivered again. It must not be failed as well.
         try {
+            if ($this->isAboutEarlierAttempts($error)) {
+                $this->native->markNotAttempted();
+            } elseif ($error instanceof TimeoutExceededException) {
+                $this->native->markTimedOut();
+            }
             $operation();
         } catch (LeaseLost $e) {
             // Another worker has the job now. Throwing would make Laravel treat finished work as a failed attempt.

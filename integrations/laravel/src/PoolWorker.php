@@ -8,7 +8,6 @@ namespace JobQueue\Laravel;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Queue\Events\WorkerIdle;
 use Illuminate\Queue\Events\WorkerStarting;
-use Illuminate\Queue\MaxAttemptsExceededException;
 use Illuminate\Queue\TimeoutExceededException;
 use Illuminate\Queue\Worker;
 use Illuminate\Queue\WorkerOptions;
@@ -176,20 +175,6 @@ final class PoolWorker extends Worker
     protected function timeoutExceededException($job, ...$arguments)
     {
         return $job->timeoutError ?? parent::timeoutExceededException($job, ...$arguments);
-    }
-
-    /** If the last attempt crashed, Laravel's exception alone would not say why or where. */
-    protected function maxAttemptsExceededException($job, ...$arguments)
-    {
-        $e = parent::maxAttemptsExceededException($job, ...$arguments);
-        $info = $job instanceof Job && $job->native()->crashes ? $this->driver->native()->find($job->getJobId()) : null;
-        if ((last($info->history ?? [])['outcome'] ?? null) !== 'crashed' || !isset($info->lastError['trace'])) {
-            return $e;
-        }
-        $e = new MaxAttemptsExceededException("{$e->getMessage()} Last error: {$info->lastError['message']}");
-        $e->job = $job;
-
-        return RecordedException::applyTrace($e, $info->lastError);
     }
 
     protected function queueShouldRestart($lastRestart, ...$arguments)
@@ -413,10 +398,12 @@ final class PoolWorker extends Worker
         }
         $info = $this->driver->native()->find($native->id);
         $previous = last($info->history ?? []);
-        // A release adds no history entry, so later deliveries see the same timeout. The cache key prevents a second
-        // report. It contains the time, because retrying a dead job resets its counters.
+        // A timeout that Laravel saw has an exception class. A suspension adds no history entry, so later deliveries see
+        // the same timeout. The cache key prevents a second report. It contains the time, because retrying a dead job
+        // resets its counters.
         if (
             ($previous['outcome'] ?? null) !== 'timed_out' ||
+            $previous['class'] !== null ||
             !$this->cache->add(
                 "jobqueue:timeout:$native->id:{$previous['ended']->format('Uv')}",
                 true,
@@ -445,6 +432,8 @@ final class PoolWorker extends Worker
         $last = last($info->history);
         $failedByLaravel =
             $info->reason === 'failed_by_handler' ||
+            // The error of an interrupted step, which also sets the reason.
+            in_array($info->lastError['class'] ?? null, ['timed_out', 'crashed', 'exited'], true) ||
             ($info->failures > 0 &&
                 ($last['outcome'] ?? null) === 'failed' &&
                 $last['class'] &&

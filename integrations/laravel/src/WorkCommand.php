@@ -16,6 +16,7 @@ use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Fallback\Listeners;
 use JobQueue\Pools;
 use Symfony\Component\Console\Attribute\AsCommand;
+use Symfony\Component\Console\Output\BufferedOutput;
 
 /** `queue:work` on a pool of forked processes. Options, output and failed-job logging are inherited. */
 #[AsCommand(name: 'jobqueue:work')]
@@ -175,6 +176,11 @@ final class WorkCommand extends Base
     {
         $output = $this->output;
         $this->output = $this->statusLines ??= new StatusLineOutput($this->input, $output);
+        if ($status === 'starting' && $job instanceof Job && $job->attempts() > 1 && !$job->onFire) {
+            // Laravel may fail the job without running it again, so the line RUNNING has to wait.
+            $job->onFire = fn(Job $job) => $this->writeOutputForCli($job, $status, ...$arguments);
+            $this->output = new StatusLineOutput($this->input, new BufferedOutput());
+        }
         try {
             parent::writeOutputForCli($job, $status, ...$arguments);
         } finally {

@@ -373,13 +373,6 @@ def test_a_cancellation_is_not_reported_as_an_error(pool):
     assert "removed from its queue" not in pool.log()
 
 
-def test_the_delivery_that_reports_a_timeout_says_that_the_job_did_not_run(pool):
-    pool.configure({"queue.failed.driver": "jobqueue"})
-    pool.php("dispatch(job('a', fn () => exec('sleep 600'), tries: 1, timeout: 1));")
-    pool.work()
-    assert "did not run" in pool.php("echo Queue::native()->dead()[0]->history[1]['log'];")
-
-
 def test_zero_processes_keeps_the_callers_transaction(pool):
     pool.php(
         r"""
