@@ -17,6 +17,7 @@ use JobQueue\QueueException;
 use JobQueue\RecordedException;
 use JobQueue\State;
 use JobQueue\Stats;
+use JobQueue\Symfony\Pool\MissingOutcome;
 use JobQueue\Symfony\Steps\StepValues;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\Envelope;
@@ -117,9 +118,8 @@ final class Transport implements
             if (!$stamp->settled) {
                 $this->reviseIfChanged($job, $envelope);
             }
-            // The job itself is retried, so it keeps its id, history, unique key and place in its group. The store has
-            // counted an abort.
-            $this->release($stamp, $delay, $stamp->abort ? null : self::causeOf($stamp->retrying));
+            // The job itself is retried, so it keeps its id, history, unique key and place in its group.
+            $this->release($stamp, $delay, $stamp->abort ?? self::causeOf($stamp->retrying));
 
             return $envelope;
         }
@@ -357,33 +357,29 @@ final class Transport implements
     /** Returns the error of earlier attempts that ended their process or their Batch, unless Messenger has seen it. */
     private function abortOf(Job $job, ?JobInfo $info): ?\Throwable
     {
+        $last = array_slice($info->history ?? [], -1)[0] ?? null;
+        $outcome = $last['outcome'] ?? null;
         if ($this->maxCrashes && $job->crashes >= $this->maxCrashes) {
-            $error =
-                (array_slice($info->history ?? [], -1)[0]['outcome'] ?? null) === 'crashed' ? $info?->lastError : null;
-            $cause = isset($error['trace']) ? " Last error: {$error['message']}" : '';
+            $cause = isset($last['message']) ? " Last error: {$last['message']}" : '';
 
             return RecordedException::applyTrace(
                 new MessageCrashedException("The process that handled the message crashed $job->crashes times.$cause"),
-                $error,
+                $outcome === 'crashed' ? $info?->lastError : null,
             );
         }
-        $outcomes = array_intersect(array_column($job->failures ? $info->history ?? [] : [], 'outcome'), [
-            'failed',
-            'released',
-            'timed_out',
-            'exited',
-        ]);
-
-        $abort = match (end($outcomes)) {
-            'timed_out' => new AttemptAbortedException(AttemptAbortedException::TIMED_OUT),
-            'exited' => new AttemptAbortedException('The handler ended its process, for example with exit().'),
-            'failed' => ($info->lastError['class'] ?? null) === AttemptAbortedException::class
-                ? new AttemptAbortedException($info->lastError['message'] ?? '')
-                : null,
+        $class = $info->lastError['class'] ?? null;
+        $message = match (true) {
+            // The delivery that reports an abort adds no history entry, but its retry replaces the last error.
+            $job->failures === 0, $class !== ($last['class'] ?? null) => null,
+            $outcome === 'timed_out' => AttemptAbortedException::TIMED_OUT,
+            $outcome === 'exited' => 'The handler ended its process, for example with exit().',
+            $class === MissingOutcome::class => $info->lastError['message'] ?? '',
             default => null,
         };
 
-        return $abort ? RecordedException::applyTrace($abort, $info?->lastError) : null;
+        return $message === null
+            ? null
+            : RecordedException::applyTrace(new AttemptAbortedException($message), $info?->lastError);
     }
 
     public function ack(Envelope $envelope, mixed ...$arguments): void
@@ -591,6 +587,9 @@ final class Transport implements
         $deadline = microtime(true) + ($stamp->job ? $this->redeliverTimeout : 0);
         while (!$stamp->settled) {
             try {
+                if ($stamp->abort && $stamp->error) {
+                    $stamp->job?->markNotAttempted();
+                }
                 $operation();
             } catch (NotFound) {
                 // Another client has received, requeued or deleted the job in the meantime.

@@ -184,6 +184,11 @@ class Application:
             "return array_column($this->transports->get('async')->store->dead(reason: 'any'), 'reason')"
         )
 
+    def dead_outcomes(self):
+        """Returns the outcomes in the history of the newest dead job."""
+        history = "$this->transports->get('async')->store->dead()[0]->history"
+        return self.run(f"return array_column({history}, 'outcome')")
+
     def proceed(self):
         """Unblocks the handlers that have called await()."""
         (self.directory / "proceed").touch()

@@ -190,6 +190,17 @@ def test_another_failure_transport_receives_a_message_that_keeps_crashing(make_a
         assert app.dead_reasons() == []
 
 
+def test_messenger_consume_records_a_fatal_error(make_app):  # rules D5, D10
+    with make_app(TRANSPORT) as app:
+        app.store += "?max_crashes=1"
+        app.configure(redeliver_timeout=1)
+        app.send("ini_set('memory_limit', '64M'); for ($a = [];;) $a = [$a, random_bytes(999)]")
+        app.work("async").output(255)
+        app.work("async", stop_after=1).output()
+        assert "Allowed memory" in app.console("messenger:failed:show").output()
+        assert (app.dead_reasons(), app.dead_outcomes()) == (["crashed"], ["crashed"])
+
+
 def test_with_another_failure_transport_its_copy_is_the_only_record(app):
     app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
     fail(app, FAIL_ONCE)

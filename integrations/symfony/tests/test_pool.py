@@ -104,24 +104,32 @@ def test_a_timeout_is_logged_even_if_the_message_is_retried(pool):
 
 
 @pytest.mark.parametrize(
-    "code, error",
+    "code, error, reason, outcome",
     [
         (
             "try { $this->await(); } finally { $this->note('unwound'); }",
-            "exceeded the timeout",
+            "exceeded its timeout",
+            "timed_out",
+            "timed_out",
         ),
-        (f"$this->db->fetchOne('{ENDLESS_QUERY}')", "exceeded the timeout"),
-        ("exit(0)", "exit()"),
+        (
+            f"$this->db->fetchOne('{ENDLESS_QUERY}')",
+            "exceeded its timeout",
+            "timed_out",
+            "timed_out",
+        ),
+        ("exit(0)", "exit(0)", "attempts_exhausted", "exited"),
     ],
     ids=["loop", "blocking", "exit"],
 )
-def test_an_aborted_attempt_follows_the_retry_strategy(pool, code, error):
+def test_an_aborted_attempt_follows_the_retry_strategy(pool, code, error, reason, outcome):
     pool.send(f"$this->note('started'); {code}")
     pool.work("async", "--timeout=3")
     wait_until(lambda: len(pool.events("Failed")) == 3 and pool.count("failed") == 1)
     assert pool.notes() == ["started"] * 3
     assert error in pool.console("messenger:failed:show").output()
-    wait_until(lambda: pool.dead_reasons() == ["failed_by_handler"])
+    assert pool.dead_reasons() == [reason]  # rule D10
+    assert pool.dead_outcomes() == [outcome] * 3
 
 
 @pytest.mark.parametrize("limit", ["--timeout=1", "--max-memory=200"])
@@ -186,10 +194,12 @@ def test_a_message_that_keeps_crashing_fails_for_good(pool, crash):
     pool.send(f"$this->note('started'); {crash}", "$this->note('other')")
     worker = pool.work("async")
     wait_until(lambda: worker.log.read_text().count(") crashed.") == 3)
-    wait_until(lambda: pool.dead_reasons() == ["failed_by_handler"])
+    wait_until(lambda: pool.dead_reasons() == ["crashed"])
+    assert pool.dead_outcomes() == ["crashed"] * 3
     [[*event, message]] = pool.events("Failed")
     assert event == ["async", 0, False]
     assert message.startswith("The process that handled the message crashed 3 times.")
+    assert ("killed by signal" if crash == CRASH else "Allowed memory") in message
     assert sorted(pool.notes()) == ["other", "started", "started", "started"]
 
 

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Pool;
 
 use JobQueue\Job;
+use JobQueue\JobTimeout;
 use JobQueue\Symfony\AttemptAbortedException;
 use JobQueue\Symfony\JobStamp;
 use JobQueue\Symfony\Transport;
@@ -49,7 +50,7 @@ final class Batch
                 }
             }
         } finally {
-            $this->release($this->pending, 'The batch ended without an outcome for the message.');
+            $this->release($this->pending, new MissingOutcome('The batch ended without an outcome for the message.'));
         }
     }
 
@@ -58,7 +59,7 @@ final class Batch
     {
         $last = end($this->pending);
         $running = $last && $last->handler && !$last->handler->getBatchHandler() ? [$last] : $this->pending;
-        $this->release($timedOut ? $running : [], AttemptAbortedException::TIMED_OUT);
+        $this->release($timedOut ? $running : [], new JobTimeout(AttemptAbortedException::TIMED_OUT));
     }
 
     private function collect(Job $job): void
@@ -103,14 +104,17 @@ final class Batch
         return false;
     }
 
-    /** @param list<JobStamp> $failed those of the pending messages whose attempt fails with $reason */
-    private function release(array $failed, string $reason): void
+    /** @param list<JobStamp> $failed those of the pending messages whose attempt fails with $cause */
+    private function release(array $failed, \Throwable $cause): void
     {
         foreach (array_splice($this->pending, 0) as $stamp) {
-            $error = !$stamp->settled && in_array($stamp, $failed, true) ? new AttemptAbortedException($reason) : null;
+            $error = !$stamp->settled && in_array($stamp, $failed, true) ? $cause : null;
             $stamp->transport->release($stamp, 0, $error);
             if ($error) {
-                $this->logger->error('Message {id} failed: {error}', ['id' => $stamp->id, 'error' => $reason]);
+                $this->logger->error('Message {id} failed: {error}', [
+                    'id' => $stamp->id,
+                    'error' => $error->getMessage(),
+                ]);
             }
         }
     }
