@@ -184,6 +184,7 @@ def test_celery_worker_applies_its_options(project):
         wait_until(result.ready)
     assert (sorted(worker["queues"]), worker["processes"]) == (["a", "b"], 2)
     assert type(result.result).__name__ == "SoftTimeLimitExceeded"
+    assert project.queue.find(result.id).reason == "timed_out"  # rule D10
     assert project.ledger() == ["started"]
 
 

@@ -111,6 +111,8 @@ class TaskHandler:
         if not failure or failure.state == states.IGNORED:
             return run.end(None)
         error = failure.retval.exc if failure.state == states.RETRY else failure.retval
+        if isinstance(error, SoftTimeLimitExceeded):
+            job._mark_timed_out()
         if failure.state == states.RETRY and isinstance(error, BaseException):
             log.warning("Task %s[%s]: %s", request.name, request.id, str(failure.retval))
         if run.retry_at is not None:
