@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from jobqueue import Queue
+from jobqueue import Job, Queue, Worker
 
 
 def options_of(queue: Queue, job_id: str) -> dict[str, Any]:
@@ -38,3 +38,49 @@ def test_the_command_line_reads_tags_from_json_and_from_an_option(queue: Queue, 
     run("push", "-", stdin=json.dumps({"name": "a", "id": "second", "tags": ["x", "7"]}))
     assert options_of(queue, "first") == options_of(queue, "second") == {"tags": ["x", "7"]}
     assert "tags       x\n           7\n" in run("show", "first")
+
+
+def tagged(label: str, *tags: str, **options: Any) -> Any:
+    return "note", label, {"tags": list(tags), **options}
+
+
+def run_and_collect_tags(queue: Queue) -> dict[str, list[str]]:
+    tags = {}
+
+    def note(job: Job, label: str) -> None:
+        if label == "parent":
+            job.call_all("call", [tagged("child", "user:2")])
+        tags[label] = options_of(queue, job.id).get("tags", [])
+
+    Worker(queue, processes=0, output="quiet").handle("note", note).run(stop_when_empty=True)
+    return tags
+
+
+def test_a_child_job_inherits_tags_and_runs_despite_their_limit(queue: Queue) -> None:
+    """Checks rule F9."""
+    own = ["batch:0198c0de-0000-7000-8000-000000000000", "user:1"]
+    queue.limit("default", tag="user:1", concurrency=1)
+    queue.push("note", "parent", tags=own)
+    assert run_and_collect_tags(queue) == {"parent": own, "child": ["user:2", "user:1"]}
+
+
+def test_a_member_of_a_chain_inherits_the_kinds_of_tags_that_it_lacks(queue: Queue) -> None:
+    """Checks rule F9."""
+    queue.chain(
+        [tagged("a", "user:1", "vip"), tagged("b"), tagged("c", "user:2")], then=tagged("then")
+    )
+    assert run_and_collect_tags(queue) == {
+        "a": ["user:1", "vip"],
+        "b": ["user:1", "vip"],
+        "c": ["user:2", "vip"],
+        "then": ["vip"],
+    }
+
+
+def test_a_job_that_follows_several_inherits_their_common_tags(queue: Queue) -> None:
+    """Checks rule F9."""
+    first = {"a": tagged("a", "user:1", "shop:1"), "b": tagged("b", "shop:1")}
+    queue.graph({"merge": tagged("merge", after=["a", "b"]), **first})
+    queue.batch(first.values(), then=tagged("then"))
+    tags = run_and_collect_tags(queue)
+    assert tags["merge"] == tags["then"] == ["shop:1"]

@@ -51,6 +51,19 @@ def message(spec):
     return spec["name"], spec, spec["options"]
 
 
+def tags_of(spec):
+    return {*spec["options"].get("tags", ()), *spec.get("inherited_tags", ())}
+
+
+def inherit_tags(spec, sources):
+    """Predicts rule F9 for the job and its child jobs. All of TAGS are of one kind."""
+    if sources and ("parent" in spec or "tags" not in spec["options"]):
+        spec["inherited_tags"] = sorted(set.intersection(*map(tags_of, sources)))
+    children = [child for step in spec.get("steps", ()) for child in step.get("children", ())]
+    for derived in children + spec.get("adds", []):
+        inherit_tags(derived, [spec])
+
+
 def matches(spec, filter):
     """Whether a filter, pause or limit selects the job by queue, name, tag, arg and group."""
     options, pattern = spec["options"], filter.get("group", "*")
@@ -58,8 +71,8 @@ def matches(spec, filter):
     return (
         filter.get("queue") in (None, options["queue"])
         and filter.get("name") in (None, spec["name"])
-        and filter.get("tag") in (None, *options.get("tags", ()))
         and filter.get("arg") in (None, f"customer={spec.get('customer')}")
+        and filter.get("tag") in (None, *tags_of(spec))
         and (group.startswith(pattern[:-1]) if pattern.endswith("*") else group == pattern)
     )
 
@@ -140,6 +153,7 @@ class Workload:
             spec["steps"] = [self.step(spec, depth) for _ in range(self.one_of(1, 2, 3))]
             if not self.is_live:
                 options["backoff"] = 0  # no operation ends the wait for a step's retry
+            inherit_tags(spec, [])
         return spec
 
     def step(self, parent, depth):
@@ -204,10 +218,13 @@ class Workload:
             members.append(self.spec(1, flow=token, after=after))
         if self.chance(0.2):
             members[0]["adds"] = [self.spec(2, flow=token, after=[])]
+        for member in members:
+            inherit_tags(member, [other for other in members if other["token"] in member["after"]])
         callbacks = {}
         for role in ("then", "catch", "finally_"):
             options = {"queue": self.queue()}
             callbacks[role] = {"token": f"{token}.{role}", "name": "callback", "options": options}
+            inherit_tags(callbacks[role], members)
         policy = self.one_of("continue", "continue", "cancel")
         return dict(token=token, kind=kind, members=members, callbacks=callbacks, on_failure=policy)
 

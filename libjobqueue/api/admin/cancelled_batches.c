@@ -6,11 +6,10 @@
 
 #include <string.h>
 
+#include "core/job/tags.h"
 #include "orchestration/coordinator/txn/txn.h"
 #include "util/error.h"
 #include "util/str.h"
-
-#define TAG_PREFIX "batch:"
 
 typedef struct {
     const char *id, *refusal;
@@ -55,12 +54,12 @@ static int read_record(jobq__store *store, jobq_slice id, jobq__cancelled_batch_
 
 static jobq_slice find_batch_id(const jobq_info *job)
 {
-    const size_t prefix_n = strlen(TAG_PREFIX);
+    const size_t prefix_n = strlen(JOBQ__BATCH_TAG_PREFIX);
     const char *tag;
     size_t n;
 
     for (size_t i = 0; (tag = jobq_info_tag(job, i, &n)) != NULL; i++)
-        if (n > prefix_n && memcmp(tag, TAG_PREFIX, prefix_n) == 0)
+        if (n > prefix_n && memcmp(tag, JOBQ__BATCH_TAG_PREFIX, prefix_n) == 0)
             return jobq__slice(tag + prefix_n, n - prefix_n);
     return jobq__slice(NULL, 0);
 }

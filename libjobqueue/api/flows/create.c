@@ -51,6 +51,8 @@ struct jobq_flow {
     jobq__graph graph;
     used_queue queues[MAX_QUEUES];
     size_t queue_count;
+    char shared_tags[JOBQ__TAG_LIST_SIZE]; /* those of all members, which the callbacks inherit */
+    size_t shared_tags_n;
     /* The current chunk. Jobs for other queues go into `events`, and a round forwards them. */
     jobq__txn txn;
     jobq__event_list events;
@@ -92,13 +94,14 @@ int jobq__member_prepare(const jobq__store *store, jobq_message *m, const char *
     const int64_t max_body = (int64_t)jobq__store_driver(store)->max_body;
     int rc = check_options(m);
 
-    if (rc < 0)
-        return rc;
-    jobq__has_pushed = true;
-    m->flow = link;
-    rc = jobq__message_prepare(m, default_queue, max_payload < max_body ? max_payload : max_body,
-                               push);
+    if (rc == 0) {
+        jobq__has_pushed = true;
+        m->flow = link;
+        rc = jobq__message_prepare(m, default_queue,
+                                   max_payload < max_body ? max_payload : max_body, push);
+    }
     m->flow = (jobq__flow_link){0};
+    m->inherited = (jobq__inherited_tags){0};
     if (rc < 0)
         return rc;
     jobq__member_id(link.id, index, push->queue, m->id);
@@ -300,6 +303,9 @@ static int add_summary(jobq_flow *flow, bool is_last)
 
         if (!flow->callbacks[which])
             continue;
+        if (is_last || summary->kind != JOBQ_FLOW_BATCH) /* otherwise further members may follow */
+            flow->callbacks[which]->inherited = (jobq__inherited_tags){
+                jobq__slice(flow->shared_tags, flow->shared_tags_n), .own_kind_wins = true};
         if ((rc = prepare_job(flow, flow->callbacks[which], NULL, index, &push)) < 0)
             return rc;
         jobq__encode_push(jobq__txn_encoder(&flow->txn), &push);
@@ -453,12 +459,22 @@ static void start_member(jobq_flow *flow, jobq_slice encoded)
                             .type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = encoded});
 }
 
+static void narrow_shared_tags(jobq_flow *flow, jobq_slice tags, bool is_first)
+{
+    if (is_first && tags.n > 0)
+        memcpy(flow->shared_tags, tags.p, tags.n);
+    flow->shared_tags_n =
+        is_first ? tags.n : jobq__tags_intersect(flow->shared_tags, flow->shared_tags_n, tags);
+}
+
 /* All nodes are stored before the first member starts, so that a member finds its dependents. */
 static int store_graph(jobq_flow *flow)
 {
     jobq__graph *graph = &flow->graph;
     int rc = jobq__graph_link(graph);
 
+    for (size_t i = 0; i < graph->count; i++)
+        narrow_shared_tags(flow, graph->members[i].tags, i == 0);
     begin_chunk(flow);
     for (size_t i = 0; i < graph->count && rc == 0; i++)
         if ((rc = make_room(flow)) == 0)
@@ -599,12 +615,13 @@ static int choose_home(jobq_flow *flow, const char *queue, const char *name)
     return jobq__count_if_failed(flow->queue, flow->txn.error);
 }
 
-static int add_to_batch(jobq_flow *flow, const jobq_push *push)
+static int add_to_batch(jobq_flow *flow, const jobq_push *push, jobq_slice tags)
 {
     const int rc = make_room(flow);
 
     if (rc < 0)
         return rc;
+    narrow_shared_tags(flow, tags, flow->summary.created == 0);
     jobq__encode_push(jobq__txn_encoder(&flow->txn), push);
     start_member(flow, jobq__txn_encoded(&flow->txn));
     return flow->txn.error;
@@ -613,6 +630,7 @@ static int add_to_batch(jobq_flow *flow, const jobq_push *push)
 int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key, const char *const *after,
                   size_t after_count)
 {
+    char tags[JOBQ__TAG_LIST_SIZE];
     jobq_push push;
     int rc;
 
@@ -628,9 +646,10 @@ int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key, const char 
     if (!use_queue(flow, push.queue))
         return JOBQ_ELIMIT;
     if (flow->summary.kind == JOBQ_FLOW_BATCH)
-        rc = add_to_batch(flow, &push);
+        rc = add_to_batch(flow, &push, jobq__message_tags(m, tags));
     else
-        rc = jobq__graph_add(&flow->graph, &push, key, after, after_count);
+        rc = jobq__graph_add(&flow->graph, &push, jobq__message_tags(m, tags), key, after,
+                             after_count);
     if (rc == 0 && flow->tracks_members && !flow->is_dry_run)
         rc = track_member(flow, &push, after_count);
     flow->summary.created += rc == 0;

@@ -10,7 +10,8 @@
 #include "core/client/message.h"
 
 /* Validates and encodes a member or callback like jobq__message_prepare. `push` borrows from the
- * message. Its id is that of `index`. */
+ * message. Its id is that of `index`.
+ * This clears m->inherited, which the caller may have set. */
 int jobq__member_prepare(const jobq__store *store, jobq_message *m, const char *default_queue,
                          int64_t max_payload, jobq__flow_link link, int64_t index, jobq_push *push);
 /* Copies the job's W3C trace context, so that all members of a flow belong to one trace. It is left

@@ -71,6 +71,7 @@ static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_mes
     if (!m)
         return jobq__error_set(JOBQ_EINVAL, "a message is NULL");
     jobq__member_inherit_trace(job, m);
+    m->inherited = (jobq__inherited_tags){job->header.tags, .own_kind_wins = true};
     rc = jobq__member_prepare(store, m, job->queue.p, job->max_result, link, /* index */ 0, push);
     m->id[0] = '\0';
     return rc;

@@ -50,6 +50,7 @@ int jobq__child_prepare(const jobq__store *store, const jobq__children *children
     int rc;
 
     inherit_context(parent, m);
+    m->inherited = (jobq__inherited_tags){.tags = parent->header.tags};
     rc = jobq__member_prepare(store, m, parent->queue.p, jobq__job_max_result(parent), link,
                               (int64_t)index, push);
     if (!jobq__conf_is_set(m->options, priority))

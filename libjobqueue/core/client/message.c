@@ -330,10 +330,8 @@ static void fill_item(jobq_message *m, const char *queue, jobq_push *item)
     item->on_duplicate = (uint8_t)s->on_duplicate;
 }
 
-enum { JOINED_NAMES_SIZE = JOBQ__TAGS_MAX * (JOBQ__TAG_MAX_BYTES + 1) };
-
 /* The option parser has limited the number and length of the tags or sensitive keys. */
-static jobq_slice join_names(const jobq__names *list, char out[JOINED_NAMES_SIZE])
+static jobq_slice join_names(const jobq__names *list, char out[JOBQ__TAG_LIST_SIZE])
 {
     size_t used = 0;
 
@@ -348,9 +346,16 @@ static jobq_slice join_names(const jobq__names *list, char out[JOINED_NAMES_SIZE
     return jobq__slice(used ? out : NULL, used);
 }
 
+jobq_slice jobq__message_tags(const jobq_message *m, char out[JOBQ__TAG_LIST_SIZE])
+{
+    const jobq_slice own = join_names(&m->options->s.tags, out);
+
+    return m->inherited.tags.n > 0 ? jobq__tags_inherit(out, own.n, m->inherited) : own;
+}
+
 static int encode_message(jobq_message *m, int64_t max_payload, jobq_push *item)
 {
-    char tags[JOINED_NAMES_SIZE], sensitive[JOINED_NAMES_SIZE];
+    char tags[JOBQ__TAG_LIST_SIZE], sensitive[JOBQ__TAG_LIST_SIZE];
     jobq__header header;
     int format;
     int rc = get_body(m, &item->body.p, &item->body.n, &format);
@@ -360,7 +365,7 @@ static int encode_message(jobq_message *m, int64_t max_payload, jobq_push *item)
     if (rc < 0)
         return rc;
     fill_header(m, format, &header);
-    header.tags = join_names(&m->options->s.tags, tags);
+    header.tags = jobq__message_tags(m, tags);
     header.sensitive = join_names(&m->options->s.sensitive, sensitive);
     jobq__buf_reset(&m->header);
     rc = jobq__header_write(&m->header, &header);

@@ -5,6 +5,7 @@
 #ifndef JOBQ_CORE_CLIENT_MESSAGE_H
 #define JOBQ_CORE_CLIENT_MESSAGE_H
 
+#include "core/job/tags.h"
 #include "core/queue.h"
 #include "payload/header.h"
 #include "util/clock.h"
@@ -19,7 +20,8 @@ struct jobq_message {
     jobq__arena context_arena; /* owns the context */
     jobq__pair *context;
     size_t context_count, context_bytes;
-    jobq__flow_link flow; /* set only while a flow encodes the message */
+    jobq__flow_link flow;           /* set only while a flow encodes the message */
+    jobq__inherited_tags inherited; /* likewise */
     bool has_guard;
     jobq_statement guard; /* the condition for the push; points into guard_arena */
     jobq__arena guard_arena;
@@ -33,6 +35,8 @@ struct jobq_message {
 /* Whether this process has tried to push a job or a flow (rule K6). */
 extern _Atomic bool jobq__has_pushed;
 
+/* Writes the comma-separated list of the message's tags, and returns it. */
+jobq_slice jobq__message_tags(const jobq_message *m, char out[JOBQ__TAG_LIST_SIZE]);
 /* Validates and encodes the message. `item` borrows from it. `queue` is the default queue. */
 int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payload, jobq_push *item);
 

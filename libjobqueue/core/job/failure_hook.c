@@ -56,15 +56,16 @@ static jobq_slice build_body(jobq__arena *arena, const jobq__dead_job *dead_job)
     return body;
 }
 
-/* The failure-hook job inherits only the timeout from the dead job's header. */
+/* The failure-hook job inherits only the timeout and the tags from the dead job's header. */
 static jobq_slice build_header(jobq__arena *arena, jobq_slice from)
 {
     jobq__header dead = {0}, header = {.format = JOBQ_FORMAT_MSGPACK};
     jobq__buf buf = {0};
     jobq_slice encoded = {0};
 
-    if (jobq__header_read(from, arena, &dead) == 0 && dead.has_timeout) {
-        header.has_timeout = true;
+    if (jobq__header_read(from, arena, &dead) == 0) {
+        header.tags = dead.tags;
+        header.has_timeout = dead.has_timeout;
         header.timeout_ms = dead.timeout_ms;
     }
     if (jobq__header_write(&buf, &header) == 0)

@@ -5,7 +5,8 @@
  * name that users cannot specify.
  *
  * The hook job has the dead job's name and version, so that it reaches a worker with the same
- * handler, and inherits a timeout given at push. Its body omits fields that have no value:
+ * handler, and inherits the tags and a timeout given at push. Its body omits fields that have no
+ * value:
  *
  *     msgpack map {id, reason, died (ms since 1970), class, message}
  */

@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "config/validate.h"
+#include "core/job/tags.h"
+#include "payload/header.h"
 #include "util/alloc.h"
 #include "util/error.h"
 
@@ -56,7 +58,17 @@ static int copy_keys(jobq__graph *graph, jobq__graph_member *member, const char 
     return 0;
 }
 
-int jobq__graph_add(jobq__graph *graph, const jobq_push *push, const char *key,
+static int set_job(jobq__graph *graph, jobq__graph_member *member, const jobq_push *push,
+                   jobq_slice tags)
+{
+    jobq__buf_reset(&graph->scratch);
+    jobq__encode_push(&graph->scratch, push);
+    member->push = jobq__arena_slice(&graph->arena, graph->scratch.p, graph->scratch.n);
+    member->tags = jobq__arena_slice(&graph->arena, tags.p, tags.n);
+    return graph->scratch.failed || !member->push.p || !member->tags.p ? jobq__error_nomem() : 0;
+}
+
+int jobq__graph_add(jobq__graph *graph, const jobq_push *push, jobq_slice tags, const char *key,
                     const char *const *after, size_t after_count)
 {
     jobq__graph_member member = {.after_count = after_count};
@@ -73,11 +85,8 @@ int jobq__graph_add(jobq__graph *graph, const jobq_push *push, const char *key,
         graph->members = members;
         graph->capacity = capacity;
     }
-    jobq__buf_reset(&graph->scratch);
-    jobq__encode_push(&graph->scratch, push);
-    member.push = jobq__arena_slice(&graph->arena, graph->scratch.p, graph->scratch.n);
-    if (graph->scratch.failed || !member.push.p)
-        return jobq__error_nomem();
+    if (set_job(graph, &member, push, tags) < 0)
+        return JOBQ_ENOMEM;
     graph->members[graph->count++] = member;
     return 0;
 }
@@ -201,8 +210,45 @@ static int fail_cycle(jobq__graph *graph, const size_t *unmet, size_t stuck)
                                i == stuck ? "" : " ...");
 }
 
-/* Simulates the flow. If a member never starts, the dependencies have a cycle. */
-static int check_cycles(jobq__graph *graph)
+static int replace_tags(jobq__graph *graph, jobq__graph_member *member, jobq_slice tags)
+{
+    jobq__decoder in = jobq__decoder_of(member->push);
+    jobq__header header = {0};
+    jobq__buf encoded = {0};
+    jobq_push push;
+    int rc;
+
+    jobq__decode_push(&in, &push);
+    rc = jobq__header_read(push.header, &graph->arena, &header);
+    header.tags = tags;
+    rc = rc < 0 ? rc : jobq__header_write(&encoded, &header);
+    push.header = jobq__slice(encoded.p, encoded.n);
+    rc = rc < 0 ? rc : set_job(graph, member, &push, tags);
+    jobq__buf_free(&encoded);
+    return rc;
+}
+
+/* A member inherits the tags that all of its dependencies have. */
+static int inherit_tags(jobq__graph *graph, jobq__graph_member *member)
+{
+    char shared[JOBQ__TAG_LIST_SIZE], own[JOBQ__TAG_LIST_SIZE];
+    jobq__inherited_tags from = {.own_kind_wins = true};
+    jobq_slice tags;
+
+    if (member->dependency_count == 0)
+        return 0;
+    tags = graph->members[member->dependencies[0]].tags;
+    from.tags = jobq__slice(memcpy(shared, tags.p, tags.n), tags.n);
+    for (size_t k = 1; k < member->dependency_count; k++)
+        from.tags.n =
+            jobq__tags_intersect(shared, from.tags.n, graph->members[member->dependencies[k]].tags);
+    memcpy(own, member->tags.p, member->tags.n);
+    tags = jobq__tags_inherit(own, member->tags.n, from);
+    return tags.n > member->tags.n ? replace_tags(graph, member, tags) : 0;
+}
+
+/* Visits each member after its dependencies. If one is never reached, they have a cycle. */
+static int visit_in_order(jobq__graph *graph)
 {
     size_t *unmet = allocate_array(graph, graph->count, sizeof(*unmet));
     size_t *startable = allocate_array(graph, graph->count, sizeof(*startable));
@@ -216,8 +262,11 @@ static int check_cycles(jobq__graph *graph)
             startable[count++] = i;
     }
     while (count > 0) {
-        const jobq__graph_member *member = &graph->members[startable[--count]];
+        jobq__graph_member *member = &graph->members[startable[--count]];
+        const int rc = inherit_tags(graph, member);
 
+        if (rc < 0)
+            return rc;
         for (size_t k = 0; k < member->dependent_count; k++)
             if (--unmet[member->dependents[k]] == 0)
                 startable[count++] = member->dependents[k];
@@ -233,7 +282,7 @@ int jobq__graph_link(jobq__graph *graph)
     int rc = find_dependencies(graph);
 
     rc = rc < 0 ? rc : find_dependents(graph);
-    return rc < 0 ? rc : check_cycles(graph);
+    return rc < 0 ? rc : visit_in_order(graph);
 }
 
 /* ---- storing --------------------------------------------------------------------------------- */

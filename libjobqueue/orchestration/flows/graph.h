@@ -13,6 +13,7 @@ typedef struct {
     const char **after; /* the keys of its dependencies */
     size_t after_count;
     jobq_slice push; /* the encoded job */
+    jobq_slice tags; /* as in its header */
     /* Set by jobq__graph_link: */
     size_t *dependencies, *dependents; /* indexes of members, without duplicates */
     size_t dependency_count, dependent_count;
@@ -31,10 +32,10 @@ void jobq__graph_free(jobq__graph *graph);
 int jobq__graph_check_key(const char *key);
 /* Adds a copy of the member. If `key` is NULL, it depends on the previous member. Returns 0,
  * JOBQ_EINVAL or JOBQ_ENOMEM. */
-int jobq__graph_add(jobq__graph *graph, const jobq_push *push, const char *key,
+int jobq__graph_add(jobq__graph *graph, const jobq_push *push, jobq_slice tags, const char *key,
                     const char *const *after, size_t after_count);
-/* Resolves the dependencies. Returns 0, JOBQ_ENOMEM, or JOBQ_EINVAL for a duplicate key, an unknown
- * key or a cycle. */
+/* Resolves the dependencies, and passes their tags on. Returns 0, JOBQ_ENOMEM, or JOBQ_EINVAL for a
+ * duplicate key, an unknown key or a cycle. */
 int jobq__graph_link(jobq__graph *graph);
 /* Writes the keys of the i-th member, and the page of the outline that begins with it, if any. Its
  * job is included unless it has no dependencies. Returns the size of its node. */

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Passes tags on to the jobs that derive from a job (rule F9). The lists are comma-separated, as in
+ * the header, and may be absent.
+ */
+#ifndef JOBQ_CORE_JOB_TAGS_H
+#define JOBQ_CORE_JOB_TAGS_H
+
+#include "config/settings.h"
+
+/* Followed by a UUID, this marks the jobs of a framework's batch. */
+#define JOBQ__BATCH_TAG_PREFIX "batch:"
+
+enum { JOBQ__TAG_LIST_SIZE = JOBQ__TAGS_MAX * (JOBQ__TAG_MAX_BYTES + 1) };
+
+typedef struct {
+    jobq_slice tags;
+    /* Leave out customer:42 if the job has customer:43. A flow can have members of several
+     * customers, whereas a child job always belongs to its parent. */
+    bool own_kind_wins;
+} jobq__inherited_tags;
+
+/* Appends the inherited tags that fit to the n bytes in `list`, and returns the new list. */
+jobq_slice jobq__tags_inherit(char list[JOBQ__TAG_LIST_SIZE], size_t n, jobq__inherited_tags from);
+/* Removes from the n bytes in `list` the tags that `other` lacks. Returns the new length. */
+size_t jobq__tags_intersect(char *list, size_t n, jobq_slice other);
+
+#endif
