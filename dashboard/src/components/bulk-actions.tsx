@@ -86,7 +86,7 @@ function BulkDialog({ verb, filter, before }: BulkProps) {
             )}
             {filter.search && (
                 <Notice tone="warning">
-                    A search also matches longer text: user:4 finds user:42. A tag matches exactly.
+                    A search selects every job that mentions these words, even in an error or log.
                 </Notice>
             )}
             {applied && (

@@ -119,7 +119,7 @@ int jobq__summary_matches(const jobq__selection *selection, const jobq__ended_at
                                                  : jobq__error_nomem();
 
     if (rc == 0)
-        rc = jobq__selection_matches(selection, jobq_list_get(list, 0), /* reader */ NULL);
+        rc = jobq__selection_matches(selection, jobq_list_get(list, 0), /* store */ NULL);
     jobq_list_free(list);
     jobq__batch_free(&records);
     jobq__buf_free(&scratch);

@@ -252,7 +252,7 @@ static bool has_age(const jobq__selection *s, const jobq_info *job)
            (!f->newer_than_ms || since_ms > s->until_ms - f->newer_than_ms);
 }
 
-bool jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq_reader *reader)
+static bool has_fields(const jobq__selection *s, const jobq_info *job)
 {
     const jobq_filter *f = &s->filter;
 
@@ -260,6 +260,31 @@ bool jobq__selection_matches(const jobq__selection *s, const jobq_info *job, job
            (!jobq__filter_selects_retries(f) || is_retrying(job->record)) &&
            (!f->group || jobq__slice_equal(job->group, jobq__slice_text(f->group))) &&
            (!f->tag || has_tag(job, f->tag)) && (!f->arg || jobq__info_has_argument(job, f->arg)) &&
-           (!f->key || has_failure_key(job, f->key)) &&
-           (!f->search || jobq__job_contains(job, f->search, reader));
+           (!f->key || has_failure_key(job, f->key));
+}
+
+int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq__store *store)
+{
+    if (!has_fields(s, job))
+        return 0;
+    return s->filter.search ? jobq__job_contains(job, &s->filter, store) : 1;
+}
+
+int jobq__selection_matches_push(const jobq__selection *s, const jobq_push *push,
+                                 int64_t pushed_at_ms)
+{
+    jobq_record record;
+    jobq_info *job;
+    int rc;
+
+    if (s->filter.queue && !jobq__slice_equal(push->queue, jobq__slice_text(s->filter.queue)))
+        return 0;
+    if ((job = jobq__info_from_push(push, JOBQ_DELAYED)) == NULL)
+        return jobq__error_nomem();
+    record = *job->record;
+    record.enqueued_at_ms = pushed_at_ms;
+    job->record = &record;
+    rc = jobq__selection_matches(s, job, /* store */ NULL);
+    jobq_info_free(job);
+    return rc;
 }

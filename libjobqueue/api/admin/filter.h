@@ -7,6 +7,8 @@
 
 #include <jobqueue/filter.h>
 
+#include "driver/driver.h"
+
 enum {
     JOBQ__ONLY_DEAD = JOBQ_STATE_BIT(JOBQ_DEAD),
     JOBQ__ONLY_DELAYED = JOBQ_STATE_BIT(JOBQ_DELAYED),
@@ -35,9 +37,12 @@ int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jo
 bool jobq__filter_selects_retries(const jobq_filter *filter);
 /* Whether the filter has more than a queue, state and reason. */
 bool jobq__filter_tests_jobs(const jobq_filter *filter);
-/* Tests all but the queue, state and reason, by which the store lists jobs. Payloads and results
- * are searched unless `reader` is NULL. */
-bool jobq__selection_matches(const jobq__selection *selection, const jobq_info *job,
-                             jobq_reader *reader);
+/* Tests all but the queue, state and reason, by which the store lists jobs. A search reads the
+ * job's steps from `store`, which may otherwise be NULL. Returns 1, 0 or an error code. */
+int jobq__selection_matches(const jobq__selection *selection, const jobq_info *job,
+                            jobq__store *store);
+/* The same for a job that is in no queue. This also tests the queue. */
+int jobq__selection_matches_push(const jobq__selection *selection, const jobq_push *push,
+                                 int64_t pushed_at_ms);
 
 #endif

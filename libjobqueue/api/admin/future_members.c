@@ -4,7 +4,6 @@
  */
 #include "api/admin/future_members.h"
 
-#include "core/job/info.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
@@ -21,7 +20,6 @@ typedef struct {
 
 typedef struct {
     jobq__action_run *run;
-    jobq_reader *reader;
     jobq__txn flows;            /* on their home queue */
     member pending[PAGE_ITEMS]; /* their records have not been read yet */
     size_t pending_count;
@@ -31,25 +29,13 @@ typedef struct {
 /* Returns 1, 0 or JOBQ_ENOMEM. */
 static int matches_filter(const search *self, const member *m, jobq_slice encoded_push)
 {
-    const jobq__selection *selection = &self->run->selection;
-    const char *queue = selection->filter.queue;
     jobq__decoder in = jobq__decoder_of(encoded_push);
-    jobq_record record;
     jobq_push push = {0};
-    jobq_info *job;
-    bool matches;
 
     jobq__decode_push(&in, &push);
-    if (in.failed || (queue && !jobq__slice_equal(push.queue, jobq__slice_text(queue))))
-        return 0;
-    if ((job = jobq__info_from_push(&push, JOBQ_DELAYED)) == NULL)
-        return jobq__error_nomem();
-    record = *job->record;
-    record.enqueued_at_ms = m->created_at_ms; /* a member is as old as its flow */
-    job->record = &record;
-    matches = jobq__selection_matches(selection, job, self->reader);
-    jobq_info_free(job);
-    return matches;
+    /* A member is as old as its flow. */
+    return in.failed ? 0
+                     : jobq__selection_matches_push(&self->run->selection, &push, m->created_at_ms);
 }
 
 static void skip_member(jobq__action_run *run, jobq_slice flow)
@@ -143,13 +129,9 @@ int jobq__skip_future_members(jobq__action_run *run, bool *has_flows_out)
     jobq_batch homes = {0};
     int rc = jobq__index_queues(run->queue->store, JOBQ__KEY_FLOW, &homes);
 
-    if (rc == 0 && run->selection.filter.search && !run->selection.filter.hide_payloads &&
-        !(self.reader = jobq_reader_new()))
-        rc = jobq__error_nomem();
     for (const jobq_record *home = homes.first; home && rc == 0; home = home->next)
         rc = search_queue(&self, home->queue);
     *has_flows_out = self.flow_count > 0;
-    jobq_reader_free(self.reader);
     jobq__batch_free(&homes);
     return jobq__count_if_failed(run->queue, rc);
 }

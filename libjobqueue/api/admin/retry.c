@@ -396,18 +396,15 @@ typedef struct {
 
 static bool matches_filter(const void *context, const jobq_info *job)
 {
-    const jobq__selection *s = context;
+    const jobq__action_run *run = context;
+    const jobq__selection *s = &run->selection;
     const uint8_t reason = job->record->reason;
-    jobq_reader *reader = s->filter.search && !s->filter.hide_payloads ? jobq_reader_new() : NULL;
-    const bool matches =
-        s->states == JOBQ__ONLY_DEAD &&
-        (!s->filter.queue || strcmp(s->filter.queue, job->record->queue.p) == 0) &&
-        (s->reason == JOBQ_REASON_ANY_FAILURE ? reason != JOBQ_REASON_CANCELLED
-                                              : !s->reason || s->reason == reason) &&
-        jobq__selection_matches(s, job, reader);
 
-    jobq_reader_free(reader);
-    return matches;
+    return s->states == JOBQ__ONLY_DEAD &&
+           (!s->filter.queue || strcmp(s->filter.queue, job->record->queue.p) == 0) &&
+           (s->reason == JOBQ_REASON_ANY_FAILURE ? reason != JOBQ_REASON_CANCELLED
+                                                 : !s->reason || s->reason == reason) &&
+           jobq__selection_matches(s, job, run->queue->store) > 0;
 }
 
 static int add_match(void *context, const jobq_info *job)
@@ -493,7 +490,7 @@ int jobq__retry_matches(jobq__action_run *run)
 {
     filter_retry call = {.retrier = {.run = run,
                                      .checker = {run->queue, jobq__retry_flags(run->action),
-                                                 matches_filter, .context = &run->selection}}};
+                                                 matches_filter, .context = run}}};
     int64_t *const position[] = {&call.phase, &call.last.enqueued_at_ms, &call.last.sequence};
     int rc = jobq__action_restore(run, position, JOBQ_ARRAY_LENGTH(position), call.cursor);
 

@@ -34,8 +34,7 @@ struct jobq_scan {
     jobq__selection selection;
     jobq_scan_options options;
     bool is_for_action;
-    jobq_reader *reader; /* NULL unless payloads are searched */
-    char **names;        /* of all queues; loaded when first needed */
+    char **names; /* of all queues; loaded when first needed */
     size_t name_count;
     int64_t started_ms, scanned, pages_loaded;
     bool is_stopped;
@@ -197,7 +196,7 @@ static bool was_returned(const jobq_scan *scan, const jobq_info *job)
                                      sizeof(jobq_info *), compare_ids)
                            : NULL;
 
-    return summary && jobq__selection_matches(&scan->selection, *summary, NULL);
+    return summary && jobq__selection_matches(&scan->selection, *summary, NULL) > 0;
 }
 
 /* Replaces the current summary with the whole job, if that is retained. */
@@ -297,7 +296,13 @@ static void turn_page(jobq_scan *scan)
 /* Moves past a job of the page, and makes it the current job if it matches. */
 static void visit(jobq_scan *scan, const jobq_info *job)
 {
-    if (jobq__selection_matches(&scan->selection, job, scan->reader) && !was_returned(scan, job)) {
+    const int matches = jobq__selection_matches(&scan->selection, job, scan->handle->store);
+
+    if (matches < 0) {
+        scan->error = matches;
+        return;
+    }
+    if (matches && !was_returned(scan, job)) {
         scan->job = jobq_list_take(scan->page, scan->index);
         write_cursor(scan, scan->before);
     }
@@ -349,10 +354,7 @@ int jobq__scan_open(jobq_queue *queue, const jobq__selection *selection,
                         .started_ms = jobq__clock_mono_ms(),
                         .page_size = expected && expected < FIRST_PAGE ? expected : FIRST_PAGE};
     start_stage(scan, 0);
-    if (selection->filter.search && !selection->filter.hide_payloads &&
-        !(scan->reader = jobq_reader_new()))
-        scan->error = JOBQ_ENOMEM;
-    else if (options->after)
+    if (options->after)
         scan->error = parse_cursor(scan, options->after);
     if (scan->error)
         return jobq_scan_finish(scan, NULL);
@@ -389,7 +391,6 @@ int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out)
     jobq_list_free(scan->recent);
     jobq__free(scan->recent_by_id);
     jobq_names_free(scan->names, scan->name_count);
-    jobq_reader_free(scan->reader);
     jobq__free(scan);
     return rc;
 }

@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Searches a job for the text of a filter.
+ * Searches a job for the text of a filter (rule F8).
  */
 #ifndef JOBQ_API_ADMIN_SEARCH_H
 #define JOBQ_API_ADMIN_SEARCH_H
 
 #include <jobqueue/filter.h>
 
-/* Payloads and results are searched unless `reader` is NULL. */
-bool jobq__job_contains(const jobq_info *job, const char *text, jobq_reader *reader);
+#include "driver/driver.h"
+
+/* Steps and signals are read from `store`, which may be NULL if the job has none. Returns 1, 0 or
+ * an error code. */
+int jobq__job_contains(const jobq_info *job, const jobq_filter *filter, jobq__store *store);
 
 #endif

@@ -37,7 +37,7 @@ void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue)
         else
             jobq_queue_jobs(cli->queue, queue, strlen(queue), state, SAMPLE, NULL, &list);
         for (size_t i = 0; i < jobq_list_count(list) && !found; i++)
-            found = jobq__selection_matches(&selection, jobq_list_get(list, i), NULL);
+            found = jobq__selection_matches(&selection, jobq_list_get(list, i), NULL) > 0;
         jobq_list_free(list);
     }
     if (!found)

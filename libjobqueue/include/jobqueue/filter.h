@@ -30,10 +30,9 @@ typedef struct {
     const char *arg;
     const char *reason; /* why the job is dead, or "any" */
     const char *key;    /* the jobq_info_failure_key of a dead job */
-    /* Up to 256 bytes that occur in the id, name, group, a tag or the last error, or in a key,
-     * string or integer of the payload or result. Text with quotes, brackets or commas is also
-     * compared with their compact JSON. The case of ASCII letters is ignored, and a number does not
-     * match part of a longer number or word. */
+    /* Up to 256 bytes that occur as whole words in anything that is stored with the job, except for
+     * the payload's sensitive entries. An email address is one word, and the case of ASCII letters
+     * is ignored. Rule F8 in doc/reference/behaviour.md has the details. */
     const char *search;
     /* The age of a dead job counts from its death, and that of another job from its push. */
     int64_t older_than_ms, newer_than_ms;
