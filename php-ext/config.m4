@@ -84,7 +84,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/as_job.c classes/as_job_build.c classes/as_job_flatten.c classes/as_job_types.c \
     classes/console.c classes/dashboard.c classes/event.c classes/exceptions.c \
     classes/job.c classes/job_info.c classes/next.c classes/step.c \
-    classes/pools.c classes/queue.c classes/queue_admin.c \
+    classes/pools.c classes/queue.c classes/queue_admin.c classes/queue_eraser.c \
     classes/queue_push.c classes/queue_push_many.c classes/queue_view.c \
     classes/named_arguments.c classes/queue_schedules.c classes/secret.c classes/sensitive.c \
     classes/flow_info.c classes/queue_flows.c \

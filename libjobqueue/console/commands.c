@@ -140,7 +140,9 @@ static const jobq__command commands[] = {
         .summary = "delete jobs that are not running",
         .details =
             "Without --state, a filter selects dead and cancelled jobs, and an id any "
-            "finished job or flow. No failure hooks run. The alias queue:flush implies --all.",
+            "finished job or flow. No failure hooks run. The alias queue:flush implies --all. "
+            "--state=any with --tag, --arg, --group or --search erases a person's jobs: it also "
+            "deletes their child jobs and results, and runs no callback.",
         .options = ACTION_OPTIONS | JOBQ__OPTS_HOURS,
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,

@@ -6,6 +6,7 @@
 #define JOBQ_CORE_QUEUE_H
 
 #include <jobqueue/queue.h>
+#include <jobqueue/sys/admin.h>
 
 #include "core/heartbeat_thread.h"
 #include "core/job/id.h"
@@ -82,6 +83,7 @@ struct jobq_queue {
     int64_t round_duration_ms;   /* of the last round of the coordinator that this handle ran */
     int round_failures;          /* consecutive failed rounds */
     jobq__rescue rescue;
+    jobq_eraser eraser;
 };
 
 /* A view counts in its parent. */

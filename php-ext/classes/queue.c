@@ -47,6 +47,8 @@ static void free_queue(zend_object *object)
     zval_ptr_dtor(&queue->in_transaction);
     zval_ptr_dtor(&queue->parent);
     zval_ptr_dtor(&queue->listeners);
+    zval_ptr_dtor(&queue->eraser);
+    zval_ptr_dtor(&queue->eraser_name);
     zend_object_std_dtor(object);
 }
 
@@ -55,6 +57,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     php_jobq_queue *queue = php_jobq_queue_from(object);
     zend_get_gc_buffer *buffer = zend_get_gc_buffer_create();
     zend_get_gc_buffer_add_zval(buffer, &queue->listeners);
+    zend_get_gc_buffer_add_zval(buffer, &queue->eraser);
     zend_get_gc_buffer_add_zval(buffer, &queue->parent);
     zend_get_gc_buffer_add_zval(buffer, &queue->connection);
     zend_get_gc_buffer_add_zval(buffer, &queue->in_transaction);

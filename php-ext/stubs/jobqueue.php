@@ -1316,7 +1316,7 @@ final class Queue implements QueueInterface
      * @param string|null $tag a whole tag
      * @param string|null $arg "NAME=VALUE": the argument NAME is exactly VALUE, or is a list that contains it
      * @param string|null $reason why the job is dead (attempts_exhausted, timed_out, cancelled, ...), or "any"
-     * @param string|null $search text in the id, name, group, tags, last error, payload or result; ignores the case of ASCII letters
+     * @param string|null $search whole words in any stored field, of which an email address is one; ignores the case of ASCII letters
      * @param \DateInterval|int|float|null $olderThan seconds since the job was pushed, or since a dead job died; likewise $newerThan
      * @param int $limit 1 to 1000
      * @param string|null $after the cursor of the last job on the previous page
@@ -1366,9 +1366,10 @@ final class Queue implements QueueInterface
 
     /**
      * Deletes jobs without running failure hooks, and returns their number. The arguments are as in retry(). Without $state, a filter
-     * selects dead and cancelled jobs, and an id any finished job or flow.
+     * selects dead and cancelled jobs, and an id any finished job or flow. The state "any" with $tag, $arg, $group or $search
+     * erases a person's jobs: it also deletes their child jobs and their results in flows, and runs no callback.
      *
-     * @throws ActionIncomplete if some matching jobs are running, after the others were deleted
+     * @throws ActionIncomplete if something has to stay, such as a running job, after the others were deleted
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
     public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false): int {}
@@ -1605,6 +1606,23 @@ final class Queue implements QueueInterface
      * @internal
      */
     public function refuseBatchRetries(string $id, ?string $reason = null): void {}
+
+    /**
+     * Records that the framework $name keeps failed jobs outside the store. An erasure then fails with $reason, unless
+     * its Queue has that framework's eraser. Null removes the record.
+     *
+     * @internal
+     */
+    public function noteExternalRecords(string $name, ?string $reason = null): void {}
+
+    /**
+     * Makes each erasure through this object call $erase(array $filter, array $erased, bool $dryRun), which deletes the
+     * matching failed jobs of the framework $name and returns their number. $filter has named arguments for jobs(), and
+     * the keys of $erased are the ids of the erased jobs. An exception makes the erasure fail with its message.
+     *
+     * @internal
+     */
+    public function setEraser(string $name, \Closure $erase): void {}
 
     /**
      * Returns the store's live workers. lease is in seconds.

@@ -14,6 +14,6 @@ try {
 }
 $running->delete();
 ?>
---EXPECT--
+--EXPECTF--
 2 1
-2 deleted, 1 skipped: running jobs cannot be deleted; cancel them, or repeat this when they have ended
+2 deleted, 1 skipped: running jobs cannot be deleted; cancel them, or repeat this when they have ended (job "%s")

@@ -64,6 +64,11 @@ def was_revived(job):
     return job["state"] == "dead" and (job["after"] or {}).get("died_at") != job["died_at"]
 
 
+def is_erasure(action):
+    selects_person = {"tag", "arg", "group"} & set(action["filter"] or ())
+    return (action["verb"], action["state"]) == ("delete", "any") and bool(selects_person)
+
+
 class History:
     def __init__(self, entries, is_live):
         self.is_live = is_live
@@ -132,8 +137,11 @@ class History:
         return [action for action in actions if action["at"] > after and action["began"] < before]
 
     def may_select(self, action, token):
-        """While workers run, a filter can select a job that the listing before it did not show."""
-        if self.is_live and action["filter"] is not None:
+        """While workers run, a filter can select a job that the listing before it did not show.
+
+        An erasure also selects done jobs, and members that are not enqueued yet (rule F10).
+        """
+        if is_erasure(action) or self.is_live and action["filter"] is not None:
             return matches(self.specs[token], action["filter"])
         return any(job["token"] == token for job in action["jobs"])
 
@@ -142,6 +150,16 @@ class History:
         actions = self.actions(*verbs, after=max(after, self.created_after[token]), before=before)
         tokens = [spec["token"] for spec in self.lineage(token)]
         return any(self.may_select(action, token) for action in actions for token in tokens)
+
+    def may_have_erased_member(self, flow):
+        return any(
+            self.may_select(action, token)
+            for token, spec in self.specs.items()
+            if spec.get("flow") == flow
+            for action in filter(
+                is_erasure, self.actions("delete", after=self.created_after[token])
+            )
+        )
 
     # ---- jobs
 

@@ -8,6 +8,7 @@ import contextlib
 import time
 from functools import partial
 
+from history import is_erasure
 from jobqueue import ActionIncomplete, DuplicateJob, NotFound, QueueError, QueueFull
 from workload import matches, message
 
@@ -320,9 +321,14 @@ class Operator:
 
     def do_forget_all(self, filter, state):
         call = partial(self.queue.forget, state=state, **filter)
-        return self.act_on_filter(
+        earlier = {job.id for job in self.jobs("waiting", "dead")}
+        count, error = self.act_on_filter(
             "delete", filter, state or "dead", call, with_cancelled=state != "dead"
         )
+        if not error and is_erasure({"verb": "delete", "state": state, "filter": filter}):
+            remaining = [token_of(job) for job in self.jobs("waiting", "dead") if job.id in earlier]
+            self.ledger.write("erased", filter=filter, remaining=remaining)
+        return count, error
 
     def do_clear(self, queue):
         call = partial(self.queue.clear, queue)

@@ -55,6 +55,7 @@ RESERVE, COPY = ("reserve", {"count": 4}), ("copy", {})
 CAPACITY = "capacity", {"queue": "a", "n": 1}
 CANCEL = "cancel", {"pick": 0, "hard": False}
 RETRY_ALL = "retry_all", {"filter": {}, "reason": None}
+CALL = {"kind": "call", "children": [job("y", does={"parent": "x"}, delay=HOUR)], "catches": False}
 
 SCENARIOS = {
     "plain": [push("x"), work()],
@@ -67,6 +68,11 @@ SCENARIOS = {
         ("cancel_all", {"filter": {"tag": "red"}, "state": "waiting", "hard": False}),
     ],
     "delete": [push("x"), ("forget", {"pick": 0})],
+    "erase": [
+        push("x", does={"steps": [CALL]}, group="shop:1"),
+        work(),
+        ("forget_all", {"filter": {"group": "shop:1"}, "state": "any"}),
+    ],
     "full": [CAPACITY, push("x"), push("y"), CANCEL, push("z")],
     "retry": [push("x", does=FAILS), work(), RETRY_ALL],
     "due_retry": [push("x", does=RAISES, tries=2), work(1), push("y", tags=["red"]), work()],
@@ -165,6 +171,7 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("counts", "retry", following("retry", lambda queue, count: count + 1)),
     ("retried_job_runs", "retry", following("retry", cancel_retried_jobs)),
     ("stays_removed", "cancel_paused", HidingQueue),
+    ("erasure_leaves_no_derived_job", "erase", overriding("forget", "group", state="waiting")),
     ("cancelling_makes_room", "full", raising("push", QueueFull("the queue is full"))),
     ("unknown_worker", "restart", ignoring("restart_workers")),
     ("pause", "pause", ignoring("pause")),

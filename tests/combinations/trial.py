@@ -199,8 +199,8 @@ class Trial(Operator):
         self.stop_workers()
         self.drain()
         for token, id in self.flows.items():
-            info = dataclasses.asdict(self.queue.find_flow(id))
-            self.ledger.write("flow", token=token, info=info)
+            info = self.queue.find_flow(id)
+            self.ledger.write("flow", token=token, info=info and dataclasses.asdict(info))
         for limit in self.queue.limits():
             if limit["concurrency_used"]:
                 self.ledger.report("leftovers", f"a slot of {limit}")

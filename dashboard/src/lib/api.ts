@@ -65,7 +65,8 @@ async function request<T>(method: string, url: string, json?: string): Promise<T
             body: json,
             redirect: application ? "manual" : "follow",
             cache: "no-store",
-            signal: AbortSignal.timeout(TIMEOUT_MS),
+            // An erasure is one request, which reads the whole store.
+            signal: url.startsWith("bulk/delete") ? null : AbortSignal.timeout(TIMEOUT_MS),
         });
     } catch {
         throw new ApiError("unreachable", "The server did not respond.");

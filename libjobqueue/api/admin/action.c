@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
  * Validates an action on the jobs that a user has selected (see jobqueue/filter.h), and passes it
- * to retry.c, remove.c or delete.c.
+ * to retry.c, remove.c, erase.c or delete.c.
  */
 #include <jobqueue/steps.h>
 #include <string.h>
 
+#include "api/admin/erase.h"
 #include "api/admin/remove.h"
 #include "api/admin/retry.h"
 #include "core/queue.h"
@@ -131,6 +132,9 @@ int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *
     if (rc < 0)
         return rc;
     run.selection.until_ms = action->until_ms;
-    rc = action->kind == JOBQ_ACTION_RETRY ? jobq__retry_matches(&run) : jobq__remove_matches(&run);
+    if (action->kind == JOBQ_ACTION_RETRY)
+        rc = jobq__retry_matches(&run);
+    else
+        rc = jobq__action_is_erasure(&run) ? jobq__erase_matches(&run) : jobq__remove_matches(&run);
     return rc < 0 ? rc : jobq__action_result(action);
 }

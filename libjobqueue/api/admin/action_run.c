@@ -59,6 +59,18 @@ void jobq__action_explain_skip(jobq__action_run *run, const char *message)
     jobq__format(reason + n, JOBQ_SKIP_REASON_SIZE - n, "%s%s", n ? "; also, " : "", message);
 }
 
+void jobq__action_skip(jobq__action_run *run, const char *format, ...)
+{
+    char message[JOBQ_SKIP_REASON_SIZE];
+    va_list args;
+
+    va_start(args, format);
+    jobq__vformat(message, sizeof(message), format, args);
+    va_end(args);
+    jobq__action_explain_skip(run, message);
+    run->action->skipped++;
+}
+
 int jobq__action_result(const jobq_action *action)
 {
     static const char *const participles[] = {[JOBQ_ACTION_CANCEL] = "cancelled",

@@ -25,6 +25,8 @@ bool jobq__action_is_out_of_time(const jobq__action_run *run);
 int jobq__action_count(jobq__action_run *run, int64_t affected);
 /* Adds a message to `skip_reason`, unless an earlier one differs only in its quoted parts. */
 void jobq__action_explain_skip(jobq__action_run *run, const char *message);
+/* Counts one skipped job or record, and explains it in this way. */
+void jobq__action_skip(jobq__action_run *run, const char *format, ...) JOBQ_PRINTF(2, 3);
 /* Returns 0, or sets and returns JOBQ_EINCOMPLETE if the action has skipped jobs. */
 int jobq__action_result(const jobq_action *action);
 

@@ -265,6 +265,8 @@ static bool has_fields(const jobq__selection *s, const jobq_info *job)
 
 int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq__store *store)
 {
+    if (s->selects)
+        return s->selects(s->context, job);
     if (!has_fields(s, job))
         return 0;
     return s->filter.search ? jobq__job_contains(job, &s->filter, store) : 1;

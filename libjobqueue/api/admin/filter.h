@@ -29,6 +29,9 @@ typedef struct {
     /* A member that a flow has enqueued after `until_ms` counts as pushed with that flow. This
      * excludes `needs_only_ids`. */
     bool includes_late_members;
+    /* Unless NULL, this takes the place of the filter in jobq__selection_matches. */
+    int (*selects)(void *context, const jobq_info *job);
+    void *context;
 } jobq__selection;
 
 /* `filter` may be NULL. Returns 0 or JOBQ_EINVAL. */

@@ -40,14 +40,11 @@ static int matches_filter(const search *self, const member *m, jobq_slice encode
 
 static void skip_member(jobq__action_run *run, jobq_slice flow)
 {
-    char message[256];
-
-    jobq__format(message, sizeof(message),
-                 "members of running flows are not enqueued yet and may still run; cancel each "
-                 "flow by its id, starting with \"%.*s\"",
-                 (int)flow.n, (const char *)flow.p);
-    jobq__action_explain_skip(run, message);
-    run->action->skipped++;
+    jobq__action_skip(
+        run,
+        "members of running flows are not enqueued yet and may still run; cancel each "
+        "flow by its id, starting with \"%.*s\"",
+        (int)flow.n, (const char *)flow.p);
 }
 
 static void check_pending(search *self)

@@ -71,7 +71,8 @@ typedef struct {
     bool cancels, selects_reserved;
     job_batch batch;
     jobq_workers *workers; /* read once per pass, when first needed */
-    int64_t clock_ms;      /* the monotonic time up to which waited_ms and empty_ms count */
+    char running_id[JOBQ_ID_SIZE], held_id[JOBQ_ID_SIZE]; /* examples from this pass, or "" */
+    int64_t clock_ms; /* the monotonic time up to which waited_ms and empty_ms count */
 
     /* The deleted done jobs whose summaries remain, as an array of strings. */
     jobq__buf done_ids;
@@ -195,8 +196,8 @@ static int scan_states(removal *r, unsigned states, int (*visit)(void *, const j
     int rc;
 
     selection.states = states;
-    selection.needs_only_ids =
-        !selection.includes_late_members && (!r->cancels || r->run->action->dry_run);
+    selection.needs_only_ids = !selection.includes_late_members && !selection.selects &&
+                               (!r->cancels || r->run->action->dry_run);
     selection.omits_summaries = !r->run->action->dry_run;
     rc = jobq__action_scan(r->run, &selection, /* has_budget */ true, r->cursor, visit, r);
     rc = rc < 0 ? rc : flush(r);
@@ -230,6 +231,11 @@ static bool is_running(const jobq_worker_info *worker, const jobq_record *job)
     return false;
 }
 
+static void copy_id(char out[JOBQ_ID_SIZE], const jobq_record *job)
+{
+    jobq__format(out, JOBQ_ID_SIZE, "%s", (const char *)job->id.p);
+}
+
 /* A job with a cancel request is awaited because its worker may block it before it sees the
  * request. If a worker runs more jobs than it can report, one that stays reserved is running. */
 static int visit_reserved(removal *r, const jobq_record *job)
@@ -242,18 +248,22 @@ static int visit_reserved(removal *r, const jobq_record *job)
         return add_to_batch(r, job);
     if (r->run->action->dry_run || r->run->selection.states == JOBQ__ONLY_RESERVED) {
         r->found.running += must_delete;
+        copy_id(r->running_id, job);
         return 0;
     }
     if ((rc = load_workers(r)) < 0)
         return rc;
     worker = find_worker(r, job->reserved_by);
-    if (worker && is_running(worker, job))
+    if (worker && is_running(worker, job)) {
         r->found.running += must_delete;
-    else if (has_request(r, job) ||
-             (!must_delete && worker && worker->job_count == JOBQ_MAX_RUNNING_JOBS))
+        copy_id(r->running_id, job);
+    } else if (has_request(r, job) ||
+               (!must_delete && worker && worker->job_count == JOBQ_MAX_RUNNING_JOBS)) {
         r->found.awaited++;
-    else
+    } else {
         r->found.held++;
+        copy_id(r->held_id, job);
+    }
     return 0;
 }
 
@@ -272,10 +282,21 @@ static void skip(removal *r, int64_t count, const char *reason)
         jobq__action_explain_skip(r->run, reason);
 }
 
+/* `id` is empty if an earlier call has seen the jobs. */
+static void skip_reserved(removal *r, int64_t count, const char *id, const char *reason)
+{
+    char named[JOBQ_SKIP_REASON_SIZE];
+
+    jobq__format(named, sizeof(named), "%s (job \"%s\"%s)", reason, id,
+                 count > 1 ? " and others" : "");
+    skip(r, count, *id ? named : reason);
+}
+
 static void skip_running(removal *r)
 {
-    skip(r, r->found.running,
-         "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
+    skip_reserved(
+        r, r->found.running, r->running_id,
+        "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
 }
 
 static void add_elapsed_time(removal *r)
@@ -318,6 +339,7 @@ static int needs_another_pass(removal *r)
 static void reset_pass(removal *r)
 {
     r->found = (pass_counts){0};
+    r->running_id[0] = r->held_id[0] = '\0';
     jobq_workers_free(r->workers);
     r->workers = NULL;
 }
@@ -342,9 +364,10 @@ static int run_passes(removal *r)
             return 1;
     }
     skip_running(r);
-    skip(r, r->found.held,
-         "jobs are reserved by a worker that has not reported their start, or locked by a "
-         "transaction; if the worker has died, repeat this when another one has rescued them");
+    skip_reserved(
+        r, r->found.held, r->held_id,
+        "jobs are reserved by a worker that has not reported their start, or locked by a "
+        "transaction; if the worker has died, repeat this when another one has rescued them");
     skip(r, r->found.changed, "jobs keep returning; stop whatever retries them, and repeat this");
     return rc;
 }

@@ -13,7 +13,6 @@
 #include "util/str.h"
 
 enum { DEAD_PAGE = 500 };
-#define KEEP_DISCARDED_MS (INT64_C(30) * 24 * 3600 * 1000)
 
 static int fail_finished(jobq_slice id, jobq_flow_state state)
 {
@@ -23,13 +22,13 @@ static int fail_finished(jobq_slice id, jobq_flow_state state)
 }
 
 /* The members of an unreadable flow are unknown, so no sweep can delete them. This summary makes
- * workers skip them, and is kept long enough for delayed members. */
+ * workers skip them. */
 static jobq__flow_summary discarded_summary(jobq_slice id)
 {
     return (jobq__flow_summary){.id = id,
                                 .kind = JOBQ_FLOW_UNKNOWN,
                                 .state = JOBQ_FLOW_CANCELLED,
-                                .keep_for_ms = KEEP_DISCARDED_MS,
+                                .keep_for_ms = JOBQ__KEEP_DISCARDED_MS,
                                 .is_discarded = true,
                                 .is_sealed = true,
                                 .created_at_ms = jobq__flow_id_time_ms(id)};

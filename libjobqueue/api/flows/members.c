@@ -27,13 +27,6 @@ typedef struct {
     jobq_flow_members *out;
 } listing;
 
-/* A position counts the creator's members first, and then the added ones. */
-static int64_t index_at(const jobq__flow_summary *summary, int64_t position)
-{
-    return position < summary->created ? position
-                                       : JOBQ__FIRST_ADDED_INDEX + position - summary->created;
-}
-
 /* Returns NULL for an absent slice, or after recording that memory ran out. */
 static const char *copy_to(listing *list, jobq__arena *arena, jobq_slice text)
 {
@@ -156,6 +149,8 @@ static const char *state_without_job(jobq_slice result, jobq__node node)
 {
     if (node.is_damaged || jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_UNREADABLE)))
         return "unreadable";
+    if (jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_ERASED)))
+        return "skipped";
     return jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED)) ? "skipped" : NULL;
 }
 
@@ -175,7 +170,7 @@ static void read_state(listing *list, jobq_flow_member *member)
 {
     const int64_t position = member->position;
     const jobq__flow_summary *summary = list->summary;
-    const int64_t index = index_at(summary, position);
+    const int64_t index = jobq__member_index_at(summary, position);
     const jobq_slice result = jobq__member_result_get(&list->txn, result_key(list, member, index));
     const bool has_failed = jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_FAILED));
     const bool is_done = result.p && !has_failed;
@@ -223,10 +218,11 @@ static void read_members(listing *list, int64_t first_position, size_t count)
 
     for (size_t i = 0; i < count; i++) {
         members[i].position = first_position + (int64_t)i;
-        describe_member(list, &members[i], index_at(list->summary, members[i].position));
+        describe_member(list, &members[i],
+                        jobq__member_index_at(list->summary, members[i].position));
     }
     for (size_t i = 0; i < count; i++) {
-        const int64_t index = index_at(list->summary, members[i].position);
+        const int64_t index = jobq__member_index_at(list->summary, members[i].position);
 
         jobq__txn_prefetch(&list->txn, result_key(list, &members[i], index));
         jobq__txn_prefetch(&list->txn, jobq__member_node_key(&list->txn, list->summary->id, index));

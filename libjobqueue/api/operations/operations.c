@@ -10,6 +10,7 @@
 
 #include "api/admin/cancelled_batches.h"
 #include "api/admin/clear.h"
+#include "api/admin/external_records.h"
 #include "api/admin/fields.h"
 #include "api/admin/restarts.h"
 #include "api/operations/document.h"
@@ -191,6 +192,12 @@ static int refuse_batch_retries(call *c)
 {
     return jobq__count_if_failed(
         c->handle, jobq__cancelled_batch_set(c->handle->store, c->id.string, c->reason.string));
+}
+
+static int note_external_records(call *c)
+{
+    return jobq__count_if_failed(
+        c->handle, jobq__external_records_note(c->handle->store, c->name.string, c->reason.string));
 }
 
 static int read_restart_version(call *c)
@@ -719,6 +726,8 @@ static const jobq_operation operations[] = {
     {"forget", delete_jobs, ONE, {NULLABLE(ids, IDS), ACTION}},
     {"refuse_batch_retries", refuse_batch_retries, ONE,
      {REQUIRED(id, STRING), NULLABLE(reason, STRING)}},
+    {"note_external_records", note_external_records, ONE,
+     {REQUIRED(name, STRING), NULLABLE(reason, STRING)}},
     {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION)}},
 
     {"limit", set_limit, ONE, {QUEUE, SELECTOR, REQUIRED(options, OPTIONS)}},

@@ -8,6 +8,7 @@
 
 #include "api/flows/create.h"
 #include "api/flows/flows.h"
+#include "core/job/description.h"
 #include "driver/lane.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/index.h"
@@ -69,7 +70,10 @@ static jobq__flow_summary begin_flow(jobq__txn *txn, const jobq__children *child
         .keep_dead_ms = children->parent->policy.keep_dead_ms,
         .created = (int64_t)children->count,
         .created_at_ms = txn->now_ms};
+    const jobq_slice parent_key = jobq__flow_parent_key(txn, summary.id);
 
+    jobq__job_describe(jobq__txn_encoder(txn), children->parent, (jobq__stored_result){0});
+    jobq__txn_put(txn, parent_key, jobq__txn_sealed(txn));
     jobq__txn_put(txn, jobq__flow_unfinished_key(txn, summary.id), jobq__slice_text(""));
     jobq__parent_watch_after(txn, summary.id, JOBQ__MIN_WATCH_MS);
     return summary;

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/job/description.h"
 #include "core/job/job.h"
 #include "core/job/statement.h"
 #include "util/clock.h"
@@ -129,9 +130,10 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
     if (with_result && job->has_result_error)
         stored.error = result;
     if (with_result && job->policy.in_flow) {
-        stored.name = job->name;
         stored.run_ms = jobq__clock_mono_ms() -
                         (job->started_mono_ms ? job->started_mono_ms : job->delivered_mono_ms);
+        jobq__job_describe(out, job, stored);
+        return;
     }
     jobq__buf_reset(out);
     /* A flow is told even that there is no result, so that it can recognize one that was lost. */

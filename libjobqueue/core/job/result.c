@@ -9,7 +9,7 @@
 #include <jobqueue/payload.h>
 #include <string.h>
 
-enum { FIELD_COUNT = 5, FLOW_FIELD_COUNT = 7 };
+enum { FIELD_COUNT = 5, FLOW_FIELD_COUNT = 8 };
 enum { FIXARRAY = 0x90, NIL = 0xc0, BIN_32 = 0xc6, FLOAT_64 = 0xcb, INT_64 = 0xd3, STR_32 = 0xdb };
 
 /* ---- writing --------------------------------------------------------------------------------- */
@@ -59,6 +59,7 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
         put_slice(out, STR_32, result->name);
         jobq__buf_addc(out, (char)INT_64);
         put_big_endian(out, (uint64_t)result->run_ms, 8);
+        put_slice(out, BIN_32, result->description);
     } else if (result->log.p) {
         put_slice(out, BIN_32, result->log);
     }
@@ -112,6 +113,8 @@ static bool read_appended(jobq_reader *r, string_store *strings, jobq__stored_re
             out->log = copy_text(strings, &token);
         else if (i == 1 && token.kind == JOBQ_INT && out->name.p)
             out->run_ms = token.as.integer;
+        else if (i == 2 && token.kind == JOBQ_BYTES && out->name.p)
+            out->description = copy_text(strings, &token);
     return rc == 0;
 }
 

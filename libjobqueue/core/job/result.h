@@ -6,9 +6,9 @@
  *
  * `percent` is a double, `note` and `error` are strings, and `result` is binary data in `format`
  * (JOBQ_FORMAT_*). `error` says why the result could not be stored. A job of a flow appends its
- * name and its run time in ms, which the flow keeps after the job is deleted. Progress may
- * instead append the log of the current run, as binary data. Later versions may append further
- * values.
+ * name, its run time in ms and its description (description.h), which the flow keeps after the job
+ * is deleted. Progress may instead append the log of the current run, as binary data. Later
+ * versions may append further values.
  */
 #ifndef JOBQ_CORE_JOB_RESULT_H
 #define JOBQ_CORE_JOB_RESULT_H
@@ -23,11 +23,12 @@ typedef struct {
     double percent;
     jobq_slice note; /* absent = none */
     int format;
-    jobq_slice body;  /* absent if there is no result */
-    jobq_slice error; /* why the result could not be stored, or absent */
-    jobq_slice name;  /* absent unless the job is in a flow */
-    int64_t run_ms;   /* valid if there is a name */
-    jobq_slice log;   /* absent = none; not together with a name */
+    jobq_slice body;        /* absent if there is no result */
+    jobq_slice error;       /* why the result could not be stored, or absent */
+    jobq_slice name;        /* absent unless the job is in a flow */
+    int64_t run_ms;         /* valid if there is a name */
+    jobq_slice description; /* absent unless there is a name */
+    jobq_slice log;         /* absent = none; not together with a name */
 } jobq__stored_result;
 
 /* Stored instead of a result that the store has rejected. */

@@ -36,7 +36,7 @@ typedef struct {
     const char *search;
     /* The age of a dead job counts from its death, and that of another job from its push. */
     int64_t older_than_ms, newer_than_ms;
-    bool hide_payloads; /* do not search payloads and results */
+    bool hide_payloads; /* search only the id, name, group, tags, key and error class */
 } jobq_filter;
 
 #define JOBQ_FAILURE_KEY_SIZE 17
@@ -120,7 +120,7 @@ typedef struct {
     int64_t until_ms;
     const char *after; /* the `scan.next` of an earlier call that used up its budget */
     /* 0: no limit. A retry of jobs that have a group exceeds the budget if it must, because it
-     * reads all selected jobs to find their order. */
+     * reads all selected jobs to find their order. An erasure ignores it. */
     int64_t budget_ms;
     /* Called after each batch. A result other than 0 ends the action with JOBQ_ECALLBACK. */
     int (*progress)(void *user_data, int64_t affected);
@@ -140,6 +140,9 @@ typedef struct {
  *
  * Jobs are retried in the order of their pushes. Cancelling or deleting waiting jobs waits up to
  * five seconds for the matching jobs that workers have reserved but may not have started.
+ *
+ * A deletion with the state "any" and a tag, argument, group or search is an erasure (rule F10). It
+ * also deletes child jobs, failure hooks and what flows keep of the jobs, and triggers no callback.
  *
  * Returns 0, JOBQ_EINVAL before any change, JOBQ_EINCOMPLETE if `skipped` is not 0 and this is no
  * dry run, or another error code. @since 0.1 */

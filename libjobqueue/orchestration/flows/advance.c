@@ -111,6 +111,13 @@ static bool is_skip(const jobq__live_flow *flow, const jobq__flow_event *event)
            jobq__slice_equal(event->data, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
 }
 
+static bool is_erasure(jobq__txn *txn, const jobq__flow_event *event)
+{
+    return event->type == JOBQ_JOB_EVENT_CLEARED &&
+           jobq__slice_equal(jobq__member_result_get(txn, result_key(txn, event)),
+                             jobq__slice_text(JOBQ__RESULT_OF_ERASED));
+}
+
 static void track_dead_job(jobq__txn *txn, jobq__live_flow *flow, const jobq__flow_event *event)
 {
     if (event->type == JOBQ_JOB_EVENT_DEAD) {
@@ -141,6 +148,9 @@ static void apply_job_event(jobq__flow_pass *pass, jobq__live_flow *flow,
     if (event->index >= JOBQ__FIRST_CALLBACK_INDEX) {
         if (event->type != JOBQ_JOB_EVENT_DEAD && event->type != JOBQ_JOB_EVENT_RETRIED)
             flow->summary.open_callbacks--;
+    } else if (is_erasure(pass->txn, event)) {
+        flow->summary.skipped++;
+        flow->withholds_callbacks = !jobq__flow_has_active_members(&flow->summary);
     } else if (is_skip(flow, event)) {
         flow->summary.skipped++;
         jobq__member_result_put(pass->txn, result_key(pass->txn, event),
@@ -244,7 +254,8 @@ static void update_state(jobq__flow_pass *pass, jobq__live_flow *flow)
     jobq__flow_summary *summary = &flow->summary;
     const bool is_finished = summary->is_sealed && !jobq__flow_has_active_members(summary) &&
                              summary->notifying <= 0 && summary->retrying <= 0;
-    const bool is_complete = summary->done >= summary->created + summary->added;
+    /* Unless the flow is stopped, its skipped members were erased, and it does without them. */
+    const bool is_complete = summary->done + summary->skipped >= summary->created + summary->added;
 
     if (!jobq__flow_is_stopped(summary))
         summary->state = !is_finished  ? JOBQ_FLOW_RUNNING
@@ -337,6 +348,8 @@ static pending_event **queue_event(jobq__flow_pass *pass, pending_event **end,
     if (pending->flow &&
         (event->type == JOBQ_JOB_EVENT_RETRIED || event->type == JOBQ_JOB_EVENT_DEAD_DELETED))
         jobq__txn_prefetch(pass->txn, jobq__member_dead_key(pass->txn, event->flow, event->job_id));
+    if (pending->flow && event->type == JOBQ_JOB_EVENT_CLEARED)
+        jobq__txn_prefetch(pass->txn, result_key(pass->txn, event));
     *end = pending;
     return &pending->next;
 }

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "core/job/description.h"
 #include "core/job/job_error.h"
 #include "core/job/retry.h"
 #include "payload/header.h"
@@ -33,6 +34,16 @@ jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job)
     return jobq__txn_copy(txn, jobq__slice(text, n));
 }
 
+/* The error in the summary can outlast the dead job. */
+static void describe_failure(jobq__txn *txn, jobq_slice flow, const jobq_record *job,
+                             jobq_slice error)
+{
+    const jobq_slice key = jobq__flow_failure_key(txn, flow);
+
+    jobq__record_describe(jobq__txn_encoder(txn), job, (jobq__stored_result){.error = error});
+    jobq__txn_put(txn, key, jobq__txn_sealed(txn));
+}
+
 jobq__flow_failure jobq__failure_read(jobq__txn *txn, const jobq__flow_event *event)
 {
     jobq__flow_failure failure = {.job_id = event->job_id,
@@ -48,6 +59,7 @@ jobq__flow_failure jobq__failure_read(jobq__txn *txn, const jobq__flow_event *ev
     if (rc >= 0 && found.first) {
         failure.name = jobq__txn_copy(txn, found.first->name);
         failure.error = jobq__failure_text(txn, found.first);
+        describe_failure(txn, event->flow, found.first, failure.error);
     } else if (rc < 0 && rc != JOBQ_ENOTFOUND) { /* one bad row must not fail every round */
         failure.error = jobq__slice_text("the dead job could not be read");
     }

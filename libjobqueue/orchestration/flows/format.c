@@ -162,6 +162,18 @@ jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t ind
     return jobq__txn_encoded(txn);
 }
 
+jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow)
+{
+    begin_data_key(txn, flow, 'p');
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__flow_failure_key(jobq__txn *txn, jobq_slice flow)
+{
+    begin_data_key(txn, flow, 'f');
+    return jobq__txn_encoded(txn);
+}
+
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index)
 {
     if (!key.p)
@@ -393,6 +405,32 @@ jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i)
     dependent.index = jobq__decode_int_in(&in, 0, JOBQ__FIRST_ADDED_INDEX - 1);
     dependent.bytes = jobq__decode_int_in(&in, 0, INT32_MAX);
     return dependent;
+}
+
+int jobq__flow_job_decode(jobq_kv item, jobq__arena *arena, jobq__flow_job *out)
+{
+    enum { KIND_OFFSET = 1 + JOBQ__TAGGED_ID_LENGTH };
+    const char *key = item.key.p;
+    const int kind = item.key.n > KIND_OFFSET ? key[KIND_OFFSET] : 0;
+    char flow[JOBQ_FLOW_ID_SIZE] = JOBQ__FLOW_ID_PREFIX;
+    jobq__decoder in = jobq__record_open(item.value);
+    jobq__stored_result result;
+
+    *out = (jobq__flow_job){0};
+    if (kind == 'n') {
+        jobq__decode_bytes(&in); /* the dependents */
+    } else if (kind == 'r' || kind == 'p' || kind == 'f') {
+        out->stored_result = jobq__decode_rest(&in);
+        if (jobq__stored_result_decode(out->stored_result, arena, &result) == JOBQ_ENOMEM)
+            return jobq__error_nomem();
+        in = jobq__decoder_of(result.description);
+    } else {
+        return 0;
+    }
+    memcpy(flow + PREFIX_LENGTH, key + 1, JOBQ__TAGGED_ID_LENGTH);
+    out->created_at_ms = jobq__flow_id_time_ms(jobq__slice(flow, sizeof(flow) - 1));
+    jobq__decode_push(&in, &out->push);
+    return !in.failed;
 }
 
 /* ---- the outline ----------------------------------------------------------------------------- */

@@ -58,12 +58,17 @@ jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
 /* The key of the outcome of a child job that has failed (parent.h). */
 jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* The keys of the description (core/job/description.h) of the flow's parent, and of its first
+ * failed member with that member's error. Both values have the form of a result. */
+jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow);
+jobq_slice jobq__flow_failure_key(jobq__txn *txn, jobq_slice flow);
 /* Returns the key of a member's result. `key` is the member's key; if that is absent, the default
  * key of `index` is used. The value is the settlement's stored_result, JOBQ__RESULT_OF_SKIPPED
  * or one of these strings. */
 jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index);
 #define JOBQ__RESULT_OF_FAILED "failed"
-#define JOBQ__RESULT_UNKNOWN "unknown" /* the settlement had no stored_result */
+#define JOBQ__RESULT_OF_ERASED "erased" /* stored before an erasure deletes the job */
+#define JOBQ__RESULT_UNKNOWN "unknown"  /* the settlement had no stored_result */
 #define JOBQ__MSGPACK_NIL "\xc0"
 #define JOBQ__RESULT_UNREADABLE "unreadable" /* never stored; returned for a damaged record */
 /* `key` is from jobq__member_result_key. The result is absent if there is none. */
@@ -91,11 +96,11 @@ typedef struct {
     int64_t has_failure; /* 0 once that member was retried; `catch` may still need `failure` */
     int64_t cancels_on_failure, keep_for_ms;
     int64_t keep_dead_ms, cancels_hard; /* for cancelling the members */
-    int64_t is_discarded;          /* replaces an unreadable summary; the flow ignores its events */
-    int64_t is_sealed;             /* the creator will store no more members */
-    int64_t created, added;        /* the members of the creator, and the others */
+    int64_t is_discarded;   /* it was unreadable or is being erased, and ignores its events */
+    int64_t is_sealed;      /* the creator will store no more members */
+    int64_t created, added; /* the members of the creator, and the others */
     int64_t started, done, failed; /* a member is started when it is enqueued */
-    int64_t skipped;        /* started members that were deleted because the flow was stopped */
+    int64_t skipped;        /* started members that were erased, or deleted from a stopped flow */
     int64_t dead;           /* includes callbacks */
     int64_t notifying;      /* done members whose dependents have not all been notified */
     int64_t open_callbacks; /* callbacks that were triggered, and are not done or deleted */
@@ -123,6 +128,16 @@ void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary);
 void jobq__flow_note_queue(jobq__txn *txn, jobq__flow_summary *summary, jobq_slice queue);
 /* Removes the first name from a list such as `queues`. Returns false if the list is empty. */
 bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out);
+
+/* A discarded flow keeps its members from starting, so it must outlast the delayed ones. */
+#define JOBQ__KEEP_DISCARDED_MS (INT64_C(30) * 24 * 3600 * 1000)
+
+/* A position counts the creator's members first, and then the added ones. */
+static inline int64_t jobq__member_index_at(const jobq__flow_summary *summary, int64_t position)
+{
+    return position < summary->created ? position
+                                       : JOBQ__FIRST_ADDED_INDEX + position - summary->created;
+}
 
 /* A stopped flow enqueues no more members, and those in the queues do not start. */
 static inline bool jobq__flow_is_stopped(const jobq__flow_summary *summary)
@@ -179,6 +194,17 @@ jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index);
 void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node node);
 void jobq__dependent_encode(jobq__buf *out, jobq__dependent dependent);
 jobq__dependent jobq__dependent_at(jobq_slice dependents, int64_t i);
+
+/* What one key of a flow has of a job: a node's whole job, or a description with a result. */
+typedef struct {
+    jobq_push push;
+    jobq_slice stored_result; /* absent for a node */
+    int64_t created_at_ms;    /* of the flow */
+} jobq__flow_job;
+
+/* Decodes any key of the kind JOBQ__KEY_FLOW_DATA. The job points into `item` and the arena.
+ * Returns 1, 0 if the key has no job, or JOBQ_ENOMEM. */
+int jobq__flow_job_decode(jobq_kv item, jobq__arena *arena, jobq__flow_job *out);
 
 /* ---- the outline ----------------------------------------------------------------------------- */
 

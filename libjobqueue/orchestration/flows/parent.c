@@ -261,6 +261,8 @@ static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary,
     const bool has_failed = is_text(stored, JOBQ__RESULT_OF_FAILED);
     jobq__stored_result result;
 
+    if (is_text(stored, JOBQ__RESULT_OF_ERASED))
+        return failure("deleted", "the job was deleted");
     if (has_failed && !summary->is_withdrawn)
         return read_failure(txn, summary->id, index);
     if (has_failed || !stored.p)

@@ -93,6 +93,8 @@ void jobq__pass_trigger(jobq__flow_pass *pass, jobq__live_flow *flow, jobq_flow_
     if (summary->callback_bytes[which] == 0 || summary->triggered & 1 << which)
         return;
     summary->triggered |= 1 << which;
+    if (flow->withholds_callbacks)
+        return;
     summary->open_callbacks++;
     jobq__task_add(pass, (jobq__task){.type = JOBQ__TASK_CALLBACK,
                                       .flow = flow,

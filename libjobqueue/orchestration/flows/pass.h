@@ -17,6 +17,7 @@ typedef struct jobq__live_flow {
     jobq_slice id;
     bool exists; /* and is readable */
     bool is_unreadable;
+    bool withholds_callbacks; /* an erasure has deleted its last active member */
     jobq__flow_summary summary;
 } jobq__live_flow;
 

@@ -35,7 +35,7 @@ enum {
     SUSPENDED_MS = 3000,       /* a longer gap between rounds means that the master was suspended */
     RESUME_GRACE_MS = 10000,   /* how long the watchdog is off after that */
     BODY_MAX = 64 << 20,
-    RESULT_OVERHEAD = 4096
+    RESULT_OVERHEAD = 8192
 };
 
 /* ---- common helpers -------------------------------------------------------------------------- */

@@ -184,8 +184,8 @@ class AdminMethods(_core.Queue):
         attempt) or "any". "done" includes recently completed jobs that were not retained, which
         have no payload. "dead" leaves out cancelled jobs unless there is a reason.
 
-        name, tag, group and reason (why the job is dead, or "any") match exactly. search finds text
-        in the id, name, group, tags, last error, payload or result, ignoring the case of ASCII
+        name, tag, group and reason (why the job is dead, or "any") match exactly. search finds
+        whole words, such as an email address, in any stored field, ignoring the case of ASCII
         letters. older_than and newer_than are seconds since the push, or since a dead job died.
 
         Jobs are listed by state, dead and done ones newest first, and waiting ones in run order.
@@ -277,7 +277,9 @@ class AdminMethods(_core.Queue):
         """Deletes jobs without running failure hooks. Arguments and result are as in retry().
 
         Without a state, a filter selects dead and cancelled jobs, and an id any finished job or
-        flow. If some matching jobs are running, deletes the others and raises ActionIncomplete.
+        flow. The state "any" with tag, arg, group or search erases a person's jobs: it also deletes
+        their child jobs and their results in flows, and runs no callback. If something has to stay,
+        such as a running job, deletes the rest and raises ActionIncomplete.
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer("forget", ids, queue, state, *_values(filter), all, dry_run)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Cancelling, retrying and deleting do what they report."""
-from history import WAITING, was_revived
+from history import WAITING, is_erasure, was_revived
 from workload import SHORT_LIVED, matches
 
 
@@ -89,12 +89,30 @@ def names_future_member(history, action):
     )
 
 
+def names_what_an_erasure_left(history, action):
+    """Whether the error names a flow, schedule, parent or child job that may stay (rule F10)."""
+    if not is_erasure(action):
+        return False
+    selected = [spec for spec in history.specs.values() if matches(spec, action["filter"])]
+    causes = {
+        "will not run": history.may_have_erased_member(action["named_flow"] or ""),
+        "the schedule": any(spec.get("repeats") for spec in selected),
+        "its steps have": any("parent" in spec for spec in selected),
+        "running jobs": any("steps" in spec for spec in selected),
+    }
+    return any(is_possible and text in action["error"] for text, is_possible in causes.items())
+
+
 def check_failure_has_reason(history):
     """An action fails only if jobs remain, and leaves only those that it must (rules F4, F7)."""
     for action in history.events["action"]:
         if action["error"] and action["state"] != "flow" and not history.is_live:
             remaining = [job for job in targets(action) if not has_changed(action, job)]
-            has_reason = remaining or names_future_member(history, action)
+            has_reason = (
+                remaining
+                or names_future_member(history, action)
+                or names_what_an_erasure_left(history, action)
+            )
             yield has_reason, f"{summarize(action)} left no job"
             for job in remaining:
                 yield may_be_refused(history, action, job), f"{summarize(action)} left {job}"
@@ -170,6 +188,15 @@ def check_stays_removed(history):
             since = 0 if "parent" in history.specs[token] else action["at"]
             holds = not later or after and history.may_have(["retry"], token, since, later.started)
             yield holds, f"{token} after {summarize(action)}"
+
+
+def check_erasure_leaves_no_derived_job(history):
+    """No child job of an erased job remains, unless the erasure fails (rule F10)."""
+    for erasure in history.events["erased"]:
+        for token in erasure["remaining"]:
+            yield not any(
+                matches(spec, erasure["filter"]) for spec in history.lineage(token)
+            ), token
 
 
 def check_cancelling_makes_room(history):

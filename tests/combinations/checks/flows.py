@@ -53,7 +53,14 @@ def check_flow_order(history):
 def check_flow_end(history):
     """The counters agree with the ledger, and the right callbacks have run (rules V4, V5)."""
     for entry in history.events["flow"]:
-        flow, info, state = entry["token"], entry["info"], entry["info"]["state"]
+        flow, info = entry["token"], entry["info"]
+        if history.may_have_erased_member(flow):  # rule F10
+            yield not info or info["pending"] == 0, f"{flow} is {info}"
+            continue
+        if not info:
+            yield False, f"{flow} is gone"
+            continue
+        state = info["state"]
         runs = [run for run in history.runs if run.spec.get("flow") == flow]
         done = len({run.id for run in runs if run.outcome == "ok"})
         counts = {key: info[key] for key in ("total", "pending", "done", "failed", "skipped")}

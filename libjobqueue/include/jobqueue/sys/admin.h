@@ -9,6 +9,7 @@
 #ifndef JOBQUEUE_SYS_ADMIN_H
 #define JOBQUEUE_SYS_ADMIN_H
 
+#include <jobqueue/filter.h>
 #include <jobqueue/sys/fields.h>
 
 JOBQ_BEGIN_DECLS
@@ -76,6 +77,23 @@ JOBQ_API const jobq_parameter *jobq_operation_parameter(const jobq_operation *op
  * jobq_document_free in both cases. @since 0.1 */
 JOBQ_API int jobq_operation_run(const jobq_operation *operation, jobq_queue *queue,
                                 const jobq_argument *arguments, jobq_document **document_out);
+
+/* ---- erasure --------------------------------------------------------------------------------- */
+
+/* Extends an erasure (see jobq_queue_apply) to the failed jobs that a framework keeps itself. */
+typedef struct {
+    const char *framework; /* as in the operation note_external_records; borrowed */
+    /* Deletes or only counts the records that match the filter's queue, name, tag, arg, group and
+     * search, or that belong to one of the erased jobs in `ids`, and returns their number. If some
+     * may remain, it says why in `problem`. It is called in the thread of the erasure, and may use
+     * the queue handle. */
+    int64_t (*erase)(void *user_data, const jobq_filter *filter, const jobq_slice *ids,
+                     size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE]);
+    void *user_data;
+} jobq_eraser;
+
+/* Replaces the handle's eraser with a copy of `eraser`, which may be NULL. @since 0.1 */
+JOBQ_API void jobq_queue_set_eraser(jobq_queue *queue, const jobq_eraser *eraser);
 
 JOBQ_END_DECLS
 #endif

@@ -58,3 +58,44 @@ int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out)
     jobq__txn_free(&txn);
     return rc;
 }
+
+int jobq__each_key(jobq__store *store, jobq_slice queue, jobq_slice prefix, jobq__key_visitor visit,
+                   void *context)
+{
+    enum { PAGE_KEYS = 200 };
+    jobq__buf last = {0};
+    jobq_kv_range page;
+    int rc;
+
+    do {
+        jobq__txn txn; /* one for each page, because it keeps what it has read */
+
+        jobq__txn_init(&txn, store, queue);
+        page = jobq__txn_prefix_range(&txn, prefix, PAGE_KEYS);
+        if (last.n > 0)
+            page.from = jobq__txn_key_after(&txn, jobq__slice(last.p, last.n));
+        jobq__txn_next_page(&txn, &page);
+        rc = txn.error;
+        for (size_t i = 0; i < page.count && rc == 0; i++) {
+            jobq__buf_reset(&last);
+            jobq__buf_add(&last, page.items[i].key.p, page.items[i].key.n);
+            rc = last.failed ? jobq__error_nomem() : visit(context, queue, page.items[i]);
+        }
+        jobq__txn_free(&txn);
+    } while (rc == 0 && page.more && page.count > 0);
+    jobq__buf_free(&last);
+    return rc;
+}
+
+int jobq__index_each_key(jobq__store *store, jobq__key_kind kind, jobq__key_kind visited_kind,
+                         jobq__key_visitor visit, void *context)
+{
+    const char prefix = (char)visited_kind;
+    jobq_batch queues = {0};
+    int rc = jobq__index_queues(store, kind, &queues);
+
+    for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)
+        rc = jobq__each_key(store, record->queue, jobq__slice(&prefix, 1), visit, context);
+    jobq__batch_free(&queues);
+    return rc;
+}

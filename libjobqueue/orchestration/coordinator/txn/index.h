@@ -21,4 +21,13 @@ int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice qu
  * form as that of jobq__store_queues. */
 int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out);
 
+/* These read keys in bounded memory, and stop at the first result of `visit` that is not 0. They
+ * return that result or the store's error. The first visits one queue's keys with a prefix. The
+ * second visits the keys of `visited_kind` in all queues that the index lists for `kind`. */
+typedef int (*jobq__key_visitor)(void *context, jobq_slice queue, jobq_kv item);
+int jobq__each_key(jobq__store *store, jobq_slice queue, jobq_slice prefix, jobq__key_visitor visit,
+                   void *context);
+int jobq__index_each_key(jobq__store *store, jobq__key_kind kind, jobq__key_kind visited_kind,
+                         jobq__key_visitor visit, void *context);
+
 #endif

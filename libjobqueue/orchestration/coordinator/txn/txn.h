@@ -18,15 +18,16 @@
 
 /* The first byte of every key. Each kind belongs to one module. */
 typedef enum {
-    JOBQ__KEY_COPY = '!',           /* api/admin/copy.c; only in the index; the lowest kind */
-    JOBQ__KEY_TIMER = 't',          /* txn/timers.c */
-    JOBQ__KEY_ARRIVAL_CURSOR = 'a', /* coordinator/inputs.c */
-    JOBQ__KEY_FAILURE = 'E',        /* coordinator/round.c */
-    JOBQ__KEY_ASIDE = 'x',          /* txn/aside.c */
-    JOBQ__KEY_ASIDE_RETRY = 'X',    /* txn/aside.c */
-    JOBQ__KEY_BATCH = 'B',          /* api/admin/cancelled_batches.c; only in the index */
-    JOBQ__KEY_RESTART = 'w',        /* api/admin/restarts.c; only in the index */
-    JOBQ__KEY_LONG_WAIT = 'W',      /* worker/scheduler/long_wait.c; only in the index */
+    JOBQ__KEY_COPY = '!',             /* api/admin/copy.c; only in the index; the lowest kind */
+    JOBQ__KEY_TIMER = 't',            /* txn/timers.c */
+    JOBQ__KEY_ARRIVAL_CURSOR = 'a',   /* coordinator/inputs.c */
+    JOBQ__KEY_FAILURE = 'E',          /* coordinator/round.c */
+    JOBQ__KEY_ASIDE = 'x',            /* txn/aside.c */
+    JOBQ__KEY_ASIDE_RETRY = 'X',      /* txn/aside.c */
+    JOBQ__KEY_BATCH = 'B',            /* api/admin/cancelled_batches.c; only in the index */
+    JOBQ__KEY_RESTART = 'w',          /* api/admin/restarts.c; only in the index */
+    JOBQ__KEY_LONG_WAIT = 'W',        /* worker/scheduler/long_wait.c; only in the index */
+    JOBQ__KEY_EXTERNAL_RECORDS = 'e', /* api/admin/external_records.c; only in the index */
     /* limits/ */
     JOBQ__KEY_GROUP = 'g',
     JOBQ__KEY_RUNNABLE = 'r',

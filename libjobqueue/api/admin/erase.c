@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Erases the jobs that match a filter (rule F10). A round of an erasure has three parts:
+ *
+ * 1. It finds the matching jobs and tells their flows (erase_flows.h). That comes first, so that no
+ *    flow takes a deletion for a failure, and so that an interrupted erasure can be repeated.
+ * 2. It deletes these jobs and the derived ones, as any deletion does (remove.h), and their hooks.
+ * 3. It deletes the flows that had no other members.
+ */
+#include "api/admin/erase.h"
+
+#include <jobqueue/sys/array.h>
+
+#include "api/admin/erase_flows.h"
+#include "api/admin/external_records.h"
+#include "api/admin/list.h"
+#include "api/admin/remove.h"
+#include "core/job/failure_hook.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/coordinator/txn/index.h"
+#include "orchestration/schedules/schedule.h"
+#include "util/error.h"
+#include "util/fd.h"
+
+enum {
+    PAGE_ITEMS = 100,
+    SUMMARY_DELAY_MS = 1500 /* workers store the summaries of done jobs once a second */
+};
+
+bool jobq__action_is_erasure(const jobq__action_run *run)
+{
+    const jobq_filter *f = &run->selection.filter;
+
+    return run->action->kind == JOBQ_ACTION_DELETE && run->selection.states == JOBQ_ANY_STATE &&
+           (f->tag || f->arg || f->group || f->search);
+}
+
+/* Journals and outboxes have headers, results and whole jobs until a round has read them. */
+static void catch_up_queues(const jobq__erasure *e)
+{
+    for (const jobq_record *r = e->queues.first; r && !e->run->action->dry_run; r = r->next)
+        jobq__coordinator_catch_up(e->store, r->queue, JOBQ__CATCH_UP_MS);
+}
+
+/* ---- jobs ------------------------------------------------------------------------------------ */
+
+static int note_job(void *context, const jobq_info *job)
+{
+    jobq__erasure *e = context;
+    const int rc = jobq__id_set_add(&e->matched, job->record->id);
+
+    return rc < 0 ? rc : jobq__erasure_add_member(e, job);
+}
+
+static int find_jobs(jobq__erasure *e)
+{
+    char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
+    const int rc =
+        jobq__action_scan(e->run, &e->selection, /* has_budget */ false, cursor, note_job, e);
+
+    jobq__id_set_sort(&e->in_flows);
+    for (size_t i = 0; i < e->in_flows.count;
+         i++) /* the others are counted when they are deleted */
+        e->run->action->affected += !jobq__id_set_has(&e->matched, e->in_flows.ids[i]);
+    return rc;
+}
+
+/* A done job may have matched by its summary or by its result in a flow. Any other job is compared
+ * again, because a push may have replaced its payload. */
+static int is_selected(void *context, const jobq_info *job)
+{
+    jobq__erasure *e = context;
+    const jobq_record *record = job->record;
+    const char *queue = e->selection.filter.queue;
+
+    if (record->state == JOBQ_DONE ? jobq__erasure_has_job(e, record->id)
+                                   : jobq__id_set_has(&e->derived, record->id))
+        return 1;
+    if (queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
+        return 0;
+    return jobq__selection_matches(&e->selection, job, e->store);
+}
+
+static int delete_jobs(jobq__erasure *e)
+{
+    int rc;
+
+    e->run->selection =
+        (jobq__selection){.states = JOBQ_ANY_STATE, .selects = is_selected, .context = e};
+    rc = jobq__remove_matches(e->run);
+    e->run->selection = e->selection;
+    return rc;
+}
+
+/* ---- failure hooks --------------------------------------------------------------------------- */
+
+/* The hook of a job that was deleted earlier can still match by its tags or its error message. */
+static int delete_hook(jobq__erasure *e, const jobq_record *hook, jobq_slice job_id)
+{
+    const jobq_push push = {.id = job_id,
+                            .queue = jobq__failure_hook_source_queue(hook->queue),
+                            .name = hook->name,
+                            .header = hook->header,
+                            .body = hook->body};
+    jobq_update_params deletion = {JOBQ_UPDATE_DELETE, JOBQ__ANY_WAITING, .ids = &hook->id,
+                                   .count = 1, .results = &(int){0}};
+    int rc = jobq__erasure_has_job(e, job_id);
+
+    if (rc == 0 && !e->selection.filter.arg)
+        rc = jobq__selection_matches_push(&e->selection, &push, hook->enqueued_at_ms);
+    if (rc <= 0)
+        return rc;
+    if (hook->state != JOBQ_RESERVED)
+        return jobq__store_update_jobs(e->store, &deletion);
+    jobq__action_skip(e->run,
+                      "the failure hook of job \"%s\" is running; repeat this when it has ended",
+                      (const char *)job_id.p);
+    return 0;
+}
+
+static int delete_hooks_of_page(void *context, const jobq_batch *page)
+{
+    jobq__arena arena = {0};
+    int rc = 0;
+
+    for (const jobq_record *hook = page->first; hook && rc == 0; hook = hook->next) {
+        jobq__dead_job job = {0};
+
+        if (jobq__failure_hook_read(hook->body, &arena, &job))
+            rc = delete_hook(context, hook, job.id);
+    }
+    jobq__arena_free(&arena);
+    return rc;
+}
+
+static int delete_hooks(jobq__erasure *e, bool reports_running)
+{
+    static const uint8_t states[] = {JOBQ_DELAYED, JOBQ_READY, JOBQ_RESERVED};
+    jobq_batch queues = {0};
+    int rc = jobq__store_all_queues(e->store, &queues);
+
+    for (const jobq_record *r = queues.first; r; r = r->next) {
+        for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && rc == 0; i++) {
+            const jobq_list_params hooks = {
+                .queue = r->queue, .state = states[i], .limit = PAGE_ITEMS};
+
+            if (jobq__queue_is_internal(r->queue) &&
+                (reports_running || states[i] != JOBQ_RESERVED))
+                rc = jobq__list_each_page(e->store, hooks, delete_hooks_of_page, e);
+        }
+    }
+    jobq__batch_free(&queues);
+    return rc;
+}
+
+/* ---- schedules ------------------------------------------------------------------------------- */
+
+/* A schedule is not removed, because the application may declare it, and it may serve others. */
+static int report_schedule(void *context, jobq_slice queue, jobq_kv item)
+{
+    jobq__action_run *run = context;
+    jobq__schedule schedule;
+    int rc;
+
+    if (!jobq__schedule_decode(item.value, &schedule))
+        return 0;
+    schedule.job.id = schedule.name;
+    schedule.job.queue = queue;
+    rc = jobq__selection_matches_push(&run->selection, &schedule.job, /* pushed_at_ms */ 0);
+    if (rc > 0)
+        jobq__action_skip(run, "the schedule \"%.*s\" pushes such jobs; remove it, and repeat this",
+                          (int)schedule.name.n, (const char *)schedule.name.p);
+    return rc < 0 ? rc : 0;
+}
+
+/* ---- rounds ---------------------------------------------------------------------------------- */
+
+/* The flows are searched before the queues, because members move from the former to the latter. */
+static int prepare(jobq__erasure *e)
+{
+    int rc;
+
+    catch_up_queues(e);
+    if ((rc = jobq__erasure_search_flows(e)) < 0)
+        return rc;
+    if (e->in_flows.count > 0)
+        catch_up_queues(e);
+    rc = find_jobs(e);
+    return rc < 0 ? rc : jobq__erasure_prepare_flows(e);
+}
+
+/* Hooks are deleted before their jobs, so that none runs without its job, and again afterwards,
+ * because a job may have died in between. */
+static int erase(jobq__erasure *e)
+{
+    bool has_remaining_jobs;
+    int rc = delete_hooks(e, /* reports_running */ false);
+
+    rc = rc < 0 ? rc : delete_jobs(e);
+    has_remaining_jobs = e->run->action->skipped > 0;
+    rc = rc < 0 ? rc : delete_hooks(e, /* reports_running */ true);
+    if (rc < 0)
+        return rc;
+    catch_up_queues(e);
+    return jobq__erasure_finish_flows(e, has_remaining_jobs);
+}
+
+static int run_round(jobq__erasure *e)
+{
+    int rc = jobq__store_queues(e->store, &e->queues);
+
+    rc = rc < 0 ? rc : prepare(e);
+    if (rc == 0)
+        rc = e->run->action->dry_run ? delete_jobs(e) : erase(e);
+    jobq__erasure_end_round(e);
+    return rc;
+}
+
+/* A job that has ended just before or during a round may leave its summary or result after it.
+ * Returns 1 if that is possible, 0 or an error code. */
+static int needs_second_round(const jobq__action_run *run)
+{
+    jobq_workers *workers = NULL;
+    int rc;
+
+    if (run->action->dry_run || run->action->skipped > 0)
+        return 0;
+    rc = jobq_queue_workers(run->queue, &workers);
+    rc = rc < 0 ? rc : jobq_workers_count(workers) > 0;
+    jobq_workers_free(workers);
+    return rc;
+}
+
+static int erase_external_records(jobq__erasure *e)
+{
+    int rc = 0;
+
+    if (e->selection.filter.search && e->selection.filter.hide_payloads) {
+        jobq__action_skip(e->run, "hidden payloads were not searched; use the command line");
+        return 0;
+    }
+    for (size_t i = 0; i < e->derived.count && rc == 0; i++)
+        rc = jobq__id_set_add(&e->matched, e->derived.ids[i]);
+    return rc < 0 ? rc : jobq__external_records_erase(e->run, &e->matched);
+}
+
+int jobq__erase_matches(jobq__action_run *run)
+{
+    jobq__erasure e = {.run = run, .store = run->queue->store, .selection = run->selection};
+    const int64_t budget_ms = run->action->budget_ms;
+    int rc;
+
+    e.selection.includes_late_members = true;
+    run->action->budget_ms = 0; /* the ids that a round has found would not fit into a cursor */
+    jobq__queue_flush_metrics(run->queue);
+    rc = run_round(&e);
+    if (rc == 0 && (rc = needs_second_round(run)) > 0) {
+        jobq__fd_wait(/* only sleep */ -1, SUMMARY_DELAY_MS);
+        rc = run_round(&e);
+    }
+    run->action->budget_ms = budget_ms;
+    if (rc == 0)
+        rc = jobq__index_each_key(e.store, JOBQ__KEY_SCHEDULE, JOBQ__KEY_SCHEDULE, report_schedule,
+                                  run);
+    rc = rc < 0 ? rc : erase_external_records(&e);
+    jobq__id_set_free(&e.matched);
+    jobq__id_set_free(&e.derived);
+    return rc;
+}

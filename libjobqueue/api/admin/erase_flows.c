@@ -1,0 +1,437 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Erases members from their flows, and deletes the flows that have no others (see erase_flows.h).
+ */
+#include "api/admin/erase_flows.h"
+
+#include "core/job/info.h"
+#include "orchestration/coordinator/txn/index.h"
+#include "orchestration/flows/format.h"
+#include "util/error.h"
+
+enum { MEMBERS_PER_COMMIT = 100, KEYS_PER_COMMIT = 500 };
+
+typedef struct jobq__erased_member {
+    struct jobq__erased_member *next;
+    jobq_slice job_id;
+    jobq__flow_link flow;
+    int64_t index;
+    bool is_stored; /* its flow knows that it is erased */
+    /* Found out while it is stored: */
+    bool is_first_failure; /* the callback `catch` may have its error */
+    bool is_reported;      /* its parent has its outcome */
+    bool has_dependents;   /* that still wait for it */
+} erased_member;
+
+/* A flow that has an erased member or a parent, or that an earlier erasure has discarded. */
+typedef struct jobq__examined_flow {
+    struct jobq__examined_flow *next;
+    jobq_slice home;
+    jobq__flow_summary summary;
+    bool must_discard, is_discarded, is_deleted;
+} examined_flow;
+
+bool jobq__erasure_has_job(jobq__erasure *e, jobq_slice id)
+{
+    return jobq__id_set_has(&e->matched, id) || jobq__id_set_has(&e->in_flows, id) ||
+           jobq__id_set_has(&e->derived, id);
+}
+
+void jobq__erasure_end_round(jobq__erasure *e)
+{
+    jobq__batch_free(&e->queues);
+    jobq__id_set_free(&e->in_flows);
+    jobq__id_set_free(&e->changed_flows);
+    jobq__arena_free(&e->arena);
+    e->members = NULL;
+    e->flows = NULL;
+}
+
+/* Makes the slice point to a copy, unless it is absent. Returns false if out of memory. */
+static bool keep(jobq__erasure *e, jobq_slice *bytes)
+{
+    if (!bytes->p)
+        return true;
+    *bytes = jobq__arena_slice(&e->arena, bytes->p, bytes->n);
+    return bytes->p != NULL;
+}
+
+/* ---- members --------------------------------------------------------------------------------- */
+
+int jobq__erasure_add_member(jobq__erasure *e, const jobq_info *job)
+{
+    const char *flow = jobq_info_text(job, JOBQ_INFO_FLOW_ID, NULL);
+    const int64_t index = flow ? jobq__member_index(jobq__slice_text(flow), job->record->id) : -1;
+    erased_member *m;
+
+    if (index < 0 || e->run->action->dry_run)
+        return 0;
+    if (!(m = jobq__arena_alloc(&e->arena, sizeof(*m))))
+        return jobq__error_nomem();
+    *m = (erased_member){
+        .next = e->members, .job_id = job->record->id, .flow = job->header.flow, .index = index};
+    if (!keep(e, &m->job_id) || !keep(e, &m->flow.id) || !keep(e, &m->flow.home) ||
+        !keep(e, &m->flow.key))
+        return jobq__error_nomem();
+    e->members = m;
+    return jobq__id_set_add(&e->changed_flows, m->flow.id);
+}
+
+static void erase_member(jobq__txn *txn, erased_member *m)
+{
+    const jobq_slice flow = m->flow.id;
+    const jobq__node node = jobq__node_get(txn, flow, m->index);
+    jobq__flow_summary summary;
+
+    if (!jobq__flow_summary_get(txn, flow, &summary))
+        return;
+    m->has_dependents = node.dependents.n > 0;
+    m->is_reported = summary.is_reported;
+    m->is_first_failure = jobq__slice_equal(summary.failure.job_id, m->job_id);
+    if (node.push.n > 0)
+        jobq__node_put(txn, flow, m->index, (jobq__node){.dependents = node.dependents});
+    if (m->index < JOBQ__FIRST_CALLBACK_INDEX)
+        jobq__member_result_put(txn, jobq__member_result_key(txn, flow, m->flow.key, m->index),
+                                jobq__slice_text(JOBQ__RESULT_OF_ERASED));
+    if (summary.parent.p)
+        jobq__txn_delete(txn, jobq__member_failure_key(txn, flow, m->index));
+    if (m->is_first_failure) {
+        summary.failure.error = jobq__slice_text("the job was deleted");
+        jobq__flow_summary_put(txn, &summary);
+        jobq__txn_delete(txn, jobq__flow_failure_key(txn, flow));
+    }
+}
+
+/* Returns the first member that cannot share a commit with `first`, or NULL. */
+static const erased_member *find_end_of_commit(const erased_member *first)
+{
+    const erased_member *m = first;
+
+    for (int i = 0; m && !m->is_stored && i < MEMBERS_PER_COMMIT; i++, m = m->next)
+        if (!jobq__slice_equal(m->flow.home, first->flow.home))
+            break;
+    return m;
+}
+
+static void erase_members(jobq__txn *txn, void *first)
+{
+    const erased_member *end = find_end_of_commit(first);
+
+    for (const erased_member *m = first; m != end; m = m->next) {
+        jobq__txn_prefetch(txn, jobq__flow_summary_key(txn, m->flow.id));
+        jobq__txn_prefetch(txn, jobq__member_node_key(txn, m->flow.id, m->index));
+    }
+    for (erased_member *m = first; m != end; m = m->next)
+        erase_member(txn, m);
+}
+
+/* A flow does not record the queue of a callback, on which its id depends. */
+static int add_callback_ids(jobq__erasure *e, jobq_slice flow, int which)
+{
+    char id[JOBQ__MEMBER_ID_SIZE];
+    int rc = 0;
+
+    for (const jobq_record *r = e->queues.first; r && rc == 0; r = r->next) {
+        jobq__member_id(flow, JOBQ__FIRST_CALLBACK_INDEX + which, r->queue, id);
+        rc = jobq__id_set_add(&e->derived, jobq__slice_text(id));
+    }
+    return rc;
+}
+
+static int store_members(jobq__erasure *e)
+{
+    int rc = 0;
+
+    for (erased_member *m = e->members; m && !m->is_stored && rc == 0;) {
+        const erased_member *end = find_end_of_commit(m);
+
+        rc = jobq__txn_run(e->store, m->flow.home, erase_members, m);
+        for (; m != end && rc == 0; m = m->next) {
+            m->is_stored = true;
+            if (m->is_first_failure)
+                rc = add_callback_ids(e, m->flow.id, JOBQ_FLOW_CATCH);
+        }
+    }
+    return rc;
+}
+
+static int search_job(jobq__erasure *e, const jobq__flow_job *found)
+{
+    const char *queue = e->selection.filter.queue;
+    jobq_record record;
+    jobq_info *job;
+    int rc;
+
+    if (queue && !jobq__slice_equal(found->push.queue, jobq__slice_text(queue)))
+        return 0;
+    if (!(job = jobq__info_from_push(&found->push, JOBQ_DONE)))
+        return jobq__error_nomem();
+    record = *job->record;
+    record.enqueued_at_ms = found->created_at_ms;
+    record.stored_result = found->stored_result;
+    job->record = &record;
+    if ((rc = jobq__selection_matches(&e->selection, job, NULL)) > 0 &&
+        (rc = jobq__id_set_add(&e->in_flows, record.id)) == 0)
+        rc = jobq__erasure_add_member(e, job);
+    jobq_info_free(job);
+    return rc;
+}
+
+static int search_key(void *context, jobq_slice home, jobq_kv item)
+{
+    jobq__arena arena = {0};
+    jobq__flow_job found;
+    int rc = jobq__flow_job_decode(item, &arena, &found);
+
+    (void)home;
+    if (rc > 0)
+        rc = search_job(context, &found);
+    jobq__arena_free(&arena);
+    return rc;
+}
+
+int jobq__erasure_search_flows(jobq__erasure *e)
+{
+    const int rc =
+        jobq__index_each_key(e->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW_DATA, search_key, e);
+
+    return rc < 0 ? rc : store_members(e);
+}
+
+/* ---- discarding flows ------------------------------------------------------------------------ */
+
+/* A member that was skipped has left nothing that could belong to someone else. */
+static int count_if_gone(void *count, jobq_slice home, jobq_kv item)
+{
+    jobq__decoder in = jobq__record_open(item.value);
+    const jobq_slice result = jobq__decode_rest(&in);
+
+    (void)home;
+    *(int64_t *)count += jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_ERASED)) ||
+                         jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
+    return 0;
+}
+
+static int check_for_other_members(jobq__erasure *e, examined_flow *flow)
+{
+    const jobq__flow_summary *summary = &flow->summary;
+    int64_t gone = 0;
+    jobq_slice results;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, e->store, flow->home);
+    results = jobq__member_result_key(&txn, summary->id, jobq__slice_text(""), 0);
+    rc =
+        txn.error ? txn.error : jobq__each_key(e->store, flow->home, results, count_if_gone, &gone);
+    flow->must_discard = summary->is_sealed && gone >= summary->created + summary->added;
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+static int examine_flow(void *context, jobq_slice home, jobq_kv item)
+{
+    jobq__erasure *e = context;
+    char id[JOBQ_FLOW_ID_SIZE];
+    jobq__flow_summary summary;
+    examined_flow *flow;
+
+    if (!jobq__flow_id_of_summary_key(item.key, id) ||
+        !jobq__flow_summary_decode(jobq__slice_text(id), item.value, &summary) ||
+        summary.kind == JOBQ_FLOW_UNKNOWN)
+        return 0;
+    if (!summary.parent.p && !summary.is_discarded &&
+        !jobq__id_set_has(&e->changed_flows, summary.id))
+        return 0;
+    flow = jobq__arena_alloc(&e->arena, sizeof(*flow));
+    if (!flow || !keep(e, &home) || !keep(e, &item.value))
+        return jobq__error_nomem();
+    *flow = (examined_flow){.next = e->flows, .home = home, .must_discard = summary.is_discarded};
+    jobq__flow_summary_decode(summary.id, item.value, &flow->summary);
+    e->flows = flow;
+    return summary.parent.p || summary.is_discarded ? 0 : check_for_other_members(e, flow);
+}
+
+/* The flow has ended, triggers no callback, and neither wakes its parent nor cancels its members,
+ * whose failure hooks would run. No member starts (flows/start_check.h). */
+static void store_discarded(jobq__txn *txn, void *user_data)
+{
+    const examined_flow *flow = user_data;
+    jobq__flow_summary summary;
+
+    if (!jobq__flow_summary_get(txn, flow->summary.id, &summary))
+        return;
+    jobq__flow_alias_release(txn, &summary);
+    jobq__txn_delete(txn, jobq__flow_unfinished_key(txn, summary.id));
+    jobq__flow_summary_put(txn, &(jobq__flow_summary){.id = summary.id,
+                                                      .name = summary.name,
+                                                      .queues = summary.queues,
+                                                      .parent = summary.parent,
+                                                      .kind = summary.kind,
+                                                      .state = JOBQ_FLOW_CANCELLED,
+                                                      .keep_for_ms = JOBQ__KEEP_DISCARDED_MS,
+                                                      .is_discarded = true,
+                                                      .is_sealed = true,
+                                                      .is_reported = true,
+                                                      .created = summary.created,
+                                                      .added = summary.added,
+                                                      .created_at_ms = summary.created_at_ms,
+                                                      .finished_at_ms = txn->now_ms});
+}
+
+static int add_child_ids(jobq__erasure *e, const jobq__flow_summary *summary)
+{
+    jobq_slice queues = summary->queues, queue;
+    char id[JOBQ__MEMBER_ID_SIZE];
+    int rc = 0;
+
+    while (jobq__flow_next_queue(&queues, &queue)) {
+        for (int64_t i = 0; i < summary->created + summary->added && rc == 0; i++) {
+            jobq__member_id(summary->id, jobq__member_index_at(summary, i), queue, id);
+            rc = jobq__id_set_add(&e->derived, jobq__slice_text(id));
+        }
+    }
+    return rc;
+}
+
+static int discard_flow(jobq__erasure *e, examined_flow *flow)
+{
+    int rc =
+        e->run->action->dry_run ? 0 : jobq__txn_run(e->store, flow->home, store_discarded, flow);
+
+    flow->is_discarded = true;
+    if (rc == 0 && flow->summary.parent.p)
+        return add_child_ids(e, &flow->summary);
+    for (int which = 0; which < JOBQ_FLOW_CALLBACKS && rc == 0; which++)
+        rc = add_callback_ids(e, flow->summary.id, which);
+    return rc;
+}
+
+/* Goes down one level of child jobs. Returns 1 if it has discarded a flow, 0 or an error code. */
+static int discard_flows(jobq__erasure *e)
+{
+    int result = 0;
+
+    for (examined_flow *flow = e->flows; flow; flow = flow->next)
+        flow->must_discard |=
+            flow->summary.parent.p && jobq__erasure_has_job(e, flow->summary.parent);
+    for (examined_flow *flow = e->flows; flow && result >= 0; flow = flow->next) {
+        if (flow->must_discard && !flow->is_discarded) {
+            const int rc = discard_flow(e, flow);
+
+            result = rc < 0 ? rc : 1;
+        }
+    }
+    return result;
+}
+
+int jobq__erasure_prepare_flows(jobq__erasure *e)
+{
+    int rc = store_members(e);
+
+    if (rc < 0 ||
+        (rc = jobq__index_each_key(e->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW, examine_flow, e)) < 0)
+        return rc;
+    do {
+        rc = discard_flows(e);
+    } while (rc > 0);
+    return rc;
+}
+
+/* ---- after the jobs are deleted -------------------------------------------------------------- */
+
+/* The summary goes last, because the next erasure would need it to find the rest. */
+static void delete_page(jobq__txn *txn, void *user_data)
+{
+    examined_flow *flow = user_data;
+    const jobq_slice id = flow->summary.id;
+    jobq_kv_range page =
+        jobq__txn_prefix_range(txn, jobq__flow_data_prefix(txn, id), KEYS_PER_COMMIT);
+
+    jobq__txn_next_page(txn, &page);
+    for (size_t i = 0; i < page.count; i++)
+        jobq__txn_delete(txn, page.items[i].key);
+    flow->is_deleted = !page.more;
+    if (flow->is_deleted) {
+        jobq__txn_delete(txn, jobq__flow_summary_key(txn, id));
+        jobq__txn_delete(txn, jobq__flow_damage_key(txn, id));
+    }
+}
+
+/* Whether the end of the flow would have triggered a callback that it still has. */
+static bool has_withheld_callback(jobq__txn *txn, jobq_slice flow)
+{
+    jobq__flow_summary summary;
+
+    if (!jobq__flow_summary_get(txn, flow, &summary))
+        return false;
+    for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++)
+        if (summary.triggered & 1 << which &&
+            jobq__node_get(txn, flow, JOBQ__FIRST_CALLBACK_INDEX + which).push.n > 0)
+            return true;
+    return false;
+}
+
+static bool has_waiting_dependent(jobq__txn *txn, const erased_member *m)
+{
+    const jobq_slice dependents = jobq__node_get(txn, m->flow.id, m->index).dependents;
+
+    for (int64_t i = 0; (size_t)i < dependents.n / JOBQ__DEPENDENT_SIZE; i++)
+        if (jobq__node_get(txn, m->flow.id, jobq__dependent_at(dependents, i).index).push.n > 0)
+            return true;
+    return false;
+}
+
+static int report_parent(jobq__erasure *e, const examined_flow *flow)
+{
+    jobq_batch found = {0};
+    const int rc = jobq__store_find(e->store, flow->home, flow->summary.parent, &found);
+
+    if (rc == 0 && found.first && found.first->has_attachments)
+        jobq__action_skip(e->run,
+                          "job \"%s\" does not match, but its steps have the outcome of a deleted "
+                          "child job; forget it by its id, or let it finish",
+                          (const char *)found.first->id.p);
+    jobq__batch_free(&found);
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}
+
+/* Only the user can know whether the jobs that do not match belong to the same person. */
+static int report_flow(jobq__erasure *e, const examined_flow *flow)
+{
+    const jobq_slice id = flow->summary.id;
+    bool has_stuck_jobs, is_reported = false;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, e->store, flow->home);
+    has_stuck_jobs = has_withheld_callback(&txn, id);
+    for (const erased_member *m = e->members; m && !has_stuck_jobs; m = m->next) {
+        if (jobq__slice_equal(m->flow.id, id)) {
+            is_reported |= m->is_reported;
+            has_stuck_jobs = m->has_dependents && has_waiting_dependent(&txn, m);
+        }
+    }
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    if (has_stuck_jobs)
+        jobq__action_skip(e->run,
+                          "flow \"%.*s\" keeps members or callbacks that do not match, but waited "
+                          "for a deleted job and will not run; forget the flow by its id when it "
+                          "has ended",
+                          (int)id.n, (const char *)id.p);
+    return rc == 0 && is_reported ? report_parent(e, flow) : rc;
+}
+
+int jobq__erasure_finish_flows(jobq__erasure *e, bool has_remaining_jobs)
+{
+    int rc = 0;
+
+    for (examined_flow *flow = e->flows; flow && rc == 0; flow = flow->next) {
+        if (!flow->is_discarded && jobq__id_set_has(&e->changed_flows, flow->summary.id))
+            rc = report_flow(e, flow);
+        while (flow->is_discarded && !has_remaining_jobs && !flow->is_deleted && rc == 0)
+            rc = jobq__txn_run(e->store, flow->home, delete_page, flow);
+    }
+    return rc;
+}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * External records: the copies of failed jobs that a framework keeps outside the store, such as the
+ * rows of Laravel's failed_jobs. Only the framework's adapter can erase them (see
+ * jobq_queue_set_eraser). It leaves a notice in the store, so that other programs can say so.
+ */
+#ifndef JOBQ_API_ADMIN_EXTERNAL_RECORDS_H
+#define JOBQ_API_ADMIN_EXTERNAL_RECORDS_H
+
+#include "api/admin/action_run.h"
+#include "api/admin/id_set.h"
+
+/* Stores the notice of a framework, which says where its records are and how to erase them. NULL
+ * removes it. Returns 0 or an error code. */
+int jobq__external_records_note(jobq__store *store, const char *framework, const char *notice);
+/* Calls the handle's eraser, if any, and reports the notices of the other frameworks as skipped.
+ * Returns 0 or an error code. */
+int jobq__external_records_erase(jobq__action_run *run, const jobq__id_set *erased_jobs);
+
+#endif

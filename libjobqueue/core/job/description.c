@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes the description of a job (see description.h).
+ */
+#include "core/job/description.h"
+
+#include "core/codec.h"
+#include "payload/arguments.h"
+
+enum { MAX_ARGUMENTS_BYTES = 2048 };
+
+static void describe(jobq__buf *out, jobq_push job, const jobq__header *header,
+                     jobq__stored_result result)
+{
+    const jobq__header kept = {.tags = header->tags, .flow = header->flow};
+    jobq__buf encoded_header = {0}, arguments = {0}, description = {0};
+    /* All arguments or none, or a person's name could be kept without the id that selects it. */
+    const bool has_arguments =
+        jobq__arguments_encode(header, job.body, &arguments) && arguments.n <= MAX_ARGUMENTS_BYTES;
+    const int rc = jobq__header_write(&encoded_header, &kept);
+
+    job.header = jobq__slice(encoded_header.p, encoded_header.n);
+    job.body = has_arguments ? jobq__slice(arguments.p, arguments.n) : jobq__slice(NULL, 0);
+    jobq__encode_push(&description, &job);
+    result.name = job.name;
+    if (rc == 0 && !arguments.failed && !description.failed) /* the result matters more */
+        result.description = jobq__slice(description.p, description.n);
+    jobq__stored_result_write(out, &result);
+    jobq__buf_free(&encoded_header);
+    jobq__buf_free(&arguments);
+    jobq__buf_free(&description);
+}
+
+void jobq__job_describe(jobq__buf *out, const jobq_job *job, jobq__stored_result result)
+{
+    const jobq_push push = {
+        .id = jobq__slice_text(job->id), .queue = job->queue, .name = job->name, .body = job->body};
+
+    describe(out, push, &job->header, result);
+}
+
+void jobq__record_describe(jobq__buf *out, const jobq_record *job, jobq__stored_result result)
+{
+    jobq_push push = {.id = job->id, .queue = job->queue, .name = job->name};
+    jobq__header header = {0};
+    jobq__arena arena = {0};
+
+    if (jobq__header_read(job->header, &arena, &header) == 0) /* it says what is sensitive */
+        push.body = job->body;
+    describe(out, push, &header, result);
+    jobq__arena_free(&arena);
+}

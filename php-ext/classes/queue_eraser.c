@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Queue::setEraser(), with which a framework's adapter takes part in an erasure.
+ */
+#include "php_jobqueue.h"
+
+#include <jobqueue/sys/admin.h>
+#include <jobqueue/sys/array.h>
+#include <zend_closures.h>
+
+static void convert_filter(const jobq_filter *f, zval *out)
+{
+    const char *const criteria[][2] = {{"queue", f->queue}, {"name", f->name},
+                                       {"tag", f->tag},     {"arg", f->arg},
+                                       {"group", f->group}, {"search", f->search}};
+    array_init(out);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(criteria); i++) {
+        if (criteria[i][1]) {
+            add_assoc_string(out, criteria[i][0], criteria[i][1]);
+        }
+    }
+}
+
+static int64_t erase(void *closure, const jobq_filter *filter, const jobq_slice *ids,
+                     size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE])
+{
+    zval arguments[3], result;
+    convert_filter(filter, &arguments[0]);
+    array_init(&arguments[1]);
+    for (size_t i = 0; i < id_count; i++) {
+        add_assoc_bool_ex(&arguments[1], ids[i].p, ids[i].n, true);
+    }
+    ZVAL_BOOL(&arguments[2], dry_run);
+    call_user_function(NULL, NULL, closure, &result, 3, arguments);
+    const int64_t count = Z_TYPE(result) == IS_LONG ? Z_LVAL(result) : 0;
+    zval_ptr_dtor(&result);
+    zval_ptr_dtor(&arguments[0]);
+    zval_ptr_dtor(&arguments[1]);
+    if (EG(exception) && instanceof_function(EG(exception)->ce, zend_ce_throwable)) {
+        snprintf(problem, JOBQ_SKIP_REASON_SIZE, "the framework's failed jobs may remain: %s",
+                 php_jobq_exception_text(EG(exception), ZEND_STR_MESSAGE));
+        zend_clear_exception();
+    }
+    return count;
+}
+
+ZEND_METHOD(JobQueue_Queue, setEraser)
+{
+    zend_string *name;
+    zval *closure, name_value;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_PATH_STR(name)
+        Z_PARAM_OBJECT_OF_CLASS(closure, zend_ce_closure)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
+    if (!queue) {
+        RETURN_THROWS();
+    }
+    ZVAL_STR(&name_value, name);
+    php_jobq_assign(&queue->eraser_name, &name_value);
+    php_jobq_assign(&queue->eraser, closure);
+    jobq_queue_set_eraser(queue->queue, &(jobq_eraser){ZSTR_VAL(name), erase, &queue->eraser});
+}
