@@ -59,8 +59,13 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     {
         return [
             ...$this->dead($queue)->pluck('pushedAtMs', 'id')->collect()->sortDesc()->keys(),
-            ...$this->hasTable() ? parent::ids($queue, ...$arguments) : [],
+            ...$this->idsInTable($queue, ...$arguments),
         ];
+    }
+
+    public function idsInTable($queue = null, ...$arguments): array
+    {
+        return $this->hasTable() ? parent::ids($queue, ...$arguments) : [];
     }
 
     public function all(...$arguments)

@@ -119,12 +119,15 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         }
     }
 
-    /** The rest of an encrypted job's chain was a part of its ciphertext. */
+    /** The next job inherits the tags. The rest of an encrypted job's chain was a part of its ciphertext. */
     protected function ensureNextJobInChainIsDispatched($command, ...$arguments)
     {
         JobArguments::$continuesHiddenChain = Payload::isHidden($this->job->payload());
         try {
-            parent::ensureNextJobInChainIsDispatched($command, ...$arguments);
+            JobOptions::inheritingTags(
+                $this->job->native()->tags,
+                fn() => parent::ensureNextJobInChainIsDispatched($command, ...$arguments),
+            );
         } finally {
             JobArguments::$continuesHiddenChain = false;
         }

@@ -246,7 +246,10 @@ final class Job extends Base implements JobContract
     public function child(string $step, mixed $job): array
     {
         if (is_object($job)) {
-            return $this->driver->childItem($job, $this->queue, self::isEncrypted($this->payload()));
+            return JobOptions::inheritingTags(
+                $this->native->tags,
+                fn() => $this->driver->childItem($job, $this->queue, self::isEncrypted($this->payload())),
+            );
         }
 
         return is_array($job) && isset($job['queue'])
@@ -354,6 +357,9 @@ final class Job extends Base implements JobContract
         $this->cancelled = (bool) $info?->cancel;
         if ($info && $this->isAboutEarlierAttempts($this->failure) && !$this->previousAttempt) {
             self::addLastError($this->failure, $info);
+        }
+        if (!$this->cancelled) {
+            (new FailedJobEraser($this->container, $this->driver))->noteFailure();
         }
         $failer = $this->container->make('queue.failer');
         $masked = MaskedException::of($this->failure, $this->native);

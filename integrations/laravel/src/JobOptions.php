@@ -31,6 +31,9 @@ final class JobOptions
     /** @var array<string, array<string, object|false>> the results of findAttribute(), by class and attribute */
     private static array $attributes = [];
 
+    /** @var list<string> see inheritingTags() */
+    private static array $inheritedTags = [];
+
     /** The application's object. Laravel wraps anything but a job in a job of its own. */
     private readonly object $subject;
 
@@ -66,6 +69,20 @@ final class JobOptions
         ];
 
         return array_filter(['tags' => $this->tags(), 'jobqueue' => Arr::whereNotNull($options)]);
+    }
+
+    /**
+     * Calls $dispatch, whose jobs inherit these tags. They must be in Laravel's payload, and not only in the store,
+     * to reach a row in failed_jobs and the rest of a chain.
+     */
+    public static function inheritingTags(array $tags, \Closure $dispatch): mixed
+    {
+        [$outer, self::$inheritedTags] = [self::$inheritedTags, $tags];
+        try {
+            return $dispatch();
+        } finally {
+            self::$inheritedTags = $outer;
+        }
     }
 
     private function priority(): ?int
@@ -144,8 +161,11 @@ final class JobOptions
     /** Reads the tag, which is there even if the command is encrypted. */
     public static function batchIdOf(string $payload): ?string
     {
-        $tag = json_decode($payload, true)['tags'][0] ?? '';
+        return self::batchIdIn(json_decode($payload, true)['tags'][0] ?? '');
+    }
 
+    private static function batchIdIn(string $tag): ?string
+    {
         return str_starts_with($tag, 'batch:') && Str::isUuid($id = Str::after($tag, 'batch:')) ? $id : null;
     }
 
@@ -161,10 +181,22 @@ final class JobOptions
         $batchId = method_exists($this->job, 'withBatchId') ? $this->job->batchId ?? null : null;
         $notifiableHolder = $this->job instanceof SendQueuedNotifications ? [$this->job] : [];
 
-        return self::storableTags([
+        $own = self::storableTags([
             $batchId ? "batch:$batchId" : '',
             ...$tags ?: self::modelsOf([...$notifiableHolder, $this->subject, ...$events]),
         ]);
+
+        return self::$inheritedTags ? self::withInheritedTags($own) : $own;
+    }
+
+    /** A job for User:43 does not inherit User:42, and no job inherits the tag of a batch. */
+    private static function withInheritedTags(array $own): array
+    {
+        $kindOf = static fn(string $tag) => substr($tag, 0, (int) strrpos($tag, ':'));
+        $ownKinds = array_map($kindOf, $own);
+        $isInherited = static fn(string $tag) => !self::batchIdIn($tag) && !in_array($kindOf($tag), $ownKinds, true);
+
+        return self::storableTags([...$own, ...array_filter(self::$inheritedTags, $isInherited)]);
     }
 
     private function declaredTags(object $object, array $arguments): array

@@ -79,6 +79,12 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $this->retryAfter = (float) ($settings['retry_after'] ?? 90);
         $this->tracing = (bool) ($settings['tracing'] ?? false);
         $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
+        // A strong reference would keep the store's connection open until the next garbage collection.
+        $driver = \WeakReference::create($this);
+        $native->setEraser(
+            FailedJobEraser::FRAMEWORK,
+            static fn(...$arguments) => (new FailedJobEraser(app(), $driver->get()))->erase(...$arguments),
+        );
     }
 
     /**
@@ -575,8 +581,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
     }
 
-    /** @return array<string, mixed> the named arguments of Native::push() */
-    private function message(string $payload, mixed $queue, int|float $delay): array
+    /**
+     * @internal
+     * @return array<string, mixed> the named arguments of Native::push()
+     */
+    public function message(string $payload, mixed $queue, int|float $delay): array
     {
         $fields = json_decode($payload, true);
         $timeout = $fields['timeout'] ?? null;

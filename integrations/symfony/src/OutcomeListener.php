@@ -112,9 +112,28 @@ final class OutcomeListener implements EventSubscriberInterface
             $stamp->failure = $event->getThrowable();
             // With this stamp, Messenger sends no copy to the failure transport.
             $event->addStamps(new SentToFailureTransportStamp($event->getReceiverName()));
-        } elseif ($stamp->transport->mustKeep($stamp)) {
-            $stamp->failure = $event->getThrowable();
-            $event->addStamps(new DeadJobStamp($event->getReceiverName(), $stamp->id));
+        } else {
+            $this->prepareErasure($event, $stamp);
+            if ($stamp->transport->mustKeep($stamp)) {
+                $stamp->failure = $event->getThrowable();
+                $event->addStamps(new DeadJobStamp($event->getReceiverName(), $stamp->id));
+            }
+        }
+    }
+
+    /** Lets an erasure find the copy in the failure transport, which must be sent even if the store is down. */
+    private function prepareErasure(WorkerMessageFailedEvent $event, JobStamp $stamp): void
+    {
+        if ($stamp->job?->flowId !== null) {
+            $event->addStamps(new JobOptions(tags: $stamp->job->tags)); // Only the job has the inherited ones.
+        }
+        try {
+            (new FailedMessageEraser($this->transports, $stamp->transport))->noteFailure();
+        } catch (QueueException $e) {
+            $this->logger->error('Cannot record that message {id} goes to the failure transport: {error}', [
+                'id' => $stamp->id,
+                'error' => $e->getMessage(),
+            ]);
         }
     }
 }

@@ -129,7 +129,8 @@ final class Transport implements
         $options += PayloadBuilder::options($envelope);
         // A failure transport must keep every message, whatever its unique key.
         $failed = $envelope->last(SentToFailureTransportStamp::class) !== null;
-        $options += $failed ? ['delay' => $delay] : self::pushOptions(JobOptions::of($envelope), $class, $delay);
+        $job = JobOptions::of($envelope);
+        $options += $failed ? ['delay' => $delay, 'tags' => $job->tags] : self::pushOptions($job, $class, $delay);
         // On the Doctrine transport, a negative delay puts a message ahead.
         $options['priority'] ??= $milliseconds < 0 ? 1 : null;
         $id = $this->call(fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $failed));

@@ -27,8 +27,8 @@ final class TransportFactory implements TransportFactoryInterface
 {
     private const SCHEME = 'jobqueue:';
 
-    /** Messenger's own transports do not limit the size of a message, so use the largest that the library supports. */
-    private const MAX_PAYLOAD_BYTES = 64 << 20;
+    /** @internal Messenger's own transports do not limit the size of a message, so this is the library's maximum. */
+    public const MAX_PAYLOAD_BYTES = 64 << 20;
 
     /** The longest lease that the library supports. */
     private const MAX_REDELIVER_SECONDS = 86400;

@@ -48,6 +48,10 @@ final class Transports
     public function add(string $name, Transport $transport): Transport|FailureView
     {
         $this->created[$name] = $transport;
+        $transport->store->setEraser(
+            FailedMessageEraser::FRAMEWORK,
+            (new FailedMessageEraser($this, $transport))->erase(...),
+        );
 
         return in_array($name, $this->failureNames, true)
             ? ($this->views[$name] = new FailureView($transport, fn() => $this->servedBy($name)))
@@ -159,6 +163,20 @@ final class Transports
 
         return $failureName !== $name &&
             (!$this->find($failureName) || in_array($failureName, $this->withOwnFailureTransport, true));
+    }
+
+    /** @return array<string, object> by name, the failure transports that are of another kind or in another store */
+    public function failureTransportsOutside(Transport $transport): array
+    {
+        $outside = [];
+        foreach ($this->failureNames as $name) {
+            $own = $this->find($name);
+            if ($own?->storeKey !== $transport->storeKey) {
+                $outside[$name] = $own ?? $this->receivers->get($name);
+            }
+        }
+
+        return $outside;
     }
 
     /** @throws InvalidArgumentException if a worker would not receive the messages that the transport lists */

@@ -1,0 +1,85 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use JobQueue\Queue;
+use JobQueue\Symfony\Steps\DeadJobStamp;
+use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Exception\RuntimeException;
+use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
+use Symfony\Component\Messenger\Transport\Receiver\ListableReceiverInterface;
+
+/**
+ * Extends the erasure of a person's jobs to the failure transports that are not in the same store, such as Doctrine's.
+ *
+ * @internal
+ */
+final class FailedMessageEraser
+{
+    public const FRAMEWORK = 'symfony';
+
+    private const NOTICE =
+        'Symfony keeps failed messages in a failure transport that this program cannot reach; ' .
+        'repeat this with "bin/console jobqueue forget"';
+
+    public function __construct(private readonly Transports $transports, private readonly Transport $transport) {}
+
+    /** Tells the store if there is such a transport, so that an erasure from outside the application fails. */
+    public function noteFailure(): void
+    {
+        if ($this->transports->failureTransportsOutside($this->transport)) {
+            $this->transport->store->noteExternalRecords(self::FRAMEWORK, self::NOTICE);
+        }
+    }
+
+    /**
+     * See JobQueue\Queue::setEraser().
+     *
+     * @param array<string, string> $filter
+     * @param array<true> $erased
+     */
+    public function erase(array $filter, array $erased, bool $dryRun): int
+    {
+        $scratch = new Queue('memory:', ['maxPayload' => TransportFactory::MAX_PAYLOAD_BYTES]);
+        $count = $kept = 0;
+        foreach ($this->transports->failureTransportsOutside($this->transport) as $name => $receiver) {
+            if (!($receiver instanceof ListableReceiverInterface)) {
+                throw new RuntimeException("the failure transport \"$name\" cannot list its messages");
+            }
+            foreach ($receiver->all() as $envelope) {
+                $jobId = $envelope->last(DeadJobStamp::class)->id ?? '';
+                if (!isset($erased[$jobId]) && !$this->matches($envelope, $filter, $scratch)) {
+                    $kept++;
+                    continue;
+                }
+                $count++;
+                if (!$dryRun) {
+                    $receiver->reject($envelope);
+                }
+            }
+        }
+        if (!$dryRun && $kept === 0) {
+            $this->transport->store->noteExternalRecords(self::FRAMEWORK, null);
+        }
+
+        return $count;
+    }
+
+    /**
+     * Pushes the message to an empty store in memory, so that the library compares it like any job.
+     *
+     * @param array<string, string> $filter
+     */
+    private function matches(Envelope $envelope, array $filter, Queue $scratch): bool
+    {
+        $origin = $envelope->last(SentToFailureTransportStamp::class)?->getOriginalReceiverName() ?? '';
+        $id = $scratch->push(...($this->transports->find($origin) ?? $this->transport)->describeChild($envelope));
+        $matches = $scratch->jobs(...$filter) !== [];
+        $scratch->forget($id, state: 'waiting');
+
+        return $matches;
+    }
+}
