@@ -244,7 +244,7 @@ test("jobs can be filtered, searched and paged through", async ({ ui, site, page
     await ui.open("jobs?queue=mail");
     await expect(names).toHaveCount(2);
     for (const [search, name] of [
-        ["ada@example", "remind"],
+        ["ada@example.com", "remind"],
         ["shop:42", "sync"],
         [id, "remind"],
         ["sync", "sync"],

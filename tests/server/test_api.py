@@ -148,7 +148,7 @@ def test_list_and_search_jobs(api: Api, queue: Queue) -> None:
     assert api.items("jobs", state="dead")[0]["display_name"] == "App\\Mail"
 
     for text, expected in {
-        delayed[9:]: [delayed],
+        delayed.upper(): [delayed],
         "SYNC": ready,
         "shop:": [blocked],
         "mailbox full": [dead],

@@ -18,7 +18,9 @@ from jobqueue import Worker
 @pytest.mark.parametrize("dsn", STORES, indirect=True)
 def test_completed_jobs_are_listed_and_counted_by_name(dsn, queue, server):
     api = Api(server)
-    slow = queue.push("report", "secret", queue="a", tags=["user:7"], context={"k": "secret"})
+    slow = queue.push(
+        "report", {"nested": {"k": "secret"}}, queue="a", tags=["user:7"], context={"k": "secret"}
+    )
     work(dsn, "a", "sleep 0.2")
     kept = queue.push("mail", "kept payload", queue="b", track=True)
     quick = queue.push("mail", queue="b")

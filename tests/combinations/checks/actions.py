@@ -94,11 +94,13 @@ def names_what_an_erasure_left(history, action):
     if not is_erasure(action):
         return False
     selected = [spec for spec in history.specs.values() if matches(spec, action["filter"])]
+    erasures = filter(is_erasure, history.actions("delete", before=action["at"]))
+    erased = [s for e in erasures for s in history.specs.values() if matches(s, e["filter"])]
     causes = {
         "will not run": history.may_have_erased_member(action["named_flow"] or ""),
         "the schedule": any(spec.get("repeats") for spec in selected),
         "its steps have": any("parent" in spec for spec in selected),
-        "running jobs": any("steps" in spec for spec in selected),
+        "running jobs": any("steps" in spec or "flow" in spec for spec in erased),
     }
     return any(is_possible and text in action["error"] for text, is_possible in causes.items())
 
