@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/codec.h"
+#include "driver/codec.h"
 #include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/clock.h"

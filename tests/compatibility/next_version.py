@@ -62,7 +62,7 @@ def schema_edits(compatible: int) -> list[Edit]:
 
 RECORD_EDITS = [
     (  # every record of the coordinator and of steps
-        "core/codec.c",
+        "driver/codec.c",
         r"(add_seal\(out, start, JOBQ__RECORD_VERSION\);)",
         rf'\1 jobq__record_extend(out, start, (jobq_slice){{"{FIELD}", {len(FIELD)}}});',
     ),

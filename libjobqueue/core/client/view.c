@@ -18,8 +18,8 @@
 #include <string.h>
 
 #include "config/validate.h"
-#include "core/codec.h"
 #include "core/job/statement.h"
+#include "driver/codec.h"
 #include "driver/common.h"
 #include "driver/output.h"
 #include "driver/schema.h"

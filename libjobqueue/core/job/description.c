@@ -4,7 +4,7 @@
  */
 #include "core/job/description.h"
 
-#include "core/codec.h"
+#include "driver/codec.h"
 #include "payload/arguments.h"
 
 enum { MAX_ARGUMENTS_BYTES = 2048 };

@@ -4,7 +4,7 @@
  */
 #include "core/job/revision.h"
 
-#include "core/codec.h"
+#include "driver/codec.h"
 
 void jobq__revision_write(jobq__buf *out, const jobq_push *item)
 {

@@ -8,7 +8,7 @@
 
 #include <jobqueue/steps.h>
 
-#include "core/codec.h"
+#include "driver/codec.h"
 
 enum {
     JOBQ__STEP_NAME_MAX = 128,

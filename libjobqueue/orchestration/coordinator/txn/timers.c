@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The coordinator's timers. A timer's key consists of its due time, owner and subject. Its value is
- * the seal (core/codec.h) of that key.
+ * the seal (driver/codec.h) of that key.
  */
 #include "orchestration/coordinator/txn/timers.h"
 

@@ -14,7 +14,7 @@
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_TXN_H
 
-#include "core/codec.h"
+#include "driver/codec.h"
 
 /* The first byte of every key. Each kind belongs to one module. */
 typedef enum {
@@ -96,7 +96,7 @@ jobq__arena *jobq__txn_arena(jobq__txn *txn);
  * returns a lasting copy of it. Only one value can be under construction at a time. */
 jobq__buf *jobq__txn_encoder(jobq__txn *txn);
 jobq_slice jobq__txn_encoded(jobq__txn *txn);
-/* Like jobq__txn_encoded, but makes the value a record (core/codec.h). */
+/* Like jobq__txn_encoded, but makes the value a record (driver/codec.h). */
 jobq_slice jobq__txn_sealed(jobq__txn *txn);
 /* Returns the key that consists of `kind` and `name`. It does not disturb the encoder. */
 jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name);
@@ -138,7 +138,7 @@ int jobq__txn_run(jobq__store *store, jobq_slice queue,
 /* These functions borrow their slices until the commit, so pass slices that the transaction owns or
  * that outlive it. */
 void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value);
-/* Puts a changed record, and keeps the extension (core/codec.h) of the one that was read. */
+/* Puts a changed record, and keeps the extension (driver/codec.h) of the one that was read. */
 void jobq__txn_update(jobq__txn *txn, jobq_slice key, jobq_slice record);
 void jobq__txn_delete(jobq__txn *txn, jobq_slice key);
 void jobq__txn_push(jobq__txn *txn, const jobq_push *push);

@@ -10,8 +10,8 @@
  * A later version can add fields to any record in an extension, which this version skips. The
  * extension and its length then precede the seal, and the version byte has its top bit set.
  */
-#ifndef JOBQ_CORE_CODEC_H
-#define JOBQ_CORE_CODEC_H
+#ifndef JOBQ_DRIVER_CODEC_H
+#define JOBQ_DRIVER_CODEC_H
 
 #include "driver/driver.h"
 

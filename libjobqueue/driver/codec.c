@@ -2,7 +2,7 @@
  *
  * Encodes and decodes the keys, values and messages that the coordinator stores.
  */
-#include "core/codec.h"
+#include "driver/codec.h"
 
 #include <string.h>
 
