@@ -9,6 +9,7 @@ from uuid import UUID
 import celery
 import pytest
 from celery import chain, chord, signals
+from jobqueue import Dashboard
 from jobqueue.celery import Celery
 from jobqueue.celery._old_broker import store_message
 from jobqueue.celery.testing import JobTester
@@ -114,7 +115,8 @@ def test_a_retry_stays_hidden_and_tagged(tester):
         tester.run_pending()
     [job] = app.queue.dead()
     assert (job.payload["$arguments"], tags(job)) == ({}, ["ada"])
-    assert is_hidden(job)
+    status, _, page = Dashboard(app.queue).handle("GET", f"/api/jobs/{job.id}", "/", "", "", b"")
+    assert status == 200 and CARD not in page.decode()
 
 
 @pytest.mark.parametrize(
@@ -133,6 +135,13 @@ def test_an_error_callback_has_the_given_and_declared_tags(tester):
     declared.apply_async([42], link_error=clean_up.s(), **TAGGED)
     tester.run_pending(raise_errors=False)
     assert [tags(job) for job in seen] == [["ada", "customer:42", "free"]]
+
+
+def test_the_task_that_waits_for_a_chord_is_hidden_and_tagged_like_its_body():
+    body = charge.s(CARD).set(argsrepr="?", **TAGGED)
+    app.backend.fallback_chord_unlock(app.GroupResult("id", []), body)
+    [job] = app.queue.jobs("celery", "delayed")
+    assert is_hidden(job) and tags(job) == ["ada"]
 
 
 def test_tags_follow_a_canvas(tester):

@@ -11,8 +11,10 @@ from functools import lru_cache
 from typing import Any
 
 from celery import signals
+from celery.exceptions import MaxRetriesExceededError
 from kombu.compression import decompress
 
+from .._core import register_secret
 from .._named_arguments import POSITIONS, named_arguments, positional_names
 from .._task_options import DeclaredPush
 
@@ -105,7 +107,15 @@ def _note_message(body: Any, headers: dict[str, Any], **details: Any) -> None:
         call.reprs = headers.get("argsrepr"), headers.get("kwargsrepr")
 
 
+def _mask_arguments(exception: Any = None, **details: Any) -> None:
+    """Celery ends the message of this error with the real arguments, and logs it next."""
+    if isinstance(exception, MaxRetriesExceededError) and HIDDEN in _parent.get():
+        if arguments := str(exception).partition(" args:")[2]:
+            register_secret(arguments.encode(errors="backslashreplace"))
+
+
 signals.before_task_publish.connect(_note_message, weak=False)
+signals.task_failure.connect(_mask_arguments, weak=False)
 
 
 def has_hidden_arguments(body: Any, headers: dict[str, Any]) -> bool:
