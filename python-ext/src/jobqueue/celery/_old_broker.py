@@ -16,7 +16,6 @@ from itertools import islice
 from typing import Any
 
 import celery
-from celery.utils.saferepr import saferepr
 from kombu.utils import json
 
 from .._reporting import log
@@ -40,10 +39,10 @@ def _read_call(app: Any, body: Any, headers: dict[str, Any]) -> Call:
     except Exception:  # another format, such as pickle, which is not safe to load
         headers[HIDDEN] = True
         return Call(None, (), {})
-    sizes = app.amqp.argsrepr_maxsize, app.amqp.kwargsrepr_maxsize
+    defaults = app.amqp.create_task_message(headers["id"], headers["task"], call.args, call.kwargs)
     brackets = str.maketrans("", "", "()[],")  # JSON has turned tuples into lists
-    for key, value, size in zip(REPRS, (args, kwargs), sizes):
-        default = saferepr(value, size)
+    for key in REPRS:
+        default = defaults.headers.get(key, "")
         if str(headers.get(key, default)).translate(brackets) != default.translate(brackets):
             headers[HIDDEN] = True
     return call
