@@ -38,6 +38,7 @@ $cycle[] = $cycle;
 var_dump(Arguments::containsSensitive($cycle));
 $cycle[] = [new Id(new Token('t'))];
 var_dump(Arguments::containsSensitive($cycle));
+$cycle->exchangeArray([]); // Valgrind would report the cycle as a leak.
 ?>
 --EXPECT--
 ["pro","Large","2030-01-02T03:04:05-03:30","7",[1.5,true,"pro"]]
