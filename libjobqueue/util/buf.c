@@ -10,6 +10,17 @@
 #include "util/alloc.h"
 #include "util/str.h"
 
+/* AddressSanitizer sees a chunk as one allocation. All bytes that the arena has not handed out are
+ * therefore poisoned, including a red zone after each allocation. */
+#ifdef JOBQ__HAS_ASAN
+#include <sanitizer/asan_interface.h>
+enum { ARENA_RED_ZONE = 16 };
+#else
+#define ASAN_POISON_MEMORY_REGION(p, n) ((void)0)
+#define ASAN_UNPOISON_MEMORY_REGION(p, n) ((void)0)
+enum { ARENA_RED_ZONE = 0 };
+#endif
+
 /* The first chunk is small because every message has its own arena. */
 enum { ARENA_FIRST = 512, ARENA_CHUNK = 16 * 1024 };
 
@@ -108,12 +119,13 @@ static jobq__arena_chunk *add_chunk(jobq__arena *a, size_t n)
     chunk->size = size;
     chunk->next = a->chunks;
     a->chunks = chunk;
+    ASAN_POISON_MEMORY_REGION(chunk->bytes, size);
     return chunk;
 }
 
 void *jobq__arena_alloc(jobq__arena *a, size_t n)
 {
-    size_t rounded = (n + 15) & ~(size_t)15;
+    size_t rounded = (n + ARENA_RED_ZONE + 15) & ~(size_t)15;
     jobq__arena_chunk *chunk = a->chunks;
     void *p;
 
@@ -125,7 +137,8 @@ void *jobq__arena_alloc(jobq__arena *a, size_t n)
         return NULL;
     p = chunk->bytes + chunk->used;
     chunk->used += rounded;
-    memset(p, 0, rounded);
+    ASAN_UNPOISON_MEMORY_REGION(p, n);
+    memset(p, 0, n);
     return p;
 }
 
@@ -172,6 +185,7 @@ void jobq__arena_reset(jobq__arena *a)
     if (keep) {
         keep->next = NULL;
         keep->used = 0;
+        ASAN_POISON_MEMORY_REGION(keep->bytes, keep->size);
     }
     a->chunks = keep;
 }

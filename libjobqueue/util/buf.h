@@ -8,6 +8,15 @@
 
 #include <jobqueue/statement.h>
 
+/* GCC and Clang announce AddressSanitizer differently. */
+#if defined(__SANITIZE_ADDRESS__)
+#define JOBQ__HAS_ASAN 1
+#elif defined(__has_feature)
+#if __has_feature(address_sanitizer)
+#define JOBQ__HAS_ASAN 1
+#endif
+#endif
+
 typedef struct {
     char *p;
     size_t n, cap;

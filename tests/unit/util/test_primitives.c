@@ -74,6 +74,38 @@ static void arenas_keep_one_chunk(void **state)
     jobq__alloc_fail_at(0, 0);
 }
 
+#ifdef JOBQ__HAS_ASAN
+static bool is_write_caught(volatile char *p)
+{
+    const pid_t pid = fork();
+    int status;
+
+    if (pid == 0) {
+        close(STDERR_FILENO); /* the report is expected */
+        *p = 1;
+        _exit(0);
+    }
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    return status != 0;
+}
+
+static void asan_catches_misuse_of_an_arena(void **state)
+{
+    jobq__arena a = {0};
+    char *aligned = jobq__arena_alloc(&a, 16), *odd = jobq__arena_alloc(&a, 5);
+
+    (void)state;
+    assert_false(is_write_caught(aligned + 15));
+    assert_true(is_write_caught(aligned + 16));
+    assert_true(is_write_caught(odd - 1));
+    assert_false(is_write_caught(odd + 4));
+    assert_true(is_write_caught(odd + 5));
+    jobq__arena_reset(&a);
+    assert_true(is_write_caught(aligned));
+    jobq__arena_free(&a);
+}
+#endif
+
 static void fork_changes_generation_and_rng(void **state)
 {
     int64_t generation = jobq__fork_generation();
@@ -183,6 +215,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(buffer_grows_and_reports_failure),
         cmocka_unit_test(arenas_keep_one_chunk),
+#ifdef JOBQ__HAS_ASAN
+        cmocka_unit_test(asan_catches_misuse_of_an_arena),
+#endif
         cmocka_unit_test(fork_changes_generation_and_rng),
         cmocka_unit_test(wakeup_pipe_signals_reader),
         cmocka_unit_test(records_errors),
