@@ -18,6 +18,7 @@
 #include "contract/random_workload.h"
 #include "contract/redis_common.h"
 #include "contract/redis_coordination.h"
+#include "core/job/job_error.h"
 
 #include <netinet/in.h>
 #include <poll.h>
@@ -261,6 +262,38 @@ static void test_errors_and_history_are_compressed_together(void **state)
         assert_int_equal(*(const char *)find_job("a")->history[i].p, 'e' + i);
     assert_int_equal(*(const char *)find_job("a")->error.p, 'm');
     assert_in_range(atoi(redis_cli("hstrlen '{%s:q}:detail' ea", prefix)), 1, 500);
+}
+
+static void test_an_error_expands_only_to_the_size_that_the_core_writes(void **state)
+{
+    static char text[1 << 20];
+    const jobq_slice huge = {memset(text, 'x', sizeof(text)), sizeof(text)};
+    const jobq__history_entry entry = {.worker = huge,
+                                       .outcome = huge,
+                                       .class_name = huge,
+                                       .message = huge,
+                                       .trace = {text, JOBQ__HISTORY_TRACE_MAX},
+                                       .log.text = huge};
+    jobq__buf largest_entry = {0};
+    jobq_settlement s;
+
+    (void)state;
+    jobq__history_entry_write(&largest_entry, &entry);
+    push_job("a", "q");
+    for (int i = 0; i < 10; i++) {
+        s = next_settlement("q", JOBQ_OP_RETRY);
+        s.history = jobq__slice(largest_entry.p, largest_entry.n);
+        s.error = jobq__slice(text, JOBQ__JOB_ERROR_MAX);
+        assert_int_equal(settle_with("w", &s), 0);
+    }
+    jobq__buf_free(&largest_entry);
+    assert_int_equal(find_job("a")->history_count, 10);
+    assert_int_equal(find_job("a")->error.n, JOBQ__JOB_ERROR_MAX);
+
+    s = next_settlement("q", JOBQ_OP_RETRY);
+    s.error = huge;
+    assert_int_equal(settle_with("w", &s), 0);
+    assert_in_range(find_job("a")->error.n, 1, JOBQ__JOB_ERROR_MAX);
 }
 
 /* Clearing a queue also removes its index entries, unique keys, details and due times. */
@@ -1982,6 +2015,7 @@ int main(void)
         cmocka_unit_test(test_cancelled_is_not_ready),
         cmocka_unit_test(test_clear_leaves_no_keys),
         cmocka_unit_test(test_errors_and_history_are_compressed_together),
+        cmocka_unit_test(test_an_error_expands_only_to_the_size_that_the_core_writes),
         cmocka_unit_test(test_scripts_are_loaded_again),
         cmocka_unit_test(test_reconnects_after_idle_disconnect),
         cmocka_unit_test(test_configuration_errors_are_fatal),

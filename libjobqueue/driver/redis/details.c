@@ -13,7 +13,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { LENGTH_SIZE = 4, UNCOMPRESSED_MAX = 16 << 20 };
+enum { LENGTH_SIZE = 4 };
 
 static bool take_item(jobq_slice *items, jobq_slice *item_out)
 {
@@ -48,7 +48,7 @@ int jobq__redis_read_details(jobq_slice error_field, jobq_slice history_field, j
     jobq_slice items, entry;
     int rc = Z_DATA_ERROR;
 
-    if (size > 0 && size <= UNCOMPRESSED_MAX)
+    if (size > 0 && size <= RDS_DETAILS_MAX)
         rc = jobq__buf_reserve(buffer, size)
                  ? uncompress((Bytef *)buffer->p, &size, p + LENGTH_SIZE,
                               error_field.n - LENGTH_SIZE)

@@ -357,6 +357,10 @@ void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n);
 
 /* ---- errors and history (details.c) ---------------------------------------------------------- */
 
+/* The most that an error field may expand to, so that a forged one needs about as much memory as a
+ * real one. The core limits an error to 64 KiB, and a history entry to less than 8 KiB. */
+enum { RDS_DETAILS_MAX = 160 << 10 };
+
 typedef struct {
     jobq_slice error, history[JOBQ__HISTORY_MAX];
     size_t history_count;
