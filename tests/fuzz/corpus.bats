@@ -5,8 +5,8 @@ load ../helpers
 @test "every fuzz target accepts its corpus" {
     for corpus in "$BATS_TEST_DIRNAME"/corpus/*; do
         target=${corpus##*/}
-        # The redis target exists only if the Redis driver is built.
-        [ "$target" != redis ] || grep -q '^JOBQ_WITH_REDIS = 1' "$BUILD/Makefile" || continue
+        # The redis targets exist only if the Redis driver is built.
+        [[ $target != redis* ]] || grep -q '^JOBQ_WITH_REDIS = 1' "$BUILD/Makefile" || continue
         "$BUILD/tests/fuzz/$target" "$corpus"
     done
 }
