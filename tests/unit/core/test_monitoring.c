@@ -58,12 +58,11 @@ static void counts_by_minute(void **state)
     run_job(queue, JOBQ_OUTCOME_DONE);
     run_job(queue, JOBQ_OUTCOME_DONE);
     run_job(queue, JOBQ_OUTCOME_FAILED);
-    run_job(queue, JOBQ_OUTCOME_TIMED_OUT);
     run_job(queue, JOBQ_OUTCOME_RELEASED);
     run_job(queue, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     sum_metrics(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_METRIC_DONE], 0); /* still buffered */
-    jobq__queue_flush_metrics(queue);
+    run_job(queue, JOBQ_OUTCOME_TIMED_OUT);        /* flushes the metrics */
     sum_metrics(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_METRIC_PUSHED], 6);
     assert_int_equal(counts[JOBQ_METRIC_DONE], 2);
