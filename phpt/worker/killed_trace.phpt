@@ -49,7 +49,7 @@ generator, line 10: the job exceeded its timeout of 0.5 s and was killed in exec
 fiber, line 10: the job exceeded its timeout of 0.5 s and was killed in exec() at %s:10
 callback, line 17: the job exceeded its timeout of 0.5 s and was killed in %s() at %s:17
 signal, line 14: killed by signal 11 (SIGSEGV)%S in posix_kill() at %s:14
-large, line 15: the job exceeded max_memory of 200 MB and was killed in %s() at %s:15
+large, line 15: the job exceeded the memory limit (max_memory) of 200 MB and was killed in %s() at %s:15
 fatal, line 16: Allowed memory size of %s:16
 #0 %skilled_trace.php(10): exec()
 #1 %skilled_trace.php(24): Supplier->blocked()

@@ -86,7 +86,10 @@ def test_max_memory_kills_only_the_large_job(start: Start, queue: Queue, directo
     other, large = queue.push("wait"), queue.push("grow", 3600)
     start("--processes=2", "--max-memory=100", "--tries=1")
     error = wait_for(lambda: find(queue, large).last_error, "the error")
-    assert "exceeded max_memory of 100 MB and was killed in grow()" in error["message"]
+    assert (
+        "exceeded the memory limit (max_memory) of 100 MB and was killed in grow()"
+        in error["message"]
+    )
     assert find(queue, large).history[0]["peak_memory"] > 100_000_000
     (directory / "gate").touch()
     queue.wait(other, timeout=HANG_SECONDS)

@@ -272,7 +272,8 @@ static void explain_death(const jobq__scheduler *scheduler, const jobq__slot *sl
     else if (outcome == JOBQ_OUTCOME_STOPPED)
         jobq__format(text, size, "the job was cancelled and killed");
     else if (atomic_load(&slot->kill_kind) == JOBQ__KILL_MEMORY)
-        jobq__format(text, size, "the job exceeded max_memory of %lld MB and was killed",
+        jobq__format(text, size,
+                     "the job exceeded the memory limit (max_memory) of %lld MB and was killed",
                      (long long)scheduler->settings->max_memory_mb);
     else if (atomic_load(&slot->fatal_n) > 0)
         return; /* a fatal error names its place */
