@@ -115,7 +115,8 @@ final class Transport implements
         $milliseconds = $envelope->last(DelayStamp::class)?->getDelay() ?? 0;
         $delay = max(0, $milliseconds) / 1000;
         if ($stamp?->retrying && $stamp->transport === $this && ($job = $stamp->job)) {
-            if (!$stamp->settled) {
+            // Steps are replayed in order, so their results fit only the message for which they ran.
+            if (!$stamp->settled && $stamp->stepHandler === null) {
                 $this->reviseIfChanged($job, $envelope);
             }
             // The job itself is retried, so it keeps its id, history, unique key and place in its group.

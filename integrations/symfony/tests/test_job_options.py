@@ -90,6 +90,14 @@ def test_a_changed_message_keeps_its_job(make_app, worker):
         assert options == [2, "shop:3", "App\\Sync:1", ["shop:1", "shop:2", "shop:3"]]
 
 
+def test_steps_are_replayed_with_the_unchanged_message(pool):
+    pool.send("$this->steps->step('a', fn () => 1); if ($this->first()) throw new Error()")
+    count_stamps = """$this->events->addListener(Event\\WorkerMessageReceivedEvent::class,
+        fn ($event) => $this->note(count($event->getEnvelope()->all(Stamp\\ValidationStamp::class))))"""
+    pool.work("async", on_boot=f"{count_stamps}; {ADD_STAMP}", stop_after=2).output()
+    assert (pool.notes(), pool.run(f"return {STORE}->stats('async')->backlog")) == ([0, 0], 0)
+
+
 @pytest.mark.parametrize("on_boot", ["", ADD_STAMP], ids=["unchanged", "changed"])
 def test_an_ordered_group_waits_for_a_retry(pool, on_boot):
     pool.run(f"{STORE}->limit('async', 'account', ordered: true)")
