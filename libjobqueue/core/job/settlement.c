@@ -97,6 +97,12 @@ static jobq_slice select_result(const jobq__ended_delivery *ended,
     return result.n > 0 ? result : jobq__slice(NULL, 0);
 }
 
+/* Whether the job was suspended because a step has failed and will be retried later. */
+static bool is_step_backoff(const jobq__ended_delivery *ended, const jobq__disposition *disposition)
+{
+    return disposition->awaits && disposition->delay_ms > 0 && ended->error.n > 0;
+}
+
 void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,
                             jobq__arena *arena, jobq__buf *scratch, jobq_settlement *out)
 {
@@ -126,9 +132,8 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
     if (jobq__history_is_recorded(outcome, out)) {
         encode_history(ended, outcome, out, &error, scratch);
         out->history = copy_to_arena(arena, scratch);
-    } else if (out->awaits && out->delay_ms > 0 && ended->error.n > 0) {
-        /* A failed step will be retried. Its backoff is a plain delay, which an operator can end. */
-        out->awaits = false;
+    } else if (is_step_backoff(ended, disposition)) {
+        out->awaits = false; /* a plain delay, which an operator can end */
     } else if (out->op != JOBQ_OP_DEAD && ended->outcome != JOBQ_OUTCOME_FAILED) {
         return; /* only FAILED stores its error without having been an attempt */
     }
