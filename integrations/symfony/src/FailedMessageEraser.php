@@ -76,7 +76,9 @@ final class FailedMessageEraser
     private function matches(Envelope $envelope, array $filter, Queue $scratch): bool
     {
         $origin = $envelope->last(SentToFailureTransportStamp::class)?->getOriginalReceiverName() ?? '';
-        $id = $scratch->push(...($this->transports->find($origin) ?? $this->transport)->describeChild($envelope));
+        /** @var array{string, mixed} $item with further named options */
+        $item = ($this->transports->find($origin) ?? $this->transport)->describeChild($envelope);
+        $id = $scratch->push(...$item);
         $matches = $scratch->jobs(...$filter) !== [];
         $scratch->forget($id, state: 'waiting');
 
