@@ -350,7 +350,8 @@ def test_hidden_payloads_are_neither_sent_nor_searched(serve: Serve, queue: Queu
         assert reply.json["payload_hidden"] and "secret" not in reply.text
     assert "secret" not in str(api.pages("jobs"))
     assert api.job_ids(search="secret") == []
-    assert api.post("bulk/delete", state="any", search="secret", dry_run=1)["affected"] == 0
+    erasure = api.post("bulk/delete", state="any", search="secret")
+    assert erasure["affected"] == 0 and "were not searched" in erasure["skip_reason"]
 
 
 def test_read_only_mode_refuses_every_action(serve: Serve, queue: Queue) -> None:
