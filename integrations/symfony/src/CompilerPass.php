@@ -44,6 +44,9 @@ final class CompilerPass implements CompilerPassInterface
             }
         }
         $container->getDefinition('jobqueue.work_command')->addArgument(self::hasBatchHandlers($container));
+        if ($container->hasDefinition($listener = 'messenger.failure.add_error_details_stamp_listener')) {
+            $container->getDefinition($listener)->setClass(ErrorDetails::class);
+        }
         $this->addFailureTransports($container);
         $this->addConnections($container);
         if (function_exists('Sentry\withScope')) {

@@ -7,38 +7,47 @@ namespace JobQueue\Symfony;
 
 use JobQueue\Job;
 use Symfony\Component\ErrorHandler\Exception\FlattenException;
-use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\EventDispatcher\EventSubscriberInterface;
+use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
 use Symfony\Component\Messenger\Stamp\ErrorDetailsStamp;
 
 /**
- * Masks revealed secrets in the errors that Messenger adds to a retried or failed message. They become part of the
- * payload, which the library stores as it is.
+ * Replaces Messenger's AddErrorDetailsStampListener, to mask revealed secrets in the error of a retried or failed
+ * message. Any transport stores the stamp as it is, and a later listener could not remove it.
  *
  * @internal
  */
-final class ErrorDetails
+final class ErrorDetails implements EventSubscriberInterface
 {
-    public static function mask(Envelope $envelope): Envelope
+    public static function getSubscribedEvents(mixed ...$arguments): array
     {
-        $job = $envelope->last(JobStamp::class)?->job;
-        if (!$job) {
-            return $envelope;
+        return [WorkerMessageFailedEvent::class => ['onMessageFailed', 200]];
+    }
+
+    public function onMessageFailed(WorkerMessageFailedEvent $event): void
+    {
+        $stamp = ErrorDetailsStamp::create($event->getThrowable());
+        if ($job = $event->getEnvelope()->last(JobStamp::class)?->job) {
+            $stamp = self::mask($stamp, $job);
         }
-        $masked = $envelope->withoutAll(ErrorDetailsStamp::class);
-        foreach ($envelope->all(ErrorDetailsStamp::class) as $stamp) {
-            $text = serialize($stamp);
-            if ($job->mask($text) !== $text) {
-                $stamp = new ErrorDetailsStamp(
-                    $stamp->getExceptionClass(),
-                    $stamp->getExceptionCode(),
-                    $job->mask($stamp->getExceptionMessage()),
-                    self::maskException($stamp->getFlattenException(), $job),
-                );
-            }
-            $masked = $masked->with($stamp);
+        if (!$stamp->equals($event->getEnvelope()->last(ErrorDetailsStamp::class))) {
+            $event->addStamps($stamp);
+        }
+    }
+
+    private static function mask(ErrorDetailsStamp $stamp, Job $job): ErrorDetailsStamp
+    {
+        $text = serialize($stamp);
+        if ($job->mask($text) === $text) {
+            return $stamp;
         }
 
-        return $masked;
+        return new ErrorDetailsStamp(
+            $stamp->getExceptionClass(),
+            $stamp->getExceptionCode(),
+            $job->mask($stamp->getExceptionMessage()),
+            self::maskException($stamp->getFlattenException(), $job),
+        );
     }
 
     /** The copy's stack trace has no arguments. Its text form has no setter, and is that of this call. */
