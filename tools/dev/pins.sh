@@ -15,6 +15,7 @@ update_pins() {
     LARAVEL_VERSION=13 TEST_PHP_EXECUTABLE=$BUILD/frameworks-php/bin/php "$ROOT/integrations/laravel/tests/horizon/install-app" "$BUILD"
     "$ROOT/integrations/symfony/tests/install-app" "$BUILD"
     "$ROOT/tools/composer-install" "$BUILD/tracing" "$ROOT/tests/frameworks/tracing/composer.json"
+    "$ROOT/tools/composer-install" "$BUILD/symfony-job-data" "$ROOT/tests/frameworks/job_data/symfony/composer.json" "$ROOT/integrations/symfony"
     "$ROOT/tools/composer-install" "$BUILD/analysers" "$ROOT/tests/package/stubs/composer.json"
     "$ROOT/tests/examples/install-shop" "$BUILD/shop"
     command -v npm >/dev/null || need_packages node
