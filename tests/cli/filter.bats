@@ -73,7 +73,7 @@ load helpers
 @test "only an export has the sensitive entries of a payload" {
     push a '{"password": "swordfish"}' --id=a --sensitive=password
     jobqueue show a --raw --json >export.json
-    jobqueue push --stdin <export.json
+    jobqueue push - <export.json
     for command in 'show a' 'show a --json' jobs 'jobs --json'; do
         # shellcheck disable=SC2086 # the command has several words
         run_jobqueue 0 $command
