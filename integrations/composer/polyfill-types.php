@@ -463,7 +463,7 @@ final class Queue implements QueueInterface
     public function restartVersion(?string $name = null): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function refuseBatchRetries(string $id, ?string $reason = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function noteExternalRecords(string $name, ?string $reason = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function setEraser(string $name, \Closure $erase): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function setEraser(string $name, \Closure $erase, ?\Closure $jobDeleted = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function workers(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function doctor(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function on(string $event, callable $listener): static { return $this; }

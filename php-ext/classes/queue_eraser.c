@@ -21,9 +21,19 @@ static void convert_filter(const jobq_filter *f, zval *out)
     }
 }
 
-static int64_t erase(void *closure, const jobq_filter *filter, const jobq_slice *ids,
+static void catch_problem(const char *prefix, char problem[JOBQ_SKIP_REASON_SIZE])
+{
+    if (EG(exception) && instanceof_function(EG(exception)->ce, zend_ce_throwable)) {
+        snprintf(problem, JOBQ_SKIP_REASON_SIZE, "%s%s", prefix,
+                 php_jobq_exception_text(EG(exception), ZEND_STR_MESSAGE));
+        zend_clear_exception();
+    }
+}
+
+static int64_t erase(void *user_data, const jobq_filter *filter, const jobq_slice *ids,
                      size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE])
 {
+    php_jobq_queue *queue = user_data;
     zval arguments[3], result;
     convert_filter(filter, &arguments[0]);
     array_init(&arguments[1]);
@@ -31,26 +41,35 @@ static int64_t erase(void *closure, const jobq_filter *filter, const jobq_slice 
         add_assoc_bool_ex(&arguments[1], ids[i].p, ids[i].n, true);
     }
     ZVAL_BOOL(&arguments[2], dry_run);
-    call_user_function(NULL, NULL, closure, &result, 3, arguments);
+    call_user_function(NULL, NULL, &queue->eraser, &result, 3, arguments);
     const int64_t count = Z_TYPE(result) == IS_LONG ? Z_LVAL(result) : 0;
     zval_ptr_dtor(&result);
     zval_ptr_dtor(&arguments[0]);
     zval_ptr_dtor(&arguments[1]);
-    if (EG(exception) && instanceof_function(EG(exception)->ce, zend_ce_throwable)) {
-        snprintf(problem, JOBQ_SKIP_REASON_SIZE, "the framework's failed jobs may remain: %s",
-                 php_jobq_exception_text(EG(exception), ZEND_STR_MESSAGE));
-        zend_clear_exception();
-    }
+    catch_problem("the framework's failed jobs may remain: ", problem);
     return count;
+}
+
+static void job_deleted(void *user_data, const jobq_info *job, char problem[JOBQ_SKIP_REASON_SIZE])
+{
+    php_jobq_queue *queue = user_data;
+    zval info, result;
+    php_jobq_job_info_make(&info, job, /* with_payload */ true);
+    call_user_function(NULL, NULL, &queue->job_deleted, &result, 1, &info);
+    zval_ptr_dtor(&result);
+    zval_ptr_dtor(&info);
+    catch_problem("", problem);
 }
 
 ZEND_METHOD(JobQueue_Queue, setEraser)
 {
     zend_string *name;
-    zval *closure, name_value;
-    ZEND_PARSE_PARAMETERS_START(2, 2)
+    zval *closure, *on_deleted = NULL, name_value;
+    ZEND_PARSE_PARAMETERS_START(2, 3)
         Z_PARAM_PATH_STR(name)
         Z_PARAM_OBJECT_OF_CLASS(closure, zend_ce_closure)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(on_deleted, zend_ce_closure)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
     if (!queue) {
@@ -59,5 +78,10 @@ ZEND_METHOD(JobQueue_Queue, setEraser)
     ZVAL_STR(&name_value, name);
     php_jobq_assign(&queue->eraser_name, &name_value);
     php_jobq_assign(&queue->eraser, closure);
-    jobq_queue_set_eraser(queue->queue, &(jobq_eraser){ZSTR_VAL(name), erase, &queue->eraser});
+    jobq_eraser eraser = {.framework = ZSTR_VAL(name), .erase = erase, .user_data = queue};
+    if (on_deleted) {
+        php_jobq_assign(&queue->job_deleted, on_deleted);
+        eraser.job_deleted = job_deleted;
+    }
+    jobq_queue_set_eraser(queue->queue, &eraser);
 }

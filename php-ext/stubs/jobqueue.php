@@ -1620,9 +1620,11 @@ final class Queue implements QueueInterface
      * matching failed jobs of the framework $name and returns their number. $filter has named arguments for jobs(), and
      * the keys of $erased are the ids of the erased jobs. An exception makes the erasure fail with its message.
      *
+     * $jobDeleted(JobInfo $job) is called for each waiting job of that framework that the erasure has deleted.
+     *
      * @internal
      */
-    public function setEraser(string $name, \Closure $erase): void {}
+    public function setEraser(string $name, \Closure $erase, ?\Closure $jobDeleted = null): void {}
 
     /**
      * Returns the store's live workers. lease is in seconds.

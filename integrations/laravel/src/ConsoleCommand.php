@@ -20,8 +20,8 @@ final class ConsoleCommand extends Command
     private const PROGRAM = 'php artisan jobqueue';
     private const FRAMEWORK_OPTION = '/^(-[nv]+$|--(connection|env|ansi|no-interaction|verbose)(=|$))/';
     private const DELETION_NOTE =
-        'note: deleting a waiting job does not release its unique lock or update its batch; ' .
-        'for that, cancel it and let a worker fail it first';
+        'note: only an erasure (forget --state=any with --tag, --arg, --group or --search) releases the unique lock ' .
+        'of a waiting job and updates its batch; otherwise, cancel the job and let a worker fail it first';
 
     protected $signature = 'jobqueue
         {arguments?* : A command with its arguments and options}

@@ -84,6 +84,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $native->setEraser(
             FailedJobEraser::FRAMEWORK,
             static fn(...$arguments) => (new FailedJobEraser(app(), $driver->get()))->erase(...$arguments),
+            static fn($job) => app(ErasedJobHandler::class)->cleanUp($job),
         );
     }
 

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Erasing a person's jobs while Laravel keeps failed jobs in its table (rules F9, F10)."""
+"""Erasing a person's jobs, with their failed jobs, locks and batches (rules F9, F10)."""
 import os
 import subprocess
+from pathlib import Path
 
+import pytest
 from application import POOL
 
 JOB = """
@@ -13,6 +15,21 @@ class Notify implements Illuminate\\Contracts\\Queue\\ShouldQueue {
     public function handle() { throw_if(str_contains($this->to, '@')); }
 }
 """
+FORGET = ["forget", "--state=any", "--force"]
+
+
+@pytest.fixture
+def app(pool):
+    pool.on_boot(f"require '{Path(__file__).parent}/fixtures/erasure.php';")
+    return pool
+
+
+def fail_to_erase_outside(app, selection):
+    dsn = app.config["queue.connections.tested"]["dsn"]
+    command = [os.environ["JOBQUEUE_BIN"], *FORGET, selection, f"--dsn={dsn}"]
+    result = subprocess.run(command, capture_output=True, text=True)
+    assert result.returncode == 1
+    return result.stdout
 
 
 def test_an_erasure_deletes_the_rows_of_the_person_or_names_the_table(make_app):
@@ -27,18 +44,40 @@ def test_an_erasure_deletes_the_rows_of_the_person_or_names_the_table(make_app):
             """
         )
         app.work()
-        forget = ["forget", "--state=any", "--force"]
-        dsn = app.config["queue.connections.tested"]["dsn"]
-        standalone = subprocess.run(
-            [os.environ["JOBQUEUE_BIN"], *forget, "--tag=user:1", f"--dsn={dsn}"],
-            capture_output=True,
-            text=True,
-        )
-        assert standalone.returncode == 1 and "failed_jobs" in standalone.stdout
+        assert "failed_jobs" in fail_to_erase_outside(app, "--tag=user:1")
 
-        app.artisan("jobqueue", *forget, "--tag=user:1", "--dry-run")
+        app.artisan("jobqueue", *FORGET, "--tag=user:1", "--dry-run")
         assert len(app.failed_jobs()) == 4
         for selection in "--tag=user:1", "--search=ada@example.com", "--arg=to=c@d":
-            app.artisan("jobqueue", *forget, selection)
+            app.artisan("jobqueue", *FORGET, selection)
         [kept] = app.query("SELECT payload FROM failed_jobs")
         assert "ada@example.com.au" in kept
+
+
+def test_an_erasure_releases_unique_locks(app):
+    others = "EncryptedExport::dispatch('ada'); UniqueExport::dispatch('bob');"
+    app.php("DB::statement('ALTER TABLE entries ADD id INTEGER');")
+    missing_model = r"new Fixtures\Entry(['id' => 5])"
+    app.php(f"UniqueExport::dispatch('ada', {missing_model})->delay(60); {others}")
+    assert "2 skipped" in fail_to_erase_outside(app, "--tag=ada")
+    app.artisan("jobqueue", *FORGET, "--tag=ada")
+    app.php(f"UniqueExport::dispatch('ada'); {others}")
+    app.work()
+    assert sorted(app.notes()) == ["ada", "ada", "bob"]
+
+
+def test_a_batch_finishes_without_its_erased_jobs(app):
+    chain = "[new Export('ada'), new Export('ada')]"
+    app.php(f"dispatch_batch([new Export('ada'), {chain}, new Export('bob')]);")
+    assert "php artisan jobqueue forget" in fail_to_erase_outside(app, "--tag=ada")
+    app.artisan("jobqueue", *FORGET, "--tag=ada", "--dry-run")
+    app.artisan("jobqueue", *FORGET, "--arg=user=ada")
+    app.work()
+    assert app.notes() == ["bob", "then"]
+
+
+def test_erasing_the_last_job_of_a_batch_reports_its_callbacks(app):
+    app.php("dispatch_batch([new Export('ada')]);")
+    output = app.start("jobqueue", *FORGET, "--tag=ada").output(1)
+    [batch] = app.query("SELECT id FROM job_batches WHERE finished_at IS NOT NULL")
+    assert batch in output and app.notes() == []

@@ -132,9 +132,10 @@ int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *
     if (rc < 0)
         return rc;
     run.selection.until_ms = action->until_ms;
+    run.is_erasure = jobq__action_is_erasure(&run);
     if (action->kind == JOBQ_ACTION_RETRY)
         rc = jobq__retry_matches(&run);
     else
-        rc = jobq__action_is_erasure(&run) ? jobq__erase_matches(&run) : jobq__remove_matches(&run);
+        rc = run.is_erasure ? jobq__erase_matches(&run) : jobq__remove_matches(&run);
     return rc < 0 ? rc : jobq__action_result(action);
 }

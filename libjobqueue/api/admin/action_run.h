@@ -15,6 +15,7 @@ typedef struct {
     jobq_queue *queue;
     jobq_action *action;
     jobq__selection selection;
+    bool is_erasure;
     int64_t started_ms;                     /* on the monotonic clock */
     uint64_t causes[JOBQ__MAX_SKIP_CAUSES]; /* identify the parts of action->skip_reason */
     size_t cause_count;

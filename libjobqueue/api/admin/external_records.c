@@ -4,6 +4,10 @@
  */
 #include "api/admin/external_records.h"
 
+#include <string.h>
+
+#include "api/admin/cancelled_batches.h"
+#include "core/job/info.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "util/error.h"
@@ -79,4 +83,46 @@ int jobq__external_records_erase(jobq__action_run *run, const jobq__id_set *eras
         jobq__action_skip(run, "%s", problem);
     return jobq__each_key(run->queue->store, JOBQ__INDEX_QUEUE, jobq__slice(&kind, 1),
                           report_notice, run);
+}
+
+/* ---- the locks and batches of waiting jobs --------------------------------------------------- */
+
+static bool is_of_framework(const jobq_info *job, const char *framework)
+{
+    const char *name = job->record->name.p;
+    const size_t n = strlen(framework);
+
+    return job->record->name.n > n && memcmp(name, framework, n) == 0 && name[n] == ':';
+}
+
+bool jobq__eraser_handles_job(const jobq__action_run *run, const jobq_info *job)
+{
+    const jobq_eraser *eraser = &run->queue->eraser;
+
+    return eraser->job_deleted && is_of_framework(job, eraser->framework);
+}
+
+void jobq__eraser_notify(jobq__action_run *run, const jobq_info *deleted_job)
+{
+    const jobq_eraser *eraser = &run->queue->eraser;
+    char problem[JOBQ_SKIP_REASON_SIZE] = "";
+
+    eraser->job_deleted(eraser->user_data, deleted_job, problem);
+    if (*problem)
+        jobq__action_skip(run, "%s", problem);
+}
+
+static bool body_contains(const jobq_info *job, const char *text)
+{
+    const jobq_slice body = job->record->body;
+
+    return body.n > 0 && memmem(body.p, body.n, text, strlen(text));
+}
+
+/* The first text is in the context of a unique job, and the second in a unique listener. */
+bool jobq__job_needs_laravel_eraser(const jobq_info *job)
+{
+    return is_of_framework(job, "laravel") &&
+           (jobq__batch_id_of(job).p || body_contains(job, "\"laravel_unique_job_key\"") ||
+            body_contains(job, "\"shouldBeUnique\\\";b:1;"));
 }

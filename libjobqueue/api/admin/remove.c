@@ -24,6 +24,7 @@
 
 #include "api/admin/activity.h"
 #include "api/admin/delete.h"
+#include "api/admin/external_records.h"
 #include "api/admin/future_members.h"
 #include "core/job/info.h"
 #include "core/queue.h"
@@ -55,6 +56,7 @@ typedef struct {
     int64_t held;    /* also those that were listed as waiting, but locked or reserved by then */
     int64_t awaited; /* held, but no failure if they stay so (see visit_reserved) */
     int64_t running; /* selected, but not changed because they are running */
+    int64_t left_to_laravel; /* only in an erasure, which has no cursor */
 } pass_counts;
 
 typedef struct {
@@ -269,10 +271,40 @@ static int visit_reserved(removal *r, const jobq_record *job)
 
 /* ---- passes ---------------------------------------------------------------------------------- */
 
+/* The job is deleted alone, because its framework must not be told if a worker was faster. */
+static int delete_and_notify(removal *r, const jobq_info *job)
+{
+    const char *id = job->record->id.p;
+    const int64_t deleted = jobq__delete_stored(r->run->queue, &id, 1, JOBQ__ANY_WAITING);
+
+    if (deleted <= 0) {
+        r->found.held++;
+        return (int)deleted;
+    }
+    r->found.changed++;
+    jobq__eraser_notify(r->run, job);
+    return jobq__action_count(r->run, deleted);
+}
+
+static int erase_waiting_job(removal *r, const jobq_info *job)
+{
+    if (jobq__eraser_handles_job(r->run, job))
+        return r->run->action->dry_run ? add_to_batch(r, job->record) : delete_and_notify(r, job);
+    if (!jobq__job_needs_laravel_eraser(job))
+        return add_to_batch(r, job->record);
+    r->found.left_to_laravel++; /* without the job, nobody could find its lock or batch */
+    return 0;
+}
+
 static int visit_job(void *context, const jobq_info *job)
 {
-    return job->record->state == JOBQ_RESERVED ? visit_reserved(context, job->record)
-                                               : add_to_batch(context, job->record);
+    removal *r = context;
+
+    if (job->record->state == JOBQ_RESERVED)
+        return visit_reserved(r, job->record);
+    if (r->run->is_erasure && JOBQ_STATE_BIT(job->record->state) & JOBQ__ANY_WAITING)
+        return erase_waiting_job(r, job);
+    return add_to_batch(r, job->record);
 }
 
 static void skip(removal *r, int64_t count, const char *reason)
@@ -292,11 +324,14 @@ static void skip_reserved(removal *r, int64_t count, const char *id, const char 
     skip(r, count, *id ? named : reason);
 }
 
-static void skip_running(removal *r)
+static void skip_undeletable(removal *r)
 {
     skip_reserved(
         r, r->found.running, r->running_id,
         "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
+    skip(r, r->found.left_to_laravel,
+         "waiting Laravel jobs have a batch or a unique lock, which this program cannot reach; "
+         "repeat this with \"php artisan jobqueue forget\"");
 }
 
 static void add_elapsed_time(removal *r)
@@ -363,7 +398,7 @@ static int run_passes(removal *r)
         if (jobq__action_is_out_of_time(r->run))
             return 1;
     }
-    skip_running(r);
+    skip_undeletable(r);
     skip_reserved(
         r, r->found.held, r->held_id,
         "jobs are reserved by a worker that has not reported their start, or locked by a "
@@ -475,7 +510,7 @@ static int continue_removal(removal *r)
 
     if (r->run->action->dry_run) {
         if ((rc = scan_states(r, states, visit_job)) == 0)
-            skip_running(r);
+            skip_undeletable(r);
         return rc;
     }
     r->run->selection.includes_late_members = concerns_future_members(r);

@@ -1,0 +1,100 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Bus\BatchRepository;
+use Illuminate\Contracts\Queue\ShouldBeUnique;
+use Illuminate\Database\Eloquent\ModelNotFoundException;
+use Illuminate\Events\CallQueuedListener;
+use Illuminate\Queue\CallQueuedHandler;
+use JobQueue\JobInfo;
+
+/**
+ * Updates the batch and releases the unique lock of a waiting job that an erasure has deleted. It runs no callback.
+ *
+ * @internal
+ */
+final class ErasedJobHandler extends CallQueuedHandler
+{
+    /** @throws \RuntimeException with a message that says what remains */
+    public function cleanUp(JobInfo $job): void
+    {
+        $envelope = Payload::envelopeOf($job) ?? '{}';
+        $fields = json_decode($envelope, true);
+        if (!isset($fields['data']['commandName'])) {
+            return;
+        }
+        try {
+            $batchId = JobOptions::batchIdOf($envelope);
+            $hasDueCallbacks = $batchId !== null && $this->updateBatch($batchId, $fields);
+            $this->releaseLock($fields);
+        } catch (\Throwable $e) {
+            throw new \RuntimeException(
+                "a deleted job \"$job->name\" may still hold its unique lock or count in its batch: {$e->getMessage()}",
+            );
+        }
+        if ($hasDueCallbacks) {
+            throw new \RuntimeException(
+                "the last job of batch \"$batchId\" was deleted, and its callbacks have not run; " .
+                    'add a job to the batch to run them, or delete the batch',
+            );
+        }
+    }
+
+    /** Returns whether the end of the job would have triggered then() or finally(). */
+    private function updateBatch(string $batchId, array $fields): bool
+    {
+        $batches = $this->container->make(BatchRepository::class);
+        if (!($batch = $batches->find($batchId))) {
+            return false;
+        }
+        $counts = $batches->decrementPendingJobs($batchId, $fields['uuid']);
+        // The batch also waits for the rest of the job's chain.
+        foreach (self::propertiesOfJob($fields)['chained'] ?? [] as $member) {
+            if ((self::propertiesOf($member)['batchId'] ?? null) === $batchId) {
+                $counts = $batches->decrementPendingJobs($batchId, $fields['uuid']);
+            }
+        }
+        if ($counts->pendingJobs === 0) {
+            $batches->markAsFinished($batchId);
+        }
+
+        return ($counts->pendingJobs === 0 && $batch->hasThenCallbacks()) ||
+            ($counts->allJobsHaveRanExactlyOnce() && $batch->hasFinallyCallbacks());
+    }
+
+    private function releaseLock(array $fields): void
+    {
+        $class = $fields['data']['commandName'];
+        $isListener = $class === CallQueuedListener::class;
+        if (!is_subclass_of($isListener ? self::propertiesOfJob($fields)['class'] : $class, ShouldBeUnique::class)) {
+            return;
+        }
+        try {
+            $this->ensureUniqueJobLockIsReleased($this->getCommand($fields['data']));
+        } catch (ModelNotFoundException $e) {
+            // A person's models are often deleted first. For that case, Laravel names the lock in a job's context.
+            // The context of a listener could only name the lock of the job that has raised the event.
+            $context = $isListener ? [] : $fields['illuminate:log:context']['hidden'] ?? [];
+            $key = unserialize($context['laravel_unique_job_key'] ?? throw $e);
+            $store = unserialize($context['laravel_unique_job_cache_store']);
+            $this->container->make('cache')->store($store)->lock($key)->forceRelease();
+        }
+    }
+
+    private static function propertiesOfJob(array $fields): array
+    {
+        $command = $fields['data']['command'];
+
+        return self::propertiesOf(Job::isEncrypted($fields) ? decrypt($command) : $command);
+    }
+
+    /** Loads no models, which may be gone. */
+    private static function propertiesOf(string $serialized): array
+    {
+        return (array) unserialize($serialized, ['allowed_classes' => false]);
+    }
+}
