@@ -56,13 +56,18 @@ static int parse_states(const char *name, unsigned *states_out)
     return 0;
 }
 
-/* An empty string is usually a variable that was not set, and must not select every job. */
-static int check_values(const jobq_filter *f)
+static int check_ages(const jobq_filter *f)
 {
     const char *age = f->older_than_ms < 0 ? "older_than" : "newer_than";
 
     if (f->older_than_ms < 0 || f->newer_than_ms < 0)
         return jobq__error_invalid(age, "%s must be 0 or more seconds", age);
+    return 0;
+}
+
+/* An empty string is usually a variable that was not set, and must not select every job. */
+static int check_strings(const jobq_filter *f)
+{
     if (f->search && (!*f->search || strlen(f->search) > MAX_SEARCH_BYTES))
         return jobq__error_invalid("search", "search must have 1 to %d bytes, got %zu",
                                    MAX_SEARCH_BYTES, strlen(f->search));
@@ -103,7 +108,8 @@ int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jo
                                sizeof(*f), filter->size);
     if (filter)
         out->filter = *filter;
-    if (check_values(f) < 0 || (f->state && parse_states(f->state, &out->states) < 0))
+    if (check_ages(f) < 0 || check_strings(f) < 0 ||
+        (f->state && parse_states(f->state, &out->states) < 0))
         return JOBQ_EINVAL;
     return f->reason || f->key || out->states == JOBQ__ONLY_DEAD ? select_dead(out) : 0;
 }
