@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/admin/fields.h"
 #include "server/background.h"
 #include "server/scan.h"
 
@@ -71,9 +70,13 @@ static int compare_groups(const void *a, const void *b)
     return strcmp(x->key, y->key);
 }
 
+/* As a field, the string is subject to `hidden_fields`. */
 static void write_optional(jobq__json *json, const char *key, const char *string)
 {
-    jobq__emit_string(JOBQ__JSON_FIELDS(json), key, *string ? string : NULL);
+    jobq__json_field(json, &(jobq_field){.name = key,
+                                         .type = JOBQ_FIELD_STRING,
+                                         .string = *string ? string : NULL,
+                                         .length = strlen(string)});
 }
 
 static void write_group(jobq__json *json, const dead_group *group)

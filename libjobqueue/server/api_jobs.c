@@ -7,7 +7,6 @@
 
 #include <string.h>
 
-#include "api/admin/fields.h"
 #include "server/scan.h"
 #include "util/str.h"
 
@@ -243,7 +242,7 @@ static int get_job(jobq__request *request)
     if (is_hidden)
         write_hidden_data(json);
     else
-        jobq__emit_visible_data(JOBQ__JSON_FIELDS(json), job);
+        jobq_info_visible_data_fields(job, JOBQ__JSON_FIELDS(json));
     rc = write_flow(request, job);
     jobq_info_free(job);
     return rc;

@@ -268,7 +268,7 @@ void jobq_info_data_fields(const jobq_info *info, const char *payload_error,
     emit_data(v, info, payload_error, /* hides_sensitive */ false);
 }
 
-void jobq__emit_visible_data(const jobq_field_visitor *v, const jobq_info *info)
+void jobq_info_visible_data_fields(const jobq_info *info, const jobq_field_visitor *v)
 {
     emit_data(v, info, /* payload_error */ NULL, /* hides_sensitive */ true);
 }

@@ -21,8 +21,6 @@ void jobq__emit_time(const jobq_field_visitor *v, const char *name, int64_t at_m
 void jobq__emit_string(const jobq_field_visitor *v, const char *name, const char *string);
 /* Emit a field for each push option of a job, and its context as the map "context". */
 void jobq__emit_options(const jobq_field_visitor *v, const jobq_info *info);
-/* Like jobq_info_data_fields, but for people: the payload's sensitive values are hidden. */
-void jobq__emit_visible_data(const jobq_field_visitor *v, const jobq_info *info);
 void jobq__emit_context(const jobq_field_visitor *v, const jobq_info *info);
 /* Emits what the worker's last heartbeat said about its processes and running jobs. */
 void jobq__emit_worker_status(const jobq_field_visitor *v, const jobq_worker_info *worker);

@@ -76,7 +76,7 @@ jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info)
 void jobq__job_json(jobq__json *j, const jobq_info *info)
 {
     jobq_info_fields(info, JOBQ__JSON_FIELDS(j));
-    jobq__emit_visible_data(JOBQ__JSON_FIELDS(j), info);
+    jobq_info_visible_data_fields(info, JOBQ__JSON_FIELDS(j));
     jobq__json_bool(j, "snoozed", jobq_info_number(info, JOBQ_INFO_SNOOZED) != 0);
 }
 

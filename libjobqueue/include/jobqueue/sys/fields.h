@@ -72,6 +72,10 @@ JOBQ_API void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *
 JOBQ_API void jobq_info_data_fields(const jobq_info *info, const char *payload_error,
                                     const jobq_field_visitor *visitor);
 
+/* Likewise for display, with the payload of jobq_info_visible_body. @since 0.1 */
+JOBQ_API void jobq_info_visible_data_fields(const jobq_info *info,
+                                            const jobq_field_visitor *visitor);
+
 /* Visits a step's fields. `value_error_name` is the `error_name` of its value. @since 0.1 */
 JOBQ_API void jobq_step_fields(const jobq_step_info *step, const char *value_error_name,
                                const jobq_field_visitor *visitor);
