@@ -398,9 +398,9 @@ final class PoolWorker extends Worker
         }
         $info = $this->driver->native()->find($native->id);
         $previous = last($info->history ?? []);
-        // A timeout that Laravel saw has an exception class. A suspension adds no history entry, so later deliveries see
-        // the same timeout. The cache key prevents a second report. It contains the time, because retrying a dead job
-        // resets its counters.
+        // A timeout that Laravel saw has an exception class. A suspension adds no history entry, so later deliveries
+        // see the same timeout. The cache key prevents a second report. It contains the time, because retrying a dead
+        // job resets its counters.
         if (
             ($previous['outcome'] ?? null) !== 'timed_out' ||
             $previous['class'] !== null ||

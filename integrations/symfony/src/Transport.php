@@ -177,7 +177,6 @@ final class Transport implements
     /** @return array{string, array<string, mixed>} the message's class and the job's payload */
     private function encode(Envelope $envelope): array
     {
-
         // The name of an anonymous class contains a NUL byte.
         return [explode("\0", $envelope->getMessage()::class)[0], $this->payloads->build($envelope)];
     }

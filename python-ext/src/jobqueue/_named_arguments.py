@@ -40,7 +40,7 @@ def named_arguments(
 ) -> dict[str, Any]:
     """Returns the arguments of a call that are scalars or lists of scalars, by name."""
     arguments: dict[str, Any] = {}
-    for name, value in (*zip(names, args), *kwargs.items()):
+    for name, value in (*zip(names, args, strict=False), *kwargs.items()):
         if (copy := _copy(value)) is not _OMITTED and type(name) is str and name.isprintable():
             arguments[name] = copy
             if len(arguments) == _MAX_ARGUMENTS:
