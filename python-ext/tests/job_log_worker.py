@@ -4,11 +4,13 @@ import asyncio
 import itertools
 import json
 import logging.config
+import logging.handlers
 import os
 import signal
 import sys
 import threading
 import time
+from queue import SimpleQueue
 from typing import Any
 
 from jobqueue import Job, Queue, Worker
@@ -73,6 +75,12 @@ def configures(job: Job, payload: Any) -> None:
     )
 
 
+def adds_queue_handler(job: Job, payload: Any) -> None:
+    handler = logging.handlers.QueueHandler(SimpleQueue())
+    handler.addFilter(logging.Filter("shop"))
+    logging.root.addHandler(handler)
+
+
 def uses_loggers(job: Job, names: list[str]) -> None:
     for name in names:
         logging.getLogger(name).warning(name)
@@ -100,5 +108,6 @@ if __name__ == "__main__":
     worker = Worker(Queue(sys.argv[1]), **options)
     for handler in ends, waits, floods, redacts, configures, uses_loggers, uses_thread, prints:
         worker.handle(handler.__name__, handler)
+    worker.handle("adds_queue_handler", adds_queue_handler)
     worker.handle("overlaps", overlaps, async_concurrency=concurrency)
     sys.exit(worker.run(stop_when_empty=True))

@@ -100,6 +100,16 @@ def test_other_logs_are_copied_only_if_listed(
     assert logs(queue, id) == [expected]
 
 
+@pytest.mark.parametrize("listed, expected", [([], None), (["root"], "shop")])
+def test_a_root_logger_with_a_queue_handler_is_copied_if_listed(
+    queue: Queue, dsn: str, listed: list[str], expected: Any
+) -> None:
+    queue.push("adds_queue_handler")
+    id = queue.push("uses_loggers", ["shop", "filtered"])
+    work(dsn, job_loggers=listed)
+    assert logs(queue, id) == [expected]
+
+
 def test_a_worker_leaves_logging_as_it_was(queue: Queue) -> None:
     def state() -> Any:
         handlers = [(handler, handler.filters[:]) for handler in logging.root.handlers]

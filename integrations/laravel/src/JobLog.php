@@ -41,10 +41,13 @@ final class JobLog
     }
 
     /** Laravel calls a tap whenever it creates the channel. */
-    public function __invoke(object $channel): void
+    public function __invoke(object $channel, string $name): void
     {
         if ($channel->getLogger() instanceof Logger) {
-            JobLogHandler::addTo($channel->getLogger(), $this);
+            $isListedDefault =
+                $name === config('logging.default') &&
+                in_array($name, (array) config('jobqueue.job_log_channels'), true);
+            JobLogHandler::addTo($channel->getLogger(), $this, copiesForwarded: $isListedDefault);
         }
     }
 
@@ -52,12 +55,13 @@ final class JobLog
     {
         // A test may have replaced the manager with a mock.
         $existing = app('log')::class === LogManager::class ? app('log')->getChannels() : [];
-        foreach ([(string) config('logging.default'), ...(array) config('jobqueue.job_log_channels')] as $name) {
+        $names = [(string) config('logging.default'), ...(array) config('jobqueue.job_log_channels')];
+        foreach (array_unique($names) as $name) {
             if (config()->has("logging.channels.$name")) {
-                config()->push("logging.channels.$name.tap", self::class);
+                config()->push("logging.channels.$name.tap", self::class . ":$name");
             }
             if (isset($existing[$name])) {
-                $this($existing[$name]);
+                $this($existing[$name], $name);
             }
         }
     }

@@ -53,6 +53,22 @@ def test_a_job_log_has_only_the_default_and_the_listed_channels(pool):
     assert messages == ["default", "billing", "both"]
 
 
+@pytest.mark.parametrize("listed, expected", [([], ""), (["stack"], "LINE")])
+def test_a_buffered_default_channel_is_copied_if_listed(pool, listed, expected):
+    """Rule N11."""
+    pool.configure({"jobqueue.job_log_channels": listed})
+    pool.on_boot(
+        r"""$buffer = new Monolog\Handler\BufferHandler(Log::getHandlers()[0]);
+        $buffer->setFormatter(new Monolog\Formatter\LineFormatter('%message%'));
+        $buffer->pushProcessor(fn($record) => $record->with(message: strtoupper($record->message)));
+        $buffer->pushProcessor(fn($record) => $record->with(message: 'line'));
+        Log::setHandlers([$buffer]);"""
+    )
+    pool.php("dispatch(function () { Log::info('secret'); throw new Exception(); });")
+    assert work_and_read_log(pool) == expected
+    assert "line" not in pool.log()  # the processors are still in their order
+
+
 def test_an_encrypted_job_has_no_log(pool):
     """Rule N11."""
     pool.php(r"dispatch(new Fixtures\EncryptedLoggingJob());")

@@ -20,11 +20,12 @@ final class JobLog
     /** @var \WeakReference<JobStamp>|null */
     private ?\WeakReference $stamp = null;
 
-    public function __construct(object ...$channels)
+    /** @param array<object> $others */
+    public function __construct(object $default, array $others = [], bool $isDefaultListed = false)
     {
-        foreach ($channels as $channel) {
+        foreach ([$default, ...$others] as $channel) {
             if ($channel instanceof Logger) {
-                JobLogHandler::addTo($channel, $this);
+                JobLogHandler::addTo($channel, $this, copiesForwarded: $isDefaultListed && $channel === $default);
             }
         }
     }

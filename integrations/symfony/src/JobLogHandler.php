@@ -10,6 +10,7 @@ use Monolog\Handler\AbstractHandler;
 use Monolog\Handler\AbstractProcessingHandler;
 use Monolog\Handler\FilterHandler;
 use Monolog\Handler\FingersCrossedHandler;
+use Monolog\Handler\FormattableHandlerInterface;
 use Monolog\Handler\GroupHandler;
 use Monolog\Handler\HandlerInterface;
 use Monolog\Handler\ProcessableHandlerInterface;
@@ -29,20 +30,28 @@ final class JobLogHandler extends AbstractProcessingHandler
     /** Identifies the record that was copied last. A stack of channels can have several of these handlers. */
     private static ?object $lastTime = null;
 
-    private function __construct(private readonly Logger $channel, private readonly JobLog $log)
-    {
+    private function __construct(
+        private readonly Logger $channel,
+        private readonly JobLog $log,
+        private readonly bool $copiesForwarded,
+    ) {
         parent::__construct();
     }
 
-    /** Adds a handler at the last position that every record reaches, so that the others keep their positions. */
-    public static function addTo(Logger $channel, JobLog $log): void
+    /**
+     * Adds a handler at the last position that every record reaches, so that the others keep their positions.
+     *
+     * @param bool $copiesForwarded whether to copy what a handler such as BufferHandler passes to unknown handlers
+     */
+    public static function addTo(Logger $channel, JobLog $log, bool $copiesForwarded = false): void
     {
         $handlers = $channel->getHandlers();
         $final = array_filter(
             $handlers,
             static fn($other) => $other instanceof AbstractHandler && !$other->getBubble(),
         );
-        array_splice($handlers, array_key_first($final) ?? count($handlers), 0, [new self($channel, $log)]);
+        $handler = new self($channel, $log, $copiesForwarded);
+        array_splice($handlers, array_key_first($final) ?? count($handlers), 0, [$handler]);
         $channel->setHandlers($handlers);
     }
 
@@ -72,32 +81,37 @@ final class JobLogHandler extends AbstractProcessingHandler
     protected function write(LogRecord $record, mixed ...$arguments): void
     {
         $job = $record->datetime === self::$lastTime ? null : $this->log->jobOf($record);
-        if ($job && ($line = self::format($this->channel->getHandlers(), $record)) !== null) {
+        if ($job && ($line = $this->format($this->channel->getHandlers(), $record)) !== null) {
             $job->log($line);
             self::$lastTime = $record->datetime;
         }
     }
 
     /** @param array<HandlerInterface> $handlers */
-    private static function format(array $handlers, LogRecord $record): ?string
+    private function format(array $handlers, LogRecord $record): ?string
     {
         foreach ($handlers as $handler) {
             if ($handler instanceof self || !$handler->isHandling($record)) {
                 continue;
             }
-            // Monolog has no getters for a handler's processors or a group's members.
             $processed = clone $record;
-            if ($handler instanceof ProcessableHandlerInterface) {
-                /** @var LogRecord $processed */
-                $processed = (new \ReflectionMethod($handler, 'processRecord'))->invoke($handler, $processed);
+            foreach (
+                $handler instanceof ProcessableHandlerInterface ? self::processorsOf($handler) : []
+                as $processor
+            ) {
+                $processed = $processor($processed);
             }
             if ($handler instanceof GroupHandler) {
+                // Monolog has no getter for a group's members.
                 /** @var array<HandlerInterface> $members */
                 $members = (new \ReflectionProperty($handler, 'handlers'))->getValue($handler);
-                $line = self::format($members, $processed);
+                $line = $this->format($members, $processed);
             } elseif ($handler instanceof FingersCrossedHandler || $handler instanceof FilterHandler) {
-                $line = self::format([$handler->getHandler($processed)], $processed);
-            } elseif ($handler instanceof AbstractProcessingHandler) {
+                $line = $this->format([$handler->getHandler($processed)], $processed);
+            } elseif (
+                $handler instanceof AbstractProcessingHandler ||
+                ($this->copiesForwarded && $handler instanceof FormattableHandlerInterface)
+            ) {
                 $line = $handler->getFormatter()->format(self::withoutTraces($processed));
             } else {
                 continue; // It may pass the record to unknown handlers that redact it.
@@ -108,6 +122,28 @@ final class JobLogHandler extends AbstractProcessingHandler
         }
 
         return null;
+    }
+
+    /**
+     * A handler has no getter for its processors, so this empties their stack and restores it.
+     *
+     * @return list<callable(LogRecord): LogRecord> in the order in which they run
+     */
+    private static function processorsOf(ProcessableHandlerInterface $handler): array
+    {
+        $processors = [];
+        while (true) {
+            try {
+                $processors[] = $handler->popProcessor();
+            } catch (\LogicException) {
+                break;
+            }
+        }
+        foreach (array_reverse($processors) as $processor) {
+            $handler->pushProcessor($processor);
+        }
+
+        return $processors;
     }
 
     /** A stack trace would displace the earlier lines. */

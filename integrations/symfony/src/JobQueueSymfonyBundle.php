@@ -148,7 +148,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->tag('messenger.transport_factory')
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.job_log', JobLog::class)
-            ->args([service('logger'), ...$channels])
+            ->args([service('logger'), $channels, in_array('app', $config['job_log_channels'], true)])
             ->tag('kernel.event_listener')
             ->set('jobqueue.tracing_middleware', TracingMiddleware::class)
             ->set('jobqueue.transaction_guard', TransactionGuard::class)

@@ -31,12 +31,15 @@ class JobLogHandler(logging.Handler):
     def __init__(self, logger: logging.Logger) -> None:
         super().__init__()
         self.logger = logger
+        self.copies_forwarded = False
 
     def emit(self, record: logging.LogRecord) -> None:
         if not (job := _job_of(record)):
             return
         with suppress(Exception):  # the other handler reports a record that cannot be formatted
             for handler in self.logger.handlers:
+                if _is_forwarding(handler) and not self.copies_forwarded:
+                    continue
                 if accepted := _filter(handler, record):
                     _copied.add(record)
                     job.log(_format(handler, accepted))
@@ -49,13 +52,16 @@ def _job_of(record: logging.LogRecord) -> Job | None:
     return exclusive_job or current_job.get()
 
 
+def _is_forwarding(handler: logging.Handler) -> bool:
+    """The handlers behind such a handler are unknown, and may redact the record."""
+    module = sys.modules.get("logging.handlers")
+    return module is not None and isinstance(handler, (module.QueueHandler, module.MemoryHandler))
+
+
 def _filter(handler: logging.Handler, record: logging.LogRecord) -> logging.LogRecord | None:
     """Returns the record as the handler would write it, or None."""
     if isinstance(handler, (JobLogHandler, logging.NullHandler)) or record.levelno < handler.level:
         return None
-    module = sys.modules.get("logging.handlers")
-    if module and isinstance(handler, (module.QueueHandler, module.MemoryHandler)):
-        return None  # the handlers behind these are unknown, and may redact the record
     record = copy.copy(record)
     result: object = handler.filter(record)
     if isinstance(result, logging.LogRecord):  # since Python 3.12
@@ -90,7 +96,12 @@ class JobLog:
     def add_loggers(self, names: Iterable[str]) -> None:
         if isinstance(names, str) or not isinstance(names, Iterable):
             raise TypeError(f"job_loggers: expected a list of names, got {type(names).__name__}")
-        self._handlers += [JobLogHandler(logging.getLogger(name)) for name in names]
+        default = self._handlers[0]
+        for logger in map(logging.getLogger, names):
+            if logger is default.logger:
+                default.copies_forwarded = True
+            else:
+                self._handlers.append(JobLogHandler(logger))
 
     def start(self) -> None:
         logging.getLogger().addFilter(self._on_root_record)

@@ -53,7 +53,8 @@ class Worker:
     """Runs jobs: Worker(queue, tasks=[send_invoice], processes=4).run(["high", "default"]).
 
     `tasks` are registered as with register(). A job's log is a copy of what the root logger's
-    handlers write, and `job_loggers` names further loggers that have handlers of their own.
+    handlers write, and `job_loggers` names further loggers that have handlers of their own. List
+    "root" to copy what its QueueHandler receives, before the listener's handlers can redact it.
 
     Other keyword arguments are the worker options in doc/reference/configuration.md, with durations
     in seconds or as a timedelta. `output` may also be an open file or a callable that receives each
