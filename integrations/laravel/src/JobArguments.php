@@ -10,6 +10,7 @@ use Illuminate\Contracts\Queue\ShouldBeEncrypted;
 use Illuminate\Database\Eloquent\Model;
 use Illuminate\Events\CallQueuedListener;
 use Illuminate\Events\InvokeQueuedClosure;
+use Illuminate\Foundation\Console\QueuedCommand;
 use Illuminate\Mail\Mailable;
 use Illuminate\Mail\SendQueuedMailable;
 use Illuminate\Notifications\AnonymousNotifiable;
@@ -21,7 +22,7 @@ use Illuminate\Support\Collection;
 use JobQueue\Arguments;
 
 /**
- * Finds the named arguments of a job, listener, mailable, notification, broadcast event or closure.
+ * Finds the named arguments of a job, listener, mailable, notification, broadcast event, closure or Artisan command.
  *
  * @internal
  */
@@ -45,6 +46,19 @@ final class JobArguments
         'uniqueFor',
     ];
 
+    /** The jobs in which Laravel queues other things. */
+    private const WRAPPERS = [
+        CallQueuedListener::class,
+        SendQueuedMailable::class,
+        SendQueuedNotifications::class,
+        BroadcastEvent::class,
+        CallQueuedClosure::class,
+        QueuedCommand::class,
+    ];
+
+    /** @var array<class-string, class-string|false> the results of wrapperOf() */
+    private static array $wrappers = [];
+
     /** @var array<class-string, array{array<string, mixed>, bool}> the results of describe() */
     private static array $classes = [];
 
@@ -56,16 +70,22 @@ final class JobArguments
     public static function of(object $job): array
     {
         self::$convert ??= self::convert(...);
-        $values = match (true) {
-            $job instanceof CallQueuedListener => self::ofListener($job),
-            $job instanceof SendQueuedMailable => self::recipientsOf($job->mailable) + self::ofObject($job->mailable),
-            $job instanceof SendQueuedNotifications => self::ofNotification($job),
-            $job instanceof BroadcastEvent => self::ofObject($job->event),
-            $job instanceof CallQueuedClosure => self::variablesOf($job->closure->getClosure()),
+        $values = match ((self::$wrappers[$job::class] ??= self::wrapperOf($job))) {
+            CallQueuedListener::class => self::ofListener($job),
+            SendQueuedMailable::class => self::recipientsOf($job->mailable) + self::ofObject($job->mailable),
+            SendQueuedNotifications::class => self::ofNotification($job),
+            BroadcastEvent::class => self::ofObject($job->event),
+            CallQueuedClosure::class => self::variablesOf($job->closure->getClosure()),
+            QueuedCommand::class => self::parametersOf($job),
             default => null,
         };
 
         return $values === null ? self::ofObject($job) : Arguments::of($values, [], self::$convert);
+    }
+
+    private static function wrapperOf(object $job): string|false
+    {
+        return current(array_filter(self::WRAPPERS, static fn(string $class) => $job instanceof $class));
     }
 
     private static function ofObject(object $object): array
@@ -123,6 +143,18 @@ final class JobArguments
         }
 
         return array_filter($recipients);
+    }
+
+    /** The job holds the arguments of Artisan::queue(). An option loses its dashes. */
+    private static function parametersOf(QueuedCommand $job): array
+    {
+        $call = array_values((array) (get_mangled_object_vars($job)["\0*\0data"] ?? []));
+        $parameters = [];
+        foreach ($call[1] ?? [] as $name => $value) {
+            $parameters[ltrim((string) $name, '-')] = $value;
+        }
+
+        return $parameters;
     }
 
     private static function variablesOf(\Closure $closure): array

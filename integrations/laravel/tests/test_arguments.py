@@ -31,6 +31,8 @@ def test_each_kind_of_job_has_arguments(app):
         "route": [{"notifiable": ["ada@example.com"]}, HIDDEN],
         "closure": [{"entry": 5, "order": 7}, SHOWN],
         "string": [{"order": 7}, SHOWN],
+        "command": [{"user": 7, "id": [1, 2]}, SHOWN],
+        "bare command": [{}, SHOWN],
         "batch": [{"value": 42}, SHOWN],
         "chain": [{"value": 1}, SHOWN],
         "encrypted": [{}, HIDDEN],
