@@ -88,6 +88,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         );
     }
 
+    /** Hides the properties that lead to passwords. dump() would still show a property that is only left out. */
+    public function __debugInfo(): array
+    {
+        $hidden = ["\0" . self::class . "\0settings", "\0*\0config", "\0*\0container"];
+
+        return array_fill_keys($hidden, '***') + get_mangled_object_vars($this);
+    }
+
     /**
      * Returns the driver of a connection, or null for other drivers and under Queue::fake().
      *

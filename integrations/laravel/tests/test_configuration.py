@@ -293,3 +293,11 @@ def test_the_pools_of_an_application_that_connects_while_booting_run(pool):
 def test_bad_configuration_stops_the_start(pool, settings, message):
     use_file(pool, **{"pools": {"main": {}}} | settings)
     assert re.search(message, pool.start("jobqueue:start").output(status=2))
+
+
+def test_a_dump_of_the_driver_has_no_password(pool):
+    """Rule P2."""
+    connection = {"driver": "jobqueue", "dsn": "redis://:swordfish@127.0.0.1:1"}
+    pool.configure({"queue.connections.dumped": connection})
+    output = pool.php("print_r(dump(Queue::connection('dumped')));")
+    assert "retryAfter" in output and output.count("swordfish") == 0
