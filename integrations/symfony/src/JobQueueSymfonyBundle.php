@@ -24,6 +24,7 @@ use JobQueue\Symfony\Testing\MessageRunner;
 use Psr\Log\LogLevel;
 use Symfony\Component\Config\Definition\Configurator\DefinitionConfigurator;
 use Symfony\Component\Console\ConsoleEvents;
+use Symfony\Component\DependencyInjection\Compiler\PassConfig;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
 use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
 use Symfony\Component\HttpKernel\Bundle\AbstractBundle;
@@ -50,6 +51,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
     public function build(ContainerBuilder $container, mixed ...$arguments): void
     {
         $container->addCompilerPass(new CompilerPass(), priority: 100);
+        $container->addCompilerPass(new SerializerPass(), PassConfig::TYPE_BEFORE_REMOVING);
     }
 
     /** @param array<array-key, mixed> $config */

@@ -26,15 +26,13 @@ use Symfony\Component\Mime\Email;
  */
 final class PayloadBuilder
 {
-    /** @var class-string the serializer that determines the format of the body */
-    private readonly string $format;
+    /** The class of the serializer that determines the format of the body, if it is known. */
+    private readonly ?string $format;
 
-    public function __construct(private readonly SerializerInterface $serializer)
+    /** @param string|null $signedClass the class that $serializer decorates, if it is a SigningSerializer */
+    public function __construct(private readonly SerializerInterface $serializer, ?string $signedClass)
     {
-        // Symfony decorates every serializer if any handler requires signed messages.
-        $parts = $serializer instanceof SigningSerializer ? get_mangled_object_vars($serializer) : [];
-        $inner = current(array_filter($parts, static fn(mixed $part) => $part instanceof SerializerInterface));
-        $this->format = ($inner ?: $serializer)::class;
+        $this->format = $serializer instanceof SigningSerializer ? $signedClass : $serializer::class;
     }
 
     /** @return array<string, mixed> */

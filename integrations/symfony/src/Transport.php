@@ -84,8 +84,6 @@ final class Transport implements
         TransportMessageIdStamp::class,
     ];
 
-    private readonly PayloadBuilder $payloads;
-
     /**
      * @internal use TransportFactory
      * @param string $storeKey equal for transports that have the same DSN and connection options
@@ -103,11 +101,10 @@ final class Transport implements
         private readonly int $maxCrashes,
         private readonly Sender $sender,
         private readonly SerializerInterface $serializer,
+        private readonly PayloadBuilder $payloads,
         private readonly LoggerInterface $logger,
         public readonly bool $tracing = false,
-    ) {
-        $this->payloads = new PayloadBuilder($serializer);
-    }
+    ) {}
 
     public function send(Envelope $envelope, mixed ...$arguments): Envelope
     {

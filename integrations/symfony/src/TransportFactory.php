@@ -42,12 +42,24 @@ final class TransportFactory implements TransportFactoryInterface
      */
     private array $memoryStores = [];
 
+    /** @var array<string, ?string> */
+    private array $signedSerializers = [];
+
     public function __construct(
         private readonly LoggerInterface $logger = new NullLogger(),
         private readonly ?Transports $transports = null,
         private readonly StoreConnections $connections = new StoreConnections(),
         private readonly ?Fallback $fallback = null,
     ) {}
+
+    /**
+     * @internal
+     * @param array<string, ?string> $classes the class inside each transport's SigningSerializer, if it is known
+     */
+    public function setSignedSerializers(array $classes): void
+    {
+        $this->signedSerializers = $classes;
+    }
 
     /** @param array<mixed> $options */
     public function supports(
@@ -159,6 +171,7 @@ final class TransportFactory implements TransportFactoryInterface
             $maxCrashes,
             $sender,
             $serializer,
+            new PayloadBuilder($serializer, $this->signedSerializers[$name] ?? null),
             $this->logger,
             $tracing,
         );

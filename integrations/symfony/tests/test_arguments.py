@@ -10,6 +10,7 @@ def test_each_kind_of_message_has_arguments(pool):
     assert pool.run(f"return require '{Path(__file__).parent}/fixtures/arguments.php'") == {
         "message": [ORDER, SHOWN],
         "signed": [ORDER, SHOWN],
+        "configured": [ORDER, SHOWN],
         "json": [{"customer": 42}, SHOWN],
         "custom serializer": [{}, SHOWN],
         "email": [{"to": ["ada@example.com"]}, SHOWN],
