@@ -201,14 +201,18 @@ int jobq__erasure_search_flows(jobq__erasure *e)
 /* ---- discarding flows ------------------------------------------------------------------------ */
 
 /* A member that was skipped has left nothing that could belong to someone else. */
+static bool is_gone(jobq_slice result)
+{
+    return jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_ERASED)) ||
+           jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
+}
+
 static int count_if_gone(void *count, jobq_slice home, jobq_kv item)
 {
     jobq__decoder in = jobq__record_open(item.value);
-    const jobq_slice result = jobq__decode_rest(&in);
 
     (void)home;
-    *(int64_t *)count += jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_ERASED)) ||
-                         jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
+    *(int64_t *)count += is_gone(jobq__decode_rest(&in));
     return 0;
 }
 
@@ -396,6 +400,47 @@ static int report_parent(jobq__erasure *e, const examined_flow *flow)
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
+static bool follows_erased_member(jobq__erasure *e, jobq__txn *txn, jobq_slice flow,
+                                  jobq__outline_entry member)
+{
+    char id[JOBQ__MEMBER_ID_SIZE];
+
+    for (jobq__decoder in = jobq__decoder_of(member.dependencies); in.n >= sizeof(int64_t);) {
+        const int64_t index = jobq__decode_int(&in);
+
+        jobq__member_id(flow, index, jobq__outline_get(txn, flow, index).queue, id);
+        if (jobq__erasure_has_job(e, jobq__slice_text(id)))
+            return true;
+    }
+    return false;
+}
+
+/* A completed member has no node any more, so only the outline knows its dependents. These have
+ * inherited the person's tag unless they belong to someone else. */
+static void report_enqueued_dependents(jobq__erasure *e, jobq__txn *txn,
+                                       const jobq__flow_summary *summary)
+{
+    const jobq_slice flow = summary->id;
+    char id[JOBQ__MEMBER_ID_SIZE];
+
+    if (e->selection.filter.tag || summary->kind == JOBQ_FLOW_BATCH)
+        return;
+    for (int64_t i = 0; i < summary->created && !txn->error; i++) {
+        const jobq__outline_entry member = jobq__outline_get(txn, flow, i);
+
+        if (!follows_erased_member(e, txn, flow, member) ||
+            is_gone(
+                jobq__member_result_get(txn, jobq__member_result_key(txn, flow, member.key, i))))
+            continue;
+        jobq__member_id(flow, i, member.queue, id);
+        jobq__action_skip(
+            e->run,
+            "job \"%s\" of flow \"%.*s\" does not match, but followed a deleted job; if it "
+            "belongs to the same person, cancel and forget the flow and its jobs by their ids",
+            id, (int)flow.n, (const char *)flow.p);
+    }
+}
+
 /* Only the user can know whether the jobs that do not match belong to the same person. */
 static int report_flow(jobq__erasure *e, const examined_flow *flow)
 {
@@ -412,6 +457,8 @@ static int report_flow(jobq__erasure *e, const examined_flow *flow)
             has_stuck_jobs = m->has_dependents && has_waiting_dependent(&txn, m);
         }
     }
+    if (!has_stuck_jobs)
+        report_enqueued_dependents(e, &txn, &flow->summary);
     rc = txn.error;
     jobq__txn_free(&txn);
     if (has_stuck_jobs)

@@ -98,6 +98,7 @@ def names_what_an_erasure_left(history, action):
     erased = [s for e in erasures for s in history.specs.values() if matches(s, e["filter"])]
     causes = {
         "will not run": history.may_have_erased_member(action["named_flow"] or ""),
+        "followed a deleted job": history.may_have_erased_member(action["named_flow"] or ""),
         "the schedule": any(spec.get("repeats") for spec in selected),
         "its steps have": any("parent" in spec for spec in selected),
         "running jobs": any("steps" in spec or "flow" in spec for spec in erased),
