@@ -143,7 +143,7 @@ static const jobq__command commands[] = {
             "finished job or flow. No failure hooks run. The alias queue:flush implies --all. "
             "--state=any with --tag, --arg, --group or --search erases a person's jobs: it also "
             "deletes their child jobs and results, and runs no callback.",
-        .options = ACTION_OPTIONS | JOBQ__OPTS_HOURS,
+        .options = ACTION_OPTIONS | JOBQ__OPTS_HOURS | JOBQ__OPTS_APPLICATION,
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = action_exit_codes,

@@ -34,7 +34,8 @@ enum {
     JOBQ__OPTS_SCHEDULE = 1 << 22,
     JOBQ__OPTS_SERVE = 1 << 23,
     JOBQ__OPTS_WORKERS = 1 << 24, /* --queue and --name, which select workers */
-    JOBQ__OPTS_FRESH = 1 << 25
+    JOBQ__OPTS_FRESH = 1 << 25,
+    JOBQ__OPTS_APPLICATION = 1 << 26 /* --app or --bootstrap, outside `work` */
 };
 
 typedef struct jobq__command {

@@ -339,6 +339,8 @@ static bool accepts_option(const jobq_console *binding, const jobq__command *com
 
     if (option == &source_option && !binding->source_option)
         return false;
+    if (option == &source_option && binding->load && (groups & JOBQ__OPTS_APPLICATION))
+        return true;
     return option->group == JOBQ__OPTS_GLOBAL || (option->group & groups);
 }
 
@@ -349,6 +351,8 @@ bool jobq__option_at(const jobq_console *binding, const jobq__command *command, 
 
     if (accepts_option(binding, command, &source_option) && i-- == 0) {
         view_source(binding, out);
+        if (command && (command->options & JOBQ__OPTS_APPLICATION))
+            out->description = "use this application's store, and also erase its own records";
         return true;
     }
     for (size_t k = 0; k < count; k++)

@@ -12,6 +12,8 @@
 #include "orchestration/coordinator/txn/index.h"
 #include "util/error.h"
 
+enum { IDS_PER_COMMIT = 500 };
+
 void jobq_queue_set_eraser(jobq_queue *queue, const jobq_eraser *eraser)
 {
     queue->eraser = eraser ? *eraser : (jobq_eraser){0};
@@ -52,37 +54,131 @@ static bool can_erase(const jobq__action_run *run)
     return run->queue->eraser.erase && !f->older_than_ms && !f->newer_than_ms;
 }
 
+/* ---- pending ids ----------------------------------------------------------------------------- */
+
+/* The id of an erased job is pending until its external records are erased too. It has an empty key
+ * named "FRAMEWORK/ID". */
+typedef struct {
+    jobq_slice framework;
+    const jobq_slice *ids;
+    size_t count;
+    bool are_pending;
+} pending_change;
+
+static jobq_slice pending_key(jobq__txn *txn, jobq_slice framework, jobq_slice id)
+{
+    jobq__buf_addf(jobq__txn_encoder(txn), "%c%.*s/%.*s", JOBQ__KEY_EXTERNAL_RECORDS,
+                   (int)framework.n, (const char *)framework.p, (int)id.n, (const char *)id.p);
+    return jobq__txn_encoded(txn);
+}
+
+static void write_pending(jobq__txn *txn, void *user_data)
+{
+    const pending_change *change = user_data;
+
+    for (size_t i = 0; i < change->count && i < IDS_PER_COMMIT; i++) {
+        const jobq_slice key = pending_key(txn, change->framework, change->ids[i]);
+
+        if (change->are_pending)
+            jobq__txn_put(txn, key, jobq__slice_text(""));
+        else
+            jobq__txn_delete(txn, key);
+    }
+}
+
+static int set_pending(jobq__action_run *run, jobq_slice framework, const jobq__id_set *jobs,
+                       bool are_pending)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < jobs->count && rc == 0 && !run->action->dry_run; i += IDS_PER_COMMIT) {
+        pending_change change = {framework, jobs->ids + i, jobs->count - i, are_pending};
+
+        rc = jobq__txn_run(run->queue->store, JOBQ__INDEX_QUEUE, write_pending, &change);
+    }
+    return rc;
+}
+
+static int add_pending_id(void *set, jobq_slice queue, jobq_kv item)
+{
+    const char *key = item.key.p, *id = (const char *)memchr(key, '/', item.key.n) + 1;
+
+    (void)queue;
+    return jobq__id_set_add(set, jobq__slice(id, item.key.n - (size_t)(id - key)));
+}
+
+static int read_pending(jobq__store *store, jobq_slice framework, jobq__id_set *out)
+{
+    jobq_slice prefix;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, JOBQ__INDEX_QUEUE);
+    prefix = pending_key(&txn, framework, jobq__slice_text(""));
+    rc = txn.error ? txn.error
+                   : jobq__each_key(store, JOBQ__INDEX_QUEUE, prefix, add_pending_id, out);
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+/* ---- erasing --------------------------------------------------------------------------------- */
+
+typedef struct {
+    jobq__action_run *run;
+    const jobq__id_set *erased_jobs;
+} notice_report;
+
 static int report_notice(void *context, jobq_slice queue, jobq_kv item)
 {
-    jobq__action_run *run = context;
+    const notice_report *report = context;
+    jobq__action_run *run = report->run;
     const jobq_slice framework = jobq__slice((const char *)item.key.p + 1, item.key.n - 1);
     jobq__decoder in = jobq__record_open(item.value);
     const char *notice = jobq__decode_text(&in);
 
     (void)queue;
-    if (!notice)
+    if (!notice) /* a pending id */
         return 0;
     if (!jobq__slice_equal(framework, jobq__slice_text(run->queue->eraser.framework)))
         jobq__action_skip(run, "%s", notice);
     else if (!can_erase(run))
         jobq__action_skip(run, "the framework's failed jobs cannot be selected by age");
-    return 0;
+    else
+        return 0;
+    return set_pending(run, framework, report->erased_jobs, true);
+}
+
+static int call_eraser(jobq__action_run *run, const jobq__id_set *erased_jobs)
+{
+    const jobq_eraser *eraser = &run->queue->eraser;
+    const jobq_slice framework = jobq__slice_text(eraser->framework);
+    char problem[JOBQ_SKIP_REASON_SIZE] = "";
+    jobq__id_set jobs = {0};
+    int rc = read_pending(run->queue->store, framework, &jobs);
+    const bool had_pending = jobs.count > 0;
+
+    for (size_t i = 0; i < erased_jobs->count && rc == 0; i++)
+        rc = jobq__id_set_add(&jobs, erased_jobs->ids[i]);
+    if (rc == 0)
+        run->action->affected += eraser->erase(eraser->user_data, &run->selection.filter, jobs.ids,
+                                               jobs.count, run->action->dry_run, problem);
+    if (*problem)
+        jobq__action_skip(run, "%s", problem);
+    if (rc == 0 && (*problem || had_pending))
+        rc = set_pending(run, framework, &jobs, *problem != '\0');
+    jobq__id_set_free(&jobs);
+    return rc;
 }
 
 int jobq__external_records_erase(jobq__action_run *run, const jobq__id_set *erased_jobs)
 {
     static const char kind = JOBQ__KEY_EXTERNAL_RECORDS;
-    const jobq_eraser *eraser = &run->queue->eraser;
-    char problem[JOBQ_SKIP_REASON_SIZE] = "";
+    const int rc = can_erase(run) ? call_eraser(run, erased_jobs) : 0;
 
-    if (can_erase(run))
-        run->action->affected +=
-            eraser->erase(eraser->user_data, &run->selection.filter, erased_jobs->ids,
-                          erased_jobs->count, run->action->dry_run, problem);
-    if (*problem)
-        jobq__action_skip(run, "%s", problem);
+    if (rc < 0)
+        return rc;
     return jobq__each_key(run->queue->store, JOBQ__INDEX_QUEUE, jobq__slice(&kind, 1),
-                          report_notice, run);
+                          report_notice, &(notice_report){run, erased_jobs});
 }
 
 /* ---- the locks and batches of waiting jobs --------------------------------------------------- */

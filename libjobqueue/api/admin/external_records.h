@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * External records: the copies of failed jobs that a framework keeps outside the store, such as the
+ * External records: the failed jobs or results that a framework keeps outside the store, such as the
  * rows of Laravel's failed_jobs. Only the framework's adapter can erase them (see
  * jobq_queue_set_eraser). It leaves a notice in the store, so that other programs can say so.
  */
@@ -14,7 +14,8 @@
  * removes it. Returns 0 or an error code. */
 int jobq__external_records_note(jobq__store *store, const char *framework, const char *notice);
 /* Calls the handle's eraser, if any, and reports the notices of the other frameworks as skipped.
- * Returns 0 or an error code. */
+ * The store keeps the ids for each eraser that has not dealt with them, because a repetition would
+ * not find the jobs again. Returns 0 or an error code. */
 int jobq__external_records_erase(jobq__action_run *run, const jobq__id_set *erased_jobs);
 
 /* Whether the handle's eraser must be told if this waiting job is deleted. */

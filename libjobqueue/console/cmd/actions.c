@@ -159,10 +159,25 @@ int jobq__cmd_retry(jobq__cli *cli)
     return run_action(cli, &retry);
 }
 
+/* Only the application's own queue handle has its eraser. Returns an exit code. */
+static int load_application(jobq__cli *cli)
+{
+    jobq_console *binding = &cli->binding;
+    int code;
+
+    if (cli->parsed.dsn)
+        return jobq__cli_usage(cli, "--dsn cannot be used with --%s", binding->source_option);
+    code = binding->load(binding->user_data, cli->parsed.source, NULL, &binding->ready_worker);
+    return code < 0 ? JOBQ__EXIT_FAILED : code; /* the binding reports its own error */
+}
+
 int jobq__cmd_forget(jobq__cli *cli)
 {
     const jobq_filter *f = &cli->parsed.filter;
+    const int code = cli->parsed.source ? load_application(cli) : 0;
 
+    if (code)
+        return code;
     /* Someone who erases a person's jobs must not believe that they are all gone. */
     if (!f->state && !f->reason && (f->tag || f->arg || f->group || f->search))
         jobq__cli_notice(cli, "only dead jobs are selected; add --state=any for the others");

@@ -26,7 +26,8 @@ typedef struct {
     /* Loads the application that `source` names, before `work` is called. NULL if `work` does that
      * itself. `dsn` may be NULL; otherwise make it the default of the application's queues, because
      * a worker of another store is a usage error. The worker obeys the restart requests that are
-     * made while it loads. Returns 0 after setting *worker_out, and otherwise what `work` does. */
+     * made while it loads. Returns 0 after setting *worker_out, and otherwise what `work` does.
+     * `forget` also calls it, to use the queue handle of that worker. */
     int (*load)(void *user_data, const char *source, const char *dsn, jobq_worker **worker_out);
     /* Implements the `work` command; NULL if the program has none. `source` is the value of
      * `source_option`, and `overrides` contains the worker options from the command line. `source`

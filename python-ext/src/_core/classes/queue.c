@@ -167,6 +167,7 @@ static int queue_traverse(core_queue *self, visitproc visit, void *arg)
     Py_VISIT(self->current_view);
     Py_VISIT((PyObject *)self->parent);
     Py_VISIT(self->execute);
+    Py_VISIT(self->eraser);
     return 0;
 }
 
@@ -175,6 +176,10 @@ static int queue_clear(core_queue *self)
     Py_CLEAR(self->on_pushed);
     Py_CLEAR(self->current_view);
     Py_CLEAR(self->execute);
+    if (self->eraser) {
+        jobq_queue_set_eraser(self->queue, NULL);
+        Py_CLEAR(self->eraser);
+    }
     return 0;
 }
 
@@ -232,6 +237,9 @@ core_queue *core_queue_clone(core_queue *self)
     if (copy && jobq_queue_clone(self->queue, &copy->queue) < 0) {
         core_raise_last(self->state);
         Py_CLEAR(copy);
+    }
+    if (copy && self->eraser) {
+        Py_XDECREF(core_queue_set_eraser(copy, self->eraser)); /* these arguments are valid */
     }
     return copy;
 }
@@ -305,6 +313,7 @@ static PyMethodDef methods[] = {
     {"_clone", METHOD(queue_clone), METH_NOARGS, NULL},
     {"_schedule", METHOD(core_queue_schedule), METH_VARARGS, NULL},
     {"_administer", METHOD(core_queue_administer), METH_VARARGS, NULL},
+    {"_set_eraser", METHOD(core_queue_set_eraser), METH_VARARGS, NULL},
     {"_dashboard", METHOD(core_queue_dashboard), METH_VARARGS, NULL},
     {"close", METHOD(queue_close), METH_NOARGS, DOC_CLOSE},
     {NULL, NULL, 0, NULL},

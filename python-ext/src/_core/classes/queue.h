@@ -31,6 +31,7 @@ struct core_queue {
     /* A callable that returns the view of the caller's open transaction or None, or NULL. It is
      * used by Job.add_members(). */
     PyObject *current_view;
+    PyObject *eraser; /* the arguments of _set_eraser(), which the handle borrows, or NULL */
     /* Set in a view (view.c): */
     core_queue *parent;
     PyObject *execute;
@@ -86,6 +87,7 @@ PyObject *core_queue_view(core_queue *self, PyObject *args);
 PyObject *core_queue_join_with(core_queue *self, PyObject *callable);
 PyObject *core_queue_uses_database(core_queue *self, PyObject *dsn);
 PyObject *core_queue_push_chunk(core_queue *self, PyObject *items);
+PyObject *core_queue_set_eraser(core_queue *self, PyObject *args);
 PyObject *core_queue_administer(core_queue *self, PyObject *args);
 PyObject *core_queue_dashboard(core_queue *self, PyObject *args);
 

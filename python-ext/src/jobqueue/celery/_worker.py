@@ -26,6 +26,7 @@ from ..tasks import find_tasks
 from ..worker import Worker
 from . import _settings
 from ._beat import Scheduler, job_name
+from ._erasure import note_result_backend
 from ._handler import TaskHandler
 from ._node import Node, find_step_errors
 from ._old_broker import CHECK_SECONDS, BacklogCheck
@@ -89,7 +90,7 @@ class CeleryWorker(Worker):
         self._node = Node(self)
         try:
             if not self._core.is_spawned():
-                self._update_rate_limits(queues)
+                self._store_settings(queues)
                 self.before_start()
             self._core.set_master_timer(self._on_master_timer)
             code = super()._run_worker(queues, overrides, output)
@@ -165,13 +166,14 @@ class CeleryWorker(Worker):
                 errors.append(f'beat_schedule["{key}"]: {error}; {_settings.KEEP_BEAT}')
         return errors
 
-    def _update_rate_limits(self, queues: list[str], is_retry: bool = False) -> None:
+    def _store_settings(self, queues: list[str], is_retry: bool = False) -> None:
         """A worker may start before its store. The limits of the last start apply meanwhile."""
         if not is_retry or self.ready():
             with suppress(StoreError):
                 self._store_rate_limits(queues)
+                note_result_backend(self.app)
                 return self._remove_former_rate_limits(queues)
-        self.timer.call_after(0.1, self._update_rate_limits, (queues, True))
+        self.timer.call_after(0.1, self._store_settings, (queues, True))
 
     def _store_rate_limits(self, queues: list[str]) -> None:
         """Celery spaces the starts evenly, so a limit allows at most a tenth of a second's."""
