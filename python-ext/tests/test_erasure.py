@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from conftest import HANG_SECONDS, Program, wait_for
+from conftest import Program, wait_for
 from store_dump import dump_store
 from stores import STORES, fresh_store
 
@@ -196,13 +196,19 @@ def test_a_schedule_is_named(queue: Queue, by: str) -> None:
 
 
 @pytest.mark.slow
-def test_the_summary_of_a_job_that_has_just_ended_is_erased(program: Program, dsn: str) -> None:
+@pytest.mark.parametrize("by", ["tag", "arg"])
+@pytest.mark.parametrize(
+    "options", [{}, {"track": True}, {"id": "MARK-ada-id", "idempotent": True}]
+)
+def test_the_summary_of_a_job_that_has_just_ended_is_erased(
+    program: Program, dsn: str, by: str, options: Any
+) -> None:
     process = program.start('on("succeed")(lambda *_: record(1))', stop_when_empty=False)
     try:
-        id = push(program.queue, "ada", "succeed", track=True)
+        push(program.queue, "ada", "succeed", **options)
         wait_for(program.records, "the job")
-        program.queue.wait(id, timeout=HANG_SECONDS)
-        erase(program.queue)
+        wait_for(lambda: program.queue.stats("default").reserved == 0, "its end")
+        erase(program.queue, by)
     finally:
         process.terminate()
         program.wait(process)
