@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/job/origin.h"
 #include "driver/codec.h"
 #include "payload/arguments.h"
 #include "util/alloc.h"
@@ -184,11 +185,13 @@ int jobq__summaries_delete(jobq__store *store, jobq_slice queue,
     return rc;
 }
 
-/* The context is the application's data, and like the payload it must not outlive the job. */
+/* The context is the application's data, and like the payload it must not outlive the job. Only
+ * the origin stays, by which an erasure finds the summary. */
 static jobq_slice strip_context(jobq__activity *activity, jobq__header *header, jobq_slice bytes)
 {
     if (header->context_count > 0) {
-        header->context_count = 0;
+        header->context = jobq__origin_find(header);
+        header->context_count = header->context ? 1 : 0;
         jobq__buf_reset(&activity->header);
         if (jobq__header_write(&activity->header, header) < 0)
             return jobq__slice(NULL, 0);

@@ -338,6 +338,19 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
     return e.is_out_of_memory ? JOBQ_ENOMEM : 0;
 }
 
+int jobq__arguments_compare(jobq_slice map, jobq_slice text, jobq__argument_visitor visit,
+                            void *context)
+{
+    entries e = {0};
+    int rc = 0;
+
+    enter(&e, map);
+    while (rc == 0 && next_argument(&e))
+        rc = visit(context, e.name,
+                   e.value.token.kind != JOBQ_LIST && scalar_matches(&e.value.token, text));
+    return rc;
+}
+
 /* ---- encoding -------------------------------------------------------------------------------- */
 
 /* The string and its suffix must have fewer than 256 bytes. */

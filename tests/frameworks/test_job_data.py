@@ -19,6 +19,7 @@ ALL = "php", "python", "laravel", "symfony", "django", "celery"
 PHP = "php", "laravel", "symfony"
 OWN_WORKERS = "laravel_queue_work", "symfony_consume"
 OWN_FAILURE_RECORDS = "laravel_failure_table", "symfony_failure_table", "symfony_failure_queue"
+CHAINS_ARE_FLOWS = "php", "python", "django"
 STORES = "sqlite", "redis", "postgres", "mariadb"
 
 # The numbers and addresses of the other customers contain Ada's.
@@ -456,9 +457,6 @@ def test_a_search_reads_every_stored_field(given, word, kind):
     assert selected & for_everyone(kind) == {(kind, ADA)}
 
 
-IN_CHILD_JOBS = {"customer:42", "private42xdelivered", "private42xrefused", "private42xchild"}
-
-
 def personal_values(dump, customer):
     """Returns the customer's address, tag and marked values, as far as the dump has them."""
     # The next byte of a binary format can look like a letter, so \b would miss values.
@@ -475,8 +473,11 @@ def jobs_of_others(shop):
 
 
 def erasure(shop, selector):
-    # An invoice has no tag, and only a tag leads to the waiting jobs of these flows.
-    jobs_in_every_state(shop, ["invoice"] if "--tag" in selector else ["chain", "callback"])
+    if "--tag" in selector:
+        omitted = ["invoice"]  # it has no tag
+    else:  # the erasure would name the flow, and fail
+        omitted = ["chain"] if shop.environment.application in CHAINS_ARE_FLOWS else []
+    jobs_in_every_state(shop, omitted)
     shop.before = dict(dump=shop.dump(), ledger=shop.ledger(), others=jobs_of_others(shop))
     shop.erase(selector)
     shop.dump_after_erasure = shop.dump()
@@ -499,11 +500,8 @@ class TestErasure:
         marks = {f"private42x{place}" for place in ("error", "retrylog", "refused", "child")}
         assert personal_values(shop.before["dump"], ADA) >= {EMAILS[ADA], *marks}
 
-    def test_no_value_of_the_person_remains(self, shop, environment, selector):
-        remaining = personal_values(shop.dump_after_erasure, ADA)
-        if environment == "celery" and "--tag" not in selector and remaining == IN_CHILD_JOBS:
-            pytest.xfail("only a tag leads to the tasks that a task has called; see limitations.md")
-        assert remaining == set()
+    def test_no_value_of_the_person_remains(self, shop):
+        assert personal_values(shop.dump_after_erasure, ADA) == set()
 
     def test_a_worker_brings_no_value_back(self, shop):
         assert personal_values(shop.dump(), ADA) <= personal_values(shop.dump_after_erasure, ADA)
@@ -520,7 +518,17 @@ class TestErasure:
             assert personal_values(shop.dump_after_erasure, customer) == expected
 
 
-@case(["php", "python", "django"])
+@pytest.mark.parametrize("selector", ["--arg=customer=42", "--search=ada@example.com"])
+@case(CHAINS_ARE_FLOWS)
+def test_an_erasure_fails_and_names_a_flow_whose_next_member_is_enqueued(shop, selector):
+    shop.order(("chain", ADA, EMAILS[ADA]))
+    shop.work()
+    report = shop.erase(selector, status=1)
+    [member] = shop.jobs("--queue=idle")
+    assert shop.ids["chain", ADA] in report and member["id"] in report
+
+
+@case(CHAINS_ARE_FLOWS)
 def test_an_erasure_fails_and_names_a_flow_whose_other_members_cannot_run(shop):
     shop.order(("chain", ADA, EMAILS[ADA]))
     assert shop.ids["chain", ADA] in shop.erase("--arg=customer=42", status=1)

@@ -123,6 +123,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     protected function ensureNextJobInChainIsDispatched($command, ...$arguments)
     {
         JobArguments::$continuesHiddenChain = Payload::isHidden($this->job->payload());
+        JobOptions::$origin = $this->job->native()->id;
         try {
             JobOptions::inheritingTags(
                 $this->job->native()->tags,
@@ -130,6 +131,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
             );
         } finally {
             JobArguments::$continuesHiddenChain = false;
+            JobOptions::$origin = null;
         }
     }
 

@@ -34,6 +34,9 @@ final class JobOptions
     /** @var list<string> see inheritingTags() */
     private static array $inheritedTags = [];
 
+    /** The id of the job whose chain is being continued. An erasure follows it to the next job. */
+    public static ?string $origin = null;
+
     /** The application's object. Laravel wraps anything but a job in a job of its own. */
     private readonly object $subject;
 
@@ -65,6 +68,7 @@ final class JobOptions
         $options = [
             'group' => $group === '' ? null : $group,
             'priority' => $this->priority(),
+            'context' => self::$origin === null ? null : ['$origin' => self::$origin],
             ...$this->deduplication($group),
         ];
 

@@ -12,6 +12,7 @@
 #include <jobqueue/sys/array.h>
 
 #include "api/admin/erase_flows.h"
+#include "api/admin/erase_origins.h"
 #include "api/admin/external_records.h"
 #include "api/admin/list.h"
 #include "api/admin/remove.h"
@@ -47,8 +48,9 @@ static void catch_up_queues(const jobq__erasure *e)
 static int note_job(void *context, const jobq_info *job)
 {
     jobq__erasure *e = context;
-    const int rc = jobq__id_set_add(&e->matched, job->record->id);
+    int rc = jobq__id_set_add(&e->matched, job->record->id);
 
+    rc = rc < 0 ? rc : jobq__erasure_note_if_personal(e, job);
     return rc < 0 ? rc : jobq__erasure_add_member(e, job);
 }
 
@@ -73,6 +75,8 @@ static int is_selected(void *context, const jobq_info *job)
     const jobq_record *record = job->record;
     const char *queue = e->selection.filter.queue;
 
+    if (e->spares_origins && jobq__id_set_has(&e->origins, record->id))
+        return 0;
     if (record->state == JOBQ_DONE ? jobq__erasure_has_job(e, record->id)
                                    : jobq__id_set_has(&e->derived, record->id))
         return 1;
@@ -90,6 +94,23 @@ static int delete_jobs(jobq__erasure *e)
     rc = jobq__remove_matches(e->run);
     e->run->selection = e->selection;
     return rc;
+}
+
+/* If a job is running, a repetition of the erasure may need its origin to find it. */
+static int delete_origins_last(jobq__erasure *e)
+{
+    int rc;
+
+    e->spares_origins = true;
+    rc = delete_jobs(e);
+    e->spares_origins = false;
+    if (rc < 0 || e->origins.count == 0)
+        return rc;
+    if (e->run->action->skipped == 0)
+        return delete_jobs(e);
+    jobq__action_explain_skip(e->run,
+                              "the jobs that have pushed others stay until you repeat this");
+    return 0;
 }
 
 /* ---- failure hooks --------------------------------------------------------------------------- */
@@ -186,6 +207,7 @@ static int prepare(jobq__erasure *e)
     if (e->in_flows.count > 0)
         catch_up_queues(e);
     rc = find_jobs(e);
+    rc = rc < 0 ? rc : jobq__erasure_follow_origins(e);
     return rc < 0 ? rc : jobq__erasure_prepare_flows(e);
 }
 
@@ -196,7 +218,7 @@ static int erase(jobq__erasure *e)
     bool has_remaining_jobs;
     int rc = delete_hooks(e, /* reports_running */ false);
 
-    rc = rc < 0 ? rc : delete_jobs(e);
+    rc = rc < 0 ? rc : delete_origins_last(e);
     has_remaining_jobs = e->run->action->skipped > 0;
     rc = rc < 0 ? rc : delete_hooks(e, /* reports_running */ true);
     if (rc < 0)
@@ -259,11 +281,20 @@ int jobq__erase_matches(jobq__action_run *run)
         rc = run_round(&e);
     }
     run->action->budget_ms = budget_ms;
+    if (*e.undecided_id)
+        jobq__action_skip(
+            run,
+            "jobs such as \"%s\" do not match, but were pushed by a job that mentions "
+            "the person; forget them by their ids if they belong to that person",
+            e.undecided_id);
     if (rc == 0)
         rc = jobq__index_each_key(e.store, JOBQ__KEY_SCHEDULE, JOBQ__KEY_SCHEDULE, report_schedule,
                                   run);
     rc = rc < 0 ? rc : erase_external_records(&e);
     jobq__id_set_free(&e.matched);
     jobq__id_set_free(&e.derived);
+    jobq__id_set_free(&e.personal);
+    jobq__id_set_free(&e.argument_names);
+    jobq__id_set_free(&e.origins);
     return rc;
 }

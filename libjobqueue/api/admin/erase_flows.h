@@ -22,6 +22,13 @@ typedef struct {
     jobq__id_set matched; /* the jobs and summaries that match */
     jobq__id_set derived; /* their child jobs and callbacks, which need not exist */
 
+    /* See erase_origins.h: */
+    jobq__id_set personal;
+    jobq__id_set argument_names;     /* of the arguments that identify the person */
+    jobq__id_set origins;            /* the personal jobs that lead to others */
+    bool spares_origins;             /* in the current deletion */
+    char undecided_id[JOBQ_ID_SIZE]; /* a job whose origin matches but is not personal, or "" */
+
     /* Of the current round: */
     jobq_batch queues;
     jobq__id_set in_flows;      /* the jobs of which a flow keeps something that matches */

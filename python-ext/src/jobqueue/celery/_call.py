@@ -34,16 +34,32 @@ _PLAIN_CONTENT_TYPES = {
 current_call: ContextVar[Call | None] = ContextVar("current_call", default=None)
 # The headers of the task that this process is running, or whose failure it is reporting.
 _parent: ContextVar[Mapping[str, Any]] = ContextVar("parent", default={})
+_parent_job_id: ContextVar[str | None] = ContextVar("parent_job_id", default=None)
 
 
 @contextmanager
-def as_parent(request: Any) -> Iterator[None]:
+def as_parent(request: Any, job_id: str) -> Iterator[None]:
     """The tasks that are published in this block derive from the task of `request`."""
-    token = _parent.set(request.request_dict)
+    token, id_token = _parent.set(request.request_dict), _parent_job_id.set(job_id)
     try:
         yield
     finally:
         _parent.reset(token)
+        _parent_job_id.reset(id_token)
+
+
+def find_origin(task_id: str) -> str | None:
+    """Returns the id of the job with which a task that is being published would be erased.
+
+    A chord's body does not belong to the member that happens to finish last.
+    """
+    return None if _contains_task(_parent.get().get("chord"), task_id) else _parent_job_id.get()
+
+
+def _contains_task(canvas: Any, task_id: str) -> bool:
+    if isinstance(canvas, dict):
+        return canvas.get("task_id") == task_id or _contains_task(list(canvas.values()), task_id)
+    return isinstance(canvas, (list, tuple)) and any(_contains_task(c, task_id) for c in canvas)
 
 
 class Call:

@@ -85,7 +85,7 @@ class TaskHandler:
         signals.task_received.send(sender=self.worker, request=request)
         request.on_accepted(os.getpid(), time.monotonic())
         run = TaskRun(job, request.request_dict)
-        with as_parent(request), run.as_current():
+        with as_parent(request, job.id), run.as_current():
             result, failure, runtime, text = self._trace(job, request)
         request.on_success((1, result, runtime) if failure else (0, text, runtime))
         if failure or run.retry_at is not None:
@@ -174,7 +174,7 @@ class TaskHandler:
             is_cancelled and last.get("outcome") == "failed"
         ):
             return
-        with as_parent(request := self._request(info)):  # for its error callbacks
+        with as_parent(request := self._request(info), info.id):  # for its error callbacks
             self._report_failure(request, info, last, error)
 
     def _report_failure(

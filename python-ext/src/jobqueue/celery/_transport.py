@@ -34,7 +34,7 @@ from kombu.utils import json
 from .._core import Job
 from ..errors import DuplicateJob, OutcomeUnknown, StoreError
 from ..records import JobInfo
-from ._call import TAGS, Call, current_call, has_hidden_arguments
+from ._call import TAGS, Call, current_call, find_origin, has_hidden_arguments
 from ._retry import consumed_jobs, current_run
 from ._revocation import is_revoked, job_ids
 from ._settings import EVENTS, RPC, job_priority
@@ -110,6 +110,8 @@ def push(
                 del options["group"]  # naming it would cost the job its turn in an ordered group
             return run.revise(payload, options)
         options["context"] = {"retry_of": run.job.id}  # a job cannot change its queue
+    if origin := find_origin(headers["id"]):
+        options.setdefault("context", {})["$origin"] = origin
     # A revoked task is due at once, so that a worker discards it while the revocation is known.
     if "at" in options and id_was_known and is_revoked(app.queue, headers["id"]):
         del options["at"]
