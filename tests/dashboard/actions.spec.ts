@@ -280,6 +280,15 @@ test("every failed attempt shows its stack trace", async ({ ui, site }) => {
     await expect(traces).toHaveText(Array(3).fill(/call_service/));
 });
 
+test("a release is not numbered as an attempt", async ({ ui, site }) => {
+    const [id] = site.push({ name: "send", tries: 2, payload: { release: true, fail: "refused" } });
+    site.startWorker("default");
+    await site.expectState(id, "dead");
+    await ui.open(`jobs/${id}`);
+    const titles = ui.main.getByRole("list", { name: "Attempts" }).getByRole("heading");
+    await expect(titles).toHaveText(["Dead", "Attempt 2", "Attempt 1", "Run", "Enqueued"]);
+});
+
 test("a queue can be paused, resumed, limited and cleared", async ({ ui, site }) => {
     site.push(...copies(3, { name: "send", queue: "mail" }), { name: "index" });
     await ui.open("queues");

@@ -66,6 +66,11 @@ function AttemptEntry({ attempt, title, error }: AttemptProps) {
     );
 }
 
+/** A run that was released, or requeued by a shutdown, uses no try. */
+function countsAsAttempt({ outcome }: Attempt) {
+    return outcome !== "released" && outcome !== "stopped";
+}
+
 export function Timeline({ job }: { job: Job }) {
     const { history, last_error } = job;
     // A dead job's page begins with its last stack trace.
@@ -77,6 +82,9 @@ export function Timeline({ job }: { job: Job }) {
     const isSummary =
         job.state === "done" && history.length < Math.min(job.attempt + job.releases, MAX_HISTORY);
     const numbered = history.length < MAX_HISTORY && !isSummary;
+    const counted = history.filter(countsAsAttempt);
+    const titleOf = (attempt: Attempt) =>
+        numbered ? `Attempt ${counted.indexOf(attempt) + 1}` : "Attempt";
     const explanation = explainState(job);
     // Only the last error has its complete message and stack trace. It is shown with its attempt.
     const errorIndex = history.findLastIndex(
@@ -100,7 +108,7 @@ export function Timeline({ job }: { job: Job }) {
                     <AttemptEntry
                         key={index}
                         attempt={attempt}
-                        title={numbered ? `Attempt ${index + 1}` : "Attempt"}
+                        title={countsAsAttempt(attempt) ? titleOf(attempt) : "Run"}
                         error={index === errorIndex ? error : null}
                     />
                 ))

@@ -5,6 +5,7 @@
     hold       report progress with this note, and run until the job is cancelled
     hang       never return, and never ask whether the job is cancelled
     log        log this line first
+    release    release the job in its first run
     allocate   use this many MiB for a second
     crash      kill the process
     steps      run a step and a child job, and return the value of the signal "approved"
@@ -27,6 +28,8 @@ def handle(job: Job, payload):
     payload = payload or {}
     if "log" in payload:
         logging.getLogger("shop").warning(payload["log"])
+    if "release" in payload and job.releases == 0:
+        return job.release(0)
     if "allocate" in payload:
         memory = b"x" * (payload["allocate"] << 20)
         time.sleep(1)
