@@ -66,6 +66,16 @@ def test_an_erasure_releases_unique_locks(app):
     assert sorted(app.notes()) == ["ada", "ada", "bob"]
 
 
+def test_an_erasure_releases_the_lock_of_a_listener(app):
+    raise_event = "Event::listen('joined', UniqueListener::class); event('joined', ['ada']);"
+    app.php(raise_event)
+    assert "1 skipped" in fail_to_erase_outside(app, "--arg=0=ada")
+    app.artisan("jobqueue", *FORGET, "--arg=0=ada")
+    app.php(raise_event)
+    app.work()
+    assert app.notes() == ["ada"]
+
+
 def test_a_batch_finishes_without_its_erased_jobs(app):
     chain = "[new Export('ada'), new Export('ada')]"
     app.php(f"dispatch_batch([new Export('ada'), {chain}, new Export('bob')]);")
