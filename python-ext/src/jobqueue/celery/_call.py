@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import lru_cache
+from types import MappingProxyType
 from typing import Any
 
 from celery import signals
@@ -33,7 +34,7 @@ _PLAIN_CONTENT_TYPES = {
 # The call that send_task() is publishing.
 current_call: ContextVar[Call | None] = ContextVar("current_call", default=None)
 # The headers of the task that this process is running, or whose failure it is reporting.
-_parent: ContextVar[Mapping[str, Any]] = ContextVar("parent", default={})
+_parent: ContextVar[Mapping[str, Any]] = ContextVar("parent", default=MappingProxyType({}))
 _parent_job_id: ContextVar[str | None] = ContextVar("parent_job_id", default=None)
 
 
@@ -84,7 +85,8 @@ class Call:
             headers[HIDDEN] = True
         tags = _as_list(headers.get(TAGS))
         if getattr(self.task, TAGS, None):
-            values = dict(zip(positional_names(self.task.run), self.args), **self.kwargs)
+            names = positional_names(self.task.run)
+            values = dict(zip(names, self.args, strict=False), **self.kwargs)
             tags += _declared(self.task).for_call(values, lambda name, value: value, {})["tags"]
         if headers["task"] == "celery.chord_unlock" and len(self.args) > 1:  # it holds the body
             tags += _as_list((self.args[1]["options"].get("headers") or {}).get(TAGS))
