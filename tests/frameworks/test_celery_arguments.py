@@ -149,3 +149,10 @@ def test_tags_follow_a_canvas(tester):
     tester.run_pending()
     assert [tags(job) for job in seen] == [["ada"]] * 4
     assert not tags(app.queue.find(charge.delay().id))
+
+
+def test_a_task_inherits_no_tag_of_a_kind_that_it_has(tester):  # rule F9
+    first = charge.si().set(headers={"jobqueue_tags": ["customer:42", "paid", "shop:1"]})
+    last = chain(first, declared.si(44).set(queue="idle"))()
+    tester.run_pending(raise_errors=False)
+    assert tags(app.queue.find(last.id)) == ["customer:44", "free", "shop:1"]

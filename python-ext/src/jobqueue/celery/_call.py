@@ -83,15 +83,28 @@ class Call:
         parent = _parent.get()
         if self.reprs and self.reprs != (headers.get("argsrepr"), headers.get("kwargsrepr")):
             headers[HIDDEN] = True
+        tags, inherited = self.own_tags(headers), _as_list(parent.get(TAGS))
+        if headers["task"] == "celery.chord_unlock" and len(self.args) > 1:  # it holds the body
+            tags += _as_list((self.args[1]["options"].get("headers") or {}).get(TAGS))
+        if inherited:
+            is_retry = (headers["id"], headers["task"]) == (parent["id"], parent["task"])
+            tags += [tag for tag in inherited if is_retry or not has_kind_of(tag, tags)]
+        if tags:
+            headers[TAGS] = list(dict.fromkeys(tags))[:_MAX_TAGS]
+
+    def own_tags(self, headers: Mapping[str, Any]) -> list[str]:
+        """Returns the tags that the caller has given and those that the task declares."""
         tags = _as_list(headers.get(TAGS))
         if getattr(self.task, TAGS, None):
             names = positional_names(self.task.run)
             values = dict(zip(names, self.args, strict=False), **self.kwargs)
             tags += _declared(self.task).for_call(values, lambda name, value: value, {})["tags"]
-        if headers["task"] == "celery.chord_unlock" and len(self.args) > 1:  # it holds the body
-            tags += _as_list((self.args[1]["options"].get("headers") or {}).get(TAGS))
-        if tags := tags + _as_list(parent.get(TAGS)):
-            headers[TAGS] = list(dict.fromkeys(tags))[:_MAX_TAGS]
+        return tags
+
+
+def has_kind_of(tag: str, tags: list[str]) -> bool:
+    """Whether one of `tags` has the same part before its last colon as `tag` (rule F9)."""
+    return tag.rpartition(":")[0] in (each.rpartition(":")[0] for each in tags)
 
 
 def _as_list(tags: Any) -> list[str]:
