@@ -61,7 +61,7 @@ def is_hidden(result):
 
 
 def test_arguments_are_named_after_parameters():
-    expected = {"customer": 42, "card": None, "2": [1, "é"], "note": 1.5}
+    expected = {"customer": 42, "card": None, "2": [1, "é"], "note": 1.5, "3.a": 1}
     assert arguments(charge.delay(42, None, (1, "é"), {"a": 1}, note=1.5)) == expected
     assert arguments(app.send_task("charge", [42])) == {"customer": 42}
     assert arguments(app.send_task("unknown", [42], {"a": True})) == {"0": 42, "a": True}
@@ -73,6 +73,15 @@ def test_values_become_scalars(options):
     expected = [str(UUID(int=1)), "1.50", "2030-01-02", 200, str(2**70), "\\udcff"]
     result = charge.apply_async([values], **options)
     assert arguments(result) == {"customer": expected} and not is_hidden(result)
+
+
+def test_the_entries_of_a_dict_follow_the_other_arguments():
+    result = charge.delay({"id": 42, "address": {"zip": 1}, "plans": ["a"]}, 7)
+    expected = [("card", 7), ("customer.id", 42), ("customer.plans", ["a"])]
+    assert list(arguments(result).items()) == expected
+    assert [job.id for job in app.queue.jobs(arg="customer.id=42")] == [result.id]
+    assert len(arguments(charge.delay({str(i): i for i in range(99)}, 7))) == 32
+    assert arguments(charge.delay(dict(charge.s(CARD).set(argsrepr="?")))) == {}
 
 
 def test_the_copy_is_bounded():

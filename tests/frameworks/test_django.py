@@ -1077,7 +1077,7 @@ def test_arguments_are_named_after_parameters(project):  # rule A10
     project.run(
         """
         assert backend.queue.find(describe.enqueue(42).id).arguments == {"value": 42}
-        result = echo.enqueue(1, {}, to=["é"])
-        assert backend.queue.find(result.id).arguments == {"0": 1, "to": ["é"]}
+        result = echo.enqueue(1, {"id": 7}, to=["é"])
+        assert backend.queue.find(result.id).arguments == {"0": 1, "to": ["é"], "1.id": 7}
         """
     )

@@ -38,14 +38,35 @@ def positional_names(function: Callable[..., Any], skip: int = 0) -> tuple[str, 
 def named_arguments(
     names: Sequence[str], args: Sequence[Any], kwargs: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """Returns the arguments of a call that are scalars or lists of scalars, by name."""
+    """Returns the arguments of a call that are scalars or lists of scalars, by name.
+
+    Such values directly inside a dict follow as "parameter.key".
+    """
     arguments: dict[str, Any] = {}
-    for name, value in (*zip(names, args, strict=False), *kwargs.items()):
-        if (copy := _copy(value)) is not _OMITTED and type(name) is str and name.isprintable():
+    candidates = [*zip(names, args, strict=False), *kwargs.items()]
+    for name, value in candidates:  # the list grows
+        if (copy := _copy(value)) is _OMITTED:
+            if type(value) is dict:
+                candidates += _entries(name, value)
+        elif type(name) is str and name.isprintable():
             arguments[name] = copy
             if len(arguments) == _MAX_ARGUMENTS:
                 break
     return arguments
+
+
+def _entries(name: str, value: dict[Any, Any]) -> list[tuple[str, Any]]:
+    if is_celery_signature(value):  # the arguments of another task, which may be hidden
+        return []
+    return [
+        (f"{name}.{key}", entry)
+        for key, entry in islice(value.items(), _MAX_ELEMENTS)
+        if type(key) is str and len(key) < _MAX_CHARACTERS and type(entry) is not dict
+    ]
+
+
+def is_celery_signature(value: dict[Any, Any]) -> bool:
+    return "subtask_type" in value and "task" in value
 
 
 def _copy(value: Any, is_element: bool = False) -> Any:
