@@ -3,6 +3,7 @@
 import json
 from datetime import date
 from decimal import Decimal
+from enum import Enum
 from http import HTTPStatus
 from uuid import UUID
 
@@ -165,3 +166,8 @@ def test_a_task_inherits_no_tag_of_a_kind_that_it_has(tester):  # rule F9
     last = chain(first, declared.si(44).set(queue="idle"))()
     tester.run_pending(raise_errors=False)
     assert tags(app.queue.find(last.id)) == ["customer:44", "free", "shop:1"]
+
+
+def test_a_tag_has_the_value_of_an_enum():
+    result = declared.delay(42, Enum("Plan", {"PAID": "paid"}, type=str).PAID)
+    assert tags(app.queue.find(result.id)) == ["customer:42", "paid"]

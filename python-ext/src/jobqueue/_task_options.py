@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Callable
+from enum import Enum
 from inspect import Parameter, Signature
 from typing import Any
 
@@ -98,10 +99,14 @@ class DeclaredPush:
             options["group"] = f"{self._group}:{key('group', self._group)}"
         if self._tags and "tags" not in options:
             options["tags"] = [
-                _PLACEHOLDER.sub(lambda match: str(plain("tags", value_of(match[1]))), tag)
+                _PLACEHOLDER.sub(lambda match: _tag_text(plain("tags", value_of(match[1]))), tag)
                 for tag in self._tags
             ]
         return options
+
+
+def _tag_text(value: Any) -> str:
+    return str(value.value if isinstance(value, Enum) else value)
 
 
 def _digest(arguments: dict[str, Any]) -> str:
