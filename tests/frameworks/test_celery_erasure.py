@@ -9,6 +9,9 @@ from jobqueue.celery import Celery
 
 ADA, BOB = "ada@example.com", "bob@example.com"
 BY_EACH_FILTER = pytest.mark.parametrize("filter", [{"arg": f"to={ADA}"}, {"search": ADA}])
+BY_CUSTOMER = pytest.mark.parametrize(
+    "filter", [{"tag": "customer:42"}, {"arg": "customer=42"}, {"search": "42"}]
+)
 
 
 @pytest.fixture
@@ -28,6 +31,10 @@ def app(tmp_path):
     @app.task(name="render", shared=False)
     def render(page):
         app.send_task("print", [page], queue="idle")
+
+    @app.task(name="bill", shared=False, jobqueue_tags=["customer:{customer}"])
+    def bill(customer):
+        pass
 
     return app
 
@@ -81,6 +88,54 @@ def test_a_repetition_finds_the_subtask_that_was_running(app):
     job.fail("out of paper")
     app.queue.forget(state="any", search=ADA)
     assert list(app.queue.jobs()) == []
+
+
+@BY_CUSTOMER
+def test_another_persons_member_inside_an_erased_job_is_named(app, filter):
+    bill = app.tasks["bill"]
+    last = (bill.si(42) | app.tasks["render"].s() | bill.si(42) | bill.si(45)).delay()
+    with pytest.raises(ActionIncomplete, match=rf"erased one: bill\[{last.id}\]"):
+        app.queue.forget(state="any", **filter)
+    assert app.queue.forget(state="any", **filter) == 0
+
+
+@BY_CUSTOMER
+def test_a_chain_of_one_person_is_erased_without_an_error(app, filter):
+    (app.tasks["bill"].si(42) | app.tasks["render"].s() | app.tasks["bill"].si(42)).delay()
+    assert app.queue.forget(state="any", **filter) == 1
+
+
+@BY_CUSTOMER
+def test_a_chord_that_cannot_finish_is_named(app, filter, tmp_path):
+    app.backend_cls = app.conf.result_backend = f"file://{tmp_path}"
+    body = chord(map(app.tasks["bill"].si, [42, 47]), app.tasks["render"].s()).delay()
+    [unlock] = app.queue.jobs(name="celery.chord_unlock", state="any")
+    with pytest.raises(ActionIncomplete, match=f"{body.id}.*{unlock.id}"):
+        app.queue.forget(state="any", **filter)
+
+
+@BY_CUSTOMER
+@pytest.mark.parametrize(
+    "canvas",
+    [
+        lambda bill: bill.si(46) | bill.si(42),
+        lambda bill: bill.si(46).set(compression="zlib", link=bill.si(customer=42)),
+        lambda bill: bill.si(46) | chord([bill.si(47), bill.si(42)], bill.si(48)),
+        lambda bill: bill.chunks([(46,), (42,)], 2),
+    ],
+    ids=["chain", "callback", "nested", "chunks"],
+)
+def test_a_job_that_holds_the_persons_task_stays_and_is_named(app, filter, canvas):
+    canvas(app.tasks["bill"]).delay()
+    [job] = app.queue.jobs(state="any")
+    with pytest.raises(ActionIncomplete, match=f"hold a match: {job.id}"):
+        app.queue.forget(state="any", **filter)
+    assert app.queue.find(job.id)
+
+
+def test_a_hidden_member_is_not_found_by_its_argument(app):
+    (app.tasks["bill"].si(46) | app.tasks["bill"].si(42).set(argsrepr="?")).delay()
+    assert app.queue.forget(state="any", arg="customer=42") == 0
 
 
 @pytest.fixture

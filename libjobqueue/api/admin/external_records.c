@@ -183,11 +183,20 @@ int jobq__external_records_erase(jobq__action_run *run, const jobq__id_set *eras
 
 /* ---- the locks and batches of waiting jobs --------------------------------------------------- */
 
+static bool body_contains(const jobq_info *job, const char *text)
+{
+    const jobq_slice body = job->record->body;
+
+    return body.n > 0 && memmem(body.p, body.n, text, strlen(text));
+}
+
 static bool is_of_framework(const jobq_info *job, const char *framework)
 {
     const char *name = job->record->name.p;
     const size_t n = strlen(framework);
 
+    if (strcmp(framework, "celery") == 0) /* its names have no prefix, but its payloads this key */
+        return body_contains(job, "id_was_known");
     return job->record->name.n > n && memcmp(name, framework, n) == 0 && name[n] == ':';
 }
 
@@ -206,13 +215,6 @@ void jobq__eraser_notify(jobq__action_run *run, const jobq_info *deleted_job)
     eraser->job_deleted(eraser->user_data, deleted_job, problem);
     if (*problem)
         jobq__action_skip(run, "%s", problem);
-}
-
-static bool body_contains(const jobq_info *job, const char *text)
-{
-    const jobq_slice body = job->record->body;
-
-    return body.n > 0 && memmem(body.p, body.n, text, strlen(text));
 }
 
 /* The first text is in the context of a unique job, and the second in a unique listener. */

@@ -6,6 +6,8 @@
 
 #include <jobqueue/sys/admin.h>
 
+#include "codec/codec.h"
+
 /* Clears the current exception. */
 static void describe_exception(char problem[JOBQ_SKIP_REASON_SIZE])
 {
@@ -22,9 +24,28 @@ static void describe_exception(char problem[JOBQ_SKIP_REASON_SIZE])
     Py_XDECREF(traceback);
 }
 
+/* Consumes the result of a method: None, the text of a problem, or NULL after an exception. */
+static void take_result(PyObject *result, char problem[JOBQ_SKIP_REASON_SIZE])
+{
+    if (result != Py_None) {
+        const char *text = result ? PyUnicode_AsUTF8AndSize(result, NULL) : NULL;
+        if (text) {
+            PyOS_snprintf(problem, JOBQ_SKIP_REASON_SIZE, "%s", text);
+        } else {
+            describe_exception(problem);
+        }
+    }
+    Py_XDECREF(result);
+}
+
+static PyObject *eraser_of(const core_queue *self)
+{
+    return PyTuple_GetItem(self->eraser, 1);
+}
+
 /* Counts nothing, because each record belongs to a job that has been counted. */
-static int64_t erase(void *callable, const jobq_filter *Py_UNUSED(filter), const jobq_slice *ids,
-                     size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE])
+static int64_t erase(void *self, const jobq_filter *filter, const jobq_slice *ids, size_t id_count,
+                     bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE])
 {
     if (dry_run) {
         return 0;
@@ -34,27 +55,34 @@ static int64_t erase(void *callable, const jobq_filter *Py_UNUSED(filter), const
     for (size_t i = 0; list && i < id_count; i++) {
         core_list_add(&list, PyUnicode_FromStringAndSize(ids[i].p, (Py_ssize_t)ids[i].n));
     }
-    PyObject *result = PyObject_CallFunction(callable, "(N)", list);
-    if (!result) {
-        describe_exception(problem);
-    }
-    Py_XDECREF(result);
+    take_result(PyObject_CallMethod(eraser_of(self), "erase", "(Nzzzz)", list, filter->tag,
+                                    filter->arg, filter->group, filter->search),
+                problem);
     PyGILState_Release(gil);
     return 0;
 }
 
-/* Queue._set_eraser(framework, erase), where erase() takes the list of the erased jobs' ids. Call
- * it before other threads use the Queue. */
+static void job_deleted(void *user_data, const jobq_info *job, char problem[JOBQ_SKIP_REASON_SIZE])
+{
+    const core_queue *self = user_data;
+    const PyGILState_STATE gil = PyGILState_Ensure();
+    PyObject *info = core_info_make(self->state, job);
+    take_result(info ? PyObject_CallMethod(eraser_of(self), "job_deleted", "(N)", info) : NULL,
+                problem);
+    PyGILState_Release(gil);
+}
+
+/* Queue._set_eraser(framework, eraser), where the eraser has the methods job_deleted(info) and
+ * erase(ids, tag, arg, group, search). Call it before other threads use the Queue. */
 PyObject *core_queue_set_eraser(core_queue *self, PyObject *args)
 {
-    const char *framework;
-    PyObject *callable;
+    jobq_eraser hooks = {.erase = erase, .job_deleted = job_deleted, .user_data = self};
+    PyObject *eraser;
     if (!core_queue_check_initialized(self) ||
-        !PyArg_ParseTuple(args, "sO:_set_eraser", &framework, &callable)) {
+        !PyArg_ParseTuple(args, "sO:_set_eraser", &hooks.framework, &eraser)) {
         return NULL;
     }
-    jobq_queue_set_eraser(
-        self->queue, &(jobq_eraser){.framework = framework, .erase = erase, .user_data = callable});
+    jobq_queue_set_eraser(self->queue, &hooks);
     core_replace(&self->eraser, args);
     Py_RETURN_NONE;
 }

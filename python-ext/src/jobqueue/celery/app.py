@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import os
 import sys
-from functools import cached_property, partial
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 import celery
@@ -15,7 +15,7 @@ from ..queue import Queue
 from ..worker import Worker as BaseWorker
 from ._call import Call, current_call, hide_if_requested
 from ._control import Control
-from ._erasure import FRAMEWORK, forget_results
+from ._erasure import FRAMEWORK, Eraser
 from ._settings import open_store, starts_per_second
 from ._transport import Transport, push_flags
 
@@ -56,7 +56,7 @@ class CeleryMixin(_Base):
     def queue(self) -> Queue:
         """The Queue that holds the tasks. Raises ImproperlyConfigured if no store is configured."""
         queue = open_store(self)
-        queue._set_eraser(FRAMEWORK, partial(forget_results, self))
+        queue._set_eraser(FRAMEWORK, Eraser(self))
         return queue
 
     def create_worker(self) -> BaseWorker:
