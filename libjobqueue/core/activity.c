@@ -116,6 +116,7 @@ static bool write_summary(jobq__buf *out, const jobq__ended_attempt *attempt)
     if (!jobq__buf_reserve(out, size))
         return false;
     end = out->p + out->n;
+#pragma GCC unroll 16 /* this runs for every job, and then needs no array of pointers */
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
         end = put_number(end, *numbers[i]);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {

@@ -20,7 +20,13 @@
 #define ELLIPSIS "\xe2\x80\xa6"
 
 enum { NUMBER_SIZE = 24 };
-enum { MSGPACK_STR8 = 0xd9, MSGPACK_ARRAY16 = 0xdc, MSGPACK_MAP16 = 0xde };
+enum {
+    MSGPACK_FIXMAP = 0x80,
+    MSGPACK_FIXSTR = 0xa0,
+    MSGPACK_STR8 = 0xd9,
+    MSGPACK_ARRAY16 = 0xdc,
+    MSGPACK_MAP16 = 0xde
+};
 
 /* A value of the payload. */
 typedef struct {
@@ -106,11 +112,17 @@ static void unwrap_tagged_value(value *v)
         take_value(&contents, v);
 }
 
+/* See "Secrets" in doc/reference/payload.md. */
+static bool is_secret(const jobq_token *t)
+{
+    enum { SHORTEST_CIPHERTEXT = 53 };
+
+    return has_prefix(t, "jq1.") && t->as.text.n >= SHORTEST_CIPHERTEXT;
+}
+
 static bool is_scalar_argument(const jobq_token *t)
 {
-    /* "jq1." begins the ciphertext of a Secret. */
-    return t->kind != JOBQ_LIST && t->kind != JOBQ_MAP && t->kind != JOBQ_BYTES &&
-           !has_prefix(t, "jq1.");
+    return t->kind != JOBQ_LIST && t->kind != JOBQ_MAP && t->kind != JOBQ_BYTES && !is_secret(t);
 }
 
 static bool take_element(jobq_slice *elements, value *out)
@@ -416,7 +428,39 @@ static void add_list(jobq__buf *out, const value *list)
         add_string(out, "", 0, ELLIPSIS);
 }
 
-bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__buf *out)
+/* Returns the encoded size of the number, boolean, nil or short string at `p`, or 0 for any other
+ * value. A secret is longer than such a string. The bytes are those of the MessagePack
+ * specification. */
+static size_t short_scalar_size(const uint8_t *p)
+{
+    static const uint8_t sizes_from_0xc0[32] = {1, 0, 1, 1, [0x0a] = 5, 9, 2, 3, 5, 9, 2, 3, 5, 9};
+
+    if (*p <= 0x7f || *p >= 0xe0)
+        return 1;
+    if (*p >= 0xc0)
+        return sizes_from_0xc0[*p - 0xc0];
+    return *p >= MSGPACK_FIXSTR ? 1 + (size_t)(*p - MSGPACK_FIXSTR) : 0;
+}
+
+/* Many payloads are a small map of short scalars, which already is the map of their arguments.
+ * Recognizing that takes a fraction of the time of building the map. */
+static bool is_map_of_arguments(jobq_slice body)
+{
+    const uint8_t *p = body.p;
+    size_t at = 1, size = 1;
+
+    if (body.n < 3 || (p[0] & 0xf0) != MSGPACK_FIXMAP || p[2] == ARGUMENTS_KEY[0])
+        return false;
+    for (; at < body.n && size > 0; at += size) {
+        if ((p[at] & 0xe0) != MSGPACK_FIXSTR)
+            return false;
+        at += 1 + (size_t)(p[at] - MSGPACK_FIXSTR);
+        size = at < body.n ? short_scalar_size(p + at) : 0;
+    }
+    return at == body.n && size > 0;
+}
+
+static bool build_map(const jobq__header *header, jobq_slice body, jobq__buf *out)
 {
     static const uint8_t start[] = {MSGPACK_MAP16, 0, 0};
     const size_t count_offset = out->n + sizeof(start) - 1;
@@ -439,6 +483,14 @@ bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__b
     if (!out->failed)
         out->p[count_offset] = (char)count;
     return !has_more;
+}
+
+bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__buf *out)
+{
+    if (header->format != JOBQ_FORMAT_MSGPACK || header->sensitive.p || !is_map_of_arguments(body))
+        return build_map(header, body, out);
+    jobq__buf_add(out, body.p, body.n);
+    return true;
 }
 
 void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out)
