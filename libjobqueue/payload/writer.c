@@ -5,6 +5,7 @@
  */
 
 #include <msgpack.h>
+#include <string.h>
 
 #include "payload/json_text.h"
 #include "payload/writer.h"
@@ -67,11 +68,12 @@ jobq_writer *jobq_writer_new(size_t max)
     jobq_writer *w;
 
     jobq__error_clear();
-    w = jobq__zalloc(sizeof(*w));
+    w = jobq__alloc(sizeof(*w));
     if (!w) {
         jobq__error_nomem();
         return NULL;
     }
+    memset(w, 0, offsetof(jobq_writer, open)); /* the rest is large, and is written before use */
     w->max = max;
     msgpack_packer_init(&w->packer, w, append);
     return w;
