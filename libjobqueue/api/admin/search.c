@@ -52,10 +52,30 @@ static bool is_short_number(const char *text)
     return digits <= SHORT_NUMBER_DIGITS;
 }
 
+/* A URL has an address as ada%40example.com. */
+static void search_percent_encoded(search *s, const char *p, size_t n)
+{
+    jobq__buf decoded = {0};
+
+    for (size_t i = 0; i < n; i++) {
+        const int high = p[i] == '%' && i + 2 < n ? jobq__hex_digit(p[i + 1]) : -1;
+        const int low = high >= 0 ? jobq__hex_digit(p[i + 2]) : -1;
+
+        jobq__buf_addc(&decoded, (char)(low >= 0 ? high << 4 | low : p[i]));
+        if (low >= 0)
+            i += 2;
+    }
+    s->result = decoded.failed ? jobq__error_nomem()
+                               : jobq__contains_words(decoded.p, decoded.n, s->text, JOINERS);
+    jobq__buf_free(&decoded);
+}
+
 static void search_bytes(search *s, const char *p, size_t n)
 {
     if (s->result == 0 && p)
         s->result = jobq__contains_words(p, n, s->text, JOINERS);
+    if (s->result == 0 && p && memchr(p, '%', n))
+        search_percent_encoded(s, p, n);
 }
 
 static void search_text(search *s, const char *text)
