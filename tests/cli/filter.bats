@@ -81,3 +81,19 @@ load helpers
     done
     jobqueue show a --raw | grep -q swordfish
 }
+
+# Rule F10.
+@test "an erasure that finds nothing succeeds" {
+    push a --tags=user:42
+    run_jobqueue 0 forget --state=any --tag=user:4 --force
+    assert_stdout '0 forgotten'
+}
+
+# Rule F8.
+@test "a search finds an address in a URL" {
+    push a '"https://example.org/?to=ada%40example.com&discount=5%"' --id=first
+    push a '"https://example.org/?to=x%2Bada%40example.com"' --id=second
+    run_jobqueue 0 jobs --search=ada@example.com
+    assert_stdout_contains first
+    refute_stdout_contains second
+}

@@ -132,7 +132,7 @@ int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *
     if (rc < 0)
         return rc;
     run.selection.until_ms = action->until_ms;
-    run.is_erasure = jobq__action_is_erasure(&run);
+    run.is_erasure = jobq__action_is_erasure(action, &run.selection.filter);
     if (action->kind == JOBQ_ACTION_RETRY)
         rc = jobq__retry_matches(&run);
     else

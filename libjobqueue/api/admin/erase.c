@@ -10,6 +10,7 @@
 #include "api/admin/erase.h"
 
 #include <jobqueue/sys/array.h>
+#include <string.h>
 
 #include "api/admin/erase_flows.h"
 #include "api/admin/erase_origins.h"
@@ -28,12 +29,10 @@ enum {
     SUMMARY_DELAY_MS = 1500 /* workers store the summaries of done jobs once a second */
 };
 
-bool jobq__action_is_erasure(const jobq__action_run *run)
+bool jobq__action_is_erasure(const jobq_action *action, const jobq_filter *f)
 {
-    const jobq_filter *f = &run->selection.filter;
-
-    return run->action->kind == JOBQ_ACTION_DELETE && run->selection.states == JOBQ_ANY_STATE &&
-           (f->tag || f->arg || f->group || f->search);
+    return action->kind == JOBQ_ACTION_DELETE && f->state && strcmp(f->state, "any") == 0 &&
+           !f->reason && !f->key && (f->tag || f->arg || f->group || f->search);
 }
 
 /* Journals and outboxes have headers, results and whole jobs until a round has read them. */

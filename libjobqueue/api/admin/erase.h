@@ -9,7 +9,7 @@
 #include "api/admin/action_run.h"
 
 /* Whether the action deletes the jobs in all states that have a tag, argument, group or text. */
-bool jobq__action_is_erasure(const jobq__action_run *run);
+bool jobq__action_is_erasure(const jobq_action *action, const jobq_filter *filter);
 /* Ignores the action's budget. Returns 0, also if something had to stay, or an error code. */
 int jobq__erase_matches(jobq__action_run *run);
 

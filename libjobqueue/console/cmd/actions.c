@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/admin/erase.h"
 #include "console/format/print.h"
 #include "console/options.h"
 #include "util/str.h"
@@ -142,9 +143,11 @@ static int run_action(jobq__cli *cli, const verb *v)
         jobq__json_string(cli->json, "skip_reason", action.skip_reason);
     jobq__json_int(cli->json, "unknown", unknown.jobs + unknown.flows);
     jobq__json_bool(cli->json, "dry_run", action.dry_run);
-    return action.affected && !action.skipped && !unknown.jobs && !unknown.flows
-               ? JOBQ__EXIT_OK
-               : JOBQ__EXIT_FAILED;
+    if (action.skipped || unknown.jobs || unknown.flows)
+        return JOBQ__EXIT_FAILED;
+    /* A script repeats an erasure until it succeeds, so it fails only if something stays. */
+    return action.affected || jobq__action_is_erasure(&action, &parsed->filter) ? JOBQ__EXIT_OK
+                                                                                : JOBQ__EXIT_FAILED;
 }
 
 /* "retry all" is "retry --all". */
