@@ -27,7 +27,7 @@ show('reserved', $queue->reserve('sync')->name);
 show('limits of sync', count($queue->limits('sync')));
 show('limits of other', count($queue->limits('other')));
 
-foreach ([['sync'], ['sync', null, null, null, 2], ['sync', 'concurency' => 2], ['sync', "a\0b", 'rate' => 1], ['sync', 'a', 'ordered' => 'no']] as $arguments) {
+foreach ([['sync'], ['sync', null, null, null, null, 2], ['sync', 'concurency' => 2], ['sync', "a\0b", 'rate' => 1], ['sync', 'a', 'ordered' => 'no']] as $arguments) {
     echo exception_class(fn () => $queue->limit(...$arguments)), "\n";
 }
 ?>

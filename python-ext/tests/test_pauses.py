@@ -302,7 +302,9 @@ def test_changing_a_limit_keeps_the_pause(queue: Queue) -> None:
     queue.pause("default", name="mail")
     queue.limit("default", name="mail", concurrency=2)
     assert queue.remove_limit("default", name="mail")
-    assert queue.pauses() == [dict(queue="default", group=None, job="mail", tag=None, until=None)]
+    assert queue.pauses() == [
+        dict(queue="default", group=None, job="mail", tag=None, arg=None, until=None)
+    ]
 
 
 @pytest.mark.parametrize(("group", "name"), [(None, "mail"), ("shop", None)])

@@ -64,7 +64,7 @@ load helpers
     [ ! -s stderr.txt ]
     run_jobqueue 0 work --exec=true --stop-when-empty
     run_jobqueue 0 show held
-    assert_stdout_contains 'blocked: its name, tag or group is paused'
+    assert_stdout_contains 'blocked: its name, tag, argument or group is paused'
     run_jobqueue 0 stats
     assert_stdout_contains partly 'default name mail: paused until it is resumed'
     run_jobqueue 0 resume default --name=mail

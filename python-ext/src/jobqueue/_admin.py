@@ -184,7 +184,7 @@ class AdminMethods(_core.Queue):
         attempt) or "any". "done" includes recently completed jobs that were not retained, which
         have no payload. "dead" leaves out cancelled jobs unless there is a reason.
 
-        name, tag, group and reason (why the job is dead, or "any") match exactly. search finds
+        name, tag, arg, group and reason (why it is dead, or "any") match exactly. search finds
         whole words, such as an email address, in any stored field, ignoring the case of ASCII
         letters. older_than and newer_than are seconds since the push, or since a dead job died.
 
