@@ -14,6 +14,8 @@ use Illuminate\Notifications\AnonymousNotifiable;
 use Illuminate\Notifications\SendQueuedNotifications;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
+use JobQueue\JobStop;
+use JobQueue\JobTimeout;
 use JobQueue\Laravel\Attributes\Debounce;
 use JobQueue\Laravel\Attributes\Priority;
 use JobQueue\Laravel\Attributes\Unique;
@@ -205,9 +207,15 @@ final class JobOptions
 
     private function declaredTags(object $object, array $arguments): array
     {
-        return $this->hasMethod($object, 'tags', $arguments)
-            ? array_values(collect($object->tags(...$arguments))->all())
-            : [];
+        try {
+            return $this->hasMethod($object, 'tags', $arguments)
+                ? array_values(collect($object->tags(...$arguments))->all())
+                : [];
+        } catch (JobTimeout | JobStop $e) {
+            throw $e;
+        } catch (\Throwable) {
+            return []; // Laravel's own drivers never call this method.
+        }
     }
 
     /** @return list<Model> */
@@ -236,10 +244,16 @@ final class JobOptions
     {
         $storable = [];
         foreach ($tags as $tag) {
-            $text =
-                is_scalar($tag) || $tag instanceof \Stringable || $tag instanceof \UnitEnum
-                    ? mb_scrub(self::text($tag), 'UTF-8')
-                    : '';
+            try {
+                $text =
+                    is_scalar($tag) || $tag instanceof \Stringable || $tag instanceof \UnitEnum
+                        ? mb_scrub(self::text($tag), 'UTF-8')
+                        : '';
+            } catch (JobTimeout | JobStop $e) {
+                throw $e;
+            } catch (\Throwable) {
+                continue; // A model may have a composite key, or have been selected without its key.
+            }
             $text = trim(mb_strcut(preg_replace('/[\p{Cc},]/u', ' ', $text), 0, self::MAX_TAG_BYTES, 'UTF-8'));
             if ($text !== '' && !in_array($text, $storable, true) && array_push($storable, $text) === self::MAX_TAGS) {
                 break;

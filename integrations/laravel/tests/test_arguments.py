@@ -62,3 +62,14 @@ def test_arguments_survive_a_row_in_failed_jobs(app):
     app.artisan("queue:retry", "all")
     app.work()
     assert app.notes() == [[{"value": "fail"}, SHOWN]] * 2
+
+
+def test_a_tag_that_cannot_be_computed_is_omitted(app):
+    script = r"""
+        use Fixtures\{Arguments\BrokenTags, Arguments\CompositeKey, Entry};
+        Entry::shouldBeStrict();
+        $keyless = (new Entry())->newFromBuilder(['value' => 1]);
+        $id = Queue::push(new BrokenTags(new Entry(['id' => 5]), $keyless, new CompositeKey()));
+        echo Queue::native()->find($id)->options['tags'][0];
+        """
+    assert app.php(script) == r"Fixtures\Entry:5"
