@@ -42,7 +42,11 @@ final class Payload
             default => ($fields['data'] ?? '') === '' ? [] : Arguments::of((array) $fields['data']),
         };
         $message = ['payload' => ['$arguments' => (object) $arguments, 'envelope' => $envelope]];
-        if ($isHidden || (isset($fields['data']['commandName']) && self::hasHiddenObject($fields['data']['command']))) {
+        if (
+            $isHidden ||
+            (!empty($fields['illuminate:log:context']['hidden']) && self::hasHiddenContext($fields)) ||
+            (isset($fields['data']['commandName']) && self::hasHiddenObject($fields['data']['command']))
+        ) {
             $message['sensitive'] = ['envelope'];
         }
 
@@ -61,6 +65,12 @@ final class Payload
         $envelope = is_array($job?->payload) ? $job->payload['envelope'] ?? null : null;
 
         return is_string($envelope) ? $envelope : null;
+    }
+
+    /** Laravel's own entries, such as the key of a unique lock, are not secrets. */
+    private static function hasHiddenContext(array $fields): bool
+    {
+        return (bool) preg_grep('/^(?!laravel_)/', array_keys($fields['illuminate:log:context']['hidden']));
     }
 
     /**

@@ -40,6 +40,8 @@ def test_each_kind_of_job_has_arguments(app):
         "sensitive": [{"user": 1}, HIDDEN],
         "nested sensitive": [{}, HIDDEN],
         "chained sensitive": [{"value": 1}, HIDDEN],
+        "unique": [{"value": 1}, SHOWN],
+        "hidden context": [{"value": 1}, HIDDEN],
     }
 
 
