@@ -157,7 +157,7 @@ final class JobArguments
         return $parameters;
     }
 
-    private static function variablesOf(\Closure $closure): array
+    public static function variablesOf(\Closure $closure): array
     {
         return (new \ReflectionFunction($closure))->getClosureUsedVariables();
     }

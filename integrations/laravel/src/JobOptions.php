@@ -12,6 +12,7 @@ use Illuminate\Events\CallQueuedListener;
 use Illuminate\Mail\SendQueuedMailable;
 use Illuminate\Notifications\AnonymousNotifiable;
 use Illuminate\Notifications\SendQueuedNotifications;
+use Illuminate\Queue\CallQueuedClosure;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
 use JobQueue\JobStop;
@@ -223,7 +224,12 @@ final class JobOptions
     {
         $models = [];
         foreach ($holders as $holder) {
-            foreach ($holder instanceof Model ? [$holder] : get_mangled_object_vars($holder) as $value) {
+            $values = match (true) {
+                $holder instanceof Model => [$holder],
+                $holder instanceof CallQueuedClosure => JobArguments::variablesOf($holder->closure->getClosure()),
+                default => get_mangled_object_vars($holder),
+            };
+            foreach ($values as $value) {
                 foreach ($value instanceof Models ? $value->all() : [$value] as $item) {
                     if ($item instanceof Model) {
                         $models[] = $item;

@@ -75,3 +75,11 @@ def test_a_tag_that_cannot_be_computed_is_omitted(app):
         echo Queue::native()->find($id)->options['tags'][0];
         """
     assert app.php(script) == r"Fixtures\Entry:5"
+
+
+def test_a_closure_has_the_tags_of_its_models(app):
+    script = r"""
+        $entry = new Fixtures\Entry(['id' => 5]);
+        echo Queue::native()->find(Queue::push(static fn() => $entry))->options['tags'][0] ?? '';
+        """
+    assert app.php(script) == r"Fixtures\Entry:5"
