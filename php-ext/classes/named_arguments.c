@@ -206,6 +206,11 @@ static bool is_kept(const zval *kept, const zend_string *key, const zend_string 
     return false;
 }
 
+static bool is_valid_name(const zend_string *name)
+{
+    return ZSTR_LEN(name) <= MAX_STRING_BYTES && jobq_is_utf8(ZSTR_VAL(name), ZSTR_LEN(name));
+}
+
 static bool is_selected(const selection *s, const zend_string *key, zend_string *name)
 {
     if (s->ignored && zend_hash_exists(s->ignored, name)) {
@@ -214,8 +219,50 @@ static bool is_selected(const selection *s, const zend_string *key, zend_string 
     if (s->sensitive && !php_jobq_is_ordinary_parameter(s->sensitive, name)) {
         return false;
     }
-    return is_kept(&s->kept, key ? key : name, name) && ZSTR_LEN(name) <= MAX_STRING_BYTES &&
-           jobq_is_utf8(ZSTR_VAL(name), ZSTR_LEN(name));
+    return is_kept(&s->kept, key ? key : name, name) && is_valid_name(name);
+}
+
+static bool can_add(const HashTable *arguments)
+{
+    return !EG(exception) && zend_hash_num_elements(arguments) < MAX_ARGUMENTS;
+}
+
+/* Adds the scalars of an associative array as "PROPERTY.KEY". */
+static void add_nested(HashTable *arguments, const zend_string *property, HashTable *map,
+                       zval *convert)
+{
+    zend_string *key;
+    zend_ulong index;
+    zval *value, copy;
+    ZEND_HASH_FOREACH_KEY_VAL (map, index, key, value) {
+        if (!can_add(arguments)) {
+            break;
+        }
+        zend_string *suffix = name_of(key, index);
+        zend_string *name = zend_string_concat3(ZSTR_VAL(property), ZSTR_LEN(property), ".", 1,
+                                                ZSTR_VAL(suffix), ZSTR_LEN(suffix));
+        if (is_valid_name(name) && !zend_hash_exists(arguments, name) &&
+            copy_value(value, convert, /* is_element */ true, &copy)) {
+            zend_hash_add_new(arguments, name, &copy);
+        }
+        zend_string_release(name);
+        zend_string_release(suffix);
+    }
+    ZEND_HASH_FOREACH_END();
+}
+
+/* Copies a value to `arguments`, or keeps it in `maps` if it is an associative array. */
+static void add_entry(HashTable *arguments, HashTable *maps, zend_string *name, zval *value,
+                      zval *convert)
+{
+    zval copy;
+    ZVAL_DEREF(value);
+    if (Z_TYPE_P(value) == IS_ARRAY && !zend_array_is_list(Z_ARRVAL_P(value))) {
+        ZVAL_COPY(&copy, value);
+        zend_hash_update(maps, name, &copy);
+    } else if (copy_value(value, convert, /* is_element */ false, &copy)) {
+        zend_symtable_update(arguments, name, &copy);
+    }
 }
 
 static void add_arguments(HashTable *arguments, HashTable *entries, const selection *s,
@@ -223,19 +270,25 @@ static void add_arguments(HashTable *arguments, HashTable *entries, const select
 {
     zend_string *key;
     zend_ulong index;
-    zval *value, copy;
+    zval *value;
+    HashTable maps;
+    zend_hash_init(&maps, 0, NULL, ZVAL_PTR_DTOR, false);
     ZEND_HASH_FOREACH_KEY_VAL_IND (entries, index, key, value) {
-        if (EG(exception) || zend_hash_num_elements(arguments) == MAX_ARGUMENTS) {
+        if (!can_add(arguments)) {
             break;
         }
         zend_string *name = name_of(key, index);
-        if (is_selected(s, key, name) &&
-            copy_value(value, convert, /* is_element */ false, &copy)) {
-            zend_symtable_update(arguments, name, &copy);
+        if (is_selected(s, key, name)) {
+            add_entry(arguments, &maps, name, value, convert);
         }
         zend_string_release(name);
     }
     ZEND_HASH_FOREACH_END();
+    ZEND_HASH_FOREACH_STR_KEY_VAL (&maps, key, value) {
+        add_nested(arguments, key, Z_ARRVAL_P(value), convert);
+    }
+    ZEND_HASH_FOREACH_END();
+    zend_hash_destroy(&maps);
 }
 
 /* Returns a new reference to the properties, or NULL if they are unknown. A class that only

@@ -26,7 +26,8 @@ class SignInAgain extends SignIn { function __construct($password) { parent::__c
 function show(object|array $source): void { echo json_encode(Arguments::of($source)), "\n"; }
 
 show([Plan::Pro, Size::Large, new DateTime('2030-01-02 03:04:05 -03:30'), new Id(new Id(7)), [1.5, true, Plan::Pro]]);
-show([NAN, "\xff", [[1]], ['a' => 1], STDIN, new Broken(), new Proxy(), new Id(new Token('t')), "\xff" => 1]);
+show([NAN, "\xff", [[1]], ['a' => ['b' => 1]], STDIN, new Broken(), new Proxy(), new Id(new Token('t')), "\xff" => 1]);
+show(['data' => ['customer' => 42, 7 => Plan::Pro, str_repeat('k', 128) => 1], 'top' => 1]);
 show([new Secret('jq1.00000000.' . str_repeat('A', 40))]);
 array_map(show(...), [new Invoice(), new Sleeps(), new Serializes(), new SignIn(1, 'p'), new SignInAgain('p')]);
 
@@ -43,6 +44,7 @@ $cycle->exchangeArray([]); // Valgrind would report the cycle as a leak.
 --EXPECT--
 ["pro","Large","2030-01-02T03:04:05-03:30","7",[1.5,true,"pro"]]
 []
+{"top":1,"data.customer":42,"data.7":"pro"}
 []
 {"tenant":3,"customer":42,"coupon":null}
 {"a":1}

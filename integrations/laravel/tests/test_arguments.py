@@ -18,6 +18,7 @@ def app(pool):
 def test_each_kind_of_job_has_arguments(app):
     assert json.loads(app.php(r"echo json_encode(Fixtures\Arguments\dispatch_each_kind());")) == {
         "job": [{"value": 42}, SHOWN],
+        "map": [{"value.customer": 42, "value.entry": 5}, SHOWN],
         "model": [{"value": 5}, SHOWN],
         "models": [{"value": [5]}, SHOWN],
         "uuid": [{"value": "00000000-0000-0000-0000-000000000001"}, SHOWN],

@@ -9,6 +9,8 @@ ORDER = {"customer": 42, "note": "private"}
 def test_each_kind_of_message_has_arguments(pool):
     assert pool.run(f"return require '{Path(__file__).parent}/fixtures/arguments.php'") == {
         "message": [ORDER, SHOWN],
+        "map": [{"note": "private", "customer.id": 42}, SHOWN],
+        "nested sensitive json": [{}, HIDDEN],
         "signed": [ORDER, SHOWN],
         "configured": [ORDER, SHOWN],
         "json": [{"customer": 42}, SHOWN],

@@ -16,7 +16,7 @@ final class Arguments
     /**
      * Returns the scalars, enums, dates, Stringable ids and lists of these among the properties of an object or the
      * entries of an array. The result has at most 32 entries and 32 elements per list, and is valid as JSON. A string
-     * of more than 128 bytes is cut.
+     * of more than 128 bytes is cut. The scalars in an associative array come last, and are named "property.key".
      *
      * If a constructor of the object has a #[\SensitiveParameter], only the properties that are named after its other
      * parameters count, because the rest may have been derived from it.
