@@ -30,6 +30,15 @@ static void catch_problem(const char *prefix, char problem[JOBQ_SKIP_REASON_SIZE
     }
 }
 
+static int64_t read_result(const HashTable *result, char problem[JOBQ_SKIP_REASON_SIZE])
+{
+    const zval *count = zend_hash_index_find(result, 0), *text = zend_hash_index_find(result, 1);
+    if (text && Z_TYPE_P(text) == IS_STRING) {
+        snprintf(problem, JOBQ_SKIP_REASON_SIZE, "%s", Z_STRVAL_P(text));
+    }
+    return count && Z_TYPE_P(count) == IS_LONG ? Z_LVAL_P(count) : 0;
+}
+
 static int64_t erase(void *user_data, const jobq_filter *filter, const jobq_slice *ids,
                      size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE])
 {
@@ -42,7 +51,7 @@ static int64_t erase(void *user_data, const jobq_filter *filter, const jobq_slic
     }
     ZVAL_BOOL(&arguments[2], dry_run);
     call_user_function(NULL, NULL, &queue->eraser, &result, 3, arguments);
-    const int64_t count = Z_TYPE(result) == IS_LONG ? Z_LVAL(result) : 0;
+    const int64_t count = Z_TYPE(result) == IS_ARRAY ? read_result(Z_ARRVAL(result), problem) : 0;
     zval_ptr_dtor(&result);
     zval_ptr_dtor(&arguments[0]);
     zval_ptr_dtor(&arguments[1]);

@@ -16,7 +16,7 @@ final class Arguments
     /**
      * Returns the scalars, enums, dates, Stringable ids and lists of these among the properties of an object or the
      * entries of an array. The result has at most 32 entries and 32 elements per list, and is valid as JSON. A string
-     * of more than 128 bytes is cut.
+     * of more than 128 bytes is cut. The scalars in an associative array come last, and are named "property.key".
      *
      * If a constructor of the object has a #[\SensitiveParameter], only the properties that are named after its other
      * parameters count, because the rest may have been derived from it.
@@ -1617,8 +1617,9 @@ final class Queue implements QueueInterface
 
     /**
      * Makes each erasure through this object call $erase(array $filter, array $erased, bool $dryRun), which deletes the
-     * matching failed jobs of the framework $name and returns their number. $filter has named arguments for jobs(), and
-     * the keys of $erased are the ids of the erased jobs. An exception makes the erasure fail with its message.
+     * matching failed jobs of the framework $name. $filter has named arguments for jobs(), and the keys of $erased are
+     * the ids of the erased jobs. It returns [int $deleted, string $problem]. A problem other than "", or an exception,
+     * makes the erasure fail with that message.
      *
      * $jobDeleted(JobInfo $job) is called for each waiting job of that framework that the erasure has deleted.
      *

@@ -54,7 +54,7 @@ final class ErasedJobHandler extends CallQueuedHandler
         $counts = $batches->decrementPendingJobs($batchId, $fields['uuid']);
         // The batch also waits for the rest of the job's chain.
         foreach (self::propertiesOfJob($fields)['chained'] ?? [] as $member) {
-            if ((self::propertiesOf($member)['batchId'] ?? null) === $batchId) {
+            if ((SerializedJob::propertiesOf($member)['batchId'] ?? null) === $batchId) {
                 $counts = $batches->decrementPendingJobs($batchId, $fields['uuid']);
             }
         }
@@ -89,12 +89,6 @@ final class ErasedJobHandler extends CallQueuedHandler
     {
         $command = $fields['data']['command'];
 
-        return self::propertiesOf(Job::isEncrypted($fields) ? decrypt($command) : $command);
-    }
-
-    /** Loads no models, which may be gone. */
-    private static function propertiesOf(string $serialized): array
-    {
-        return (array) unserialize($serialized, ['allowed_classes' => false]);
+        return SerializedJob::propertiesOf(Job::isEncrypted($fields) ? decrypt($command) : $command);
     }
 }

@@ -7,8 +7,6 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Container\Container;
 use Illuminate\Queue\Failed\NullFailedJobProvider;
-use Illuminate\Support\Arr;
-use JobQueue\Queue as Native;
 
 /**
  * Extends the erasure of a person's jobs to the rows of Laravel's failed-job driver, usually in failed_jobs.
@@ -34,27 +32,30 @@ final class FailedJobEraser
         }
     }
 
-    /** See JobQueue\Queue::setEraser(). */
-    public function erase(array $filter, array $erased, bool $dryRun): int
+    /** @return array{int, list<int|string>} the number of erased rows, and the ids of those whose chain has a match */
+    public function erase(ErasureFilter $filter, array $erased, bool $dryRun): array
     {
         $failer = $this->app->make('queue.failer');
         $ids = $failer instanceof FailedJobs ? $failer->idsInTable() : $failer->ids();
-        $scratch = new Native('memory:', ['maxPayload' => Connector::MAX_PAYLOAD_BYTES]);
+        $chainHolders = [];
         $count = 0;
         foreach ($ids as $id) {
             $row = $failer->find($id);
-            if ($row && (isset($erased[self::jobIdOf($row)]) || $this->matches($row, $filter, $scratch))) {
+            $isInQueue = $row && $filter->includesQueue($row->queue);
+            if ($row && (isset($erased[self::jobIdOf($row)]) || ($isInQueue && $filter->matchesFailedJob($row)))) {
                 $count++;
                 if (!$dryRun) {
                     $failer->forget($id);
                 }
+            } elseif ($isInQueue && $filter->matchesLaterMember($row->payload)) {
+                $chainHolders[] = $id;
             }
         }
         if (!$dryRun && $count === count($ids)) {
             $this->driver->native()->noteExternalRecords(self::FRAMEWORK, null);
         }
 
-        return $count;
+        return [$count, $chainHolders];
     }
 
     private static function jobIdOf(object $row): string
@@ -62,20 +63,5 @@ final class FailedJobEraser
         $fields = json_decode($row->payload, true);
 
         return $fields[Job::DEAD_ID_FIELD] ?? ($fields['uuid'] ?? '');
-    }
-
-    /** Pushes the row to an empty store in memory, so that the library compares it like any job. */
-    private function matches(object $row, array $filter, Native $scratch): bool
-    {
-        if (($filter['queue'] ?? $row->queue) !== $row->queue) {
-            return false;
-        }
-        $message = $this->driver->message($row->payload, queue: null, delay: 0);
-        $message['payload']['exception'] = (string) $row->exception;
-        $id = $scratch->push(...Arr::only($message, ['job', 'payload', 'sensitive', 'tags', 'group']));
-        $matches = $scratch->jobs(...Arr::except($filter, 'queue')) !== [];
-        $scratch->forget($id, state: 'waiting');
-
-        return $matches;
     }
 }

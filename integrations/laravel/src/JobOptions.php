@@ -199,11 +199,16 @@ final class JobOptions
     /** A job for User:43 does not inherit User:42, and no job inherits the tag of a batch. */
     private static function withInheritedTags(array $own): array
     {
-        $kindOf = static fn(string $tag) => substr($tag, 0, (int) strrpos($tag, ':'));
+        $kindOf = self::kindOf(...);
         $ownKinds = array_map($kindOf, $own);
         $isInherited = static fn(string $tag) => !self::batchIdIn($tag) && !in_array($kindOf($tag), $ownKinds, true);
 
         return self::storableTags([...$own, ...array_filter(self::$inheritedTags, $isInherited)]);
+    }
+
+    public static function kindOf(string $tag): string
+    {
+        return substr($tag, 0, (int) strrpos($tag, ':'));
     }
 
     private function declaredTags(object $object, array $arguments): array

@@ -81,10 +81,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
         // A strong reference would keep the store's connection open until the next garbage collection.
         $driver = \WeakReference::create($this);
+        $eraser = null; // Most processes never need its class.
         $native->setEraser(
             FailedJobEraser::FRAMEWORK,
-            static fn(...$arguments) => (new FailedJobEraser(app(), $driver->get()))->erase(...$arguments),
-            static fn($job) => app(ErasedJobHandler::class)->cleanUp($job),
+            static function (...$arguments) use ($driver, &$eraser) {
+                return ($eraser ??= new Eraser())->erase($driver->get(), ...$arguments);
+            },
+            static function ($job) use (&$eraser) {
+                ($eraser ??= new Eraser())->jobDeleted($job);
+            },
         );
     }
 
@@ -150,6 +155,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
 
         return $this->native;
+    }
+
+    /** @internal Equal for connections that have the same DSN, prefix and schema. */
+    public function location(): string
+    {
+        $namespace = Arr::only($this->settings['options'] ?? [], ['prefix', 'schema']);
+
+        return hash('sha256', serialize([$this->container->make(Store::class)->dsn($this->settings), $namespace]));
     }
 
     /** @param \UnitEnum|string|null $queue null for the connection's default queue */

@@ -91,3 +91,42 @@ def test_erasing_the_last_job_of_a_batch_reports_its_callbacks(app):
     output = app.start("jobqueue", *FORGET, "--tag=ada").output(1)
     [batch] = app.query("SELECT id FROM job_batches WHERE finished_at IS NOT NULL")
     assert batch in output and app.notes() == []
+
+
+def test_an_erasure_names_the_members_of_others_that_it_deletes_with_a_chain(app):
+    for selection in r"--tag=Fixtures\Entry:1", "--arg=entry=1":
+        app.php("Bus::chain([new Archive(1), new Export('any'), new Archive(2)])->dispatch();")
+        output = app.start("jobqueue", *FORGET, selection).output(1)
+        assert r"Archive (Fixtures\Entry:2)" in output and "Export" not in output
+
+
+def test_an_erasure_names_the_job_that_holds_a_later_member(app):
+    holder = app.php(
+        r"""
+        $entry = new Fixtures\Entry(['id' => 3]);
+        $closure = static fn() => $entry;
+        $later = [new Export('ada', $entry), Bus::batch([[new Archive(2)]]), $closure];
+        echo Bus::chain([new Archive(1), ...$later])->dispatch();
+        """
+    )
+    for selection in "--tag=ada", "--arg=entry=2", r"--tag=Fixtures\Entry:3":
+        assert f"let finish: {holder}" in app.start("jobqueue", *FORGET, selection).output(1)
+
+
+def test_an_erasure_selects_the_failed_jobs_of_another_driver(app):
+    app.artisan("jobqueue", "migrate")
+    app.php(
+        "Queue::connection('database')->bulk([new Archive(1), new Archive(2), new Archive(3)]);"
+    )
+    app.artisan("queue:work", "database", "--stop-when-empty", "--sleep=0")
+    for selection in r"--tag=Fixtures\Entry:1", "--arg=entry=2":
+        app.artisan("jobqueue", *FORGET, selection)
+    assert len(app.failed_jobs()) == 1
+
+
+def test_an_erasure_names_another_store_that_has_matches(app):
+    other = {"driver": "jobqueue", "dsn": f"sqlite:{app.storage}/other.db"}
+    app.configure({"queue.connections.other": other})
+    app.php("Export::dispatch('ada'); Export::dispatch('ada')->onConnection('other');")
+    assert "--connection=other" in app.start("jobqueue", *FORGET, "--tag=ada").output(1)
+    app.artisan("jobqueue", *FORGET, "--tag=ada", "--connection=other")

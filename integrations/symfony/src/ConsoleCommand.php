@@ -55,7 +55,7 @@ final class ConsoleCommand extends Command
 
             return $status;
         }
-        if ($name === null && count($this->transports->onePerStore()) > 1) {
+        if ($name === null && count($this->transports->namesByLocation()) > 1) {
             $output->getErrorOutput()->writeln('note: using the first of several stores; select one with --transport');
         }
         // Symfony's signal handlers would not run until the command has ended.

@@ -40,8 +40,9 @@ final class FailedMessageEraser
      *
      * @param array<string, string> $filter
      * @param array<true> $erased
+     * @return array{int, string}
      */
-    public function erase(array $filter, array $erased, bool $dryRun): int
+    public function erase(array $filter, array $erased, bool $dryRun): array
     {
         $scratch = new Queue('memory:', ['maxPayload' => TransportFactory::MAX_PAYLOAD_BYTES]);
         $count = $kept = 0;
@@ -65,7 +66,32 @@ final class FailedMessageEraser
             $this->transport->store->noteExternalRecords(self::FRAMEWORK, null);
         }
 
-        return $count;
+        $others = implode(', ', $this->otherStores($filter, $erased));
+
+        return [$count, $others ? "other stores may have matching jobs, so repeat this with: $others" : ''];
+    }
+
+    /**
+     * @param array<string, string> $filter
+     * @param array<true> $erased
+     * @return list<string> an option that selects each other store that has matching jobs or cannot be read
+     */
+    private function otherStores(array $filter, array $erased): array
+    {
+        $options = [];
+        foreach (array_diff_key($this->transports->namesByLocation(), [$this->transport->location => true]) as $name) {
+            try {
+                $job = $this->transports->get($name)->store->jobs(...$filter + ['state' => 'any'])[0] ?? null;
+                // Two DSNs can still lead to the same store.
+                if ($job && !isset($erased[$job->id])) {
+                    $options[] = "--transport=$name";
+                }
+            } catch (\Exception $e) {
+                $options[] = "--transport=$name ({$e->getMessage()})";
+            }
+        }
+
+        return $options;
     }
 
     /**

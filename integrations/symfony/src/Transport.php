@@ -87,6 +87,7 @@ final class Transport implements
     /**
      * @internal use TransportFactory
      * @param string $storeKey equal for transports that have the same DSN and connection options
+     * @param string $location equal for transports that have the same DSN, prefix and schema
      * @param float $redeliverTimeout seconds until the message of a dead consumer, or one that a listener skipped, is
      *     delivered again
      * @param int $maxCrashes the number of crashes after which a message fails for good, or 0. The store's own limit is
@@ -96,6 +97,7 @@ final class Transport implements
     public function __construct(
         public readonly Queue $store,
         public readonly string $storeKey,
+        public readonly string $location,
         public readonly string $queue,
         public readonly float $redeliverTimeout,
         private readonly int $maxCrashes,

@@ -150,6 +150,7 @@ final class TransportFactory implements TransportFactoryInterface
         $storeOptions += $schema === null ? [] : ['schema' => $schema];
         $store = new Queue($dsn->storeDsn(), ['queue' => $queue, 'migrate' => $migrate] + $storeOptions);
         $storeKey = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions]));
+        $location = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions['prefix'] ?? null, $schema]));
         if ($inMemory = str_starts_with($dsn->storeDsn(), 'memory:')) {
             $store = $this->memoryStores[$storeKey] ??= $store;
         }
@@ -166,6 +167,7 @@ final class TransportFactory implements TransportFactoryInterface
         return new Transport(
             $store,
             $storeKey,
+            $inMemory ? $storeKey : $location,
             $queue,
             $timeout,
             $maxCrashes,

@@ -127,6 +127,19 @@ final class Transports
         return array_column(array_filter(array_map($this->find(...), $this->names())), null, 'storeKey');
     }
 
+    /** @return array<string, string> the name of the first jobqueue transport of each Transport::$location */
+    public function namesByLocation(): array
+    {
+        $names = [];
+        foreach ($this->names() as $name) {
+            if ($transport = $this->find($name)) {
+                $names[$transport->location] ??= $name;
+            }
+        }
+
+        return $names;
+    }
+
     /** @return list<string> the names of all transports that a worker can consume, except the failure transports */
     public function consumable(): array
     {
@@ -171,7 +184,7 @@ final class Transports
         $outside = [];
         foreach ($this->failureNames as $name) {
             $own = $this->find($name);
-            if ($own?->storeKey !== $transport->storeKey) {
+            if ($own?->location !== $transport->location) {
                 $outside[$name] = $own ?? $this->receivers->get($name);
             }
         }

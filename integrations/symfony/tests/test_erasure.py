@@ -38,3 +38,16 @@ def test_the_copy_in_a_consumed_failure_transport_has_the_tags(pool):
     assert pool.count("second") == 1
     pool.console("jobqueue", "forget", "--state=any", "--force", "--tag=user:1").output()
     assert pool.count("second") == 0
+
+
+def test_an_erasure_names_another_store_that_has_matches(pool):
+    forget = ["jobqueue", "forget", "--state=any", "--force", "--tag=user:1"]
+    for transport in "async", "plain":
+        pool.send("", to=transport, stamps="new JobOptions(tags: ['user:1'])")
+    assert "--transport=plain" in pool.console(*forget).output(1)
+    pool.console(*forget, "--transport=plain").output()
+
+
+def test_an_option_does_not_make_another_store(pool):
+    pool.env["TEST_PLAIN_DSN"] = pool.env["TEST_DSN"] + "plain&max_crashes=9"
+    assert "several stores" not in pool.console("jobqueue", "migrate").output()

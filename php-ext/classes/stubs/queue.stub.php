@@ -578,8 +578,9 @@ final class Queue implements QueueInterface
 
     /**
      * Makes each erasure through this object call $erase(array $filter, array $erased, bool $dryRun), which deletes the
-     * matching failed jobs of the framework $name and returns their number. $filter has named arguments for jobs(), and
-     * the keys of $erased are the ids of the erased jobs. An exception makes the erasure fail with its message.
+     * matching failed jobs of the framework $name. $filter has named arguments for jobs(), and the keys of $erased are
+     * the ids of the erased jobs. It returns [int $deleted, string $problem]. A problem other than "", or an exception,
+     * makes the erasure fail with that message.
      *
      * $jobDeleted(JobInfo $job) is called for each waiting job of that framework that the erasure has deleted.
      *

@@ -1,0 +1,133 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Bus\ChainedBatch;
+use Illuminate\Contracts\Database\ModelIdentifier;
+use Illuminate\Database\Eloquent\Model;
+use Illuminate\Database\Eloquent\Relations\Relation;
+
+/**
+ * Finds the tags and arguments of a job that this driver has not pushed: a later member of a chain, or a failed job of
+ * another driver. It loads no models, because they may be gone. Each is replaced by one that has only its key.
+ *
+ * @internal
+ */
+final class SerializedJob
+{
+    /** Ends the recursion for objects that refer to each other. */
+    private const MAX_DEPTH = 6;
+
+    private const MODEL_PATTERN = '/ModelIdentifier":\d+:{s:5:"class";s:\d+:"([^"]+)";s:2:"id";(?:i:|s:\d+:")([^";]+)/';
+
+    /** Returns the serialized job in Laravel's payload, or "" if there is none or it cannot be decrypted. */
+    public static function commandOf(mixed $fields): string
+    {
+        $command = isset($fields['data']['commandName']) ? $fields['data']['command'] : '';
+
+        return Job::isEncrypted($fields) ? rescue(static fn() => decrypt($command), '', report: false) : $command;
+    }
+
+    /** Objects among the properties are left incomplete. */
+    public static function propertiesOf(string $command): array
+    {
+        return (array) self::parse($command);
+    }
+
+    /** @return list<string> the serialized jobs that follow this one in its chain, including those in batches */
+    public static function chainOf(string $command): array
+    {
+        if (!preg_match('/"chained";a:[1-9]/', $command)) {
+            return [];
+        }
+
+        return self::flatten(array_map(self::parse(...), self::propertiesOf($command)['chained'] ?? []));
+    }
+
+    /** @return array<string, mixed> the fields that this driver would have added to Laravel's payload */
+    public static function payloadFields(string $command, bool $isHidden): array
+    {
+        try {
+            $job = self::restore(self::parse($command), depth: 0);
+
+            return [Payload::ARGUMENTS_FIELD => $isHidden ? false : JobArguments::of($job)] +
+                (new JobOptions($job, app(Store::class)))->payloadFields();
+        } catch (\Throwable) {
+            // The class is gone, or the job is a closure, which cannot be restored without loading its models.
+            preg_match_all(self::MODEL_PATTERN, $command, $models, PREG_SET_ORDER);
+
+            return [
+                Payload::ARGUMENTS_FIELD => $isHidden ? false : [],
+                'tags' => array_map(static fn($model) => self::modelClass($model[1]) . ":$model[2]", $models),
+            ];
+        }
+    }
+
+    /** PHP warns about a class that only implements Serializable, and about an enum that is gone. */
+    private static function parse(string $command): mixed
+    {
+        return @unserialize($command, ['allowed_classes' => false]);
+    }
+
+    private static function flatten(mixed $jobs): array
+    {
+        if (is_array($jobs)) {
+            return array_merge(...array_map(self::flatten(...), array_values($jobs)));
+        }
+        $properties = (array) $jobs;
+
+        return ($properties['__PHP_Incomplete_Class_Name'] ?? null) === ChainedBatch::class
+            ? self::flatten(array_filter((array) $properties['jobs'], is_array(...)))
+            : [serialize($jobs)];
+    }
+
+    private static function restore(mixed $value, int $depth): mixed
+    {
+        return match (true) {
+            $depth > self::MAX_DEPTH => null,
+            is_array($value) => array_map(static fn($element) => self::restore($element, $depth + 1), $value),
+            !is_object($value) => $value,
+            !str_contains($serialized = serialize($value), ModelIdentifier::class) => unserialize($serialized),
+            default => self::restoreObject((array) $value, $depth),
+        };
+    }
+
+    /** Bypasses __unserialize(), which would load the models. */
+    private static function restoreObject(array $properties, int $depth): object
+    {
+        $class = array_shift($properties);
+        if ($class === ModelIdentifier::class) {
+            return self::restoreModels($properties['class'], $properties['id']);
+        }
+        $object = (new \ReflectionClass($class))->newInstanceWithoutConstructor();
+        foreach ($properties as $key => $value) {
+            try {
+                $property = new \ReflectionProperty($class, last(explode("\0", (string) $key)));
+                // Only the declaring class may initialize a readonly property.
+                $property = new \ReflectionProperty($property->class, $property->name);
+                $property->setValue($object, self::restore($value, $depth + 1));
+            } catch (\ReflectionException | \TypeError) {
+                // The class has changed since. Its other properties still count.
+            }
+        }
+
+        return $object;
+    }
+
+    private static function restoreModels(string $name, mixed $id): object
+    {
+        // The connection does not exist, so that tags() cannot load a relation.
+        $model = (new (self::modelClass($name))())->setConnection(self::class);
+        $withKey = static fn($key): Model => (clone $model)->setRawAttributes([$model->getKeyName() => $key]);
+
+        return is_array($id) ? $model->newCollection(array_map($withKey, $id)) : $withKey($id);
+    }
+
+    private static function modelClass(string $name): string
+    {
+        return Relation::getMorphedModel($name) ?? $name;
+    }
+}
