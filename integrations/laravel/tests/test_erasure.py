@@ -130,3 +130,8 @@ def test_an_erasure_names_another_store_that_has_matches(app):
     app.php("Export::dispatch('ada'); Export::dispatch('ada')->onConnection('other');")
     assert "--connection=other" in app.start("jobqueue", *FORGET, "--tag=ada").output(1)
     app.artisan("jobqueue", *FORGET, "--tag=ada", "--connection=other")
+
+
+def test_an_erasure_fails_without_a_store(app):
+    app.configure({"queue.connections.tested.dsn": f"sqlite:{app.storage}/missing.db"})
+    assert "there is no store" in app.start("jobqueue", *FORGET, "--tag=ada").output(1)

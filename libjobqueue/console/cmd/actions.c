@@ -143,7 +143,7 @@ static int run_action(jobq__cli *cli, const verb *v)
         jobq__json_string(cli->json, "skip_reason", action.skip_reason);
     jobq__json_int(cli->json, "unknown", unknown.jobs + unknown.flows);
     jobq__json_bool(cli->json, "dry_run", action.dry_run);
-    if (action.skipped || unknown.jobs || unknown.flows)
+    if (action.skipped || unknown.jobs || unknown.flows || cli->store_missing)
         return JOBQ__EXIT_FAILED;
     /* A script repeats an erasure until it succeeds, so it fails only if something stays. */
     return action.affected || jobq__action_is_erasure(&action, &parsed->filter) ? JOBQ__EXIT_OK
