@@ -89,7 +89,7 @@ typedef struct {
      * the queue handle. */
     int64_t (*erase)(void *user_data, const jobq_filter *filter, const jobq_slice *ids,
                      size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE]);
-    /* Optional. Called in the same way after a waiting job named "FRAMEWORK:..." was deleted, to
+    /* Optional. Called in the same way after a waiting job of the framework was deleted, to
      * release its locks and update its batch. Never called in a dry run. */
     void (*job_deleted)(void *user_data, const jobq_info *job, char problem[JOBQ_SKIP_REASON_SIZE]);
     void *user_data;
