@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * External records: the failed jobs or results that a framework keeps outside the store, such as the
- * rows of Laravel's failed_jobs. Only the framework's adapter can erase them (see
+ * External records: the failed jobs or results that a framework keeps outside the store, such as
+ * the rows of Laravel's failed_jobs. Only the framework's adapter can erase them (see
  * jobq_queue_set_eraser). It leaves a notice in the store, so that other programs can say so.
  */
 #ifndef JOBQ_API_ADMIN_EXTERNAL_RECORDS_H
