@@ -1,6 +1,7 @@
 // A job's named arguments. Each value links to the jobs that have it.
 import { link } from "../lib/router";
 import type { JobSummary } from "../lib/types";
+import { mask } from "./code";
 import { Properties } from "./page";
 
 /** A longer value has been cut, and selects no jobs. */
@@ -12,10 +13,11 @@ type JobProps = { job: Pick<JobSummary, "arguments"> };
 
 const entriesOf = ({ job }: JobProps) => Object.entries(job.arguments ?? {});
 const textOf = (value: unknown) =>
-    typeof value === "string" && value !== "" ? value : JSON.stringify(value);
+    typeof value === "string" && value !== "" ? mask(value) : mask(JSON.stringify(value));
 
 function isSelectable(value: unknown): boolean {
     if (Array.isArray(value) || value === "" || value === "…") return false;
+    if (typeof value === "string" && mask(value) !== value) return false;
     return new TextEncoder().encode(textOf(value)).length <= MAX_VALUE_BYTES;
 }
 

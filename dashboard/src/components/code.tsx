@@ -7,7 +7,7 @@ const MAX_INLINE_LENGTH = 200;
 const JSON_TOKEN = /("(?:[^"\\]|\\.)*":?|-?\d[\d.e+-]*|true|false|null)/;
 /** The ciphertext of a Secret. It can be inside a serialized message, where PHP escapes slashes. */
 const CIPHERTEXT = /jq1\.[0-9a-f]{8}\.(?:[A-Za-z0-9+=]|\\*\/)+/g;
-const mask = (text: string) => text.replace(CIPHERTEXT, "(encrypted)");
+export const mask = (text: string) => text.replace(CIPHERTEXT, "(encrypted)");
 
 export function Code({ label, children }: { label: string; children: ComponentChildren }) {
     // The block is focusable so that it can be scrolled with the keyboard.
