@@ -53,14 +53,14 @@ test("a secret is shown as encrypted, also inside a serialized message", async (
     await expect(ui.main).not.toContainText("tail=");
 });
 
-test("hidden payloads include the log", async ({ ui, site }) => {
+test("hidden payloads include the log and the error message", async ({ ui, site }) => {
     const [id] = site.push({ name: "send", payload: { log: "swordfish", fail: "refused" } });
     site.startWorker("default");
     await site.expectState(id, "dead");
     await site.serve("--hide-payloads");
     await ui.open(`jobs/${id}`);
-    await ui.expectLoaded("refused");
-    await expect(ui.main).not.toContainText("swordfish");
+    await ui.expectLoaded("ConnectionError");
+    await expect(ui.main).not.toContainText(/swordfish|refused/);
 });
 
 test("the envelopes of Laravel and Messenger are folded and decoded", async ({ ui, site }) => {
