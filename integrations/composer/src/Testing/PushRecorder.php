@@ -239,6 +239,9 @@ final class PushRecorder
         $class = new \ReflectionClass(JobInfo::class);
         $info = $class->newInstanceWithoutConstructor();
         foreach ($class->getProperties() as $property) {
+            if ($property->name === 'arguments') {
+                continue; // Only the library can compute them, so reading them throws.
+            }
             $property->setValue($info, $values[$property->name] ?? ($property->getType()?->allowsNull() ? null : 0));
         }
 
