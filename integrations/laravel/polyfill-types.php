@@ -411,10 +411,7 @@ final class Pools
 
 final class Queue implements QueueInterface
 {
-    public function __construct(
-        #[\SensitiveParameter] ?string $dsn = null,
-        #[\SensitiveParameter] array $options = [],
-    ) { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function __construct(#[\SensitiveParameter] ?string $dsn = null, #[\SensitiveParameter] array $options = []) {  }
     public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], mixed ...$options): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function using(\PDO|callable $connection, ?callable $inTransaction = null): Queue { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function usesDatabase(#[\SensitiveParameter] string $dsn): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }

@@ -1054,10 +1054,7 @@ final class Queue implements QueueInterface
      * @phpstan-param array<string, mixed> $options
      * @throws \ValueError unknown scheme or option, or the driver is not built in
      */
-    public function __construct(
-        #[\SensitiveParameter] ?string $dsn = null,
-        #[\SensitiveParameter] array $options = [],
-    ) {}
+    public function __construct(#[\SensitiveParameter] ?string $dsn = null, #[\SensitiveParameter] array $options = []) {}
 
     /**
      * Pushes a job and returns its id once the store has confirmed it. Durations are in seconds.
