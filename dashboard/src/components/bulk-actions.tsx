@@ -86,7 +86,7 @@ function BulkDialog({ verb, filter, before }: BulkProps) {
             )}
             {filter.search && (
                 <Notice tone="warning">
-                    A search selects every job that mentions these words, even in an error or log.
+                    A search can select jobs that only mention this text, and skips hidden values.
                 </Notice>
             )}
             {applied && (
