@@ -168,6 +168,13 @@ def test_a_task_inherits_no_tag_of_a_kind_that_it_has(tester):  # rule F9
     assert tags(app.queue.find(last.id)) == ["customer:44", "free", "shop:1"]
 
 
+@pytest.mark.parametrize(
+    "value, expected", [("Lovelace,Ada\n", "Lovelace Ada"), ("é" * 99, "é" * 59)]
+)
+def test_a_tag_takes_any_value(value, expected):
+    assert tags(app.queue.find(declared.delay(value, "").id)) == [f"customer:{expected}"]
+
+
 def test_a_tag_has_the_value_of_an_enum():
     result = declared.delay(42, Enum("Plan", {"PAID": "paid"}, type=str).PAID)
     assert tags(app.queue.find(result.id)) == ["customer:42", "paid"]

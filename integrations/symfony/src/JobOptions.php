@@ -21,6 +21,7 @@ use Symfony\Component\Messenger\Stamp\StampInterface;
 final class JobOptions implements StampInterface
 {
     private const MAX_KEY_BYTES = 255;
+    private const MAX_TAG_BYTES = 128;
 
     /** @var array<class-string, array<class-string, self>> the results of attributesOf() */
     private static array $attributes = [];
@@ -102,14 +103,34 @@ final class JobOptions implements StampInterface
     /** @param \Closure(string): string $expand */
     private function with(self $other, \Closure $expand): self
     {
+        $tags = $this->tags;
+        foreach ($other->tags as $template) {
+            $tag = $expand($template);
+            if ($tag === $template || ($tag = self::storableTag($tag)) !== '') {
+                $tags[] = $tag;
+            }
+        }
+
         return new self(
             $other->priority ?? $this->priority,
             $other->group === null ? $this->group : $expand($other->group),
             $other->unique === null ? $this->unique : $expand($other->unique),
             $other->debounce ?? $this->debounce,
             $other->maxWait ?? $this->maxWait,
-            array_values(array_unique([...$this->tags, ...array_map($expand, $other->tags)])),
+            array_values(array_unique($tags)),
         );
+    }
+
+    /** A dispatch must not fail because of what a customer has typed. */
+    private static function storableTag(string $tag): string
+    {
+        $tag = (string) preg_replace('/[\p{Cc},]/u', ' ', mb_scrub($tag, 'UTF-8'));
+        if (strlen($tag) > self::MAX_TAG_BYTES) {
+            // Removes the character that exceeds the limit. Symfony's polyfill has no mb_strcut().
+            $tag = (string) preg_replace('/[^\x80-\xbf][\x80-\xbf]*$/', '', substr($tag, 0, self::MAX_TAG_BYTES + 1));
+        }
+
+        return trim($tag);
     }
 
     /** @param class-string $class the class with the attribute, whose properties may be private */

@@ -14,6 +14,8 @@ from ._secret import CIPHERTEXT
 from .options import FIXED_OPTIONS
 
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
+_INVALID_IN_TAG = re.compile(r"[,\x00-\x1f\x7f-\x9f]")
+_MAX_TAG_BYTES = 128
 
 
 class DeclaredPush:
@@ -98,11 +100,18 @@ class DeclaredPush:
         if self._group is not None and "group" not in options:
             options["group"] = f"{self._group}:{key('group', self._group)}"
         if self._tags and "tags" not in options:
-            options["tags"] = [
+            tags = [
                 _PLACEHOLDER.sub(lambda match: _tag_text(plain("tags", value_of(match[1]))), tag)
                 for tag in self._tags
             ]
+            options["tags"] = list(filter(None, map(_storable_tag, tags)))
         return options
+
+
+def _storable_tag(tag: str) -> str:
+    """A push must not fail because of what a customer has typed."""
+    encoded = _INVALID_IN_TAG.sub(" ", tag).encode(errors="replace")
+    return encoded[:_MAX_TAG_BYTES].decode(errors="ignore").strip(" ")
 
 
 def _tag_text(value: Any) -> str:
