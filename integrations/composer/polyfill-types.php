@@ -336,6 +336,7 @@ final class Job
     public function progress(int|float $percent, ?string $note = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function log(string $message): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function mask(#[\SensitiveParameter] string $text): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function hideExceptionMessages(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $timeout = null, ?bool $failOnTimeout = null): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function sleep(string $name, \DateInterval|int|float $seconds): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function waitFor(string $name, \DateInterval|int|float|null $timeout = null): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }

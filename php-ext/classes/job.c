@@ -405,6 +405,12 @@ ZEND_METHOD(JobQueue_Job, mask)
     RETURN_STRINGL(masked.p, masked.n);
 }
 
+ZEND_METHOD(JobQueue_Job, hideExceptionMessages)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    jobq_job_hide_messages(php_jobq_job_from(Z_OBJ_P(ZEND_THIS))->job);
+}
+
 ZEND_METHOD(JobQueue_Job, extend)
 {
     ZEND_PARSE_PARAMETERS_NONE();

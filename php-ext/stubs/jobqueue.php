@@ -650,6 +650,13 @@ final class Job
     public function mask(#[\SensitiveParameter] string $text): string {}
 
     /**
+     * For framework adapters: stores "(hidden)" as the message of each exception of this attempt and its steps.
+     *
+     * @internal
+     */
+    public function hideExceptionMessages(): void {}
+
+    /**
      * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
      * $function. See doc/guides/steps.md.
      *

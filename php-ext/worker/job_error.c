@@ -99,7 +99,7 @@ static void append_chain(smart_str *out, zend_object *exception, jobq_job *job)
          i++) {
         const char *message = php_jobq_exception_text(exception, ZEND_STR_MESSAGE);
         /* The library would not recognize a secret that is cut here. */
-        message = jobq_job_mask(job, (jobq_slice){message, strlen(message)}).p;
+        message = jobq_job_mask_message(job, (jobq_slice){message, strlen(message)}).p;
         smart_str_append_printf(out, "\nPrevious: %s: %.4096s in ", ZSTR_VAL(exception->ce->name),
                                 message);
         append_location(out, exception);
@@ -124,6 +124,12 @@ php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job
         return (php_jobq_error_text){read_string(exception, "errorClass"), message,
                                      read_string(exception, "location"),
                                      read_string(exception, "recordedTrace")};
+    }
+    const jobq_slice masked =
+        jobq_job_mask_message(job, (jobq_slice){ZSTR_VAL(message), ZSTR_LEN(message)});
+    if (masked.p != ZSTR_VAL(message)) {
+        zend_string_release(message);
+        message = zend_string_init(masked.p, masked.n, false);
     }
     append_location(&location, exception);
     append_trace(&trace, exception, NULL);

@@ -285,6 +285,9 @@ final class Job extends Base implements JobContract
     {
         $this->onFire?->__invoke($this);
         $this->container->make(JobLog::class)->begin($this);
+        if (Payload::isHidden($this->payload())) {
+            $this->native->hideExceptionMessages(); // A QueryException, for example, quotes its bindings.
+        }
         $this->driver->tracing
             ? WorkerTracing::run($this->native, $this->attempts(), fn() => $this->fireGuarded($arguments))
             : $this->fireGuarded($arguments);

@@ -32,7 +32,7 @@ final class JobLog
     public function jobOf(LogRecord $record): ?Native
     {
         $job = $this->job?->get();
-        if (!$job || Job::isEncrypted($job->payload())) {
+        if (!$job || Payload::isHidden($job->payload())) {
             return null;
         }
 

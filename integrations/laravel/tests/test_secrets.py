@@ -75,6 +75,17 @@ def test_an_encrypted_job_has_no_log(pool):
     assert work_and_read_log(pool) == "" and "diagnosis" in pool.log()
 
 
+@pytest.mark.parametrize("worker", [DRIVER, POOL])
+def test_only_the_application_gets_the_error_message_of_an_encrypted_job(make_app, worker):
+    """Rule P4."""
+    with make_app(worker) as app:
+        app.php(r"dispatch(new Fixtures\EncryptedLoggingJob());")
+        work_and_read_log(app)
+        stored = app.php("echo json_encode(app('queue.failer')->all());")
+        assert "RuntimeException: (hidden) in " in stored and "DomainException" in stored
+        assert "influenza" not in stored and "influenza" in app.log()
+
+
 def test_no_password_reaches_sentry(pool):
     """Rule P2."""
     dsn = "redis://:swordfish@127.0.0.1:1"

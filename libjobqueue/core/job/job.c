@@ -209,6 +209,17 @@ jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text)
     return job ? jobq__secrets_mask(job->secrets_epoch, text, &job->arena) : text;
 }
 
+void jobq_job_hide_messages(jobq_job *job)
+{
+    if (job)
+        job->hides_messages = true;
+}
+
+jobq_slice jobq_job_mask_message(jobq_job *job, jobq_slice message)
+{
+    return job && job->hides_messages ? jobq__slice_text("(hidden)") : jobq_job_mask(job, message);
+}
+
 jobq__job_error jobq__job_error_copy(const jobq_job *job, jobq__arena *arena, jobq__job_error error)
 {
     /* Masking comes first, because a truncated or escaped secret would not be recognized. */

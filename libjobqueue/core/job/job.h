@@ -73,6 +73,7 @@ struct jobq_job {
     jobq__job_error previous_error; /* see jobq_job_mark_not_attempted; in `arena` */
     jobq__log_ring *own_log;        /* NULL until the first message, and with ops->open_log */
     uint64_t secrets_epoch;         /* began with this attempt; see secrets.h */
+    bool hides_messages;            /* see jobq_job_hide_messages */
     /* Progress and result (handler_ops.c). */
     bool has_progress_or_result, has_percent, has_note, has_result, has_result_error;
     double percent;
