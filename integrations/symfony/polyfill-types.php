@@ -44,6 +44,7 @@ final class Arguments
     ): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public static function isSensitiveClass(string $class): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function containsSensitive(mixed $value): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function maskSensitive(Job $job, mixed $value): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
 }
 
 #[\Attribute(\Attribute::TARGET_PARAMETER | \Attribute::TARGET_PROPERTY | \Attribute::TARGET_FUNCTION | \Attribute::TARGET_METHOD)]

@@ -512,3 +512,32 @@ void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf
     close_entries(&e);
     out->failed |= e.is_out_of_memory;
 }
+
+static bool visit_strings(const value *v, int depth, jobq__string_visitor visit, void *context)
+{
+    jobq_slice contents = contents_of(v);
+    value child;
+
+    if (v->token.kind == JOBQ_STR || v->token.kind == JOBQ_BYTES)
+        return visit(context, (jobq_slice){v->token.as.text.p, v->token.as.text.n});
+    for (size_t i = 0; depth < JOBQ_MAX_DEPTH && take_value(&contents, &child); i++) {
+        const bool is_key = v->token.kind == JOBQ_MAP && i % 2 == 0;
+
+        if (!is_key && !visit_strings(&child, depth + 1, visit, context))
+            return false;
+    }
+    return true;
+}
+
+void jobq__payload_visit_sensitive(const jobq__header *header, jobq_slice body,
+                                   jobq__string_visitor visit, void *context)
+{
+    entries e;
+
+    open_payload(&e, header, body);
+    if (!enter_adapter_arguments(&e))
+        while (next_entry(&e))
+            if (is_sensitive(&e, e.name) && !visit_strings(&e.value, 0, visit, context))
+                break;
+    close_entries(&e);
+}

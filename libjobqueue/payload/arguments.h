@@ -39,5 +39,10 @@ int jobq__arguments_compare(jobq_slice map, jobq_slice text, jobq__argument_visi
 bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body);
 /* Appends the payload as MessagePack, with the string "(hidden)" for each sensitive value. */
 void jobq__payload_redact(const jobq__header *header, jobq_slice body, jobq__buf *out);
+/* Calls `visit` for each string in the sensitive values, except for map keys, until it returns
+ * false. An envelope is skipped, because only its adapter can find the values in it. */
+typedef bool (*jobq__string_visitor)(void *context, jobq_slice string);
+void jobq__payload_visit_sensitive(const jobq__header *header, jobq_slice body,
+                                   jobq__string_visitor visit, void *context);
 
 #endif

@@ -94,6 +94,61 @@ bool php_jobq_contains_sensitive(zval *value)
     return is_sensitive;
 }
 
+/* Adds the strings in a value. `budget` limits the arrays and objects, which may form cycles. */
+static void add_hidden_strings(jobq_job *job, zval *value, int *budget)
+{
+    zval *element;
+    ZVAL_DEREF(value);
+    if (Z_TYPE_P(value) == IS_STRING) {
+        jobq_job_add_hidden_value(job, (jobq_slice){Z_STRVAL_P(value), Z_STRLEN_P(value)});
+    } else if (Z_TYPE_P(value) == IS_ARRAY && (*budget)-- > 0) {
+        ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(value), element) {
+            add_hidden_strings(job, element, budget);
+        }
+        ZEND_HASH_FOREACH_END();
+    } else if (Z_TYPE_P(value) == IS_OBJECT && (*budget)-- > 0) {
+        for (int i = 0; i < Z_OBJCE_P(value)->default_properties_count; i++) {
+            add_hidden_strings(job, OBJ_PROP_NUM(Z_OBJ_P(value), i), budget);
+        }
+    }
+}
+
+static void add_sensitive_properties(jobq_job *job, zend_object *object)
+{
+    zend_string *name;
+    zend_property_info *info;
+    ZEND_HASH_FOREACH_STR_KEY_PTR(&object->ce->properties_info, name, info)
+    {
+        int budget = 256;
+        const bool has_slot = !(info->flags & ZEND_ACC_STATIC) && info->offset != (uint32_t)-1;
+        if (has_slot && php_jobq_is_sensitive_parameter(object->ce, name)) {
+            add_hidden_strings(job, OBJ_PROP(object, info->offset), &budget);
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+}
+
+ZEND_METHOD(JobQueue_Arguments, maskSensitive)
+{
+    zend_object *job;
+    zval *value;
+    HashTable found;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJ_OF_CLASS(job, php_jobq_ce_job)
+        Z_PARAM_ZVAL(value)
+    ZEND_PARSE_PARAMETERS_END();
+    zend_hash_init(&found, 0, NULL, NULL, false);
+    add_container(&found, value);
+    for (uint32_t i = 0; i < zend_hash_num_elements(&found); i++) {
+        const zval next = *ZEND_HASH_ELEMENT(&found, i);
+        if (Z_TYPE(next) == IS_OBJECT && php_jobq_is_sensitive_class(Z_OBJCE(next))) {
+            add_sensitive_properties(php_jobq_job_from(job)->job, Z_OBJ(next));
+        }
+        add_contents(&found, next);
+    }
+    zend_hash_destroy(&found);
+}
+
 ZEND_METHOD(JobQueue_Arguments, isSensitiveClass)
 {
     zend_class_entry *ce = NULL;

@@ -150,6 +150,16 @@ def test_a_reserved_job_ignores_lines_after_its_end(queue: Queue) -> None:
     assert logs(queue, id) == ["\\x00 before"]
 
 
+def test_the_strings_of_a_sensitive_value_are_masked(queue: Queue) -> None:  # rule P4
+    payload = {"name": "Grace", "login": {"codes": ["1234", 5], "language": "en"}}
+    id = queue.push("job", payload, sensitive=["login"])
+    job = queue.reserve()
+    assert job
+    job.log("Grace entered the codes 1234 and 5")
+    job.fail("no")
+    assert logs(queue, id) == ["Grace entered the codes *** and 5"]
+
+
 def test_json_output_names_its_job(queue: Queue, dsn: str) -> None:
     for _ in range(100):
         queue.push("prints")

@@ -610,6 +610,12 @@ def test_the_handler_receives_a_hidden_value(given, kind):
     assert given(hidden_passwords, kind).ledger().count(f"password {PASSWORD}") == 2
 
 
+@cases("kind", hidden_rows("sensitive", "argsrepr", "kwargsrepr") + rows(OWN_WORKERS, "sensitive"))
+def test_a_hidden_value_is_masked_in_the_error(given, kind):
+    job = given(hidden_passwords, kind).show(kind, UNKNOWN_CUSTOMER)
+    assert "no customer has the password ***" in job["last_error"]["message"]
+
+
 @cases("kind", hidden_rows("secret", "sensitive"))
 def test_hiding_one_argument_leaves_the_others(given, kind):
     assert given(hidden_passwords, kind).select("--arg=customer=42") == {(kind, ADA)}

@@ -11,6 +11,7 @@ use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Contracts\Queue\ShouldBeUniqueUntilProcessing;
 use Illuminate\Database\Eloquent\ModelNotFoundException;
 use Illuminate\Queue\CallQueuedHandler;
+use JobQueue\Arguments;
 
 /**
  * Laravel's handler of job classes, with a check for open transactions before it continues the chain, updates the batch
@@ -59,8 +60,16 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         };
     }
 
-    /** A step may have deleted a model. The job continues with that property unset, so that reading it throws. */
     protected function getCommand(array $data, ...$arguments)
+    {
+        $command = $this->restoreCommand($data, $arguments);
+        Arguments::maskSensitive($this->job->native(), $command);
+
+        return $command;
+    }
+
+    /** A step may have deleted a model. The job continues with that property unset, so that reading it throws. */
+    private function restoreCommand(array $data, array $arguments): mixed
     {
         try {
             return parent::getCommand($data, ...$arguments);

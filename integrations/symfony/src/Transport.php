@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use JobQueue\Arguments;
 use JobQueue\DuplicateJob;
 use JobQueue\Job;
 use JobQueue\JobInfo;
@@ -317,7 +318,9 @@ final class Transport implements
     public function receive(Job $job): ?Envelope
     {
         try {
-            $envelope = $this->decode($job)->with($stamp = new JobStamp($this, $job->id, $job));
+            $envelope = $this->decode($job);
+            Arguments::maskSensitive($job, $envelope);
+            $envelope = $envelope->with($stamp = new JobStamp($this, $job->id, $job));
         } catch (\Throwable $e) {
             $this->logger->critical('Cannot decode message {id}: {error}', [
                 'id' => $job->id,

@@ -13,6 +13,7 @@
 
 #include "core/job/failure_hook.h"
 #include "core/job/secrets.h"
+#include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -86,6 +87,8 @@ int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *wo
     job->delivered_at_ms = now_ms;
     job->delivered_mono_ms = jobq__clock_mono_ms();
     read_header(job, worker, handler);
+    if (job->header.sensitive.p)
+        jobq__job_add_sensitive_values(job);
     jobq__policy_apply_retention(&job->policy, record);
     return job->header_error == JOBQ_ENOMEM ? JOBQ_ENOMEM : 0;
 }
@@ -207,6 +210,30 @@ static jobq_slice copy_sanitized(jobq__arena *arena, jobq_slice raw, size_t max)
 jobq_slice jobq_job_mask(jobq_job *job, jobq_slice text)
 {
     return job ? jobq__secrets_mask(job->secrets_epoch, text, &job->arena) : text;
+}
+
+bool jobq_job_add_hidden_value(jobq_job *job, jobq_slice value)
+{
+    /* Masking a value such as "en" would make every stack trace unreadable. The upper bounds keep a
+     * large payload from displacing revealed secrets. */
+    enum { MIN_BYTES = 4, MAX_BYTES = 8192, MAX_VALUES = 256 };
+
+    if (!job || job->hidden_value_count == MAX_VALUES)
+        return false;
+    if (value.n < MIN_BYTES || value.n > MAX_BYTES)
+        return true;
+    job->hidden_value_count++;
+    return jobq_secret_register(value.p, value.n) == 0;
+}
+
+static bool add_hidden_value(void *job, jobq_slice value)
+{
+    return jobq_job_add_hidden_value(job, value);
+}
+
+void jobq__job_add_sensitive_values(jobq_job *job)
+{
+    jobq__payload_visit_sensitive(&job->header, job->body, add_hidden_value, job);
 }
 
 void jobq_job_hide_messages(jobq_job *job)

@@ -73,6 +73,7 @@ struct jobq_job {
     jobq__job_error previous_error; /* see jobq_job_mark_not_attempted; in `arena` */
     jobq__log_ring *own_log;        /* NULL until the first message, and with ops->open_log */
     uint64_t secrets_epoch;         /* began with this attempt; see secrets.h */
+    uint16_t hidden_value_count;    /* see jobq_job_add_hidden_value */
     bool hides_messages;            /* see jobq_job_hide_messages */
     /* Progress and result (handler_ops.c). */
     bool has_progress_or_result, has_percent, has_note, has_result, has_result_error;
@@ -103,6 +104,8 @@ struct jobq_job {
  * and `handler` may be NULL. A bad header only sets header_error. Returns 0 or JOBQ_ENOMEM. */
 int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
                    const jobq_conf *handler, int64_t now_ms);
+/* Has the payload's sensitive strings masked (rule P4). The header must have been read. */
+void jobq__job_add_sensitive_values(jobq_job *job);
 /* Returns 0 for an unsettled job, JOBQ_ELEASE after a rejected settlement, and otherwise `code`. */
 int jobq__job_check_open(const jobq_job *job, int code);
 int jobq__job_lease_lost_error(const jobq_job *job); /* sets and returns JOBQ_ELEASE */

@@ -62,6 +62,8 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
     job->priority = message->priority;
     job->policy = message->policy;
     job->header_error = jobq__header_read(job->header_bytes, &job->arena, &job->header);
+    if (job->header.sensitive.p)
+        jobq__job_add_sensitive_values(job);
     return job->header_error != JOBQ_ENOMEM;
 }
 

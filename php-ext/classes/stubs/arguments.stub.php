@@ -43,4 +43,10 @@ final class Arguments
 
     /** Returns whether the value is or refers to an object of such a class. Runs no code of the application. */
     public static function containsSensitive(mixed $value): bool {}
+
+    /**
+     * Finds such objects in the value. The strings in their properties that are named after a sensitive parameter are
+     * then masked in the job's stored error and log.
+     */
+    public static function maskSensitive(Job $job, mixed $value): void {}
 }

@@ -80,7 +80,7 @@ function signIn(int $customer, #[\SensitiveParameter] string $password): void
 {
     record("password $password");
     if (!$customer) {
-        throw new \RuntimeException('no such customer');
+        throw new \RuntimeException("no customer has the password $password");
     }
 }
 

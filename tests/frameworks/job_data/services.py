@@ -78,7 +78,7 @@ def connect(token):
 def sign_in(customer, password):
     record(f"password {password}")
     if not customer:
-        raise RuntimeError("no such customer")
+        raise RuntimeError(f"no customer has the password {password}")
 
 
 def place_orders(place):

@@ -151,6 +151,17 @@ static PyObject *job_log(core_job *self, PyObject *args)
     return Py_NewRef(Py_None);
 }
 
+/* _add_hidden_value(bytes) */
+static PyObject *job_add_hidden_value(core_job *self, PyObject *args)
+{
+    const char *value;
+    Py_ssize_t n;
+    if (!PyArg_ParseTuple(args, "y#", &value, &n)) {
+        return NULL;
+    }
+    return PyBool_FromLong(jobq_job_add_hidden_value(self->job, (jobq_slice){value, (size_t)n}));
+}
+
 /* _progress(percent, note or None) */
 static PyObject *job_progress(core_job *self, PyObject *args)
 {
@@ -441,6 +452,7 @@ PyMethodDef core_job_methods[] = {
     {"_throttle", METHOD(job_throttle), METH_O, NULL},
     {"_revise", METHOD(job_revise), METH_O, NULL},
     {"_mark_timed_out", METHOD(job_mark_timed_out), METH_NOARGS, NULL},
+    {"_add_hidden_value", METHOD(job_add_hidden_value), METH_VARARGS, NULL},
     {"_log", METHOD(job_log), METH_VARARGS, NULL},
     {"_progress", METHOD(job_progress), METH_VARARGS, NULL},
     {"_done_statement", METHOD(job_done_statement), METH_VARARGS, NULL},

@@ -25,10 +25,11 @@ from kombu.serialization import prepare_accept_content
 from kombu.utils.imports import symbol_by_name
 
 from .._core import Job
+from .._hidden_arguments import mask_values
 from .._reporting import log, record_error
 from ..errors import NotRetryable
 from ..records import JobInfo
-from ._call import Call, as_parent
+from ._call import HIDDEN, Call, as_parent
 from ._retry import TaskRun
 from ._revocation import end_revocation, is_revoked, termination_signal
 from ._settings import starts_per_second
@@ -72,6 +73,8 @@ class TaskHandler:
 
     def run(self, job: Job, payload: Any) -> None:
         request = self._request(job)
+        if HIDDEN in request.request_dict:
+            mask_values(job, [request.args, request.kwargs])
         if was_dead(job) and not job.is_cancelled():  # a revocation after the retry cancels the job
             end_revocation(self.app.queue, request.id)
         if self.has_rate_limit and not payload["rate_limited"]:  # the producer lacks the task
