@@ -91,10 +91,10 @@ zend_string *php_jobq_uncommitted_message(const zend_string *connection);
 
 typedef struct php_jobq_queue {
     jobq_queue *queue;
-    struct php_jobq_queue *next, **link;   /* list of all Queue objects in the request */
-    jobq_message *message;                 /* reused by every push */
-    zval listeners;                        /* event name -> list of callables, or undefined */
-    zval eraser, eraser_name, job_deleted; /* the arguments of setEraser(), or undefined */
+    struct php_jobq_queue *next, **link; /* list of all Queue objects in the request */
+    jobq_message *message;               /* reused by every push */
+    zval listeners;                      /* event name -> list of callables, or undefined */
+    zval eraser, eraser_name, list_embedded, job_deleted; /* from setEraser(), or undefined */
     /* Set in the result of using(), whose `queue` is a view: the original Queue, and the
      * arguments of using(). */
     zval parent, connection, in_transaction;

@@ -462,7 +462,8 @@ final class Queue implements QueueInterface
     public function restartVersion(?string $name = null): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function refuseBatchRetries(string $id, ?string $reason = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function noteExternalRecords(string $name, ?string $reason = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function setEraser(string $name, \Closure $erase, ?\Closure $jobDeleted = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function setEraser(string $name, \Closure $erase, ?\Closure $listEmbedded = null, ?\Closure $jobDeleted = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function formatOrigin(string $id, string $arguments, ?string $origin = null): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function workers(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function doctor(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function on(string $event, callable $listener): static { return $this; }

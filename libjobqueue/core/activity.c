@@ -187,14 +187,18 @@ int jobq__summaries_delete(jobq__store *store, jobq_slice queue,
 }
 
 /* The context is the application's data, and like the payload it must not outlive the job. Only
- * the origin stays, by which an erasure finds the summary. */
-static jobq_slice strip_context(jobq__activity *activity, jobq__header *header, jobq_slice bytes)
+ * the entries stay by which an erasure finds the summary. */
+static jobq_slice strip_context(jobq__activity *activity, const jobq__header *header,
+                                jobq_slice bytes)
 {
     if (header->context_count > 0) {
-        header->context = jobq__origin_find(header);
-        header->context_count = header->context ? 1 : 0;
+        jobq__pair kept[JOBQ__KEPT_CONTEXT_MAX];
+        jobq__header stripped = *header;
+
+        stripped.context = kept;
+        stripped.context_count = jobq__context_copy_kept(header, kept);
         jobq__buf_reset(&activity->header);
-        if (jobq__header_write(&activity->header, header) < 0)
+        if (jobq__header_write(&activity->header, &stripped) < 0)
             return jobq__slice(NULL, 0);
         bytes = jobq__slice(activity->header.p, activity->header.n);
     }

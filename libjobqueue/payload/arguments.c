@@ -350,16 +350,23 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
     return e.is_out_of_memory ? JOBQ_ENOMEM : 0;
 }
 
-int jobq__arguments_compare(jobq_slice map, jobq_slice text, jobq__argument_visitor visit,
-                            void *context)
+int jobq__arguments_each(jobq_slice map, jobq__argument_visitor visit, void *context)
 {
+    char digits[NUMBER_SIZE];
     entries e = {0};
     int rc = 0;
 
     enter(&e, map);
-    while (rc == 0 && next_argument(&e))
-        rc = visit(context, e.name,
-                   e.value.token.kind != JOBQ_LIST && scalar_matches(&e.value.token, text));
+    while (rc == 0 && next_argument(&e)) {
+        const jobq_token *t = &e.value.token;
+        jobq_slice text = {0};
+
+        if (t->kind == JOBQ_STR)
+            text = (jobq_slice){t->as.text.p, t->as.text.n};
+        else if (t->kind == JOBQ_INT || t->kind == JOBQ_UINT)
+            text = format_integer(t, digits);
+        rc = visit(context, e.name, text);
+    }
     return rc;
 }
 

@@ -30,10 +30,9 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
 bool jobq__arguments_encode(const jobq__header *header, jobq_slice body, jobq__buf *out);
 
 /* Calls `visit` for each argument in a map from jobq__arguments_encode, until it returns something
- * other than 0, and returns that. `is_equal` says whether the value is `text`; a list never is. */
-typedef int (*jobq__argument_visitor)(void *context, jobq_slice name, bool is_equal);
-int jobq__arguments_compare(jobq_slice map, jobq_slice text, jobq__argument_visitor visit,
-                            void *context);
+ * other than 0, and returns that. `value` is the text of a string or an integer, or else absent. */
+typedef int (*jobq__argument_visitor)(void *context, jobq_slice name, jobq_slice value);
+int jobq__arguments_each(jobq_slice map, jobq__argument_visitor visit, void *context);
 
 /* Whether the payload consists of "$arguments" and a framework's envelope. */
 bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body);

@@ -48,6 +48,7 @@ static void free_queue(zend_object *object)
     zval_ptr_dtor(&queue->parent);
     zval_ptr_dtor(&queue->listeners);
     zval_ptr_dtor(&queue->eraser);
+    zval_ptr_dtor(&queue->list_embedded);
     zval_ptr_dtor(&queue->job_deleted);
     zval_ptr_dtor(&queue->eraser_name);
     zend_object_std_dtor(object);
@@ -59,6 +60,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     zend_get_gc_buffer *buffer = zend_get_gc_buffer_create();
     zend_get_gc_buffer_add_zval(buffer, &queue->listeners);
     zend_get_gc_buffer_add_zval(buffer, &queue->eraser);
+    zend_get_gc_buffer_add_zval(buffer, &queue->list_embedded);
     zend_get_gc_buffer_add_zval(buffer, &queue->job_deleted);
     zend_get_gc_buffer_add_zval(buffer, &queue->parent);
     zend_get_gc_buffer_add_zval(buffer, &queue->connection);

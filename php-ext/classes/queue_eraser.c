@@ -59,25 +59,50 @@ static int64_t erase(void *user_data, const jobq_filter *filter, const jobq_slic
     return count;
 }
 
+static void call_with_job(zval *closure, const jobq_info *job, zval *result)
+{
+    zval info;
+    php_jobq_job_info_make(&info, job, /* with_payload */ true);
+    call_user_function(NULL, NULL, closure, result, 1, &info);
+    zval_ptr_dtor(&info);
+}
+
+static void list_embedded(void *user_data, const jobq_info *job, jobq_embedded_jobs *out,
+                          char problem[JOBQ_SKIP_REASON_SIZE])
+{
+    php_jobq_queue *queue = user_data;
+    zval items;
+    call_with_job(&queue->list_embedded, job, &items);
+    jobq_message **messages =
+        Z_TYPE(items) == IS_ARRAY ? php_jobq_messages_new(Z_ARRVAL(items)) : NULL;
+    if (messages) {
+        for (size_t i = 0; messages[i]; i++) {
+            jobq_embedded_jobs_add(out, messages[i]);
+        }
+        php_jobq_messages_free(messages);
+    }
+    zval_ptr_dtor(&items);
+    catch_problem("cannot read the later jobs inside others: ", problem);
+}
+
 static void job_deleted(void *user_data, const jobq_info *job, char problem[JOBQ_SKIP_REASON_SIZE])
 {
     php_jobq_queue *queue = user_data;
-    zval info, result;
-    php_jobq_job_info_make(&info, job, /* with_payload */ true);
-    call_user_function(NULL, NULL, &queue->job_deleted, &result, 1, &info);
+    zval result;
+    call_with_job(&queue->job_deleted, job, &result);
     zval_ptr_dtor(&result);
-    zval_ptr_dtor(&info);
     catch_problem("", problem);
 }
 
 ZEND_METHOD(JobQueue_Queue, setEraser)
 {
     zend_string *name;
-    zval *closure, *on_deleted = NULL, name_value;
-    ZEND_PARSE_PARAMETERS_START(2, 3)
+    zval *closure, *lister = NULL, *on_deleted = NULL, name_value;
+    ZEND_PARSE_PARAMETERS_START(2, 4)
         Z_PARAM_PATH_STR(name)
         Z_PARAM_OBJECT_OF_CLASS(closure, zend_ce_closure)
         Z_PARAM_OPTIONAL
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(lister, zend_ce_closure)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(on_deleted, zend_ce_closure)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
@@ -88,6 +113,10 @@ ZEND_METHOD(JobQueue_Queue, setEraser)
     php_jobq_assign(&queue->eraser_name, &name_value);
     php_jobq_assign(&queue->eraser, closure);
     jobq_eraser eraser = {.framework = ZSTR_VAL(name), .erase = erase, .user_data = queue};
+    if (lister) {
+        php_jobq_assign(&queue->list_embedded, lister);
+        eraser.list_embedded = list_embedded;
+    }
     if (on_deleted) {
         php_jobq_assign(&queue->job_deleted, on_deleted);
         eraser.job_deleted = job_deleted;

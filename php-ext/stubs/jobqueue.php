@@ -1631,11 +1631,22 @@ final class Queue implements QueueInterface
      * the ids of the erased jobs. It returns [int $deleted, string $problem]. A problem other than "", or an exception,
      * makes the erasure fail with that message.
      *
-     * $jobDeleted(JobInfo $job) is called for each waiting job of that framework that the erasure has deleted.
+     * The other closures get the JobInfo of a job whose context entry "$eraser" is $name. $listEmbedded returns the
+     * later jobs inside it, as items of pushMany(). $jobDeleted is called if the erasure has deleted it while it
+     * waited, or before its failure hook had run.
      *
      * @internal
      */
-    public function setEraser(string $name, \Closure $erase, ?\Closure $jobDeleted = null): void {}
+    public function setEraser(string $name, \Closure $erase, ?\Closure $listEmbedded = null, ?\Closure $jobDeleted = null): void {}
+
+    /**
+     * Returns the context entry "$origin" for the jobs that derive from the job $id. It does not use the store.
+     *
+     * @param string $arguments that job's arguments, as a JSON object
+     * @param string|null $origin that job's own entry
+     * @internal
+     */
+    public function formatOrigin(string $id, string $arguments, ?string $origin = null): string {}
 
     /**
      * Returns the store's live workers. lease is in seconds.

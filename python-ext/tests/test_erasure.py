@@ -58,6 +58,11 @@ def order(job: Job, payload: Any) -> None:
     job.call_all("call", [*children, ("succeed", {"mark": f"{mark}-waiting"}, {"queue": "idle"})])
 
 
+def add(job: Job, payload: Any) -> None:
+    for queue in "default", "idle":
+        job.add_members([("succeed", {"mark": f"{payload['mark']}-{queue}"}, {"queue": queue})])
+
+
 def work(queue: Queue, *queues: str) -> list[Any]:
     """Returns the payloads of the callbacks and failure hooks that have run."""
     called: list[Any] = []
@@ -68,7 +73,7 @@ def work(queue: Queue, *queues: str) -> list[Any]:
         failed=lambda *_: called.append("hook"),
     )
     worker.handle("callback", lambda job, payload: called.append(payload))
-    for handler in fail, call, order:
+    for handler in fail, call, order, add:
         worker.handle(handler.__name__, handler)
     worker.run(["default", *queues], stop_when_empty=True)
     return called
@@ -213,3 +218,13 @@ def test_the_summary_of_a_job_that_has_just_ended_is_erased(
         process.terminate()
         program.wait(process)
     assert marks(dsn, "ada") == set()
+
+
+@pytest.mark.parametrize("by", FILTERS)
+def test_added_members_are_erased_with_the_member_that_added_them(store_dsn: str, by: str) -> None:
+    queue = Queue(store_dsn)
+    queue.batch([item(person, "add") for person in ADDRESSES])
+    work(queue)
+    queue.forget(state="any", **FILTERS[by])
+    assert marks(store_dsn, "ada") == set()
+    assert {"job-default-result", "job-idle"} <= marks(store_dsn, "bob")

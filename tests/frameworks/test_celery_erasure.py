@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
 """An erasure reaches the tasks that a task has published, and the result backend (rule F10)."""
+import os
 import sys
 
 import pytest
-from celery import chord
+from celery import chain, chord
 from jobqueue import ActionIncomplete, Queue, console
 from jobqueue.celery import Celery
 
@@ -40,7 +41,7 @@ def app(tmp_path):
 
 
 def work(app):
-    assert app.create_worker().run(processes=0, stop_when_empty=True) == 0
+    assert app.create_worker().run("celery", processes=0, stop_when_empty=True) == 0
 
 
 def waiting(app):
@@ -90,13 +91,39 @@ def test_a_repetition_finds_the_subtask_that_was_running(app):
     assert list(app.queue.jobs()) == []
 
 
+@BY_EACH_FILTER
+def test_a_subtask_is_erased_after_its_origins_are_gone(app, filter):
+    for address in ADA, BOB:
+        app.send_task("mail", [address])
+    work(app)
+    app.queue.forget(state="done", all=True)
+    app.queue.forget(state="any", **filter)
+    assert waiting(app) == ["bob"]
+
+
 @BY_CUSTOMER
-def test_another_persons_member_inside_an_erased_job_is_named(app, filter):
+@pytest.mark.parametrize("options", [{}, {"newer_than": 3600}])
+def test_a_job_that_holds_another_persons_task_stays_and_is_named(app, filter, options):
     bill = app.tasks["bill"]
-    last = (bill.si(42) | app.tasks["render"].s() | bill.si(42) | bill.si(45)).delay()
-    with pytest.raises(ActionIncomplete, match=rf"erased one: bill\[{last.id}\]"):
-        app.queue.forget(state="any", **filter)
-    assert app.queue.forget(state="any", **filter) == 0
+    (bill.si(42) | app.tasks["render"].s() | bill.si(42) | bill.si(45)).delay()
+    [job] = app.queue.jobs(state="any")
+    assert app.queue.forget(state="any", **filter, **options, dry_run=True) == 0
+    with pytest.raises(ActionIncomplete, match=job.id):
+        app.queue.forget(state="any", **filter, **options)
+    assert app.queue.find(job.id)
+
+
+@BY_EACH_FILTER
+@pytest.mark.parametrize("people", [(ADA, BOB), (BOB, ADA)])
+def test_no_program_erases_a_chain_of_two_people(app, filter, people):
+    chain(map(app.tasks["mail"].si, people)).delay()
+    [job] = app.queue.jobs(state="any")
+    for queue in Queue(app.queue.dsn), app.queue:
+        with pytest.raises(ActionIncomplete, match=job.id):
+            queue.forget(state="any", **filter)
+    work(app)
+    app.queue.forget(state="any", **filter)
+    assert waiting(app) == ["bob"]
 
 
 @BY_CUSTOMER
@@ -105,13 +132,76 @@ def test_a_chain_of_one_person_is_erased_without_an_error(app, filter):
     assert app.queue.forget(state="any", **filter) == 1
 
 
+@pytest.fixture(params=["counting", "polling", "chains"])
+def publish_chord(request, app, tmp_path):
+    """Returns a function that bills customers, and returns the id of the body, which never runs."""
+    if request.param == "polling":
+        app.backend_cls = app.conf.result_backend = f"file://{tmp_path}"
+
+    @app.task(name="report", shared=False)
+    def report(results):
+        pass
+
+    def publish(*customers):
+        members = [app.tasks["bill"].si(customer) for customer in customers]
+        if request.param == "chains":
+            members = [member | app.tasks["mail_all"].si([]) for member in members]
+        return chord(members, report.s().set(queue="idle")).delay().id
+
+    return publish
+
+
+def publish_body(app):
+    work(app)
+    if app.queue.retry(state="delayed", name="celery.chord_unlock"):
+        app.create_worker().run("idle", processes=0, max_jobs=1)
+
+
 @BY_CUSTOMER
-def test_a_chord_that_cannot_finish_is_named(app, filter, tmp_path):
-    app.backend_cls = app.conf.result_backend = f"file://{tmp_path}"
-    body = chord(map(app.tasks["bill"].si, [42, 47]), app.tasks["render"].s()).delay()
-    [unlock] = app.queue.jobs(name="celery.chord_unlock", state="any")
-    with pytest.raises(ActionIncomplete, match=f"{body.id}.*{unlock.id}"):
+@pytest.mark.parametrize("has_run", [False, True])
+def test_a_chord_of_one_person_is_erased_with_its_body(app, publish_chord, filter, has_run):
+    body = publish_chord(42, 42)
+    chord_id = app.queue.jobs(state="ready")[0].context["$chord"]
+    if has_run:
+        publish_body(app)
+        assert app.queue.find(body).options["tags"] == ["customer:42"]
+    app.queue.forget(state="any", **filter)
+    assert {job.name for job in app.queue.jobs(state="any")} <= {"celery.chord_unlock"}
+    assert list(app.queue.jobs(state="waiting")) == []
+    assert app.backend.get_result(chord_id) is None
+
+
+@BY_CUSTOMER
+@pytest.mark.parametrize("customers", [(42, 47), (47, 42)])
+def test_a_shared_chord_is_named_until_it_has_finished(app, publish_chord, filter, customers):
+    body = publish_chord(*customers)
+    [member] = app.queue.jobs(state="any", tag="customer:42")
+    for advance in work, publish_body:
+        with pytest.raises(ActionIncomplete, match=member.id):
+            app.queue.forget(state="any", **filter)
+        advance(app)
+    assert "tags" not in app.queue.find(body).options
+    with pytest.raises(ActionIncomplete, match="share a chord"):
         app.queue.forget(state="any", **filter)
+    app.queue.reserve("idle").done()
+    assert app.queue.forget(state="any", **filter) > 0
+
+
+def test_the_copy_of_an_unfinished_chords_results_in_redis_is_named(app):
+    url = os.environ.get("JOBQUEUE_TEST_REDIS") or pytest.skip("JOBQUEUE_TEST_REDIS is not set")
+    app.backend_cls = app.conf.result_backend = url.partition("?")[0]
+    mail = app.tasks["mail"]
+    body = chord([mail.si(ADA), mail.si(ADA).set(queue="idle")], app.tasks["render"].s()).delay()
+    work(app)
+    with pytest.raises(ActionIncomplete, match=f"contain {body.parent.id}"):
+        app.queue.forget(state="any", arg=f"to={ADA}")
+    assert app.backend.client.keys(f"*{body.parent.id}*")
+
+
+@BY_CUSTOMER
+def test_a_chunk_of_one_person_is_erased(app, filter):
+    app.tasks["bill"].chunks([(42,), (42,), (46,)], 2).delay()
+    assert app.queue.forget(state="any", **filter) == 1
 
 
 @BY_CUSTOMER
@@ -128,7 +218,7 @@ def test_a_chord_that_cannot_finish_is_named(app, filter, tmp_path):
 def test_a_job_that_holds_the_persons_task_stays_and_is_named(app, filter, canvas):
     canvas(app.tasks["bill"]).delay()
     [job] = app.queue.jobs(state="any")
-    with pytest.raises(ActionIncomplete, match=f"hold a match: {job.id}"):
+    with pytest.raises(ActionIncomplete, match=f"later job that matches.*{job.id}"):
         app.queue.forget(state="any", **filter)
     assert app.queue.find(job.id)
 
@@ -171,3 +261,23 @@ def test_an_erasure_can_be_repeated_after_an_error_of_the_backend(app, stored_re
         app.queue.forget(state="any", search=ADA)
     app.queue.forget(state="any", search=ADA)
     assert stored_results() == [None, BOB]
+
+
+def test_an_erasure_fails_if_results_may_have_outlived_their_summaries(app):
+    app.queue.push_many([("other", None, {"queue": "default"})] * 1001)
+    while job := app.queue.reserve("default"):
+        job.done()
+    with pytest.raises(ActionIncomplete, match='last 1000 of queue "default"'):
+        app.queue.forget(state="any", search=ADA)
+
+
+def test_keep_done_makes_long_lived_results_erasable(app):
+    app.conf.result_expires = 7 * 86400
+    with pytest.raises(ActionIncomplete, match="over a day ago"):
+        app.queue.forget(state="any", search=ADA)
+    app.conf.jobqueue_worker = {"keep_done": 7 * 86400}
+    id = app.send_task("mail", [ADA]).id
+    work(app)
+    assert app.queue.find(id)
+    app.queue.forget(state="any", search=ADA)
+    assert app.AsyncResult(id).result is None

@@ -31,6 +31,22 @@ final class DeadJob extends Base implements JobContract
         $this->queue = $info->queue;
     }
 
+    /** @internal Whether Laravel has already updated the batch and the locks of a dead job. */
+    public static function wasFailedByLaravel(JobInfo $info): bool
+    {
+        // The reason is `cancelled` also if Laravel failed the job after the cancel request. Only a retried attempt has
+        // a trace here.
+        $last = last($info->history);
+
+        return $info->reason === 'failed_by_handler' ||
+            // The error of an interrupted step, which also sets the reason.
+            in_array($info->lastError['class'] ?? null, ['timed_out', 'crashed', 'exited'], true) ||
+            ($info->failures > 0 &&
+                ($last['outcome'] ?? null) === 'failed' &&
+                $last['class'] &&
+                !isset($last['trace']));
+    }
+
     /** Unlike jobqueue, Laravel counts a release as an attempt. */
     public function attempts(...$arguments): int
     {

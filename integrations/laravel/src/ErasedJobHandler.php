@@ -11,9 +11,10 @@ use Illuminate\Database\Eloquent\ModelNotFoundException;
 use Illuminate\Events\CallQueuedListener;
 use Illuminate\Queue\CallQueuedHandler;
 use JobQueue\JobInfo;
+use JobQueue\State;
 
 /**
- * Updates the batch and releases the unique lock of a waiting job that an erasure has deleted. It runs no callback.
+ * Updates the batch and releases the unique lock of an erased job that Laravel has not failed. It runs no callback.
  *
  * @internal
  */
@@ -24,7 +25,10 @@ final class ErasedJobHandler extends CallQueuedHandler
     {
         $envelope = Payload::envelopeOf($job) ?? '{}';
         $fields = json_decode($envelope, true);
-        if (!isset($fields['data']['commandName'])) {
+        if (
+            !isset($fields['data']['commandName']) ||
+            ($job->state === State::Dead && DeadJob::wasFailedByLaravel($job))
+        ) {
             return;
         }
         try {

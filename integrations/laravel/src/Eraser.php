@@ -5,6 +5,8 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use Illuminate\Support\Arr;
+use JobQueue\ActionIncomplete;
 use JobQueue\JobInfo;
 
 /**
@@ -14,60 +16,55 @@ use JobQueue\JobInfo;
  */
 final class Eraser
 {
+    public const FRAMEWORK = 'laravel';
+
     /** The pages are small, because they include the payloads. */
     private const PAGE_SIZE = 50;
 
-    /** @var array<string, JobInfo> by id, the deleted jobs that held the rest of a chain */
-    private array $deleted = [];
+    public function __construct(private readonly Queue $driver) {}
 
-    public function jobDeleted(JobInfo $job): void
+    /** @return list<array> the rest of the job's chain, as items of pushMany() */
+    public function listEmbedded(JobInfo $job): array
     {
-        if (SerializedJob::chainOf(SerializedJob::commandOf(json_decode(Payload::envelopeOf($job) ?? '', true)))) {
-            $this->deleted[$job->id] = $job;
+        $holder = json_decode(Payload::envelopeOf($job) ?? '', true);
+        $items = [];
+        foreach (SerializedJob::chainOf(SerializedJob::commandOf($holder)) as $command) {
+            $class = explode('"', $command, 3)[1] ?? '';
+            $fields = ['displayName' => $class, 'data' => ['commandName' => $class, 'command' => $command]];
+            $message = $this->messageOf($fields + SerializedJob::payloadFields($command, Payload::isHidden($holder)));
+            $items[] = [$message['job'], $message['payload']] + Arr::only($message, ['sensitive', 'tags', 'group']);
         }
-        app(ErasedJobHandler::class)->cleanUp($job);
+
+        return $items;
+    }
+
+    /** Returns the result of Queue::message() for Laravel's decoded payload. */
+    public function messageOf(array $fields): array
+    {
+        $envelope = json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_INVALID_UTF8_SUBSTITUTE | JSON_THROW_ON_ERROR);
+
+        return $this->driver->message($envelope, queue: null, delay: 0);
     }
 
     /** @return array{int, string} */
-    public function erase(Queue $driver, array $criteria, array $erased, bool $dryRun): array
+    public function erase(array $criteria, array $erased, bool $dryRun): array
     {
-        $filter = new ErasureFilter($criteria, $driver);
-        [$deleted, $this->deleted] = [array_intersect_key($this->deleted, $erased), []];
-        [$count, $rows] = (new FailedJobEraser(app(), $driver))->erase($filter, $erased, $dryRun);
-        $lost = collect($deleted)->flatMap(static fn($job) => $filter->unrelatedMembers($job))->all();
-        $holders = self::chainHolders($driver, $filter, $erased);
+        $filter = new ErasureFilter($criteria, $this);
+        [$count, $rows] = (new FailedJobEraser(app(), $this->driver))->erase($filter, $erased, $dryRun);
         $problems = [
-            'these jobs do not match, but were deleted with an earlier job of their chain' => $lost,
-            'a matching job is later in the chain of these jobs, which you can forget or let finish' => $holders,
-            'a matching job is later in the chain of these failed jobs, which queue:forget deletes' => $rows,
-            'other stores may have matching jobs, so repeat this with' => self::otherStores($driver, $filter, $erased),
+            'only some jobs match in the chains of these failed jobs, which queue:forget deletes' => $rows,
+            'other stores may have matching jobs, so repeat this with' => $this->otherStores($filter, $erased),
         ];
         $describe = static fn(array $items, string $problem) => "$problem: " . implode(', ', $items);
 
         return [$count, collect($problems)->filter()->map($describe)->implode('; ')];
     }
 
-    /** @return list<string> the ids of the jobs that stay, and have a matching job later in their chain */
-    private static function chainHolders(Queue $driver, ErasureFilter $filter, array $erased): array
-    {
-        [$ids, $after] = [[], null];
-        while ($page = $driver->native()->jobs($filter->criteria['queue'] ?? null, 'any', self::PAGE_SIZE, $after)) {
-            foreach ($page as $job) {
-                if (!isset($erased[$job->id]) && $filter->matchesLaterMember(Payload::envelopeOf($job) ?? '')) {
-                    $ids[] = $job->id;
-                }
-                $after = $job->cursor;
-            }
-        }
-
-        return $ids;
-    }
-
     /** @return list<string> an option that selects each other store that has matching jobs or cannot be read */
-    private static function otherStores(Queue $driver, ErasureFilter $filter, array $erased): array
+    private function otherStores(ErasureFilter $filter, array $erased): array
     {
         $options = [];
-        $seen = [$driver->location() => true];
+        $seen = [$this->driver->location() => true];
         foreach (array_keys(config('queue.connections')) as $name) {
             try {
                 $other = Queue::of(app(), (string) $name);
@@ -75,16 +72,37 @@ final class Eraser
                     continue;
                 }
                 $seen[$other->location()] = true;
-                $job = $other->native()->jobs(...$filter->criteria + ['state' => 'any', 'limit' => 1])[0] ?? null;
-                // Two DSNs can still lead to the same store.
-                if (($job && !isset($erased[$job->id])) || self::chainHolders($other, $filter, $erased)) {
+                if (self::hasMatches($other, $filter, $erased)) {
                     $options[] = "--connection=$name";
                 }
+            } catch (ActionIncomplete) {
+                $options[] = "--connection=$name";
             } catch (\Exception $e) {
                 $options[] = "--connection=$name ({$e->getMessage()})";
             }
         }
 
         return $options;
+    }
+
+    /** Ignores the erased jobs, because two DSNs can still lead to the same store. */
+    private static function hasMatches(Queue $other, ErasureFilter $filter, array $erased): bool
+    {
+        if ($job = $other->native()->jobs(...$filter->criteria + ['state' => 'any', 'limit' => 1])[0] ?? null) {
+            return !isset($erased[$job->id]);
+        }
+        // Unlike a list, an erasure also selects by origins and by the later members of chains.
+        $after = null;
+        while ($page = $other->native()->jobs(state: 'any', limit: self::PAGE_SIZE, after: $after)) {
+            foreach ($page as $job) {
+                $envelope = Arr::hasAny($job->context, ['$origin', '$eraser']) ? Payload::envelopeOf($job) : null;
+                if ($envelope && !isset($erased[$job->id]) && $filter->matches($job->queue, $envelope)) {
+                    return true;
+                }
+                $after = $job->cursor;
+            }
+        }
+
+        return false;
     }
 }

@@ -7,6 +7,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Container\Container;
 use Illuminate\Queue\Failed\NullFailedJobProvider;
+use JobQueue\ActionIncomplete;
 
 /**
  * Extends the erasure of a person's jobs to the rows of Laravel's failed-job driver, usually in failed_jobs.
@@ -15,8 +16,6 @@ use Illuminate\Queue\Failed\NullFailedJobProvider;
  */
 final class FailedJobEraser
 {
-    public const FRAMEWORK = 'laravel';
-
     private const NOTICE =
         'Laravel keeps failed jobs in failed_jobs, which this program cannot reach; ' .
         'repeat this with "php artisan jobqueue forget"';
@@ -28,11 +27,11 @@ final class FailedJobEraser
     {
         $failer = $this->app->make('queue.failer');
         if (!($failer instanceof FailedJobs || $failer instanceof NullFailedJobProvider)) {
-            rescue(fn() => $this->driver->native()->noteExternalRecords(self::FRAMEWORK, self::NOTICE));
+            rescue(fn() => $this->driver->native()->noteExternalRecords(Eraser::FRAMEWORK, self::NOTICE));
         }
     }
 
-    /** @return array{int, list<int|string>} the number of erased rows, and the ids of those whose chain has a match */
+    /** @return array{int, list<int|string>} the number of erased rows, and the ids of those with a mixed chain */
     public function erase(ErasureFilter $filter, array $erased, bool $dryRun): array
     {
         $failer = $this->app->make('queue.failer');
@@ -40,19 +39,24 @@ final class FailedJobEraser
         $chainHolders = [];
         $count = 0;
         foreach ($ids as $id) {
-            $row = $failer->find($id);
-            $isInQueue = $row && $filter->includesQueue($row->queue);
-            if ($row && (isset($erased[self::jobIdOf($row)]) || ($isInQueue && $filter->matchesFailedJob($row)))) {
+            if (!($row = $failer->find($id))) {
+                continue;
+            }
+            try {
+                $matches = $filter->matches($row->queue, $row->payload, (string) $row->exception);
+            } catch (ActionIncomplete) {
+                $chainHolders[] = $id;
+                continue;
+            }
+            if ($matches || isset($erased[self::jobIdOf($row)])) {
                 $count++;
                 if (!$dryRun) {
                     $failer->forget($id);
                 }
-            } elseif ($isInQueue && $filter->matchesLaterMember($row->payload)) {
-                $chainHolders[] = $id;
             }
         }
         if (!$dryRun && $count === count($ids)) {
-            $this->driver->native()->noteExternalRecords(self::FRAMEWORK, null);
+            $this->driver->native()->noteExternalRecords(Eraser::FRAMEWORK, null);
         }
 
         return [$count, $chainHolders];

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use Illuminate\Bus\ChainedBatch;
 use Illuminate\Contracts\Bus\Dispatcher;
 use Illuminate\Contracts\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
@@ -105,7 +106,9 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     {
         $this->dispatcher->locks = Job::hasSteps($command) ? new OverlapLocks($command, $job->getJobId()) : null;
         $this->dispatcher->locks?->releaseAbandoned();
-        $result = parent::dispatchThroughMiddleware($job, $command, ...$arguments);
+        $run = fn() => parent::dispatchThroughMiddleware($job, $command, ...$arguments);
+        $inheritance = $command instanceof ChainedBatch ? $this->job->inheritance() : null;
+        $result = $inheritance ? JobOptions::inheriting(['afterBatch' => $inheritance] + $inheritance, $run) : $run();
         $job->checkTransactions();
 
         return $result;
@@ -128,26 +131,27 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         }
     }
 
-    /** The next job inherits the tags. The rest of an encrypted job's chain was a part of its ciphertext. */
+    /** The rest of an encrypted job's chain was a part of its ciphertext. */
     protected function ensureNextJobInChainIsDispatched($command, ...$arguments)
     {
         JobArguments::$continuesHiddenChain = Payload::isHidden($this->job->payload());
-        JobOptions::$origin = $this->job->native()->id;
         try {
-            JobOptions::inheritingTags(
-                $this->job->native()->tags,
+            JobOptions::inheriting(
+                empty($command->chained) ? [] : $this->job->inheritance(),
                 fn() => parent::ensureNextJobInChainIsDispatched($command, ...$arguments),
             );
         } finally {
             JobArguments::$continuesHiddenChain = false;
-            JobOptions::$origin = null;
         }
     }
 
     /** The job has counted as successful when the batch's callbacks run, so they cannot fail it. */
     protected function ensureSuccessfulBatchJobIsRecorded($command, ...$arguments)
     {
-        parent::ensureSuccessfulBatchJobIsRecorded($command, ...$arguments);
+        JobOptions::inheriting(
+            isset($command->batchId) ? $this->job->payload()[JobOptions::CHAIN_FIELD] ?? [] : [],
+            fn() => parent::ensureSuccessfulBatchJobIsRecorded($command, ...$arguments),
+        );
         if (isset($command->batchId)) {
             $this->transactions->rollBackAndReport();
         }

@@ -246,8 +246,8 @@ final class Job extends Base implements JobContract
     public function child(string $step, mixed $job): array
     {
         if (is_object($job)) {
-            return JobOptions::inheritingTags(
-                $this->native->tags,
+            return JobOptions::inheriting(
+                ['tags' => $this->native->tags],
                 fn() => $this->driver->childItem($job, $this->queue, self::isEncrypted($this->payload())),
             );
         }
@@ -258,6 +258,22 @@ final class Job extends Base implements JobContract
                 "Step [$step]: a named job needs the option `queue`, " .
                     "because the workers of [$this->queue] run only Laravel's jobs.",
             );
+    }
+
+    /**
+     * @internal
+     * @return array<string, mixed> the argument of JobOptions::inheriting() for the next job of the chain
+     */
+    public function inheritance(): array
+    {
+        $job = $this->native;
+        $arguments = json_encode((object) $job->payload['$arguments'], JSON_PARTIAL_OUTPUT_ON_ERROR);
+
+        return [
+            'tags' => $job->tags,
+            'origin' => $this->driver->native()->formatOrigin($job->id, $arguments, $job->context['$origin'] ?? null),
+            'afterBatch' => $this->payload()[JobOptions::CHAIN_FIELD] ?? null,
+        ];
     }
 
     /** @internal Whether an earlier run has stored a step. */

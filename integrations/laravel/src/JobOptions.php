@@ -6,6 +6,8 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Broadcasting\BroadcastEvent;
+use Illuminate\Bus\ChainedBatch;
+use Illuminate\Contracts\Queue\ShouldBeUnique;
 use Illuminate\Database\Eloquent\Collection as Models;
 use Illuminate\Database\Eloquent\Model;
 use Illuminate\Events\CallQueuedListener;
@@ -28,17 +30,17 @@ use JobQueue\Laravel\Attributes\Unique;
  */
 final class JobOptions
 {
+    /** The field of Laravel's payload with what the job after this job's batch inherits, if that is in a chain. */
+    public const CHAIN_FIELD = 'jobqueueChain';
+
     private const MAX_TAGS = 16;
     private const MAX_TAG_BYTES = 128;
 
     /** @var array<string, array<string, object|false>> the results of findAttribute(), by class and attribute */
     private static array $attributes = [];
 
-    /** @var list<string> see inheritingTags() */
-    private static array $inheritedTags = [];
-
-    /** The id of the job whose chain is being continued. An erasure follows it to the next job. */
-    public static ?string $origin = null;
+    /** @var array<string, mixed> see inheriting() */
+    private static array $inheritance = [];
 
     /** The application's object. Laravel wraps anything but a job in a job of its own. */
     private readonly object $subject;
@@ -71,25 +73,46 @@ final class JobOptions
         $options = [
             'group' => $group === '' ? null : $group,
             'priority' => $this->priority(),
-            'context' => self::$origin === null ? null : ['$origin' => self::$origin],
+            'context' => $this->context() ?: null,
             ...$this->deduplication($group),
         ];
 
-        return array_filter(['tags' => $this->tags(), 'jobqueue' => Arr::whereNotNull($options)]);
+        return array_filter([
+            'tags' => $this->tags(),
+            'jobqueue' => Arr::whereNotNull($options),
+            self::CHAIN_FIELD => self::$inheritance['afterBatch'] ?? null,
+        ]);
     }
 
     /**
-     * Calls $dispatch, whose jobs inherit these tags. They must be in Laravel's payload, and not only in the store,
-     * to reach a row in failed_jobs and the rest of a chain.
+     * Calls $dispatch, whose jobs inherit these tags and this origin. They must be in Laravel's payload, and not only
+     * in the store, to reach a row in failed_jobs and the rest of a chain.
+     *
+     * @param array{tags?: list<string>, origin?: string, afterBatch?: ?array} $inheritance the last is CHAIN_FIELD
      */
-    public static function inheritingTags(array $tags, \Closure $dispatch): mixed
+    public static function inheriting(array $inheritance, \Closure $dispatch): mixed
     {
-        [$outer, self::$inheritedTags] = [self::$inheritedTags, $tags];
+        [$outer, self::$inheritance] = [self::$inheritance, $inheritance];
         try {
             return $dispatch();
         } finally {
-            self::$inheritedTags = $outer;
+            self::$inheritance = $outer;
         }
+    }
+
+    /** @return array<string, string> the context entries that an erasure needs */
+    private function context(): array
+    {
+        $job = $this->job;
+        $context = isset(self::$inheritance['origin']) ? ['$origin' => self::$inheritance['origin']] : [];
+        if ($job instanceof ChainedBatch) {
+            return $context + ['$eraser' => Eraser::FRAMEWORK, '$container' => '1'];
+        }
+        if (!empty($job->chained) || !empty($job->batchId) || $this->subject instanceof ShouldBeUnique) {
+            $context['$eraser'] = Eraser::FRAMEWORK;
+        }
+
+        return $context;
     }
 
     private function priority(): ?int
@@ -193,7 +216,7 @@ final class JobOptions
             ...$tags ?: self::modelsOf([...$notifiableHolder, $this->subject, ...$events]),
         ]);
 
-        return self::$inheritedTags ? self::withInheritedTags($own) : $own;
+        return self::$inheritance ? self::withInheritedTags($own) : $own;
     }
 
     /** A job for User:43 does not inherit User:42, and no job inherits the tag of a batch. */
@@ -203,10 +226,10 @@ final class JobOptions
         $ownKinds = array_map($kindOf, $own);
         $isInherited = static fn(string $tag) => !self::batchIdIn($tag) && !in_array($kindOf($tag), $ownKinds, true);
 
-        return self::storableTags([...$own, ...array_filter(self::$inheritedTags, $isInherited)]);
+        return self::storableTags([...$own, ...array_filter(self::$inheritance['tags'], $isInherited)]);
     }
 
-    public static function kindOf(string $tag): string
+    private static function kindOf(string $tag): string
     {
         return substr($tag, 0, (int) strrpos($tag, ':'));
     }

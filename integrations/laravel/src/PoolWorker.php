@@ -427,18 +427,7 @@ final class PoolWorker extends Worker
      */
     private function handleDeadJob(JobInfo $info, ?\Throwable $cause): void
     {
-        // The reason is `cancelled` also if Laravel failed the job after the cancel request. Only a retried attempt has
-        // a trace here.
-        $last = last($info->history);
-        $failedByLaravel =
-            $info->reason === 'failed_by_handler' ||
-            // The error of an interrupted step, which also sets the reason.
-            in_array($info->lastError['class'] ?? null, ['timed_out', 'crashed', 'exited'], true) ||
-            ($info->failures > 0 &&
-                ($last['outcome'] ?? null) === 'failed' &&
-                $last['class'] &&
-                !isset($last['trace']));
-        if ($info->state !== State::Dead || $failedByLaravel || Payload::envelopeOf($info) === null) {
+        if ($info->state !== State::Dead || DeadJob::wasFailedByLaravel($info) || Payload::envelopeOf($info) === null) {
             return;
         }
         $this->preparedUntilNs = 0;

@@ -81,15 +81,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
         // A strong reference would keep the store's connection open until the next garbage collection.
         $driver = \WeakReference::create($this);
-        $eraser = null; // Most processes never need its class.
         $native->setEraser(
-            FailedJobEraser::FRAMEWORK,
-            static function (...$arguments) use ($driver, &$eraser) {
-                return ($eraser ??= new Eraser())->erase($driver->get(), ...$arguments);
-            },
-            static function ($job) use (&$eraser) {
-                ($eraser ??= new Eraser())->jobDeleted($job);
-            },
+            Eraser::FRAMEWORK,
+            static fn(...$arguments) => (new Eraser($driver->get()))->erase(...$arguments),
+            static fn($job) => (new Eraser($driver->get()))->listEmbedded($job),
+            static fn($job) => app(ErasedJobHandler::class)->cleanUp($job),
         );
     }
 

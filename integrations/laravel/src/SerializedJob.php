@@ -40,11 +40,11 @@ final class SerializedJob
     /** @return list<string> the serialized jobs that follow this one in its chain, including those in batches */
     public static function chainOf(string $command): array
     {
-        if (!preg_match('/"chained";a:[1-9]/', $command)) {
-            return [];
-        }
+        $properties = self::propertiesOf($command);
+        $isBatch = ($properties['__PHP_Incomplete_Class_Name'] ?? null) === ChainedBatch::class;
+        $chained = array_map(self::parse(...), $properties['chained'] ?? []);
 
-        return self::flatten(array_map(self::parse(...), self::propertiesOf($command)['chained'] ?? []));
+        return self::flatten([$isBatch ? self::parse($command) : [], $chained]);
     }
 
     /** @return array<string, mixed> the fields that this driver would have added to Laravel's payload */

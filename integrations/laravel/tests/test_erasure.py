@@ -59,7 +59,7 @@ def test_an_erasure_releases_unique_locks(app):
     app.php("DB::statement('ALTER TABLE entries ADD id INTEGER');")
     missing_model = r"new Fixtures\Entry(['id' => 5])"
     app.php(f"UniqueExport::dispatch('ada', {missing_model})->delay(60); {others}")
-    assert "2 skipped" in fail_to_erase_outside(app, "--tag=ada")
+    assert "3 skipped" in fail_to_erase_outside(app, "--tag=ada")
     app.artisan("jobqueue", *FORGET, "--tag=ada")
     app.php(f"UniqueExport::dispatch('ada'); {others}")
     app.work()
@@ -93,11 +93,44 @@ def test_erasing_the_last_job_of_a_batch_reports_its_callbacks(app):
     assert batch in output and app.notes() == []
 
 
-def test_an_erasure_names_the_members_of_others_that_it_deletes_with_a_chain(app):
-    for selection in r"--tag=Fixtures\Entry:1", "--arg=entry=1":
-        app.php("Bus::chain([new Archive(1), new Export('any'), new Archive(2)])->dispatch();")
-        output = app.start("jobqueue", *FORGET, selection).output(1)
-        assert r"Archive (Fixtures\Entry:2)" in output and "Export" not in output
+def test_erasing_a_cancelled_job_releases_its_lock_and_updates_its_batch(app):
+    dispatch = "UniqueExport::dispatch('ada');"
+    app.php(dispatch + "dispatch_batch([new Export('ada'), new Export('bob')]);")
+    app.artisan("jobqueue", "cancel", "--tag=ada", "--force")
+    fail_to_erase_outside(app, "--tag=ada")
+    app.artisan("jobqueue", *FORGET, "--tag=ada")
+    app.php(dispatch)
+    app.work()
+    assert sorted(app.notes()) == ["ada", "bob", "then"]
+
+
+@pytest.mark.parametrize("people", [["ada", "bob"], ["bob", "ada"]])
+def test_no_program_erases_a_chain_of_two_people(app, people):
+    jobs = ", ".join(f"new Export('{person}')" for person in people)
+    holder = app.php(f"echo Bus::chain([{jobs}])->dispatch();")
+    for selection in "--tag=ada", "--arg=user=ada", "--search=ada":
+        assert holder in fail_to_erase_outside(app, selection)
+        assert holder in app.start("jobqueue", *FORGET, selection).output(1)
+    app.work()
+    assert app.notes() == people
+
+
+@pytest.mark.parametrize("selection", ["--tag=ada", "--arg=user=ada"])
+def test_the_jobs_in_and_after_a_chained_batch_are_erased_without_their_origin(app, selection):
+    app.php(
+        """
+        $waiting = fn() => (new Cleanup())->onQueue('idle');
+        foreach (['ada', 'bob'] as $user) {
+            Bus::chain([new Export($user), Bus::batch([[new Cleanup(), new Cleanup()]]), $waiting()])->dispatch();
+            Bus::chain([new Export($user), Bus::batch([$waiting()])->onQueue('idle')])->dispatch();
+        }
+        """
+    )
+    app.work()
+    assert app.php("echo Queue::size('idle');") == "4"
+    app.artisan("jobqueue", "forget", "--state=done", "--all", "--force")
+    app.artisan("jobqueue", *FORGET, selection)
+    assert app.php("echo Queue::size('idle');") == "2"
 
 
 def test_an_erasure_names_the_job_that_holds_a_later_member(app):
@@ -110,7 +143,7 @@ def test_an_erasure_names_the_job_that_holds_a_later_member(app):
         """
     )
     for selection in "--tag=ada", "--arg=entry=2", r"--tag=Fixtures\Entry:3":
-        assert f"let finish: {holder}" in app.start("jobqueue", *FORGET, selection).output(1)
+        assert holder in app.start("jobqueue", *FORGET, selection).output(1)
 
 
 def test_an_erasure_selects_the_failed_jobs_of_another_driver(app):
@@ -124,12 +157,25 @@ def test_an_erasure_selects_the_failed_jobs_of_another_driver(app):
     assert len(app.failed_jobs()) == 1
 
 
+def test_a_failed_job_stays_if_its_chain_has_another_persons_job(app):
+    app.php("Bus::chain([new Archive(1), new Archive(2)])->onConnection('database')->dispatch();")
+    app.artisan("jobqueue", "migrate")
+    app.artisan("queue:work", "database", "--stop-when-empty", "--sleep=0")
+    for selection in r"--tag=Fixtures\Entry:1", "--arg=entry=2":
+        assert "queue:forget" in app.start("jobqueue", *FORGET, selection).output(1)
+    assert len(app.failed_jobs()) == 1
+
+
 def test_an_erasure_names_another_store_that_has_matches(app):
     other = {"driver": "jobqueue", "dsn": f"sqlite:{app.storage}/other.db"}
     app.configure({"queue.connections.other": other})
     app.php("Export::dispatch('ada'); Export::dispatch('ada')->onConnection('other');")
     assert "--connection=other" in app.start("jobqueue", *FORGET, "--tag=ada").output(1)
     app.artisan("jobqueue", *FORGET, "--tag=ada", "--connection=other")
+    app.php(
+        "Bus::chain([new Export('bob'), new Export('ada')])->onConnection('other')->dispatch();"
+    )
+    assert "--connection=other" in app.start("jobqueue", *FORGET, "--tag=ada").output(1)
 
 
 def test_an_erasure_fails_without_a_store(app):

@@ -7,6 +7,7 @@
 #define JOBQ_API_ADMIN_ACTION_RUN_H
 
 #include "api/admin/filter.h"
+#include "api/admin/id_set.h"
 
 enum { JOBQ__ACTION_BATCH = 400 /* jobs per store call */, JOBQ__MAX_SKIP_CAUSES = 4 };
 
@@ -16,7 +17,8 @@ typedef struct {
     jobq_action *action;
     jobq__selection selection;
     bool is_erasure;
-    int64_t started_ms;                     /* on the monotonic clock */
+    jobq__id_set jobs_without_hook; /* dead jobs whose failure hook the erasure has deleted */
+    int64_t started_ms;             /* on the monotonic clock */
     uint64_t causes[JOBQ__MAX_SKIP_CAUSES]; /* identify the parts of action->skip_reason */
     size_t cause_count;
 } jobq__action_run;

@@ -52,7 +52,7 @@ static int read_record(jobq__store *store, jobq_slice id, jobq__cancelled_batch_
     return rc;
 }
 
-jobq_slice jobq__batch_id_of(const jobq_info *job)
+static jobq_slice batch_id_of(const jobq_info *job)
 {
     const size_t prefix_n = strlen(JOBQ__BATCH_TAG_PREFIX);
     const char *tag;
@@ -67,7 +67,7 @@ jobq_slice jobq__batch_id_of(const jobq_info *job)
 int jobq__cancelled_batch_check(jobq__store *store, jobq__cancelled_batch_cache *cache,
                                 const jobq_info *job)
 {
-    const jobq_slice id = jobq__batch_id_of(job);
+    const jobq_slice id = batch_id_of(job);
     int rc;
 
     if (!id.p)

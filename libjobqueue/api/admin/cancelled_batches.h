@@ -19,8 +19,6 @@ typedef struct {
 
 /* `refusal` names the reason and the remedy. NULL removes the record. Returns 0 or an error. */
 int jobq__cancelled_batch_set(jobq__store *store, const char *id, const char *refusal);
-/* Returns the ID of the job's tag "batch:ID", or an absent slice. */
-jobq_slice jobq__batch_id_of(const jobq_info *job);
 /* Fails with JOBQ_EINVAL and the refusal if the job's batch is cancelled. Otherwise returns 0 or
  * another error code. A job that is in no batch costs no store call. */
 int jobq__cancelled_batch_check(jobq__store *store, jobq__cancelled_batch_cache *cache,

@@ -4,6 +4,7 @@
  *
  * 1. It finds the matching jobs and tells their flows (erase_flows.h). That comes first, so that no
  *    flow takes a deletion for a failure, and so that an interrupted erasure can be repeated.
+ *    It also finds those that must stay because of other people's jobs (erase_related.h).
  * 2. It deletes these jobs and the derived ones, as any deletion does (remove.h), and their hooks.
  * 3. It deletes the flows that had no other members.
  */
@@ -13,7 +14,7 @@
 #include <string.h>
 
 #include "api/admin/erase_flows.h"
-#include "api/admin/erase_origins.h"
+#include "api/admin/erase_related.h"
 #include "api/admin/external_records.h"
 #include "api/admin/list.h"
 #include "api/admin/remove.h"
@@ -49,7 +50,7 @@ static int note_job(void *context, const jobq_info *job)
     jobq__erasure *e = context;
     int rc = jobq__id_set_add(&e->matched, job->record->id);
 
-    rc = rc < 0 ? rc : jobq__erasure_note_if_personal(e, job);
+    rc = rc < 0 ? rc : jobq__erasure_note_arguments(e, job);
     return rc < 0 ? rc : jobq__erasure_add_member(e, job);
 }
 
@@ -68,14 +69,11 @@ static int find_jobs(jobq__erasure *e)
 
 /* A done job may have matched by its summary or by its result in a flow. Any other job is compared
  * again, because a push may have replaced its payload. */
-static int is_selected(void *context, const jobq_info *job)
+static int is_selected(jobq__erasure *e, const jobq_info *job)
 {
-    jobq__erasure *e = context;
     const jobq_record *record = job->record;
     const char *queue = e->selection.filter.queue;
 
-    if (e->spares_origins && jobq__id_set_has(&e->origins, record->id))
-        return 0;
     if (record->state == JOBQ_DONE ? jobq__erasure_has_job(e, record->id)
                                    : jobq__id_set_has(&e->derived, record->id))
         return 1;
@@ -84,35 +82,46 @@ static int is_selected(void *context, const jobq_info *job)
     return jobq__selection_matches(&e->selection, job, e->store);
 }
 
+/* A job is examined again, because it may have been pushed or moved since all jobs were read. */
+static int must_delete(void *context, const jobq_info *job)
+{
+    jobq__erasure *e = context;
+    const jobq_slice id = job->record->id;
+    int rc = is_selected(e, job);
+
+    if (rc <= 0)
+        return rc;
+    if (!jobq__erasure_keeps_job(e, id) &&
+        (rc = jobq__erasure_examine_job(e, job, /* is_selected */ true)) < 0)
+        return rc;
+    if (!jobq__erasure_keeps_job(e, id))
+        return 1;
+    e->keeps_selected_job = true;
+    return 0;
+}
+
 static int delete_jobs(jobq__erasure *e)
 {
     int rc;
 
     e->run->selection =
-        (jobq__selection){.states = JOBQ_ANY_STATE, .selects = is_selected, .context = e};
+        (jobq__selection){.states = JOBQ_ANY_STATE, .selects = must_delete, .context = e};
     rc = jobq__remove_matches(e->run);
     e->run->selection = e->selection;
     return rc;
 }
 
-/* If a job is running, a repetition of the erasure may need its origin to find it. */
-static int delete_origins_last(jobq__erasure *e)
-{
-    int rc;
-
-    e->spares_origins = true;
-    rc = delete_jobs(e);
-    e->spares_origins = false;
-    if (rc < 0 || e->origins.count == 0)
-        return rc;
-    if (e->run->action->skipped == 0)
-        return delete_jobs(e);
-    jobq__action_explain_skip(e->run,
-                              "the jobs that have pushed others stay until you repeat this");
-    return 0;
-}
-
 /* ---- failure hooks --------------------------------------------------------------------------- */
+
+static int delete_waiting_hook(jobq__erasure *e, const jobq_record *hook, jobq_slice job_id)
+{
+    int result = 0;
+    jobq_update_params deletion = {JOBQ_UPDATE_DELETE, JOBQ__ANY_WAITING, .ids = &hook->id,
+                                   .count = 1, .results = &result};
+    const int rc = jobq__store_update_jobs(e->store, &deletion);
+
+    return rc < 0 || result < 0 ? rc : jobq__id_set_add(&e->run->jobs_without_hook, job_id);
+}
 
 /* The hook of a job that was deleted earlier can still match by its tags or its error message. */
 static int delete_hook(jobq__erasure *e, const jobq_record *hook, jobq_slice job_id)
@@ -122,16 +131,14 @@ static int delete_hook(jobq__erasure *e, const jobq_record *hook, jobq_slice job
                             .name = hook->name,
                             .header = hook->header,
                             .body = hook->body};
-    jobq_update_params deletion = {JOBQ_UPDATE_DELETE, JOBQ__ANY_WAITING, .ids = &hook->id,
-                                   .count = 1, .results = &(int){0}};
     int rc = jobq__erasure_has_job(e, job_id);
 
-    if (rc == 0 && !e->selection.filter.arg)
+    if (rc == 0 && !e->selection.filter.arg && !jobq__erasure_keeps_job(e, job_id))
         rc = jobq__selection_matches_push(&e->selection, &push, hook->enqueued_at_ms);
     if (rc <= 0)
         return rc;
     if (hook->state != JOBQ_RESERVED)
-        return jobq__store_update_jobs(e->store, &deletion);
+        return delete_waiting_hook(e, hook, job_id);
     jobq__action_skip(e->run,
                       "the failure hook of job \"%s\" is running; repeat this when it has ended",
                       (const char *)job_id.p);
@@ -206,7 +213,7 @@ static int prepare(jobq__erasure *e)
     if (e->in_flows.count > 0)
         catch_up_queues(e);
     rc = find_jobs(e);
-    rc = rc < 0 ? rc : jobq__erasure_follow_origins(e);
+    rc = rc < 0 ? rc : jobq__erasure_examine_all(e);
     return rc < 0 ? rc : jobq__erasure_prepare_flows(e);
 }
 
@@ -217,8 +224,8 @@ static int erase(jobq__erasure *e)
     bool has_remaining_jobs;
     int rc = delete_hooks(e, /* reports_running */ false);
 
-    rc = rc < 0 ? rc : delete_origins_last(e);
-    has_remaining_jobs = e->run->action->skipped > 0;
+    rc = rc < 0 ? rc : delete_jobs(e);
+    has_remaining_jobs = e->run->action->skipped > 0 || e->keeps_selected_job;
     rc = rc < 0 ? rc : delete_hooks(e, /* reports_running */ true);
     if (rc < 0)
         return rc;
@@ -228,12 +235,13 @@ static int erase(jobq__erasure *e)
 
 static int run_round(jobq__erasure *e)
 {
-    int rc = jobq__store_queues(e->store, &e->queues);
+    int rc;
 
+    jobq__erasure_reset_round(e);
+    rc = jobq__store_queues(e->store, &e->queues);
     rc = rc < 0 ? rc : prepare(e);
     if (rc == 0)
         rc = e->run->action->dry_run ? delete_jobs(e) : erase(e);
-    jobq__erasure_end_round(e);
     return rc;
 }
 
@@ -252,8 +260,16 @@ static int needs_second_round(const jobq__action_run *run)
     return rc;
 }
 
+/* The remedy for a job that contains others is `forget` by its id, which leaves such a record. */
+static bool loses_external_record(jobq__erasure *e, jobq_slice id)
+{
+    return !jobq__erasure_keeps_job(e, id) ||
+           jobq__id_set_has(&e->kept[JOBQ__KEPT_EMBEDS_OTHERS], id);
+}
+
 static int erase_external_records(jobq__erasure *e)
 {
+    jobq__id_set ids = {0};
     int rc = 0;
 
     if (e->selection.filter.search && e->selection.filter.hide_payloads) {
@@ -261,8 +277,13 @@ static int erase_external_records(jobq__erasure *e)
         return 0;
     }
     for (size_t i = 0; i < e->derived.count && rc == 0; i++)
-        rc = jobq__id_set_add(&e->matched, e->derived.ids[i]);
-    return rc < 0 ? rc : jobq__external_records_erase(e->run, &e->matched);
+        rc = jobq__id_set_add(&ids, e->derived.ids[i]);
+    for (size_t i = 0; i < e->matched.count && rc == 0; i++)
+        if (loses_external_record(e, e->matched.ids[i]))
+            rc = jobq__id_set_add(&ids, e->matched.ids[i]);
+    rc = rc < 0 ? rc : jobq__external_records_erase(e->run, &ids);
+    jobq__id_set_free(&ids);
+    return rc;
 }
 
 int jobq__erase_matches(jobq__action_run *run)
@@ -271,7 +292,7 @@ int jobq__erase_matches(jobq__action_run *run)
     const int64_t budget_ms = run->action->budget_ms;
     int rc;
 
-    e.selection.includes_late_members = true;
+    e.selection.includes_late_members = e.selection.follows_origins = true;
     run->action->budget_ms = 0; /* the ids that a round has found would not fit into a cursor */
     jobq__queue_flush_metrics(run->queue);
     rc = run_round(&e);
@@ -280,20 +301,12 @@ int jobq__erase_matches(jobq__action_run *run)
         rc = run_round(&e);
     }
     run->action->budget_ms = budget_ms;
-    if (*e.undecided_id)
-        jobq__action_skip(
-            run,
-            "jobs such as \"%s\" do not match, but were pushed by a job that mentions "
-            "the person; forget them by their ids if they belong to that person",
-            e.undecided_id);
+    jobq__erasure_report_related(&e);
     if (rc == 0)
         rc = jobq__index_each_key(e.store, JOBQ__KEY_SCHEDULE, JOBQ__KEY_SCHEDULE, report_schedule,
                                   run);
     rc = rc < 0 ? rc : erase_external_records(&e);
-    jobq__id_set_free(&e.matched);
-    jobq__id_set_free(&e.derived);
-    jobq__id_set_free(&e.personal);
-    jobq__id_set_free(&e.argument_names);
-    jobq__id_set_free(&e.origins);
+    jobq__erasure_free(&e);
+    jobq__id_set_free(&run->jobs_without_hook);
     return rc;
 }

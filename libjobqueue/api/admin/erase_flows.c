@@ -31,22 +31,6 @@ typedef struct jobq__examined_flow {
     bool must_discard, is_discarded, is_deleted;
 } examined_flow;
 
-bool jobq__erasure_has_job(jobq__erasure *e, jobq_slice id)
-{
-    return jobq__id_set_has(&e->matched, id) || jobq__id_set_has(&e->in_flows, id) ||
-           jobq__id_set_has(&e->derived, id);
-}
-
-void jobq__erasure_end_round(jobq__erasure *e)
-{
-    jobq__batch_free(&e->queues);
-    jobq__id_set_free(&e->in_flows);
-    jobq__id_set_free(&e->changed_flows);
-    jobq__arena_free(&e->arena);
-    e->members = NULL;
-    e->flows = NULL;
-}
-
 /* Makes the slice point to a copy, unless it is absent. Returns false if out of memory. */
 static bool keep(jobq__erasure *e, jobq_slice *bytes)
 {

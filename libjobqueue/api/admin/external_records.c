@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#include "api/admin/cancelled_batches.h"
 #include "core/job/info.h"
+#include "core/job/origin.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "util/error.h"
@@ -181,30 +181,25 @@ int jobq__external_records_erase(jobq__action_run *run, const jobq__id_set *eras
                           report_notice, &(notice_report){run, erased_jobs});
 }
 
-/* ---- the locks and batches of waiting jobs --------------------------------------------------- */
-
-static bool body_contains(const jobq_info *job, const char *text)
-{
-    const jobq_slice body = job->record->body;
-
-    return body.n > 0 && memmem(body.p, body.n, text, strlen(text));
-}
-
-static bool is_of_framework(const jobq_info *job, const char *framework)
-{
-    const char *name = job->record->name.p;
-    const size_t n = strlen(framework);
-
-    if (strcmp(framework, "celery") == 0) /* its names have no prefix, but its payloads this key */
-        return body_contains(job, "id_was_known");
-    return job->record->name.n > n && memcmp(name, framework, n) == 0 && name[n] == ':';
-}
+/* ---- jobs that name their eraser ------------------------------------------------------------- */
 
 bool jobq__eraser_handles_job(const jobq__action_run *run, const jobq_info *job)
 {
     const jobq_eraser *eraser = &run->queue->eraser;
 
-    return eraser->job_deleted && is_of_framework(job, eraser->framework);
+    return can_erase(run) && eraser->list_embedded &&
+           jobq__slice_equal(jobq__info_context(job, JOBQ__CONTEXT_ERASER),
+                             jobq__slice_text(eraser->framework));
+}
+
+bool jobq__eraser_needs_notice(jobq__action_run *run, const jobq_info *job)
+{
+    const jobq_record *record = job->record;
+
+    if (run->action->dry_run || !run->queue->eraser.job_deleted ||
+        !jobq__eraser_handles_job(run, job))
+        return false;
+    return record->state != JOBQ_DEAD || jobq__id_set_has(&run->jobs_without_hook, record->id);
 }
 
 void jobq__eraser_notify(jobq__action_run *run, const jobq_info *deleted_job)
@@ -215,12 +210,4 @@ void jobq__eraser_notify(jobq__action_run *run, const jobq_info *deleted_job)
     eraser->job_deleted(eraser->user_data, deleted_job, problem);
     if (*problem)
         jobq__action_skip(run, "%s", problem);
-}
-
-/* The first text is in the context of a unique job, and the second in a unique listener. */
-bool jobq__job_needs_laravel_eraser(const jobq_info *job)
-{
-    return is_of_framework(job, "laravel") &&
-           (jobq__batch_id_of(job).p || body_contains(job, "\"laravel_unique_job_key\"") ||
-            body_contains(job, "\"shouldBeUnique\\\";b:1;"));
 }

@@ -18,11 +18,11 @@ int jobq__external_records_note(jobq__store *store, const char *framework, const
  * not find the jobs again. Returns 0 or an error code. */
 int jobq__external_records_erase(jobq__action_run *run, const jobq__id_set *erased_jobs);
 
-/* Whether the handle's eraser must be told if this waiting job is deleted. */
+/* Whether the job names the handle's eraser, and the filter allows its use. */
 bool jobq__eraser_handles_job(const jobq__action_run *run, const jobq_info *job);
+/* Whether that eraser must be told if this waiting or dead job is deleted. */
+bool jobq__eraser_needs_notice(jobq__action_run *run, const jobq_info *job);
 /* Tells it, and reports what it could not do as skipped. */
 void jobq__eraser_notify(jobq__action_run *run, const jobq_info *deleted_job);
-/* Whether this waiting job is in a Laravel batch or may hold a lock in Laravel's cache. */
-bool jobq__job_needs_laravel_eraser(const jobq_info *job);
 
 #endif

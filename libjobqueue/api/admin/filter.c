@@ -12,6 +12,7 @@
 
 #include "api/admin/search.h"
 #include "core/job/info.h"
+#include "core/job/origin.h"
 #include "core/job/retry.h"
 #include "orchestration/flows/format.h"
 #include "payload/arguments.h"
@@ -240,6 +241,8 @@ static int64_t push_time(const jobq__selection *s, const jobq_info *job)
 
     if (!s->includes_late_members || enqueued_at_ms <= s->until_ms)
         return enqueued_at_ms;
+    if (s->follows_origins && jobq__info_context(job, JOBQ__CONTEXT_ORIGIN).p)
+        return s->until_ms;
     flow.p = jobq_info_text(job, JOBQ_INFO_FLOW_ID, &flow.n);
     index = jobq__member_index(flow, job->record->id);
     return index >= 0 && index < JOBQ__FIRST_ADDED_INDEX ? jobq__flow_id_time_ms(flow)
@@ -258,6 +261,28 @@ static bool has_age(const jobq__selection *s, const jobq_info *job)
            (!f->newer_than_ms || since_ms > s->until_ms - f->newer_than_ms);
 }
 
+/* An absent name stands for any. */
+static bool inherits_argument(const jobq__selection *s, const jobq_info *job, jobq_slice name,
+                              const char *value)
+{
+    jobq_slice origin, arguments;
+
+    if (!s->follows_origins || s->filter.hide_payloads ||
+        !(origin = jobq__info_context(job, JOBQ__CONTEXT_ORIGIN)).p)
+        return false;
+    arguments.p = jobq_info_arguments(job, &arguments.n);
+    return jobq__origin_has_argument(origin, arguments, name, jobq__slice_text(value));
+}
+
+static bool has_argument(const jobq__selection *s, const jobq_info *job)
+{
+    const char *selector = s->filter.arg;
+    const size_t n = strcspn(selector, "=");
+
+    return jobq__info_has_argument(job, selector) ||
+           inherits_argument(s, job, jobq__slice(selector, n), selector + n + 1);
+}
+
 static bool has_fields(const jobq__selection *s, const jobq_info *job)
 {
     const jobq_filter *f = &s->filter;
@@ -265,7 +290,7 @@ static bool has_fields(const jobq__selection *s, const jobq_info *job)
     return (!s->until_ms || has_age(s, job)) && (!f->name || has_name(job, f->name)) &&
            (!jobq__filter_selects_retries(f) || is_retrying(job->record)) &&
            (!f->group || jobq__slice_equal(job->group, jobq__slice_text(f->group))) &&
-           (!f->tag || has_tag(job, f->tag)) && (!f->arg || jobq__info_has_argument(job, f->arg)) &&
+           (!f->tag || has_tag(job, f->tag)) && (!f->arg || has_argument(s, job)) &&
            (!f->key || has_failure_key(job, f->key));
 }
 
@@ -275,7 +300,9 @@ int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq
         return s->selects(s->context, job);
     if (!has_fields(s, job))
         return 0;
-    return s->filter.search ? jobq__job_contains(job, &s->filter, store) : 1;
+    if (!s->filter.search || inherits_argument(s, job, jobq__slice(NULL, 0), s->filter.search))
+        return 1;
+    return jobq__job_contains(job, &s->filter, store);
 }
 
 int jobq__selection_matches_push(const jobq__selection *s, const jobq_push *push,

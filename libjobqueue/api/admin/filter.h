@@ -29,6 +29,9 @@ typedef struct {
     /* A member that a flow has enqueued after `until_ms` counts as pushed with that flow. This
      * excludes `needs_only_ids`. */
     bool includes_late_members;
+    /* A job that has an origin (core/job/origin.h) also matches by the arguments that it inherits,
+     * and even if it was pushed after `until_ms`. */
+    bool follows_origins;
     /* Unless NULL, this takes the place of the filter in jobq__selection_matches. */
     int (*selects)(void *context, const jobq_info *job);
     void *context;

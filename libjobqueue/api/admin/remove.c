@@ -56,7 +56,6 @@ typedef struct {
     int64_t held;    /* also those that were listed as waiting, but locked or reserved by then */
     int64_t awaited; /* held, but no failure if they stay so (see visit_reserved) */
     int64_t running; /* selected, but not changed because they are running */
-    int64_t left_to_laravel; /* only in an erasure, which has no cursor */
 } pass_counts;
 
 typedef struct {
@@ -275,7 +274,8 @@ static int visit_reserved(removal *r, const jobq_record *job)
 static int delete_and_notify(removal *r, const jobq_info *job)
 {
     const char *id = job->record->id.p;
-    const int64_t deleted = jobq__delete_stored(r->run->queue, &id, 1, JOBQ__ANY_WAITING);
+    const unsigned states = job->record->state == JOBQ_DEAD ? JOBQ__ONLY_DEAD : JOBQ__ANY_WAITING;
+    const int64_t deleted = jobq__delete_stored(r->run->queue, &id, 1, states);
 
     if (deleted <= 0) {
         r->found.held++;
@@ -286,24 +286,14 @@ static int delete_and_notify(removal *r, const jobq_info *job)
     return jobq__action_count(r->run, deleted);
 }
 
-static int erase_waiting_job(removal *r, const jobq_info *job)
-{
-    if (jobq__eraser_handles_job(r->run, job))
-        return r->run->action->dry_run ? add_to_batch(r, job->record) : delete_and_notify(r, job);
-    if (!jobq__job_needs_laravel_eraser(job))
-        return add_to_batch(r, job->record);
-    r->found.left_to_laravel++; /* without the job, nobody could find its lock or batch */
-    return 0;
-}
-
 static int visit_job(void *context, const jobq_info *job)
 {
     removal *r = context;
 
     if (job->record->state == JOBQ_RESERVED)
         return visit_reserved(r, job->record);
-    if (r->run->is_erasure && JOBQ_STATE_BIT(job->record->state) & JOBQ__ANY_WAITING)
-        return erase_waiting_job(r, job);
+    if (r->run->is_erasure && jobq__eraser_needs_notice(r->run, job))
+        return delete_and_notify(r, job);
     return add_to_batch(r, job->record);
 }
 
@@ -329,9 +319,6 @@ static void skip_undeletable(removal *r)
     skip_reserved(
         r, r->found.running, r->running_id,
         "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
-    skip(r, r->found.left_to_laravel,
-         "waiting Laravel jobs have a batch or a unique lock, which this program cannot reach; "
-         "repeat this with \"php artisan jobqueue forget\"");
 }
 
 static void add_elapsed_time(removal *r)

@@ -4,10 +4,12 @@
  * use the store connection of the job's owner.
  */
 #include <jobqueue/sys/view.h>
+#include <string.h>
 
 #include "api/flows/create.h"
 #include "api/flows/flows.h"
 #include "core/job/job.h"
+#include "core/job/origin.h"
 #include "orchestration/coordinator/txn/outbox.h"
 
 /* Returns -1 if the job is not in a flow. */
@@ -61,6 +63,21 @@ void jobq__member_inherit_trace(const jobq_job *job, jobq_message *m)
     jobq__error_clear();
 }
 
+/* Adding the entry fails if the member has it already, or has no room for it. */
+static int set_origin(const jobq_job *job, jobq_message *m)
+{
+    jobq__buf origin = {0};
+    int rc = JOBQ_ENOMEM;
+
+    jobq__origin_write(&origin, jobq__slice_text(job->id), &job->header, job->body);
+    if (!origin.failed)
+        rc = jobq_message_add_context(m, JOBQ__CONTEXT_ORIGIN, strlen(JOBQ__CONTEXT_ORIGIN),
+                                      origin.p, origin.n);
+    jobq__buf_free(&origin);
+    jobq__error_clear();
+    return rc == JOBQ_ENOMEM ? jobq__error_nomem() : 0;
+}
+
 /* The flow assigns the member's index and id later. */
 static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_message *m,
                          jobq_push *push)
@@ -71,6 +88,8 @@ static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_mes
     if (!m)
         return jobq__error_set(JOBQ_EINVAL, "a message is NULL");
     jobq__member_inherit_trace(job, m);
+    if ((rc = set_origin(job, m)) < 0)
+        return rc;
     m->inherited = (jobq__inherited_tags){job->header.tags, .own_kind_wins = true};
     rc = jobq__member_prepare(store, m, job->queue.p, job->max_result, link, /* index */ 0, push);
     m->id[0] = '\0';

@@ -14,6 +14,7 @@
 #include "api/admin/fields.h"
 #include "api/admin/restarts.h"
 #include "api/operations/document.h"
+#include "core/job/origin.h"
 #include "core/queue.h"
 #include "util/alloc.h"
 #include "util/error.h"
@@ -28,7 +29,7 @@ typedef struct {
     bool has_error_properties;     /* the document belongs to an error */
     jobq_argument queue, name, id, ids, group, reason, state, key, after, options, step;
     jobq_argument limit, count, minutes, capacity, older_than, duration, label;
-    jobq_argument tag, arg, search, newer_than, all, dry_run, fresh, hard;
+    jobq_argument tag, arg, search, newer_than, all, dry_run, fresh, hard, arguments, origin;
 } call;
 
 /* Expands to the two arguments, pointer and length, in which the public API takes a name. */
@@ -198,6 +199,22 @@ static int note_external_records(call *c)
 {
     return jobq__count_if_failed(
         c->handle, jobq__external_records_note(c->handle->store, c->name.string, c->reason.string));
+}
+
+/* Returns the "$origin" for the jobs that derive from the job with this id, these arguments as a
+ * JSON object, and this origin of its own. It does not use the store. */
+static int format_origin(call *c)
+{
+    const jobq__pair own = {jobq__slice_text(JOBQ__CONTEXT_ORIGIN), jobq__slice(TEXT(c->origin))};
+    const jobq__header header = {.format = JOBQ_FORMAT_JSON, .context = &own, .context_count = 1};
+    jobq__buf origin = {0};
+    int rc;
+
+    jobq__origin_write(&origin, jobq__slice(TEXT(c->id)), &header, jobq__slice(TEXT(c->arguments)));
+    jobq__emit_string(c->out, NULL, jobq__buf_text(&origin));
+    rc = origin.failed ? jobq__error_nomem() : 0;
+    jobq__buf_free(&origin);
+    return rc;
 }
 
 static int read_restart_version(call *c)
@@ -728,6 +745,8 @@ static const jobq_operation operations[] = {
      {REQUIRED(id, STRING), NULLABLE(reason, STRING)}},
     {"note_external_records", note_external_records, ONE,
      {REQUIRED(name, STRING), NULLABLE(reason, STRING)}},
+    {"format_origin", format_origin, ONE,
+     {REQUIRED(id, STRING), REQUIRED(arguments, STRING), NULLABLE(origin, STRING)}},
     {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION)}},
 
     {"limit", set_limit, ONE, {QUEUE, SELECTOR, REQUIRED(options, OPTIONS)}},

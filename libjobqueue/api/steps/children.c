@@ -29,14 +29,16 @@ typedef struct {
     jobq_slice held_group; /* the parent's ordered group; empty if none, absent until it is read */
 } chunk;
 
-/* Adding a key fails if the child has it already, or has no room for it. */
+/* Adding a key fails if the child has it already, or has no room for it. Keys that begin with "$"
+ * are reserved, and describe the parent. */
 static void inherit_context(const jobq_job *parent, jobq_message *m)
 {
     jobq__member_inherit_trace(parent, m);
     for (size_t i = 0; i < parent->header.context_count; i++) {
         const jobq__pair *pair = &parent->header.context[i];
 
-        if (!jobq__slice_equal(pair->key, jobq__slice_text("tracestate")))
+        if (!jobq__slice_equal(pair->key, jobq__slice_text("tracestate")) &&
+            *(const char *)pair->key.p != '$')
             jobq_message_add_context(m, pair->key.p, pair->key.n, pair->value.p, pair->value.n);
     }
     jobq__error_clear();

@@ -4,6 +4,7 @@
  */
 #include "core/job/description.h"
 
+#include "core/job/origin.h"
 #include "driver/codec.h"
 #include "payload/arguments.h"
 
@@ -12,7 +13,11 @@ enum { MAX_ARGUMENTS_BYTES = 2048 };
 static void describe(jobq__buf *out, jobq_push job, const jobq__header *header,
                      jobq__stored_result result)
 {
-    const jobq__header kept = {.tags = header->tags, .flow = header->flow};
+    jobq__pair context[JOBQ__KEPT_CONTEXT_MAX];
+    const jobq__header kept = {.tags = header->tags,
+                               .flow = header->flow,
+                               .context = context,
+                               .context_count = jobq__context_copy_kept(header, context)};
     jobq__buf encoded_header = {0}, arguments = {0}, description = {0};
     /* All arguments or none, or a person's name could be kept without the id that selects it. */
     const bool has_arguments =

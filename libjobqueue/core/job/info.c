@@ -12,6 +12,7 @@
 #include "config/conf_table.h"
 #include "config/validate.h"
 #include "core/job/job_error.h"
+#include "core/job/origin.h"
 #include "core/job/result.h"
 #include "core/job/retry.h"
 #include "driver/common.h"
@@ -295,6 +296,11 @@ const void *jobq_info_arguments(const jobq_info *const_info, size_t *n_out)
     }
     *n_out = info->arguments.n;
     return info->arguments.p;
+}
+
+jobq_slice jobq__info_context(const jobq_info *info, const char *key)
+{
+    return jobq__context_find(&decode_header(info)->header, key);
 }
 
 bool jobq__info_has_argument(const jobq_info *info, const char *selector)

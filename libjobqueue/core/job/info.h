@@ -47,6 +47,8 @@ jobq_info *jobq__info_new(jobq__page *p, const jobq_record *record);
  * no memory. */
 jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state);
 
+/* Returns the value of a context entry, which is absent if there is none. Decodes `header`. */
+jobq_slice jobq__info_context(const jobq_info *info, const char *key);
 /* Whether the job has the argument "NAME=VALUE". */
 bool jobq__info_has_argument(const jobq_info *info, const char *selector);
 /* Makes a done job that is kept without its payload (rule B5) show the arguments of its summary. */

@@ -1,21 +1,36 @@
 /* SPDX-License-Identifier: MIT
  *
- * A job's origin is the job from which a framework has derived it outside any flow, such as the
- * previous job of a Laravel chain. The adapter stores its id in the context entry "$origin".
+ * The context entries by which an erasure finds related jobs (see "Reserved context entries" in
+ * doc/reference/payload.md).
+ *
+ * A job's origin is the job that it derives from, such as the previous job of a Laravel chain. The
+ * origin may be gone long before an erasure, so the entry also has a hash of each of its arguments,
+ * and of those that it has inherited. A copy would leave one person's data in another person's job.
  */
 #ifndef JOBQ_CORE_JOB_ORIGIN_H
 #define JOBQ_CORE_JOB_ORIGIN_H
 
-#include "driver/common.h"
 #include "payload/header.h"
 
-/* Returns that entry, or NULL. */
-static inline const jobq__pair *jobq__origin_find(const jobq__header *header)
-{
-    for (size_t i = 0; i < header->context_count; i++)
-        if (jobq__slice_equal(header->context[i].key, jobq__slice_text("$origin")))
-            return &header->context[i];
-    return NULL;
-}
+#define JOBQ__CONTEXT_ORIGIN "$origin"
+#define JOBQ__CONTEXT_CHORD "$chord"
+#define JOBQ__CONTEXT_ERASER "$eraser"
+#define JOBQ__CONTEXT_CONTAINER "$container"
+
+enum { JOBQ__KEPT_CONTEXT_MAX = 2 };
+
+/* Returns the value of a context entry, which is absent if there is none. */
+jobq_slice jobq__context_find(const jobq__header *header, const char *key);
+/* Copies the entries that outlive the job in its summary and its flow. Returns their number. */
+size_t jobq__context_copy_kept(const jobq__header *header, jobq__pair out[JOBQ__KEPT_CONTEXT_MAX]);
+
+/* Appends the "$origin" of the jobs that derive from the job with this id, header and body. */
+void jobq__origin_write(jobq__buf *out, jobq_slice id, const jobq__header *header, jobq_slice body);
+/* Returns the id in a "$origin", which may be absent. */
+jobq_slice jobq__origin_id(jobq_slice origin);
+/* Whether a job inherits the argument `name` with this value, and has none of that name itself. An
+ * absent name stands for any. `arguments` is the job's map from jobq__arguments_encode. */
+bool jobq__origin_has_argument(jobq_slice origin, jobq_slice arguments, jobq_slice name,
+                               jobq_slice value);
 
 #endif

@@ -215,6 +215,8 @@ class Shop:
     def erase(self, selector, status=0):
         """Runs the runbook's erasure with the application's own command."""
         arguments = "forget", "--state=any", selector, "--force", "--json"
+        if self.environment.application == "celery":
+            arguments += ("--app=shop:app",)
         process = self.start_application(self.environment.console, *arguments)
         return self.finish(process, status=status)
 

@@ -80,7 +80,16 @@ JOBQ_API int jobq_operation_run(const jobq_operation *operation, jobq_queue *que
 
 /* ---- erasure --------------------------------------------------------------------------------- */
 
-/* Extends an erasure (see jobq_queue_apply) to the failed jobs that a framework keeps itself. */
+/* Receives the jobs that are embedded in another: those that the framework stores in its payload
+ * and pushes later, such as the rest of a chain. */
+typedef struct jobq_embedded_jobs jobq_embedded_jobs;
+
+/* Describes one of them by its name, payload, tags and group. It inherits the tags and arguments of
+ * the job that contains it, unless it has the context entry "$origin". The message may be changed,
+ * and the caller frees it. An invalid one makes the erasure fail. @since 0.1 */
+JOBQ_API void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message);
+
+/* Extends an erasure (see jobq_queue_apply) to what only a framework can reach. */
 typedef struct {
     const char *framework; /* as in the operation note_external_records; borrowed */
     /* Deletes or only counts the records that match the filter's queue, name, tag, arg, group and
@@ -89,8 +98,12 @@ typedef struct {
      * the queue handle. */
     int64_t (*erase)(void *user_data, const jobq_filter *filter, const jobq_slice *ids,
                      size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE]);
-    /* Optional. Called in the same way after a waiting job of the framework was deleted, to
-     * release its locks and update its batch. Never called in a dry run. */
+    /* Called in the same way, possibly several times, for each job whose context entry "$eraser" is
+     * `framework`. The job stays if this is NULL or reports a problem. */
+    void (*list_embedded)(void *user_data, const jobq_info *job, jobq_embedded_jobs *out,
+                          char problem[JOBQ_SKIP_REASON_SIZE]);
+    /* Optional. Called after such a job was deleted while it waited, or before its failure hook
+     * had run, to release its locks and update its batch. Never called in a dry run. */
     void (*job_deleted)(void *user_data, const jobq_info *job, char problem[JOBQ_SKIP_REASON_SIZE]);
     void *user_data;
 } jobq_eraser;

@@ -9,14 +9,13 @@
 #include "codec/codec.h"
 
 /* Clears the current exception. */
-static void describe_exception(char problem[JOBQ_SKIP_REASON_SIZE])
+static void describe_exception(const char *effect, char problem[JOBQ_SKIP_REASON_SIZE])
 {
     PyObject *type, *exception, *traceback;
     PyErr_Fetch(&type, &exception, &traceback);
     PyObject *message = PyObject_Repr(exception ? exception : type);
     const char *text = message ? PyUnicode_AsUTF8AndSize(message, NULL) : NULL;
-    PyOS_snprintf(problem, JOBQ_SKIP_REASON_SIZE, "the framework's results may remain: %s",
-                  text ? text : "unknown error");
+    PyOS_snprintf(problem, JOBQ_SKIP_REASON_SIZE, "%s: %s", effect, text ? text : "unknown error");
     PyErr_Clear();
     Py_XDECREF(message);
     Py_XDECREF(type);
@@ -32,7 +31,7 @@ static void take_result(PyObject *result, char problem[JOBQ_SKIP_REASON_SIZE])
         if (text) {
             PyOS_snprintf(problem, JOBQ_SKIP_REASON_SIZE, "%s", text);
         } else {
-            describe_exception(problem);
+            describe_exception("the framework's results may remain", problem);
         }
     }
     Py_XDECREF(result);
@@ -47,36 +46,43 @@ static PyObject *eraser_of(const core_queue *self)
 static int64_t erase(void *self, const jobq_filter *filter, const jobq_slice *ids, size_t id_count,
                      bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE])
 {
-    if (dry_run) {
-        return 0;
-    }
+    (void)filter;
     const PyGILState_STATE gil = PyGILState_Ensure();
     PyObject *list = PyList_New(0);
-    for (size_t i = 0; list && i < id_count; i++) {
+    for (size_t i = 0; list && !dry_run && i < id_count; i++) {
         core_list_add(&list, PyUnicode_FromStringAndSize(ids[i].p, (Py_ssize_t)ids[i].n));
     }
-    take_result(PyObject_CallMethod(eraser_of(self), "erase", "(Nzzzz)", list, filter->tag,
-                                    filter->arg, filter->group, filter->search),
-                problem);
+    take_result(PyObject_CallMethod(eraser_of(self), "erase", "(N)", list), problem);
     PyGILState_Release(gil);
     return 0;
 }
 
-static void job_deleted(void *user_data, const jobq_info *job, char problem[JOBQ_SKIP_REASON_SIZE])
+static void list_embedded(void *user_data, const jobq_info *job, jobq_embedded_jobs *out,
+                          char problem[JOBQ_SKIP_REASON_SIZE])
 {
     const core_queue *self = user_data;
     const PyGILState_STATE gil = PyGILState_Ensure();
     PyObject *info = core_info_make(self->state, job);
-    take_result(info ? PyObject_CallMethod(eraser_of(self), "job_deleted", "(N)", info) : NULL,
-                problem);
+    PyObject *items =
+        info ? PyObject_CallMethod(eraser_of(self), "list_embedded", "(N)", info) : NULL;
+    jobq_message **messages = items ? core_messages_new(self->state, items) : NULL;
+    if (!messages) {
+        describe_exception("cannot read the later jobs inside others", problem);
+    }
+    for (size_t i = 0; messages && messages[i]; i++) {
+        jobq_embedded_jobs_add(out, messages[i]);
+    }
+    core_messages_free(messages);
+    Py_XDECREF(items);
     PyGILState_Release(gil);
 }
 
-/* Queue._set_eraser(framework, eraser), where the eraser has the methods job_deleted(info) and
- * erase(ids, tag, arg, group, search). Call it before other threads use the Queue. */
+/* Queue._set_eraser(framework, eraser). The eraser has the methods erase(ids), which gets no ids in
+ * a dry run, and list_embedded(info), which returns a tuple of (name, payload, options). Call it
+ * before other threads use the Queue. */
 PyObject *core_queue_set_eraser(core_queue *self, PyObject *args)
 {
-    jobq_eraser hooks = {.erase = erase, .job_deleted = job_deleted, .user_data = self};
+    jobq_eraser hooks = {.erase = erase, .list_embedded = list_embedded, .user_data = self};
     PyObject *eraser;
     if (!core_queue_check_initialized(self) ||
         !PyArg_ParseTuple(args, "sO:_set_eraser", &hooks.framework, &eraser)) {

@@ -4,8 +4,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Mapping, Sequence
 from contextvars import ContextVar
 from functools import lru_cache
 from types import MappingProxyType
@@ -18,8 +17,8 @@ from kombu.compression import decompress
 from .._core import register_secret
 from .._named_arguments import POSITIONS, named_arguments, positional_names
 from .._task_options import DeclaredPush
+from ._inheritance import CHORD_UNLOCK, TAGS, current_parent
 
-TAGS = "jobqueue_tags"  # a header, and an option of @app.task
 HIDDEN = "jobqueue_hidden"  # a header: the task has its own argsrepr or kwargsrepr
 REPRS = "argsrepr", "kwargsrepr"
 _MAX_TAGS = 16
@@ -33,40 +32,18 @@ _PLAIN_CONTENT_TYPES = {
 
 # The call that send_task() is publishing.
 current_call: ContextVar[Call | None] = ContextVar("current_call", default=None)
-# The headers of the task that this process is running, or whose failure it is reporting.
-_parent: ContextVar[Mapping[str, Any]] = ContextVar("parent", default=MappingProxyType({}))
-_parent_job_id: ContextVar[str | None] = ContextVar("parent_job_id", default=None)
 
 
-@contextmanager
-def as_parent(request: Any, job_id: str) -> Iterator[None]:
-    """The tasks that are published in this block derive from the task of `request`."""
-    token, id_token = _parent.set(request.request_dict), _parent_job_id.set(job_id)
-    try:
-        yield
-    finally:
-        _parent.reset(token)
-        _parent_job_id.reset(id_token)
-
-
-def find_origin(task_id: str) -> str | None:
-    """Returns the id of the job with which a task that is being published would be erased.
-
-    A chord's body does not belong to the member that happens to finish last.
-    """
-    return None if _contains_task(_parent.get().get("chord"), task_id) else _parent_job_id.get()
-
-
-def _contains_task(canvas: Any, task_id: str) -> bool:
-    if isinstance(canvas, dict):
-        return canvas.get("task_id") == task_id or _contains_task(list(canvas.values()), task_id)
-    return isinstance(canvas, (list, tuple)) and any(_contains_task(c, task_id) for c in canvas)
+def _parent_headers() -> Mapping[str, Any]:
+    return parent.headers if (parent := current_parent.get()) else {}
 
 
 class Call:
     """A call before it is serialized. `task` is None if this process does not know the task."""
 
     reprs: tuple[Any, Any] | None = None  # before the receivers of before_task_publish
+    canvas: Mapping[str, Any] = MappingProxyType({})  # the third part of the message's body
+    origin: str | None = None  # the job's context entry "$origin"
 
     def __init__(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
         self.task, self.args, self.kwargs = task, args, kwargs
@@ -79,18 +56,19 @@ class Call:
         return named_arguments(names, self.args, self.kwargs)
 
     def add_headers(self, headers: dict[str, Any]) -> None:
-        """Sets TAGS and HIDDEN. Raises ValueError if the task declares an invalid tag."""
-        parent = _parent.get()
+        """Sets TAGS, HIDDEN and `origin`. Raises ValueError if the task declares an invalid tag."""
         if self.reprs and self.reprs != (headers.get("argsrepr"), headers.get("kwargsrepr")):
             headers[HIDDEN] = True
-        tags, inherited = self.own_tags(headers), _as_list(parent.get(TAGS))
-        if headers["task"] == "celery.chord_unlock" and len(self.args) > 1:  # it holds the body
+        tags = self.own_tags(headers)
+        if headers["task"] == CHORD_UNLOCK and len(self.args) > 1:  # it holds the body
             tags += _as_list((self.args[1]["options"].get("headers") or {}).get(TAGS))
-        if inherited:
-            is_retry = (headers["id"], headers["task"]) == (parent["id"], parent["task"])
-            tags += [tag for tag in inherited if is_retry or not has_kind_of(tag, tags)]
-        if tags:
-            headers[TAGS] = list(dict.fromkeys(tags))[:_MAX_TAGS]
+        inherited: list[str] = []
+        if parent := current_parent.get():
+            inherited, self.origin = parent.inheritance_of(headers["id"])
+            if all(headers[key] == parent.headers[key] for key in ("id", "task")):  # a retry
+                tags += inherited
+        if tags or inherited:
+            headers[TAGS] = inherit_tags(tags, inherited)
 
     def own_tags(self, headers: Mapping[str, Any]) -> list[str]:
         """Returns the tags that the caller has given and those that the task declares."""
@@ -102,9 +80,11 @@ class Call:
         return tags
 
 
-def has_kind_of(tag: str, tags: list[str]) -> bool:
-    """Whether one of `tags` has the same part before its last colon as `tag` (rule F9)."""
-    return tag.rpartition(":")[0] in (each.rpartition(":")[0] for each in tags)
+def inherit_tags(own: list[str], inherited: list[str]) -> list[str]:
+    """Leaves out a tag if one of `own` has the same part before its last colon (rule F9)."""
+    kinds = {tag.rpartition(":")[0] for tag in own}
+    tags = own + [tag for tag in inherited if tag.rpartition(":")[0] not in kinds]
+    return list(dict.fromkeys(tags))[:_MAX_TAGS]
 
 
 def _as_list(tags: Any) -> list[str]:
@@ -123,7 +103,7 @@ def hide_if_requested(options: dict[str, Any]) -> None:
 
     A retry or replacement gets that of the running task, which Celery would drop.
     """
-    parent, headers = _parent.get(), options.get("headers") or {}
+    parent, headers = _parent_headers(), options.get("headers") or {}
     for key in REPRS:
         if HIDDEN in parent and options.get("task_id") == parent["id"]:
             options.setdefault(key, parent.get(key) or "")
@@ -134,13 +114,13 @@ def hide_if_requested(options: dict[str, Any]) -> None:
 def _note_message(body: Any, headers: dict[str, Any], **details: Any) -> None:
     """Completes the Call. The application's receivers run later, and may replace the reprs."""
     if (call := current_call.get()) and "task" in headers:
-        call.args, call.kwargs = body[:2]
+        call.args, call.kwargs, call.canvas = body
         call.reprs = headers.get("argsrepr"), headers.get("kwargsrepr")
 
 
 def _mask_arguments(exception: Any = None, **details: Any) -> None:
     """Celery ends the message of this error with the real arguments, and logs it next."""
-    if isinstance(exception, MaxRetriesExceededError) and HIDDEN in _parent.get():
+    if isinstance(exception, MaxRetriesExceededError) and HIDDEN in _parent_headers():
         if arguments := str(exception).partition(" args:")[2]:
             register_secret(arguments.encode(errors="backslashreplace"))
 

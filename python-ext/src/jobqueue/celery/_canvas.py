@@ -4,49 +4,36 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import Any
 
-from kombu.exceptions import ContentDisallowed, DecodeError
 from kombu.serialization import prepare_accept_content
 
 from .._named_arguments import is_celery_signature
 from ..records import JobInfo
-from ._call import HIDDEN, REPRS, Call
-from ._transport import Message
+from ._call import HIDDEN, REPRS, Call, inherit_tags
+from ._inheritance import Inheritance, find_chord, read_chord
+from ._transport import MAPS, Message
 
 _CONTAINERS = "celery.chain", "celery.chord", "celery.group"
-_MAPS = "celery.chunks", "celery.map", "celery.starmap"
 _UNKNOWN_RESULT = object()
 
-
-@dataclass(frozen=True)
-class EmbeddedTask:
-    """A later member of a chain, a callback, a chord's body or a call in a chunk."""
-
-    name: str
-    id: str | None
-    arguments: dict[str, Any]
-    tags: list[str]  # without those that it would inherit
-    group: str | None
-    is_chord_body: bool  # it waits for other tasks too
+Item = tuple[str, dict[str, Any], dict[str, Any]]  # a name, a payload and push options
 
 
-def embedded_tasks(app: Any, job: JobInfo) -> Iterator[EmbeddedTask]:
-    """Yields nothing unless the job has a message that the application can decode."""
-    if not isinstance(job.payload, dict) or "id_was_known" not in job.payload:
-        return
+def embedded_jobs(app: Any, job: JobInfo) -> Iterator[Item]:
+    """Describes the rest of a chain, callbacks, a chord's body and the calls in a chunk.
+
+    Raises one of kombu's errors if the application cannot decode the message.
+    """
     message = Message(job, accept=prepare_accept_content(app.conf.accept_content))
-    try:
-        args, kwargs, canvas = message.payload
-    except (ContentDisallowed, DecodeError):
-        return
-    parts = {**(canvas or {}), "arguments": [args, kwargs]}
-    if job.name in _MAPS:
-        parts["arguments"] = _mapped_signatures(job.name, kwargs)
-    for key, part in parts.items():
-        for signature in _signatures(part):
-            yield _read_signature(app, signature, message.content_type, key == "chord")
+    args, kwargs, canvas = message.payload
+    arguments = _mapped_signatures(job.name, kwargs) if job.name in MAPS else [args, kwargs]
+    chord = find_chord(message.headers, args, canvas or {})
+    body = list(_signatures(chord.body)) if chord else []
+    of_body = read_chord(app, chord.id) if chord else None
+    for signature in _signatures([canvas, arguments]):
+        inheritance = of_body if signature in body else None
+        yield _describe(app, signature, message.content_type, inheritance)
 
 
 def _signatures(value: Any) -> Iterator[dict[str, Any]]:
@@ -56,7 +43,7 @@ def _signatures(value: Any) -> Iterator[dict[str, Any]]:
             yield from _signatures(element)
     elif isinstance(value, dict):
         if is_celery_signature(value) and value["task"] not in _CONTAINERS:
-            if value["task"] in _MAPS:
+            if value["task"] in MAPS:
                 value = {**value, "kwargs": _mapped_signatures(value["task"], value["kwargs"])}
             else:
                 yield value
@@ -70,9 +57,10 @@ def _mapped_signatures(name: str, kwargs: dict[str, Any]) -> list[dict[str, Any]
     ]
 
 
-def _read_signature(
-    app: Any, signature: dict[str, Any], content_type: str, is_chord_body: bool
-) -> EmbeddedTask:
+def _describe(
+    app: Any, signature: dict[str, Any], content_type: str, inheritance: Inheritance | None
+) -> Item:
+    """Without `inheritance`, the task inherits from the job that contains it."""
     name, args, options = signature["task"], signature["args"], signature["options"]
     if not signature.get("immutable"):
         args = [_UNKNOWN_RESULT, *args]
@@ -80,11 +68,9 @@ def _read_signature(
     if any(options.get(key) is not None or key in headers for key in REPRS):
         headers[HIDDEN] = True
     call = Call(app.tasks.get(name), args, signature["kwargs"])
-    return EmbeddedTask(
-        name=name,
-        id=options.get("task_id"),
-        arguments=call.arguments({"headers": headers, "content_type": content_type}),
-        tags=call.own_tags(headers),
-        group=headers.get("jobqueue_group"),
-        is_chord_body=is_chord_body,
-    )
+    payload = {"$arguments": call.arguments({"headers": headers, "content_type": content_type})}
+    tags = inherit_tags(call.own_tags(headers), inheritance.tags if inheritance else [])
+    push_options = {"tags": tags or None, "group": headers.get("jobqueue_group")}
+    if inheritance:
+        push_options["context"] = {"$origin": inheritance.origin}
+    return name, payload, push_options

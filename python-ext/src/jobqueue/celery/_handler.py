@@ -29,7 +29,8 @@ from .._hidden_arguments import mask_values
 from .._reporting import log, record_error
 from ..errors import NotRetryable
 from ..records import JobInfo
-from ._call import HIDDEN, Call, as_parent
+from ._call import HIDDEN, Call
+from ._inheritance import Parent
 from ._retry import TaskRun
 from ._revocation import end_revocation, is_revoked, termination_signal
 from ._settings import starts_per_second
@@ -88,7 +89,7 @@ class TaskHandler:
         signals.task_received.send(sender=self.worker, request=request)
         request.on_accepted(os.getpid(), time.monotonic())
         run = TaskRun(job, request.request_dict)
-        with as_parent(request, job.id), run.as_current():
+        with Parent(request, job).as_current(), run.as_current():
             result, failure, runtime, text = self._trace(job, request)
         request.on_success((1, result, runtime) if failure else (0, text, runtime))
         if failure or run.retry_at is not None:
@@ -177,7 +178,7 @@ class TaskHandler:
             is_cancelled and last.get("outcome") == "failed"
         ):
             return
-        with as_parent(request := self._request(info), info.id):  # for its error callbacks
+        with Parent(request := self._request(info), info).as_current():  # for its error callbacks
             self._report_failure(request, info, last, error)
 
     def _report_failure(

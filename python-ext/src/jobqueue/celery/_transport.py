@@ -34,13 +34,24 @@ from kombu.utils import json
 from .._core import Job
 from ..errors import DuplicateJob, OutcomeUnknown, StoreError
 from ..records import JobInfo
-from ._call import TAGS, Call, current_call, find_origin, has_hidden_arguments
+from ._call import Call, current_call, has_hidden_arguments
+from ._inheritance import (
+    CHORD_UNLOCK,
+    TAGS,
+    Inheritance,
+    add_chord_member,
+    current_parent,
+    find_chord,
+    format_origin,
+)
 from ._retry import consumed_jobs, current_run
 from ._revocation import is_revoked, job_ids
 from ._settings import EVENTS, RPC, job_priority
 
 # Arguments from send_task() for push(). As options, they would reach routers and signal receivers.
 push_flags: ContextVar[dict[str, bool]] = ContextVar("push_flags")
+FRAMEWORK = "celery"  # the name of the eraser
+MAPS = "celery.chunks", "celery.map", "celery.starmap"  # the tasks that only call another
 _OUTAGE_SECONDS = 300  # longer than a failover
 _LEASE_SECONDS = 3600  # the visibility timeout of kombu's Redis transport
 
@@ -90,6 +101,29 @@ def _build_options(
     return options
 
 
+def _build_context(call: Call, body: Any, headers: dict[str, Any]) -> dict[str, str]:
+    """Returns the entries that an erasure needs. A signature may also be among the arguments."""
+    context = {"$origin": call.origin} if call.origin else {}
+    signature_key = "subtask_type" if isinstance(body, str) else b"subtask_type"
+    is_container = headers["task"] in MAPS or headers["task"] == CHORD_UNLOCK
+    if is_container:
+        context["$container"] = "1"
+    if is_container or any(call.canvas.values()) or signature_key in body:
+        context["$eraser"] = FRAMEWORK
+        if chord := find_chord(headers, call.args, call.canvas):
+            context["$chord"] = chord.id
+    return context
+
+
+def _note_chord_member(app: Any, call: Call, envelope: dict[str, Any]) -> None:
+    """A retry, a replacement and the rest of a chain only continue a member."""
+    headers, parent = envelope["headers"], current_parent.get()
+    chord = find_chord(headers, call.args, call.canvas)
+    if chord and not (parent and parent.chord and parent.chord.id == chord.id):
+        origin = format_origin(app, "member", call.arguments(envelope), call.origin)
+        add_chord_member(app, chord.id, Inheritance(headers.get(TAGS, []), origin))
+
+
 def push(
     app: Any,
     queue: str,
@@ -110,8 +144,8 @@ def push(
                 del options["group"]  # naming it would cost the job its turn in an ordered group
             return run.revise(payload, options)
         options["context"] = {"retry_of": run.job.id}  # a job cannot change its queue
-    if origin := find_origin(headers["id"]):
-        options.setdefault("context", {})["$origin"] = origin
+    if context := _build_context(call, body, headers):
+        options["context"] = {**options.get("context", {}), **context}
     # A revoked task is due at once, so that a worker discards it while the revocation is known.
     if "at" in options and id_was_known and is_revoked(app.queue, headers["id"]):
         del options["at"]
@@ -207,6 +241,8 @@ class Channel(virtual.Channel):
             "properties": message["properties"],
             "delivery_info": {"exchange": exchange, "routing_key": routing_key},
         }
+        if call.canvas.get("chord") or call.canvas.get("chain"):
+            _note_chord_member(self.app, call, envelope)
         for queue in self._bound_queues(exchange, routing_key) if exchange else [routing_key]:
             _call_store(self.app, push, self.app, queue, message["body"], envelope, call, **flags)
 

@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds the jobs that an erasure must keep or name (see erase_related.h).
+ */
+#include "api/admin/erase_related.h"
+
+#include <string.h>
+
+#include "api/admin/external_records.h"
+#include "core/client/message.h"
+#include "core/job/info.h"
+#include "core/job/origin.h"
+#include "payload/arguments.h"
+
+enum { MAX_NAMED_JOBS = 3 }; /* for each reason, so that all reasons fit into the message */
+
+/* ---- whose job it is ------------------------------------------------------------------------- */
+
+static jobq_slice arguments_of(const jobq_info *job)
+{
+    jobq_slice map;
+
+    map.p = jobq_info_arguments(job, &map.n);
+    return map;
+}
+
+static int note_name_if_searched(void *context, jobq_slice name, jobq_slice value)
+{
+    jobq__erasure *e = context;
+
+    if (!jobq__slice_equal(value, jobq__slice_text(e->selection.filter.search)) ||
+        jobq__id_set_has(&e->argument_names, name))
+        return 0;
+    return jobq__id_set_add(&e->argument_names, name);
+}
+
+int jobq__erasure_note_arguments(jobq__erasure *e, const jobq_info *job)
+{
+    return e->selection.filter.search
+               ? jobq__arguments_each(arguments_of(job), note_name_if_searched, e)
+               : 0;
+}
+
+static int has_other_value(void *context, jobq_slice name, jobq_slice value)
+{
+    jobq__erasure *e = context;
+    const jobq_filter *f = &e->selection.filter;
+
+    if (f->arg)
+        return jobq__slice_equal(name, jobq__slice(f->arg, strcspn(f->arg, "="))) &&
+               !jobq__slice_equal(value, jobq__slice_text(strchr(f->arg, '=') + 1));
+    return jobq__id_set_has(&e->argument_names, name) &&
+           !jobq__slice_equal(value, jobq__slice_text(f->search));
+}
+
+static bool names_someone_else(jobq__erasure *e, const jobq_info *job)
+{
+    return jobq__arguments_each(arguments_of(job), has_other_value, e);
+}
+
+/* ---- embedded jobs --------------------------------------------------------------------------- */
+
+struct jobq_embedded_jobs {
+    jobq__erasure *erasure;
+    const jobq_info *holder;
+    jobq__selection selection;
+    jobq__buf origin; /* which they inherit from the holder */
+    bool has_match, has_other;
+    int error;
+};
+
+/* Gives the job what it would inherit when it is pushed, unless it names an origin itself. */
+static int inherit_from_holder(const jobq_embedded_jobs *jobs, jobq_message *m)
+{
+    const jobq__header own = {.context = m->context, .context_count = m->context_count};
+
+    if (jobq__context_find(&own, JOBQ__CONTEXT_ORIGIN).p)
+        return 0;
+    m->inherited = (jobq__inherited_tags){jobs->holder->header.tags, .own_kind_wins = true};
+    return jobq_message_add_context(m, JOBQ__CONTEXT_ORIGIN, strlen(JOBQ__CONTEXT_ORIGIN),
+                                    jobs->origin.p, jobs->origin.n);
+}
+
+static int compare_embedded_job(jobq_embedded_jobs *jobs, jobq_message *m)
+{
+    jobq_push push = {0};
+    jobq_info *job;
+    int rc = inherit_from_holder(jobs, m);
+
+    rc = rc < 0 ? rc : jobq__message_prepare(m, jobs->holder->record->queue.p, INT32_MAX, &push);
+    m->inherited = (jobq__inherited_tags){0};
+    if (rc < 0)
+        return rc;
+    if (!(job = jobq__info_from_push(&push, JOBQ_DELAYED)))
+        return jobq__error_nomem();
+    rc = jobq__selection_matches(&jobs->selection, job, /* store */ NULL);
+    jobs->has_match |= rc > 0;
+    jobs->has_other |= rc == 0;
+    if (rc > 0)
+        rc = jobq__erasure_note_arguments(jobs->erasure, job);
+    jobq_info_free(job);
+    return rc;
+}
+
+void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message)
+{
+    if (jobs->error == 0)
+        jobs->error = compare_embedded_job(jobs, message);
+}
+
+static int keep(jobq__erasure *e, jobq_slice id, jobq__kept_reason reason)
+{
+    return jobq__id_set_add(&e->kept[reason], id);
+}
+
+/* A search also finds a job by the text of an embedded one, which does not make it the person's. */
+static int judge_holder(jobq__erasure *e, const jobq_embedded_jobs *jobs, bool is_selected)
+{
+    const jobq_record *holder = jobs->holder->record;
+    const bool is_container = jobq__info_context(jobs->holder, JOBQ__CONTEXT_CONTAINER).p != NULL;
+
+    if (is_container && jobs->has_match && !jobs->has_other)
+        return is_selected ? 0 : jobq__id_set_add(&e->derived, holder->id);
+    if (jobs->has_match &&
+        (!is_selected || (e->selection.filter.search && names_someone_else(e, jobs->holder))))
+        return keep(e, holder->id, JOBQ__KEPT_EMBEDS_MATCH);
+    if (is_selected && jobs->has_other && holder->state != JOBQ_DONE)
+        return keep(e, holder->id, JOBQ__KEPT_EMBEDS_OTHERS);
+    return 0;
+}
+
+static int examine_embedded_jobs(jobq__erasure *e, const jobq_info *job, bool is_selected)
+{
+    const jobq_eraser *eraser = &e->run->queue->eraser;
+    jobq_embedded_jobs jobs = {.erasure = e, .holder = job, .selection = e->selection};
+    char problem[JOBQ_SKIP_REASON_SIZE] = "";
+
+    jobs.selection.until_ms = 0;
+    if (is_selected)
+        jobs.selection.filter.name = NULL;
+    jobq__origin_write(&jobs.origin, job->record->id, &job->header, job->record->body);
+    if (jobs.origin.failed)
+        jobs.error = jobq__error_nomem();
+    else
+        eraser->list_embedded(eraser->user_data, job, &jobs, problem);
+    jobq__buf_free(&jobs.origin);
+    if (*problem) {
+        memcpy(e->eraser_problem, problem, sizeof(problem));
+        return keep(e, job->record->id, JOBQ__KEPT_NEEDS_ERASER);
+    }
+    return jobs.error < 0 ? jobs.error : judge_holder(e, &jobs, is_selected);
+}
+
+int jobq__erasure_examine_job(jobq__erasure *e, const jobq_info *job, bool is_selected)
+{
+    const jobq_record *record = job->record;
+    const char *queue = e->selection.filter.queue;
+
+    if (!jobq__info_context(job, JOBQ__CONTEXT_ERASER).p || record->body.n == 0)
+        return 0;
+    if (!is_selected && queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
+        return 0;
+    if (jobq__eraser_handles_job(e->run, job))
+        return examine_embedded_jobs(e, job, is_selected);
+    if (is_selected && record->state == JOBQ_DONE)
+        return 0;
+    return keep(e, record->id, JOBQ__KEPT_NEEDS_ERASER);
+}
+
+/* ---- origins and chords ---------------------------------------------------------------------- */
+
+/* A job that has an origin or is in a chord. Each of these ids is empty if there is none. */
+typedef struct related_job {
+    struct related_job *next;
+    jobq_slice id, origin, chord;
+    uint8_t state;
+    bool names_someone_else, is_erased;
+} related_job;
+
+typedef struct {
+    jobq__erasure *erasure;
+    related_job *first;
+} related_list;
+
+static jobq_slice copy_id(jobq__erasure *e, jobq_slice id)
+{
+    return id.n > 0 ? jobq__arena_slice(&e->arena, id.p, id.n) : jobq__slice_text("");
+}
+
+static int visit_job(void *context, const jobq_info *job)
+{
+    related_list *list = context;
+    jobq__erasure *e = list->erasure;
+    const jobq_slice origin = jobq__origin_id(jobq__info_context(job, JOBQ__CONTEXT_ORIGIN));
+    const jobq_slice chord = jobq__info_context(job, JOBQ__CONTEXT_CHORD);
+    const int rc =
+        jobq__erasure_examine_job(e, job, jobq__id_set_has(&e->matched, job->record->id));
+    related_job *related;
+
+    if (rc < 0 || (!origin.p && !chord.p))
+        return rc;
+    if (!(related = jobq__arena_alloc(&e->arena, sizeof(*related))))
+        return jobq__error_nomem();
+    *related = (related_job){.next = list->first,
+                             .id = copy_id(e, job->record->id),
+                             .origin = copy_id(e, origin),
+                             .chord = copy_id(e, chord),
+                             .state = job->record->state,
+                             .names_someone_else = names_someone_else(e, job)};
+    list->first = related;
+    return related->id.p && related->origin.p && related->chord.p ? 0 : jobq__error_nomem();
+}
+
+/* A chord needs the results of all members until its body is published, and then the body has them.
+ * The body's origin is the chord. */
+static int find_chords_in_use(const related_job *first, jobq__id_set *out)
+{
+    int rc = 0;
+
+    for (const related_job *job = first; job && rc == 0; job = job->next) {
+        if (job->is_erased || job->state == JOBQ_DONE)
+            continue;
+        rc = jobq__id_set_add(out, job->origin);
+        if (rc == 0 && job->state != JOBQ_DEAD)
+            rc = jobq__id_set_add(out, job->chord);
+    }
+    return rc;
+}
+
+static int keep_members_of_shared_chords(jobq__erasure *e, related_job *first)
+{
+    jobq__id_set in_use = {0};
+    int rc;
+
+    /* The lookups come first, because each one that follows an addition sorts the set. */
+    for (related_job *job = first; job; job = job->next)
+        job->is_erased = jobq__erasure_has_job(e, job->id);
+    rc = find_chords_in_use(first, &in_use);
+    for (const related_job *job = first; job && rc == 0; job = job->next)
+        if (job->is_erased && job->chord.n > 0)
+            rc = jobq__id_set_has(&in_use, job->chord) ? keep(e, job->id, JOBQ__KEPT_SHARES_CHORD)
+                                                       : jobq__id_set_add(&e->derived, job->chord);
+    jobq__id_set_free(&in_use);
+    return rc;
+}
+
+/* A job that only mentions the person, for example in a list, may have pushed anyone's jobs. With a
+ * tag, there is no doubt: a job inherits it unless it has another of its kind. */
+static int find_undecided(jobq__erasure *e, const related_job *first)
+{
+    const jobq_filter *f = &e->selection.filter;
+    int rc = 0;
+
+    if (f->tag || (!f->arg && !f->search))
+        return 0;
+    for (const related_job *job = first; job && rc == 0; job = job->next)
+        if (!job->is_erased && !job->names_someone_else &&
+            jobq__id_set_has(&e->matched, job->origin) && !jobq__erasure_keeps_job(e, job->id))
+            rc = jobq__id_set_add(&e->undecided, job->id);
+    return rc;
+}
+
+int jobq__erasure_examine_all(jobq__erasure *e)
+{
+    const jobq__selection all_jobs = {.states = JOBQ_ANY_STATE};
+    char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
+    related_list list = {.erasure = e};
+    int rc = jobq__action_scan(e->run, &all_jobs, /* has_budget */ false, cursor, visit_job, &list);
+
+    rc = rc < 0 ? rc : keep_members_of_shared_chords(e, list.first);
+    return rc < 0 ? rc : find_undecided(e, list.first);
+}
+
+/* ---- the report ------------------------------------------------------------------------------ */
+
+static void report(jobq__action_run *run, jobq__id_set *jobs, const char *reason)
+{
+    jobq__buf ids = {0};
+
+    jobq__id_set_sort(jobs);
+    if (jobs->count == 0)
+        return;
+    for (size_t i = 0; i < jobs->count && i < MAX_NAMED_JOBS; i++)
+        jobq__buf_addf(&ids, "%s%.*s", i > 0 ? ", " : "", (int)jobs->ids[i].n,
+                       (const char *)jobs->ids[i].p);
+    if (jobs->count > MAX_NAMED_JOBS)
+        jobq__buf_addf(&ids, " and %zu more", jobs->count - MAX_NAMED_JOBS);
+    jobq__action_skip(run, "%s (%s)", reason, jobq__buf_text(&ids));
+    run->action->skipped += (int64_t)jobs->count - 1;
+    jobq__buf_free(&ids);
+}
+
+void jobq__erasure_report_related(jobq__erasure *e)
+{
+    report(e->run, &e->kept[JOBQ__KEPT_NEEDS_ERASER],
+           *e->eraser_problem
+               ? e->eraser_problem
+               : "only the application can examine jobs that have a chain, a batch or a lock; "
+                 "repeat this without an age, with \"php artisan jobqueue forget\" in Laravel or "
+                 "\"python -m jobqueue forget --app=MODULE:ATTR\" in Celery");
+    report(e->run, &e->kept[JOBQ__KEPT_EMBEDS_OTHERS],
+           "matching jobs contain later jobs that may be someone else's; let them finish and "
+           "repeat this, or forget them by their ids, which deletes those too");
+    report(e->run, &e->kept[JOBQ__KEPT_EMBEDS_MATCH],
+           "other jobs contain a later job that matches; let them finish and repeat this, or "
+           "forget them by their ids");
+    report(e->run, &e->kept[JOBQ__KEPT_SHARES_CHORD],
+           "matching jobs share a chord with others; repeat this when its body has completed or "
+           "has been deleted");
+    report(e->run, &e->undecided,
+           "jobs do not match, but were pushed by a job that mentions the person; forget them by "
+           "their ids if they belong to that person");
+}

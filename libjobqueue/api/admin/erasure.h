@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The state of an erasure, which its parts share (see erase.c).
+ */
+#ifndef JOBQ_API_ADMIN_ERASURE_H
+#define JOBQ_API_ADMIN_ERASURE_H
+
+#include "api/admin/action_run.h"
+#include "api/admin/id_set.h"
+#include "core/queue.h"
+
+/* Why a job stays, whether or not it matches. */
+typedef enum {
+    JOBQ__KEPT_NEEDS_ERASER,
+    JOBQ__KEPT_EMBEDS_OTHERS,
+    JOBQ__KEPT_EMBEDS_MATCH,
+    JOBQ__KEPT_SHARES_CHORD,
+    JOBQ__KEPT_REASONS
+} jobq__kept_reason;
+
+typedef struct {
+    jobq__action_run *run;
+    jobq__store *store;
+    jobq__selection selection;
+    jobq__id_set matched;        /* the jobs and summaries that match */
+    jobq__id_set derived;        /* their child jobs, callbacks and chords, which need not exist */
+    jobq__id_set argument_names; /* of the arguments that identify the person */
+
+    /* Of the latest round: */
+    jobq__id_set kept[JOBQ__KEPT_REASONS];
+    jobq__id_set undecided; /* jobs that do not match, but may hold the person's data */
+    bool keeps_selected_job;
+    char eraser_problem[JOBQ_SKIP_REASON_SIZE]; /* why it could not list embedded jobs, or "" */
+    jobq_batch queues;
+    jobq__id_set in_flows;      /* the jobs of which a flow keeps something that matches */
+    jobq__id_set changed_flows; /* those that have an erased member */
+    struct jobq__erased_member *members;
+    struct jobq__examined_flow *flows;
+    jobq__arena arena;
+} jobq__erasure;
+
+bool jobq__erasure_keeps_job(jobq__erasure *e, jobq_slice id);
+/* Whether the id is in `matched`, `derived` or `in_flows`, and the job is not kept. */
+bool jobq__erasure_has_job(jobq__erasure *e, jobq_slice id);
+/* Frees the data of the latest round. */
+void jobq__erasure_reset_round(jobq__erasure *e);
+void jobq__erasure_free(jobq__erasure *e);
+
+#endif
