@@ -100,7 +100,13 @@ def test_other_logs_are_copied_only_if_listed(
     assert logs(queue, id) == [expected]
 
 
-@pytest.mark.parametrize("listed, expected", [([], None), (["root"], "shop")])
+MISSING_LINES = (
+    "Log lines are missing, because the handlers behind QueueHandler might redact them. "
+    'To copy them anyway, add "root" to job_loggers.'
+)
+
+
+@pytest.mark.parametrize("listed, expected", [([], MISSING_LINES), (["root"], "shop")])
 def test_a_root_logger_with_a_queue_handler_is_copied_if_listed(
     queue: Queue, dsn: str, listed: list[str], expected: Any
 ) -> None:

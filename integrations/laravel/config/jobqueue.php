@@ -58,7 +58,8 @@ return [
     // Whether the last lines that a job logs are stored with each attempt.
     'job_log' => true,
 
-    // The channels whose lines are stored in addition to those of the default channel.
+    // The channels whose lines are stored in addition to those of the default channel. List that one too if it has
+    // a buffering or custom handler behind which nothing is redacted.
     'job_log_channels' => [],
 
     // The comma-separated keys of JobQueue\Secret. The first one encrypts. ShouldBeEncrypted does not use them.

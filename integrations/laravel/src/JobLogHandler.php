@@ -12,7 +12,10 @@ use Monolog\Handler\FingersCrossedHandler;
 use Monolog\Handler\FormattableHandlerInterface;
 use Monolog\Handler\GroupHandler;
 use Monolog\Handler\HandlerInterface;
+use Monolog\Handler\NoopHandler;
+use Monolog\Handler\NullHandler;
 use Monolog\Handler\ProcessableHandlerInterface;
+use Monolog\Handler\SamplingHandler;
 use Monolog\Logger;
 use Monolog\LogRecord;
 
@@ -28,6 +31,9 @@ final class JobLogHandler extends AbstractProcessingHandler
 {
     /** Identifies the record that was copied last. A stack of channels can have several of these handlers. */
     private static ?object $lastTime = null;
+
+    /** Identifies the attempt that was last told about missing lines. */
+    private string $notifiedAttempt = '';
 
     private function __construct(
         private readonly Logger $channel,
@@ -80,17 +86,28 @@ final class JobLogHandler extends AbstractProcessingHandler
     protected function write(LogRecord $record, mixed ...$arguments): void
     {
         $job = $record->datetime === self::$lastTime ? null : $this->log->jobOf($record);
-        if ($job && ($line = $this->format($this->channel->getHandlers(), $record)) !== null) {
+        if (!$job) {
+            return;
+        }
+        $skipped = null;
+        if (($line = $this->format($this->channel->getHandlers(), $record, $skipped)) !== null) {
             $job->log($line);
             self::$lastTime = $record->datetime;
+        } elseif ($skipped && $this->notifiedAttempt !== "$job->id $job->fence") {
+            $this->notifiedAttempt = "$job->id $job->fence";
+            $job->log("Log lines are missing, because $skipped might redact them. See the setting job_log_channels.");
         }
     }
 
-    /** @param array<HandlerInterface> $handlers */
-    private function format(array $handlers, LogRecord $record): ?string
+    /**
+     * @param array<HandlerInterface> $handlers
+     * @param string|null $skipped receives the class of a handler whose output is unknown
+     */
+    private function format(array $handlers, LogRecord $record, ?string &$skipped): ?string
     {
         foreach ($handlers as $handler) {
-            if ($handler instanceof self || !$handler->isHandling($record)) {
+            $writesNothing = $handler instanceof NullHandler || $handler instanceof NoopHandler;
+            if ($writesNothing || $handler instanceof self || !$handler->isHandling($record)) {
                 continue;
             }
             $processed = clone $record;
@@ -104,16 +121,23 @@ final class JobLogHandler extends AbstractProcessingHandler
                 // Monolog has no getter for a group's members.
                 /** @var array<HandlerInterface> $members */
                 $members = (new \ReflectionProperty($handler, 'handlers'))->getValue($handler);
-                $line = $this->format($members, $processed);
-            } elseif ($handler instanceof FingersCrossedHandler || $handler instanceof FilterHandler) {
-                $line = $this->format([$handler->getHandler($processed)], $processed);
+                $line = $this->format($members, $processed, $skipped);
+            } elseif (
+                $handler instanceof FingersCrossedHandler ||
+                $handler instanceof FilterHandler ||
+                $handler instanceof SamplingHandler
+            ) {
+                $line = $this->format([$handler->getHandler($processed)], $processed, $skipped);
             } elseif (
                 $handler instanceof AbstractProcessingHandler ||
                 ($this->copiesForwarded && $handler instanceof FormattableHandlerInterface)
             ) {
                 $line = $handler->getFormatter()->format(self::withoutTraces($processed));
+            } elseif ($this->copiesForwarded) {
+                $line = $this->getFormatter()->format(self::withoutTraces($processed));
             } else {
-                continue; // It may pass the record to unknown handlers that redact it.
+                $skipped = get_debug_type($handler);
+                continue;
             }
             if (is_string($line)) {
                 return rtrim($line);

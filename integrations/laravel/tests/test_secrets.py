@@ -53,7 +53,13 @@ def test_a_job_log_has_only_the_default_and_the_listed_channels(pool):
     assert messages == ["default", "billing", "both"]
 
 
-@pytest.mark.parametrize("listed, expected", [([], ""), (["stack"], "LINE")])
+MISSING_LINES = (
+    r"Log lines are missing, because Monolog\Handler\BufferHandler might redact them. "
+    "See the setting job_log_channels."
+)
+
+
+@pytest.mark.parametrize("listed, expected", [([], MISSING_LINES), (["stack"], "LINE")])
 def test_a_buffered_default_channel_is_copied_if_listed(pool, listed, expected):
     """Rule N11."""
     pool.configure({"jobqueue.job_log_channels": listed})

@@ -32,18 +32,27 @@ class JobLogHandler(logging.Handler):
         super().__init__()
         self.logger = logger
         self.copies_forwarded = False
+        self._notified_attempt: tuple[str, int] | None = None  # the id and fence of its job
 
     def emit(self, record: logging.LogRecord) -> None:
         if not (job := _job_of(record)):
             return
+        skipped = None
         with suppress(Exception):  # the other handler reports a record that cannot be formatted
             for handler in self.logger.handlers:
                 if _is_forwarding(handler) and not self.copies_forwarded:
-                    continue
-                if accepted := _filter(handler, record):
+                    skipped = type(handler).__name__
+                elif accepted := _filter(handler, record):
                     _copied.add(record)
                     job.log(_format(handler, accepted))
                     return
+            is_default = self.logger is logging.getLogger()
+            if skipped and is_default and self._notified_attempt != (job.id, job.fence):
+                self._notified_attempt = job.id, job.fence
+                job.log(
+                    f"Log lines are missing, because the handlers behind {skipped} might redact "
+                    'them. To copy them anyway, add "root" to job_loggers.'
+                )
 
 
 def _job_of(record: logging.LogRecord) -> Job | None:
