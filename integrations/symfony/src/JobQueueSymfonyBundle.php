@@ -34,6 +34,7 @@ use Symfony\Component\Messenger\Event\WorkerStartedEvent;
 
 use function Symfony\Component\DependencyInjection\Loader\Configurator\inline_service;
 use function Symfony\Component\DependencyInjection\Loader\Configurator\service;
+use function Symfony\Component\DependencyInjection\Loader\Configurator\tagged_locator;
 
 /**
  * Registers the `jobqueue:` Messenger transport, the jobqueue and jobqueue:work commands, and the dashboard's
@@ -177,6 +178,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->set('jobqueue.work_command', WorkCommand::class)
             ->args([
                 service('messenger.routable_message_bus'),
+                tagged_locator('messenger.bus'),
                 service('jobqueue.transports'),
                 service('event_dispatcher'),
                 service('logger'),

@@ -31,6 +31,7 @@ use Symfony\Component\EventDispatcher\EventDispatcherInterface;
 use Symfony\Component\Messenger\EventListener\ResetServicesListener;
 use Symfony\Component\Messenger\EventListener\StopWorkerOnFailureLimitListener;
 use Symfony\Component\Messenger\EventListener\StopWorkerOnMessageLimitListener;
+use Symfony\Component\Messenger\MessageBusInterface;
 use Symfony\Component\Messenger\RoutableMessageBus;
 use Symfony\Component\Messenger\Transport\Receiver\KeepaliveReceiverInterface;
 use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
@@ -43,11 +44,13 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
 final class WorkCommand
 {
     /**
+     * @param ServiceProviderInterface<MessageBusInterface> $busesByName
      * @param ServiceProviderInterface<RateLimiterFactoryInterface>|null $rateLimiters
      * @param array<string, array{transports: non-empty-list<string>}> $configuredPools
      */
     public function __construct(
         private readonly RoutableMessageBus $buses,
+        private readonly ServiceProviderInterface $busesByName,
         private readonly Transports $receivers,
         private readonly EventDispatcherInterface $events,
         private readonly LoggerInterface $logger,
@@ -253,7 +256,7 @@ final class WorkCommand
         );
         $messenger = new SteppedWorker(
             $receivers,
-            $settings->bus === null ? $this->buses : $this->buses->getMessageBus($settings->bus),
+            $settings->bus === null ? $this->buses : $this->busesByName->get($settings->bus),
             $this->events,
             $this->logger,
             $this->rateLimitersOf($settings->transports),

@@ -24,7 +24,8 @@ from ._reporting import log_exception
 # Database clients that do not reconnect after a fork, so that children would share an open
 # connection: (module, connection class, test for an open connection).
 _DATABASE_CLIENTS: list[tuple[str, str, Callable[[Any], Any]]] = [
-    ("psycopg", "BaseConnection", lambda connection: not connection.closed),
+    ("psycopg", "Connection", lambda connection: not connection.closed),
+    ("psycopg", "AsyncConnection", lambda connection: not connection.closed),
     ("psycopg2.extensions", "connection", lambda connection: not connection.closed),
     ("pymysql.connections", "Connection", lambda connection: connection.open),
     ("MySQLdb.connections", "Connection", lambda connection: connection.open),
