@@ -9,6 +9,7 @@ import hashlib
 import os
 import re
 from base64 import b64decode, b64encode
+from collections.abc import Callable
 from importlib import import_module
 from typing import Any
 
@@ -17,6 +18,8 @@ from .errors import InvalidSecret, QueueError
 
 CIPHERTEXT = re.compile(r"jq1\.[0-9a-f]{8}\.[A-Za-z0-9+/=]*")
 _PREFIX_SIZE, _NONCE_SIZE = len("jq1.01234567."), 12
+# Called, in any thread, whenever a secret has been revealed.
+reveal_listeners: list[Callable[[], None]] = []
 
 
 def _configuration_error(message: str) -> QueueError:
@@ -77,6 +80,8 @@ class Secret(str):
             data = b64decode(self[_PREFIX_SIZE:], validate=True)
             data = cipher.decrypt(data[:_NONCE_SIZE], data[_NONCE_SIZE:], prefix.encode())
             _core.register_secret(data)
+            for listener in reveal_listeners:
+                listener()
             return data.decode(errors="surrogateescape")
         except (ValueError, import_module("cryptography.exceptions").InvalidTag):
             pass  # its traceback can hold the unauthenticated plaintext

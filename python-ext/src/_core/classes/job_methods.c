@@ -162,6 +162,18 @@ static PyObject *job_add_hidden_value(core_job *self, PyObject *args)
     return PyBool_FromLong(jobq_job_add_hidden_value(self->job, (jobq_slice){value, (size_t)n}));
 }
 
+/* _mask(bytes) */
+static PyObject *job_mask(core_job *self, PyObject *args)
+{
+    const char *text;
+    Py_ssize_t n;
+    if (!PyArg_ParseTuple(args, "y#", &text, &n)) {
+        return NULL;
+    }
+    const jobq_slice masked = jobq_job_mask(self->job, (jobq_slice){text, (size_t)n});
+    return PyBytes_FromStringAndSize(masked.p, (Py_ssize_t)masked.n);
+}
+
 /* _progress(percent, note or None) */
 static PyObject *job_progress(core_job *self, PyObject *args)
 {
@@ -453,6 +465,7 @@ PyMethodDef core_job_methods[] = {
     {"_revise", METHOD(job_revise), METH_O, NULL},
     {"_mark_timed_out", METHOD(job_mark_timed_out), METH_NOARGS, NULL},
     {"_add_hidden_value", METHOD(job_add_hidden_value), METH_VARARGS, NULL},
+    {"_mask", METHOD(job_mask), METH_VARARGS, NULL},
     {"_log", METHOD(job_log), METH_VARARGS, NULL},
     {"_progress", METHOD(job_progress), METH_VARARGS, NULL},
     {"_done_statement", METHOD(job_done_statement), METH_VARARGS, NULL},

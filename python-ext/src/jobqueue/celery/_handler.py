@@ -31,6 +31,7 @@ from ..errors import NotRetryable
 from ..records import JobInfo
 from ._call import HIDDEN, Call
 from ._inheritance import Parent
+from ._masking import BackendMasking
 from ._retry import TaskRun
 from ._revocation import end_revocation, is_revoked, termination_signal
 from ._settings import starts_per_second
@@ -90,7 +91,8 @@ class TaskHandler:
         request.on_accepted(os.getpid(), time.monotonic())
         run = TaskRun(job, request.request_dict)
         with Parent(request, job).as_current(), run.as_current():
-            result, failure, runtime, text = self._trace(job, request)
+            with BackendMasking(job, self.task.backend):
+                result, failure, runtime, text = self._trace(job, request)
         request.on_success((1, result, runtime) if failure else (0, text, runtime))
         if failure or run.retry_at is not None:
             self._set_outcome(run, request, failure)
