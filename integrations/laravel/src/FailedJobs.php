@@ -12,7 +12,6 @@ use Illuminate\Support\Facades\Date;
 use Illuminate\Support\LazyCollection;
 use JobQueue\JobInfo;
 use JobQueue\Laravel\Fallback\Fallback;
-use JobQueue\NotFound;
 use JobQueue\State;
 
 /**
@@ -57,10 +56,9 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     /** The latest dispatch comes first. */
     public function ids($queue = null, ...$arguments)
     {
-        return [
-            ...$this->dead($queue)->pluck('pushedAtMs', 'id')->collect()->sortDesc()->keys(),
-            ...$this->idsInTable($queue, ...$arguments),
-        ];
+        $deadIds = $this->dead($queue)->pluck('pushedAtMs', 'id')->collect()->sortDesc()->keys();
+
+        return array_values(array_unique([...$deadIds, ...$this->idsInTable($queue, ...$arguments)]));
     }
 
     public function idsInTable($queue = null, ...$arguments): array
@@ -86,14 +84,15 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
 
     public function count($connection = null, $queue = null, ...$arguments)
     {
-        return count(
-            array_unique(
-                $this->dead($queue)
-                    ->when($connection, fn($rows) => $rows->where('connection', $connection))
-                    ->pluck('id')
-                    ->all(),
-            ),
-        ) + ($this->hasTable() ? parent::count($connection, $queue, ...$arguments) : 0);
+        $ids = $this->dead($queue)
+            ->when($connection, fn($rows) => $rows->where('connection', $connection))
+            ->pluck('id')
+            ->all();
+        if (!$this->hasTable()) {
+            return count(array_unique($ids));
+        }
+
+        return count(array_diff(array_unique($ids), parent::ids())) + parent::count($connection, $queue, ...$arguments);
     }
 
     public function find($id, ...$arguments)
@@ -119,13 +118,17 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
 
     public function forget($id, ...$arguments)
     {
-        $row = $this->find($id);
-        try {
-            return isset($row->reason)
-                ? Queue::of($this->app, $row->connection)->native()->forget($id) > 0
-                : $row && parent::forget($id, ...$arguments);
-        } catch (NotFound) {
-            return false;
+        $dead = $this->findDead($id);
+        $wasDead = $dead && Queue::of($this->app, $dead->connection)->forgetDead($dead->id);
+
+        return ($this->hasTable() && parent::forget($id, ...$arguments)) || $wasDead;
+    }
+
+    /** Deletes the row that a job has if it failed under the driver `database-uuids`. */
+    public function forgetRow(string $uuid): void
+    {
+        if ($this->hasTable()) {
+            parent::forget($uuid);
         }
     }
 

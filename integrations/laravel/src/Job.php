@@ -73,6 +73,7 @@ final class Job extends Base implements JobContract
     private bool $settled = false;
     private bool $suspended = false;
     private bool $cancelled = false;
+    private bool $usesFailedJobTable = false;
 
     /** The call of release() or fail() that the job has made inside a transaction. It runs when the job has ended. */
     private ?\Closure $postponed = null;
@@ -381,6 +382,10 @@ final class Job extends Base implements JobContract
             (new FailedJobEraser($this->container, $this->driver))->noteFailure();
         }
         $failer = $this->container->make('queue.failer');
+        $this->usesFailedJobTable = $failer instanceof FailedJobTable;
+        if (!$this->fired && !$this->failed) {
+            $this->forgetEarlierFailure();
+        }
         $masked = MaskedException::of($this->failure, $this->native);
         try {
             if ($this->cancelled) {
@@ -388,8 +393,10 @@ final class Job extends Base implements JobContract
             } elseif ($masked) {
                 $this->container->instance('queue.failer', new MaskingFailedJobProvider($failer, $masked));
             }
+            $this->driver->failingId = $this->native->id;
             parent::fail($e, ...$arguments);
         } finally {
+            $this->driver->failingId = null;
             if ($this->cancelled || $masked) {
                 $this->container->instance('queue.failer', $failer);
             }
@@ -580,10 +587,14 @@ final class Job extends Base implements JobContract
         }
     }
 
-    /** Deleting a failed job would discard its steps or its cancellation, or tell its parent that it has succeeded. */
+    /**
+     * With FailedJobTable, every failed job stays in the store for its history. With other drivers it stays if deleting
+     * it would discard its steps or its cancellation, or tell its parent that it has succeeded.
+     */
     private function needsDeadJob(): bool
     {
-        return $this->cancelled ||
+        return $this->usesFailedJobTable ||
+            $this->cancelled ||
             $this->native->flowId !== null ||
             self::hasSteps($this->payload()['data']['commandName'] ?? null);
     }
@@ -594,8 +605,9 @@ final class Job extends Base implements JobContract
      */
     private function forgetEarlierFailure(): void
     {
-        if ($this->native->fence > $this->native->deliveries && $this->needsDeadJob()) {
-            $this->container->make(DuplicateFailures::class)->deleteRow((string) $this->uuid());
+        $failer = $this->native->fence > $this->native->deliveries ? $this->container->make('queue.failer') : null;
+        if ($failer instanceof FailedJobTable || $failer instanceof FailedJobs) {
+            rescue(fn() => $failer->forgetRow((string) $this->uuid()));
         }
     }
 

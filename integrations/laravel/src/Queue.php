@@ -20,6 +20,7 @@ use Illuminate\Support\Arr;
 use Illuminate\Support\Carbon;
 use Illuminate\Support\Str;
 use JobQueue\DuplicateJob;
+use JobQueue\JobInfo;
 use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
@@ -54,6 +55,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /** @internal The worker's --backoff, for the steps of jobs that have none of their own. */
     public mixed $workerBackoff = 0;
+
+    /** @internal The id of the job whose failed() and JobFailed listeners are running. */
+    public ?string $failingId = null;
 
     /** @var array<string, bool> whether each job with steps that an open transaction has dispatched is encrypted */
     private array $uncommitted = [];
@@ -193,26 +197,55 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /**
      * Pushes the payload of a failed job, and returns the job's id. It does not replace the newer payload of a
-     * debounced job. A job that the store has kept for its steps is retried there instead.
+     * debounced job. A job that the store has kept is retried there instead.
      *
      * @internal
+     * @param (\Closure(): bool)|null $hasRecord whether the failed job is still recorded. A kept job that is gone
+     *     together with its record may have been retried by someone else, so the result is then null.
      * @throws DuplicateJob a queued job has the same unique key
-     * @throws \ValueError the kept job has been cancelled since, or the store refuses to retry it
+     * @throws \ValueError the kept job is running or has been cancelled, or the store refuses to retry it
      */
-    public function retryPayload(string $payload, mixed $queue, ?string $onDuplicate = 'error'): ?string
-    {
+    public function retryPayload(
+        string $payload,
+        mixed $queue,
+        ?string $onDuplicate = 'error',
+        ?\Closure $hasRecord = null,
+    ): ?string {
         $fields = json_decode($payload, true);
-        if (($id = $fields[Job::DEAD_ID_FIELD] ?? null) && ($info = $this->native()->find($id))) {
-            if ($info->reason === 'cancelled') {
-                throw new \ValueError("job \"$id\" was cancelled; to run it, use \"php artisan jobqueue retry $id\"");
+        $id = $fields[Job::DEAD_ID_FIELD] ?? null;
+        // A failure listener gets a copy, because its job may not be dead yet.
+        if ($id && ($id !== $this->failingId || Job::hasSteps($fields['data']['commandName'] ?? null))) {
+            $info = $this->native()->find($id);
+            if ($info && $this->retryKept($info, $fields, $this->getQueue($queue))) {
+                return $id;
             }
-            $this->retryDead($id);
-
-            return $id;
+            if ($hasRecord && !$hasRecord()) {
+                return null;
+            }
         }
         $message = Arr::except($this->message($payload, $queue, delay: 0), ['delay', 'maxWait']);
 
         return $this->store(['onDuplicate' => isset($message['unique']) ? $onDuplicate : null] + $message);
+    }
+
+    /** Returns false if it has deleted the job instead, because the caller has changed its queue or data. */
+    private function retryKept(JobInfo $info, array $fields, string $queue): bool
+    {
+        $id = $info->id;
+        if ($info->reason === 'cancelled') {
+            throw new \ValueError("job \"$id\" was cancelled; to run it, use \"php artisan jobqueue retry $id\"");
+        }
+        if ($info->state === State::Reserved) {
+            throw new \ValueError("cannot retry job \"$id\": a worker has not finished it yet");
+        }
+        $data = json_decode(Payload::envelopeOf($info) ?? '', true)['data'] ?? null;
+        $isChanged = $queue !== $info->queue || ($fields['data'] ?? null) !== $data;
+        if ($isChanged && $info->flowId === null && !Job::hasSteps($data['commandName'] ?? null)) {
+            return !$this->forgetDead($id);
+        }
+        $this->retryDead($id);
+
+        return true;
     }
 
     public function later($delay, $job, $data = '', $queue = null, ...$arguments)
@@ -318,6 +351,16 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         try {
             return (bool) $this->native()->retry($id, state: State::Dead);
+        } catch (NotFound) {
+            return false;
+        }
+    }
+
+    /** @internal Deletes a dead or cancelled job. Returns false if there is none. */
+    public function forgetDead(string $id): bool
+    {
+        try {
+            return (bool) $this->native()->forget($id, state: State::Dead);
         } catch (NotFound) {
             return false;
         }

@@ -99,12 +99,20 @@ final class RetryCommand extends Base
         if (isset($row->isDeadJob)) {
             return $driver->retryDead($row->id);
         }
+        $failer = $this->laravel['queue.failer'];
         if ($driver) {
-            $driver->retryPayload($this->refreshRetryUntil($this->resetAttempts($row->payload)), $row->queue);
+            $payload = $this->refreshRetryUntil($this->resetAttempts($row->payload));
+            if (!$driver->retryPayload($payload, $row->queue, hasRecord: fn() => (bool) $failer->find($row->id))) {
+                return false;
+            }
         } else {
             $this->retryJob($row);
         }
-        $this->laravel['queue.failer']->forget($row->id);
+        if ($driver && $failer instanceof FailedJobTable) {
+            $failer->forgetRow($row->id); // The job may be dead again already.
+        } else {
+            $failer->forget($row->id);
+        }
 
         return true;
     }

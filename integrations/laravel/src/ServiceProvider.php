@@ -24,6 +24,7 @@ use Illuminate\Queue\Events\QueueResumed;
 use Illuminate\Queue\Events\QueuesPaused;
 use Illuminate\Queue\Events\QueuesResumed;
 use Illuminate\Queue\Events\WorkerStarting;
+use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
 use Illuminate\Queue\QueueManager as StockManager;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\Facades\Queue as QueueFacade;
@@ -74,7 +75,11 @@ final class ServiceProvider extends Base
         );
         $this->app->extend(
             'queue.failer',
-            static fn($stock, $app) => FailedJobs::isConfigured($app) ? new FailedJobs($app) : $stock,
+            static fn($stock, $app) => match (true) {
+                FailedJobs::isConfigured($app) => new FailedJobs($app),
+                $stock::class === DatabaseUuidFailedJobProvider::class => new FailedJobTable($app, $stock),
+                default => $stock,
+            },
         );
         $this->app->extend(
             StockRetryCommand::class,
@@ -124,7 +129,6 @@ final class ServiceProvider extends Base
         );
         if ($this->app->runningInConsole()) {
             $this->passForQueueWork();
-            $this->app->make(DuplicateFailures::class)->listen();
         }
     }
 

@@ -72,7 +72,8 @@ final class StartCommand extends Command
 
     private function work(string $name, array $pool): int
     {
-        if (!FailedJobs::isConfigured($this->laravel) && !$this->option('json')) {
+        $keepsDeadJobs = in_array(config('queue.failed.driver'), ['jobqueue', 'database-uuids'], true);
+        if (!$keepsDeadJobs && !$this->option('json')) {
             $this->components->warn(
                 'The dashboard will not show failed jobs, because QUEUE_FAILED_DRIVER is not "jobqueue".',
             );

@@ -73,11 +73,10 @@ def test_the_commands_show_and_retry_the_dead_job(make_app, worker):
 @pytest.mark.parametrize("worker", [DRIVER, POOL])
 def test_another_failed_job_driver_is_not_wrapped_and_leaves_no_dead_job(make_app, worker):
     with make_app(worker) as app:
+        app.configure({"queue.failed.driver": "file"})
         fail_jobs(app)
-        assert (app.failed_jobs(), dead_jobs(app)) == (["DomainException"], [])
-        assert (
-            app.php("echo class_basename(app('queue.failer'));") == "DatabaseUuidFailedJobProvider"
-        )
+        assert (app.php("echo app('queue.failer')->count();"), dead_jobs(app)) == ("1", [])
+        assert app.php("echo class_basename(app('queue.failer'));") == "FileFailedJobProvider"
 
 
 def test_a_job_that_was_deleted_in_the_store_cannot_be_retried(view):
