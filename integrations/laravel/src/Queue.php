@@ -649,6 +649,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function message(string $payload, mixed $queue, int|float $delay): array
     {
         $fields = json_decode($payload, true);
+        if (isset($fields['data']['commandName']) && !isset($fields[Payload::ARGUMENTS_FIELD])) {
+            $fields += self::recoveredFields($fields);
+        }
         $timeout = $fields['timeout'] ?? null;
         $options = $fields['jobqueue'] ?? [];
 
@@ -669,6 +672,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         ] +
             $options +
             array_filter(['tags' => JobOptions::storableTags((array) ($fields['tags'] ?? []))]);
+    }
+
+    /** Returns the arguments and tags of a payload that lacks them, such as one that another driver has created. */
+    private static function recoveredFields(array $fields): array
+    {
+        $recovered = SerializedJob::payloadFields(SerializedJob::commandOf($fields), Payload::isHidden($fields));
+
+        return Arr::only($recovered, [Payload::ARGUMENTS_FIELD, 'tags']);
     }
 
     /** Cuts the name at the first control character, because the name of an anonymous class contains a NUL byte. */

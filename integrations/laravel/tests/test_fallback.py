@@ -79,3 +79,11 @@ def test_a_pool_that_stops_when_empty_first_runs_the_jobs_in_the_file(clone):
     clone.extension = os.environ["JOBQUEUE_EXTENSION"]
     clone.work()
     assert clone.notes() == ["a 1"]
+
+
+def test_a_job_from_the_file_has_its_arguments_and_tags(clone):
+    clone.php(r"dispatch(job('a', order: 7, entry: new Fixtures\Entry(['id' => 5]), queue: 'q'));")
+    clone.extension = os.environ["JOBQUEUE_EXTENSION"]
+    clone.work()
+    code = r"echo count(Queue::native()->jobs(arg: 'order=7', tag: 'Fixtures\Entry:5'));"
+    assert clone.php(code) == "1"
