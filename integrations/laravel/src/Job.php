@@ -505,11 +505,15 @@ final class Job extends Base implements JobContract
     /** Laravel stores this as the payload of a failed job, and queue:retry passes it to Queue::pushRaw(). */
     public function getRawBody(...$arguments): string
     {
-        if ($this->failed && $this->decoded && $this->needsDeadJob()) {
-            return json_encode([self::DEAD_ID_FIELD => $this->native->id] + $this->decoded, JSON_UNESCAPED_UNICODE);
+        if (!$this->failed || !$this->decoded) {
+            return (string) Payload::envelopeOf($this->native);
+        }
+        $fields = $this->decoded + [Payload::ARGUMENTS_FIELD => $this->native->payload['$arguments'] ?? []];
+        if ($this->needsDeadJob()) {
+            $fields[self::DEAD_ID_FIELD] = $this->native->id;
         }
 
-        return (string) Payload::envelopeOf($this->native);
+        return json_encode($fields, JSON_UNESCAPED_UNICODE);
     }
 
     /** Decoded once, because Laravel reads it many times for each job. */

@@ -21,8 +21,8 @@ use JobQueue\JobInfo;
 final class Payload
 {
     /**
-     * The field of Laravel's payload in which the arguments survive a row in failed_jobs. It is false if the whole job
-     * is hidden.
+     * The field of Laravel's payload that gets the arguments when the job fails, so that they survive a row in
+     * failed_jobs. It is false from the start if the whole job is hidden.
      */
     public const ARGUMENTS_FIELD = 'jobqueueArguments';
 

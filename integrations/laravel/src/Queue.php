@@ -62,6 +62,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** @var array<string, bool> whether each job with steps that an open transaction has dispatched is encrypted */
     private array $uncommitted = [];
 
+    /** The named arguments of the last createPayload(). Passing them in its JSON would make a push 2% slower. */
+    private array $lastArguments = [];
+
     private ?TracedQueue $traced = null;
     private bool $limitsStored = false;
     private ?float $lastSeenTime = null;
@@ -176,12 +179,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function push($job, $data = '', $queue = null, ...$arguments)
     {
+        $payload = $this->createPayload($job, $this->getQueue($queue), $data);
+        $named = $this->lastArguments;
+
         return $this->enqueueUsing(
             $job,
-            $this->createPayload($job, $this->getQueue($queue), $data),
+            $payload,
             $queue,
             null,
-            fn($payload, $queue) => $this->store($this->message($payload, $queue, delay: 0)),
+            fn($payload, $queue) => $this->store($this->message($payload, $queue, delay: 0, named: $named)),
         );
     }
 
@@ -250,12 +256,17 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function later($delay, $job, $data = '', $queue = null, ...$arguments)
     {
+        $payload = $this->createPayload($job, $this->getQueue($queue), $data, $delay);
+        $named = $this->lastArguments;
+
         return $this->enqueueUsing(
             $job,
-            $this->createPayload($job, $this->getQueue($queue), $data, $delay),
+            $payload,
             $queue,
             $delay,
-            fn($payload, $queue, $delay) => $this->store($this->message($payload, $queue, $this->secondsUntil($delay))),
+            fn($payload, $queue, $delay) => $this->store(
+                $this->message($payload, $queue, $this->secondsUntil($delay), $named),
+            ),
         );
     }
 
@@ -270,26 +281,27 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 $this->push($job, $data, $queue);
             } else {
                 $payload = $this->createPayload($job, $this->getQueue($queue), $data);
+                $immediate[] = [$job, $payload, $this->lastArguments];
                 $this->raiseJobQueueingEvent($queue, $job, $payload, null);
-                $immediate[] = [$job, $payload];
             }
         }
         $this->defer(fn() => $this->storeMany($immediate, $queue)) || $this->storeMany($immediate, $queue);
     }
 
-    /** @param list<array{mixed, string}> $immediate the jobs and their payloads */
+    /** @param list<array{mixed, string, array}> $immediate the jobs, their payloads and their named arguments */
     private function storeMany(array $immediate, mixed $queue): void
     {
         [$ids, $isRepeated] = $this->send(
             fn($producer, bool $isRepeated) => [$producer->pushMany($this->items($immediate, $queue)), $isRepeated],
         );
         foreach ($ids as $i => $id) {
+            [$job, $payload, $named] = $immediate[$i];
             if ($id instanceof DuplicateJob) {
-                $id = $isRepeated ? $id->id : $this->store($this->message($immediate[$i][1], $queue, delay: 0));
+                $id = $isRepeated ? $id->id : $this->store($this->message($payload, $queue, delay: 0, named: $named));
             } elseif ($id instanceof \Throwable) {
                 throw $id;
             }
-            $this->raiseJobQueuedEvent($queue, $id, $immediate[$i][0], $immediate[$i][1], null);
+            $this->raiseJobQueuedEvent($queue, $id, $job, $payload, null);
         }
     }
 
@@ -399,7 +411,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $fields[Payload::ARGUMENTS_FIELD] = false;
             $payload = json_encode($fields, JSON_UNESCAPED_UNICODE);
         }
-        $message = $this->message($payload, $queue, delay: 0);
+        $message = $this->message($payload, $queue, delay: 0, named: $this->lastArguments);
         $message['delay'] = max(0, $this->secondsUntil($this->delayOf($job) ?? 0)) ?: null;
 
         return [$message['job'], $message['payload']] +
@@ -513,9 +525,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         $fields = parent::createObjectPayload($job, $queue, ...$arguments);
         $isHidden = JobArguments::$continuesHiddenChain || Job::isEncrypted($fields);
-        $fields[Payload::ARGUMENTS_FIELD] = $isHidden ? false : JobArguments::of($job);
+        $fields += (new JobOptions($job, $this->container->make(Store::class)))->payloadFields();
+        if ($isHidden) {
+            $fields[Payload::ARGUMENTS_FIELD] = false;
+        }
+        $this->lastArguments = $isHidden ? [] : JobArguments::of($job);
 
-        return $fields + (new JobOptions($job, $this->container->make(Store::class)))->payloadFields();
+        return $fields;
     }
 
     /** The UUID becomes the job's id. It is chosen here, so that the hooks see it. */
@@ -632,11 +648,12 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             : $job->$property ?? null;
     }
 
-    /** @param list<array{mixed, string}> $immediate */
+    /** @param list<array{mixed, string, array}> $immediate */
     private function items(array $immediate, mixed $queue): \Generator
     {
-        foreach ($immediate as [, $payload]) {
-            ['job' => $name, 'payload' => $payload] = $message = $this->message($payload, $queue, delay: 0);
+        foreach ($immediate as [, $payload, $named]) {
+            $message = $this->message($payload, $queue, delay: 0, named: $named);
+            ['job' => $name, 'payload' => $payload] = $message;
             unset($message['job'], $message['payload']);
             yield [$name, $payload] + array_filter($message, static fn($value) => $value !== null);
         }
@@ -644,13 +661,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /**
      * @internal
+     * @param array|null $named the job's named arguments, or null to read them from the payload
      * @return array<string, mixed> the named arguments of Native::push()
      */
-    public function message(string $payload, mixed $queue, int|float $delay): array
+    public function message(string $payload, mixed $queue, int|float $delay, ?array $named = null): array
     {
         $fields = json_decode($payload, true);
         if (isset($fields['data']['commandName']) && !isset($fields[Payload::ARGUMENTS_FIELD])) {
-            $fields += self::recoveredFields($fields);
+            $fields += $named === null ? self::recoveredFields($fields) : [Payload::ARGUMENTS_FIELD => $named];
         }
         $timeout = $fields['timeout'] ?? null;
         $options = $fields['jobqueue'] ?? [];

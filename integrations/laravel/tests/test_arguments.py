@@ -62,6 +62,7 @@ def test_arguments_survive_a_row_in_failed_jobs(app):
     app.php(f"{USE} dispatch(new Plain('fail'));")
     app.work()
     assert len(app.failed_jobs()) == 1
+    app.php("Queue::native()->forget(queue: Queue::getQueue());")
     app.artisan("queue:retry", "all")
     app.work()
     assert app.notes() == [[{"value": "fail"}, SHOWN]] * 2
