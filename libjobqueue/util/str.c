@@ -67,6 +67,11 @@ bool jobq__utf8_valid(const char *p, size_t n)
 {
     size_t i = 0;
 
+    /* Most text is all ASCII, and names are often shorter than 8 bytes. */
+    while (i < n && next_8_are_ascii(p + i, n - i))
+        i += 8;
+    while (i < n && (unsigned char)p[i] < 0x80)
+        i++;
     while (i < n) {
         size_t step = next_8_are_ascii(p + i, n - i) ? 8 : jobq__utf8_step(p + i, n - i);
 
