@@ -33,9 +33,6 @@ final class ErasureFilter
             return false;
         }
         $fields = (array) (json_decode($envelope, true) ?? $envelope);
-        if (isset($fields['data']['commandName']) && !isset($fields[Payload::ARGUMENTS_FIELD])) {
-            $fields += SerializedJob::payloadFields(SerializedJob::commandOf($fields), Payload::isHidden($fields));
-        }
         $message = $this->eraser->messageOf($fields);
         $message['payload']['exception'] = $exception;
         $id = $this->scratch->push(...Arr::only($message, ['job', 'payload', 'sensitive', 'tags', 'group', 'context']));

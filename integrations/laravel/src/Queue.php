@@ -692,12 +692,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             array_filter(['tags' => JobOptions::storableTags((array) ($fields['tags'] ?? []))]);
     }
 
-    /** Returns the arguments and tags of a payload that lacks them, such as one that another driver has created. */
+    /** Returns the arguments, tags and context of a payload that lacks them, such as that of another driver. */
     private static function recoveredFields(array $fields): array
     {
         $recovered = SerializedJob::payloadFields(SerializedJob::commandOf($fields), Payload::isHidden($fields));
+        $options = Arr::only($recovered['jobqueue'] ?? [], 'context');
 
-        return Arr::only($recovered, [Payload::ARGUMENTS_FIELD, 'tags']);
+        return Arr::only($recovered, [Payload::ARGUMENTS_FIELD, 'tags']) + ['jobqueue' => $options];
     }
 
     /** Cuts the name at the first control character, because the name of an anonymous class contains a NUL byte. */

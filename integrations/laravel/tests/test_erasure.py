@@ -166,6 +166,16 @@ def test_a_failed_job_stays_if_its_chain_has_another_persons_job(app):
     assert len(app.failed_jobs()) == 1
 
 
+def test_a_chain_from_another_driver_is_examined_too(app):
+    holder = app.php(
+        """
+        Bus::chain([new Export('ada'), new Export('bob')])->onConnection('database')->dispatch();
+        echo Queue::pushRaw(Queue::connection('database')->pop()->getRawBody());
+        """
+    )
+    assert holder in app.start("jobqueue", *FORGET, "--tag=ada").output(1)
+
+
 def test_an_erasure_names_another_store_that_has_matches(app):
     other = {"driver": "jobqueue", "dsn": f"sqlite:{app.storage}/other.db"}
     app.configure({"queue.connections.other": other})
