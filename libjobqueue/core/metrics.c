@@ -149,8 +149,10 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
     cell->counts[JOBQ_METRIC_CRASHED] += kind == IS_CRASH;
     cell->counts[JOBQ_METRIC_RELEASED] += kind == IS_RELEASE;
     cell->counts[JOBQ_METRIC_TIMED_OUT] += (kind & IS_TIMEOUT) != 0;
+    /* A scheduled retry may turn out to only report the failure to a framework (rule D10). */
     cell->counts[JOBQ_METRIC_RETRIED] +=
-        (kind & (IS_FAILURE | IS_CRASH)) && disposition->op == JOBQ_OP_RETRY;
+        attempt->counters.failures + attempt->counters.crashes > 0 &&
+        (kind & (IS_DONE | IS_FAILURE | IS_CRASH));
     if (duration_us < 0)
         return;
     cell->runs[histogram_bucket(duration_us)]++;

@@ -137,7 +137,7 @@ static const queue_metric queue_metrics[] = {
     {"attempts_released_total", "counter", print_field,
      FIELD(counters.counts[JOBQ_METRIC_RELEASED]), "Attempts whose handler released the job."},
     {"retries_total", "counter", print_field, FIELD(counters.counts[JOBQ_METRIC_RETRIED]),
-     "Retries scheduled after a failure or crash."},
+     "Attempts that followed a failure or crash."},
     {"run_duration_seconds", "histogram", print_runs, 0, "Run time of attempts."},
     {"wait_duration_seconds", "histogram", print_waits, 0,
      "Time from when a job was due until its attempt started."},

@@ -387,6 +387,7 @@ class TestCause:
     def test_the_metrics_count_only_real_attempts(self, shop, fault, tries):
         timeouts = tries if FAULTS[fault][0] == "timed_out" else 0
         expected = dict(done=0, failed=timeouts, timed_out=timeouts, crashed=tries - timeouts)
+        expected["retried"] = tries - 1
         assert {name: shop.metric(name) for name in expected} == expected
 
     def test_the_metrics_of_its_name_count_only_real_attempts(self, shop, tries):

@@ -254,7 +254,7 @@ typedef enum {
     JOBQ_METRIC_PUSHED, /* counted on first delivery, in the minute of the push */
     JOBQ_METRIC_DONE,
     JOBQ_METRIC_FAILED,   /* failed attempts, whether or not they were retried */
-    JOBQ_METRIC_RETRIED,  /* retries scheduled after a failure or crash */
+    JOBQ_METRIC_RETRIED,  /* attempts that followed a failure or crash */
     JOBQ_METRIC_CRASHED,  /* crashed attempts */
     JOBQ_METRIC_RELEASED, /* jobs released by their handler */
     JOBQ_METRIC_TIMED_OUT,

@@ -67,7 +67,7 @@ static void counts_by_minute(void **state)
     assert_int_equal(counts[JOBQ_METRIC_PUSHED], 6);
     assert_int_equal(counts[JOBQ_METRIC_DONE], 2);
     assert_int_equal(counts[JOBQ_METRIC_FAILED], 3);
-    assert_int_equal(counts[JOBQ_METRIC_RETRIED], 2);
+    assert_int_equal(counts[JOBQ_METRIC_RETRIED], 0); /* none has run yet */
     assert_int_equal(counts[JOBQ_METRIC_TIMED_OUT], 1);
     assert_int_equal(counts[JOBQ_METRIC_RELEASED], 1);
     assert_int_equal(counts[JOBQ_METRIC_CRASHED], 0);
