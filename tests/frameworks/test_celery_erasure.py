@@ -37,6 +37,10 @@ def app(tmp_path):
     def bill(customer):
         pass
 
+    @app.task(name="bounce", shared=False)
+    def bounce(to):
+        raise ValueError(to)
+
     return app
 
 
@@ -153,7 +157,8 @@ def publish_chord(request, app, tmp_path):
 
 def publish_body(app):
     work(app)
-    if app.queue.retry(state="delayed", name="celery.chord_unlock"):
+    if app.queue.jobs(state="waiting", name="celery.chord_unlock"):
+        app.queue.retry(state="delayed", name="celery.chord_unlock")
         app.create_worker().run("idle", processes=0, max_jobs=1)
 
 
@@ -226,6 +231,41 @@ def test_a_job_that_holds_the_persons_task_stays_and_is_named(app, filter, canva
 def test_a_hidden_member_is_not_found_by_its_argument(app):
     (app.tasks["bill"].si(46) | app.tasks["bill"].si(42).set(argsrepr="?")).delay()
     assert app.queue.forget(state="any", arg="customer=42") == 0
+
+
+@BY_EACH_FILTER
+def test_the_error_is_erased_from_the_results_of_tasks_that_never_ran(app, filter):
+    bounce, render = app.tasks["bounce"], app.tasks["render"]
+    canvases = bounce.si(ADA) | render.s(), chord([bounce.si(ADA), bounce.si(ADA)], render.s())
+    ids = [canvas.delay().id for canvas in canvases]
+    work(app)
+    assert all(ADA in str(app.AsyncResult(id).result) for id in ids)
+    app.queue.forget(state="any", **filter)
+    assert [app.AsyncResult(id).result for id in ids] == [None, None]
+
+
+def test_the_result_of_a_shared_chords_body_is_erased(app):
+    mail = app.tasks["mail"]
+    body = chord([mail.si(ADA), mail.si(BOB)], app.tasks["celery.accumulate"].s()).delay().id
+    work(app)
+    assert app.AsyncResult(body).result == [[ADA, BOB]]
+    app.queue.forget(state="any", arg=f"to={ADA}")
+    assert app.AsyncResult(body).result is None
+
+
+def test_a_completed_chunk_is_reported(app):
+    app.tasks["bill"].chunks([(42,), (46,)], 2).delay()
+    work(app)
+    with pytest.raises(ActionIncomplete, match="completed chunks"):
+        app.queue.forget(state="any", arg="customer=42")
+
+
+def test_a_completed_chunk_that_is_retained_is_erased(app):
+    app.conf.jobqueue_worker = {"keep_done": 86400}
+    [chunk] = app.tasks["bill"].chunks([(42,), (46,)], 2).delay().results
+    work(app)
+    assert app.queue.forget(state="any", arg="customer=42") == 1
+    assert chunk.state == "PENDING"
 
 
 @pytest.fixture

@@ -278,6 +278,8 @@ static int erase_external_records(jobq__erasure *e)
     }
     for (size_t i = 0; i < e->derived.count && rc == 0; i++)
         rc = jobq__id_set_add(&ids, e->derived.ids[i]);
+    for (size_t i = 0; i < e->failed_with_match.count && rc == 0; i++)
+        rc = jobq__id_set_add(&ids, e->failed_with_match.ids[i]);
     for (size_t i = 0; i < e->matched.count && rc == 0; i++)
         if (loses_external_record(e, e->matched.ids[i]))
             rc = jobq__id_set_add(&ids, e->matched.ids[i]);

@@ -65,6 +65,7 @@ struct jobq_embedded_jobs {
     const jobq_info *holder;
     jobq__selection selection;
     jobq__buf origin; /* which they inherit from the holder */
+    bool share_error; /* the holder is dead and selected */
     bool has_match, has_other;
     int error;
 };
@@ -89,6 +90,8 @@ static int compare_embedded_job(jobq_embedded_jobs *jobs, jobq_message *m)
 
     rc = rc < 0 ? rc : jobq__message_prepare(m, jobs->holder->record->queue.p, INT32_MAX, &push);
     m->inherited = (jobq__inherited_tags){0};
+    if (rc == 0 && jobs->share_error && jobq__conf_is_set(m->options, id))
+        rc = jobq__id_set_add(&jobs->erasure->failed_with_match, push.id);
     if (rc < 0)
         return rc;
     if (!(job = jobq__info_from_push(&push, JOBQ_DELAYED)))
@@ -119,7 +122,7 @@ static int judge_holder(jobq__erasure *e, const jobq_embedded_jobs *jobs, bool i
     const jobq_record *holder = jobs->holder->record;
     const bool is_container = jobq__info_context(jobs->holder, JOBQ__CONTEXT_CONTAINER).p != NULL;
 
-    if (is_container && jobs->has_match && !jobs->has_other)
+    if (is_container && jobs->has_match && (!jobs->has_other || holder->state == JOBQ_DONE))
         return is_selected ? 0 : jobq__id_set_add(&e->derived, holder->id);
     if (jobs->has_match &&
         (!is_selected || (e->selection.filter.search && names_someone_else(e, jobs->holder))))
@@ -132,9 +135,13 @@ static int judge_holder(jobq__erasure *e, const jobq_embedded_jobs *jobs, bool i
 static int examine_embedded_jobs(jobq__erasure *e, const jobq_info *job, bool is_selected)
 {
     const jobq_eraser *eraser = &e->run->queue->eraser;
+    const jobq_slice chord = jobq__info_context(job, JOBQ__CONTEXT_CHORD);
     jobq_embedded_jobs jobs = {.erasure = e, .holder = job, .selection = e->selection};
     char problem[JOBQ_SKIP_REASON_SIZE] = "";
 
+    jobs.share_error = is_selected && job->record->state == JOBQ_DEAD;
+    if (jobs.share_error && chord.p)
+        jobs.error = jobq__id_set_add(&e->failed_with_match, chord);
     jobs.selection.until_ms = 0;
     if (is_selected)
         jobs.selection.filter.name = NULL;
@@ -155,16 +162,15 @@ int jobq__erasure_examine_job(jobq__erasure *e, const jobq_info *job, bool is_se
 {
     const jobq_record *record = job->record;
     const char *queue = e->selection.filter.queue;
+    const bool has_payload = record->body.n > 0;
 
-    if (!jobq__info_context(job, JOBQ__CONTEXT_ERASER).p || record->body.n == 0)
+    if (!jobq__info_context(job, JOBQ__CONTEXT_ERASER).p)
         return 0;
     if (!is_selected && queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
         return 0;
     if (jobq__eraser_handles_job(e->run, job))
-        return examine_embedded_jobs(e, job, is_selected);
-    if (is_selected && record->state == JOBQ_DONE)
-        return 0;
-    return keep(e, record->id, JOBQ__KEPT_NEEDS_ERASER);
+        return has_payload ? examine_embedded_jobs(e, job, is_selected) : 0;
+    return is_selected || has_payload ? keep(e, record->id, JOBQ__KEPT_NEEDS_ERASER) : 0;
 }
 
 /* ---- origins and chords ---------------------------------------------------------------------- */
@@ -227,9 +233,10 @@ static int find_chords_in_use(const related_job *first, jobq__id_set *out)
     return rc;
 }
 
-static int keep_members_of_shared_chords(jobq__erasure *e, related_job *first)
+/* A body that has completed is erased with any member, whose result it may have passed on. */
+static int examine_chords(jobq__erasure *e, related_job *first)
 {
-    jobq__id_set in_use = {0};
+    jobq__id_set in_use = {0}, erased = {0};
     int rc;
 
     /* The lookups come first, because each one that follows an addition sorts the set. */
@@ -239,7 +246,13 @@ static int keep_members_of_shared_chords(jobq__erasure *e, related_job *first)
     for (const related_job *job = first; job && rc == 0; job = job->next)
         if (job->is_erased && job->chord.n > 0)
             rc = jobq__id_set_has(&in_use, job->chord) ? keep(e, job->id, JOBQ__KEPT_SHARES_CHORD)
-                                                       : jobq__id_set_add(&e->derived, job->chord);
+                                                       : jobq__id_set_add(&erased, job->chord);
+    for (const related_job *job = first; job && rc == 0; job = job->next)
+        if (jobq__id_set_has(&erased, job->origin))
+            rc = jobq__id_set_add(&e->derived, job->id);
+    for (size_t i = 0; i < erased.count && rc == 0; i++)
+        rc = jobq__id_set_add(&e->derived, erased.ids[i]);
+    jobq__id_set_free(&erased);
     jobq__id_set_free(&in_use);
     return rc;
 }
@@ -260,14 +273,22 @@ static int find_undecided(jobq__erasure *e, const related_job *first)
     return rc;
 }
 
+static int scan(related_list *list, jobq__selection selection)
+{
+    char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
+
+    return jobq__action_scan(list->erasure->run, &selection, /* has_budget */ false, cursor,
+                             visit_job, list);
+}
+
+/* A single scan would return a retained done job only as its summary, without the payload. */
 int jobq__erasure_examine_all(jobq__erasure *e)
 {
-    const jobq__selection all_jobs = {.states = JOBQ_ANY_STATE};
-    char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
     related_list list = {.erasure = e};
-    int rc = jobq__action_scan(e->run, &all_jobs, /* has_budget */ false, cursor, visit_job, &list);
+    int rc = scan(&list, (jobq__selection){.states = JOBQ_ANY_STATE, .omits_summaries = true});
 
-    rc = rc < 0 ? rc : keep_members_of_shared_chords(e, list.first);
+    rc = rc < 0 ? rc : scan(&list, (jobq__selection){.states = JOBQ__ONLY_DONE});
+    rc = rc < 0 ? rc : examine_chords(e, list.first);
     return rc < 0 ? rc : find_undecided(e, list.first);
 }
 

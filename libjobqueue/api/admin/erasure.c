@@ -39,5 +39,6 @@ void jobq__erasure_free(jobq__erasure *e)
     jobq__erasure_reset_round(e);
     jobq__id_set_free(&e->matched);
     jobq__id_set_free(&e->derived);
+    jobq__id_set_free(&e->failed_with_match);
     jobq__id_set_free(&e->argument_names);
 }

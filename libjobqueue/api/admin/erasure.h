@@ -25,6 +25,7 @@ typedef struct {
     jobq__id_set matched;        /* the jobs and summaries that match */
     jobq__id_set derived;        /* their child jobs, callbacks and chords, which need not exist */
     jobq__id_set argument_names; /* of the arguments that identify the person */
+    jobq__id_set failed_with_match; /* embedded jobs and chords that have the error of a match */
 
     /* Of the latest round: */
     jobq__id_set kept[JOBQ__KEPT_REASONS];

@@ -17,7 +17,7 @@
 #define JOBQ__CONTEXT_ERASER "$eraser"
 #define JOBQ__CONTEXT_CONTAINER "$container"
 
-enum { JOBQ__KEPT_CONTEXT_MAX = 2 };
+enum { JOBQ__KEPT_CONTEXT_MAX = 3 };
 
 /* Returns the value of a context entry, which is absent if there is none. */
 jobq_slice jobq__context_find(const jobq__header *header, const char *key);

@@ -85,8 +85,11 @@ JOBQ_API int jobq_operation_run(const jobq_operation *operation, jobq_queue *que
 typedef struct jobq_embedded_jobs jobq_embedded_jobs;
 
 /* Describes one of them by its name, payload, tags and group. It inherits the tags and arguments of
- * the job that contains it, unless it has the context entry "$origin". The message may be changed,
- * and the caller frees it. An invalid one makes the erasure fail. @since 0.1 */
+ * the job that contains it, unless it has the context entry "$origin". If that job is dead and
+ * matches, the message's id, if any, is passed to `erase`, because its record may have the error.
+ *
+ * The message may be changed, and the caller frees it. An invalid one makes the erasure fail.
+ * @since 0.1 */
 JOBQ_API void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message);
 
 /* Extends an erasure (see jobq_queue_apply) to what only a framework can reach. */

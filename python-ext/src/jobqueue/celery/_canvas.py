@@ -12,6 +12,7 @@ from .._named_arguments import is_celery_signature
 from ..records import JobInfo
 from ._call import HIDDEN, REPRS, Call, inherit_tags
 from ._inheritance import Inheritance, find_chord, read_chord
+from ._revocation import job_ids
 from ._transport import MAPS, Message
 
 _CONTAINERS = "celery.chain", "celery.chord", "celery.group"
@@ -71,6 +72,8 @@ def _describe(
     payload = {"$arguments": call.arguments({"headers": headers, "content_type": content_type})}
     tags = inherit_tags(call.own_tags(headers), inheritance.tags if inheritance else [])
     push_options = {"tags": tags or None, "group": headers.get("jobqueue_group")}
+    if options.get("task_id"):
+        push_options["id"] = job_ids(options["task_id"])[0]
     if inheritance:
         push_options["context"] = {"$origin": inheritance.origin}
     return name, payload, push_options

@@ -9,7 +9,7 @@ from typing import Any
 from ..records import JobInfo
 from ._canvas import Item, embedded_jobs
 from ._inheritance import CHORD_PREFIX, forget_result
-from ._transport import FRAMEWORK
+from ._transport import FRAMEWORK, MAPS
 
 # The store keeps at least this many summaries of each queue, for this long (rule N9).
 _SUMMARIES = 1000
@@ -54,6 +54,8 @@ def _find_unattributable_results(app: Any) -> str | None:
         return None
     if expiry > _SUMMARY_SECONDS:
         which = "that completed over a day ago"
+    elif any(app.queue.jobs(state="done", name=name, newer_than=expiry, limit=1) for name in MAPS):
+        which = "in completed chunks and maps"  # their summaries lack the arguments of the calls
     else:
         queues = app.queue.all_stats(minutes=math.ceil(expiry / 60)).values()
         busy = [q.queue for q in queues if sum(m["done"] for m in q.per_minute) > _SUMMARIES]
