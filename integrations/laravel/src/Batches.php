@@ -8,6 +8,7 @@ namespace JobQueue\Laravel;
 use Illuminate\Bus\Batch;
 use Illuminate\Bus\DatabaseBatchRepository;
 use Illuminate\Contracts\Foundation\Application;
+use Illuminate\Support\Arr;
 
 /**
  * Laravel's batch repository, which also tells the store which batches are cancelled. A job of such a batch usually
@@ -18,6 +19,8 @@ use Illuminate\Contracts\Foundation\Application;
  */
 class Batches extends DatabaseBatchRepository
 {
+    private const CALLBACKS = ['before', 'progress', 'then', 'catch', 'failure', 'finally'];
+
     public function __construct(private readonly Application $app, DatabaseBatchRepository $stock)
     {
         parent::__construct($stock->factory, $stock->connection, $stock->table);
@@ -56,6 +59,30 @@ class Batches extends DatabaseBatchRepository
     public function pruneCancelled(\DateTimeInterface $before, ...$arguments)
     {
         return $this->whilePruning($before, fn() => parent::pruneCancelled($before, ...$arguments));
+    }
+
+    /** @return \Generator<object> rows whose `options` are still serialized, because a closure would load its models */
+    public function rowsWithCallbacks(): \Generator
+    {
+        if (!$this->connection->getSchemaBuilder()->hasTable($this->table)) {
+            return;
+        }
+        foreach ($this->connection->table($this->table)->useWritePdo()->lazyById(100) as $row) {
+            $row->options = base64_decode((string) $row->options, true) ?: (string) $row->options; // on PostgreSQL
+            if (Arr::hasAny(SerializedJob::propertiesOf($row->options), self::CALLBACKS)) {
+                yield $row;
+            }
+        }
+    }
+
+    /** Takes one of these rows. The batch stays, because the jobs of a cancelled one may still ask for it. */
+    public function deleteCallbacks(object $row): void
+    {
+        $options = Arr::except(SerializedJob::propertiesOf($row->options), self::CALLBACKS);
+        $this->connection
+            ->table($this->table)
+            ->where('id', $row->id)
+            ->update(['options' => $this->serialize($options)]);
     }
 
     /** Calls $prune, and removes the store's records of the batches that it has deleted. */

@@ -70,7 +70,10 @@ final class ConsoleCommand extends Command
         // The console takes the store from a worker, so the connection's options apply. The worker is never started.
         $worker = new Worker($driver->native());
         if ($this->output->getOutput() instanceof ConsoleOutputInterface) {
-            if (in_array($command, ['forget', 'clear'], true)) {
+            $options = implode(' ', $arguments);
+            $isErasure =
+                preg_match('/--state[= ]any\b/', $options) && preg_match('/--(tag|arg|group|search)/', $options);
+            if ($command === 'clear' || ($command === 'forget' && !$isErasure)) {
                 $this->output->getErrorStyle()->writeln(self::DELETION_NOTE);
             }
 

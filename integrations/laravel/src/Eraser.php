@@ -51,8 +51,10 @@ final class Eraser
     {
         $filter = new ErasureFilter($criteria, $this);
         [$count, $rows] = (new FailedJobEraser(app(), $this->driver))->erase($filter, $erased, $dryRun);
+        $batches = (new BatchEraser($filter))->erase($dryRun);
         $problems = [
             'only some jobs match in the chains of these failed jobs, which queue:forget deletes' => $rows,
+            'repeat this when these batches, whose callbacks match, have finished or are cancelled' => $batches,
             'other stores may have matching jobs, so repeat this with' => $this->otherStores($filter, $erased),
         ];
         $describe = static fn(array $items, string $problem) => "$problem: " . implode(', ', $items);

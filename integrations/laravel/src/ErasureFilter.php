@@ -26,13 +26,17 @@ final class ErasureFilter
         $this->scratch->setEraser(Eraser::FRAMEWORK, static fn() => [0, ''], $eraser->listEmbedded(...));
     }
 
-    /** @throws ActionIncomplete only some jobs of its chain match */
-    public function matches(string $queue, string $envelope, string $exception = ''): bool
+    /**
+     * @param string|null $queue null if it is unknown
+     * @param string|array $envelope Laravel's payload, which may be decoded already
+     * @throws ActionIncomplete only some jobs of its chain match
+     */
+    public function matches(?string $queue, string|array $envelope, string $exception = ''): bool
     {
-        if (($this->criteria['queue'] ?? $queue) !== $queue) {
+        if ($queue !== null && ($this->criteria['queue'] ?? $queue) !== $queue) {
             return false;
         }
-        $fields = (array) (json_decode($envelope, true) ?? $envelope);
+        $fields = is_array($envelope) ? $envelope : (array) (json_decode($envelope, true) ?? $envelope);
         $message = $this->eraser->messageOf($fields);
         $message['payload']['exception'] = $exception;
         $id = $this->scratch->push(...Arr::only($message, ['job', 'payload', 'sensitive', 'tags', 'group', 'context']));

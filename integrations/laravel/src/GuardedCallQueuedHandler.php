@@ -106,12 +106,25 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     {
         $this->dispatcher->locks = Job::hasSteps($command) ? new OverlapLocks($command, $job->getJobId()) : null;
         $this->dispatcher->locks?->releaseAbandoned();
-        $run = fn() => parent::dispatchThroughMiddleware($job, $command, ...$arguments);
-        $inheritance = $command instanceof ChainedBatch ? $this->job->inheritance() : null;
-        $result = $inheritance ? JobOptions::inheriting(['afterBatch' => $inheritance] + $inheritance, $run) : $run();
+        $result = JobOptions::inheriting(
+            $this->inheritanceOfBatchJobs($command),
+            fn() => parent::dispatchThroughMiddleware($job, $command, ...$arguments),
+        );
         $job->checkTransactions();
 
         return $result;
+    }
+
+    /** Returns what the jobs inherit that this one adds to a batch. See JobOptions::inheriting(). */
+    private function inheritanceOfBatchJobs(object $command): array
+    {
+        if ($command instanceof ChainedBatch) {
+            $inheritance = $this->job->inheritance();
+
+            return ['afterBatch' => $inheritance] + $inheritance;
+        }
+
+        return isset($command->batchId) ? ['batchId' => $command->batchId] + $this->job->inheritance() : [];
     }
 
     /**

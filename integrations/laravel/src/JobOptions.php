@@ -48,6 +48,9 @@ final class JobOptions
     /** @var list<mixed> the arguments of the subject's methods: a listener's event */
     private readonly array $arguments;
 
+    /** @var array<string, mixed> $inheritance if it applies to this job */
+    private readonly array $inherited;
+
     public function __construct(private readonly object $job, private readonly Store $store)
     {
         $this->subject = match (true) {
@@ -58,6 +61,8 @@ final class JobOptions
             default => $job,
         };
         $this->arguments = $job instanceof CallQueuedListener ? array_values($job->data) : [];
+        $batchId = self::$inheritance['batchId'] ?? null;
+        $this->inherited = $batchId === null || $batchId === ($job->batchId ?? null) ? self::$inheritance : [];
     }
 
     /**
@@ -80,7 +85,7 @@ final class JobOptions
         return array_filter([
             'tags' => $this->tags(),
             'jobqueue' => Arr::whereNotNull($options),
-            self::CHAIN_FIELD => self::$inheritance['afterBatch'] ?? null,
+            self::CHAIN_FIELD => $this->inherited['afterBatch'] ?? null,
         ]);
     }
 
@@ -88,7 +93,8 @@ final class JobOptions
      * Calls $dispatch, whose jobs inherit these tags and this origin. They must be in Laravel's payload, and not only
      * in the store, to reach a row in failed_jobs and the rest of a chain.
      *
-     * @param array{tags?: list<string>, origin?: string, afterBatch?: ?array} $inheritance the last is CHAIN_FIELD
+     * @param array{tags?: list<string>, origin?: string, afterBatch?: ?array, batchId?: string} $inheritance
+     *     `afterBatch` becomes CHAIN_FIELD. With `batchId`, only the jobs of that batch inherit.
      */
     public static function inheriting(array $inheritance, \Closure $dispatch): mixed
     {
@@ -104,7 +110,7 @@ final class JobOptions
     private function context(): array
     {
         $job = $this->job;
-        $context = isset(self::$inheritance['origin']) ? ['$origin' => self::$inheritance['origin']] : [];
+        $context = isset($this->inherited['origin']) ? ['$origin' => $this->inherited['origin']] : [];
         if ($job instanceof ChainedBatch) {
             return $context + ['$eraser' => Eraser::FRAMEWORK, '$container' => '1'];
         }
@@ -216,17 +222,17 @@ final class JobOptions
             ...$tags ?: self::modelsOf([...$notifiableHolder, $this->subject, ...$events]),
         ]);
 
-        return self::$inheritance ? self::withInheritedTags($own) : $own;
+        return $this->inherited ? $this->withInheritedTags($own) : $own;
     }
 
     /** A job for User:43 does not inherit User:42, and no job inherits the tag of a batch. */
-    private static function withInheritedTags(array $own): array
+    private function withInheritedTags(array $own): array
     {
         $kindOf = self::kindOf(...);
         $ownKinds = array_map($kindOf, $own);
         $isInherited = static fn(string $tag) => !self::batchIdIn($tag) && !in_array($kindOf($tag), $ownKinds, true);
 
-        return self::storableTags([...$own, ...array_filter(self::$inheritance['tags'], $isInherited)]);
+        return self::storableTags([...$own, ...array_filter($this->inherited['tags'], $isInherited)]);
     }
 
     private static function kindOf(string $tag): string

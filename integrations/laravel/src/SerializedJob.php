@@ -66,6 +66,23 @@ final class SerializedJob
         }
     }
 
+    /** @return array<string, mixed> a payload with the arguments and tags of a closure's incomplete variables */
+    public static function closureFields(array $variables): array
+    {
+        $fields = ['data' => [], 'tags' => []];
+        foreach ($variables as $name => $value) {
+            $model = (array) $value;
+            if (($model['__PHP_Incomplete_Class_Name'] ?? null) === ModelIdentifier::class) {
+                foreach ((array) ($value = $model['id']) as $key) {
+                    $fields['tags'][] = self::modelClass($model['class']) . ":$key";
+                }
+            }
+            $fields['data'][$name] = is_array($value) ? array_filter($value, is_scalar(...)) : $value;
+        }
+
+        return ['data' => array_filter($fields['data'], static fn($value) => !is_object($value))] + $fields;
+    }
+
     /** PHP warns about a class that only implements Serializable, and about an enum that is gone. */
     private static function parse(string $command): mixed
     {

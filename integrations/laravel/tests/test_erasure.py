@@ -133,6 +133,41 @@ def test_the_jobs_in_and_after_a_chained_batch_are_erased_without_their_origin(a
     assert app.php("echo Queue::size('idle');") == "2"
 
 
+@pytest.mark.parametrize("selection", ["--tag=ada", "--arg=user=ada", "--search=ada"])
+def test_the_rest_of_a_chain_is_erased_from_a_finished_batch(app, selection):
+    for user in "ada", "bob":
+        export = f"new Export('{user}')"
+        app.php(f"Bus::chain([{export}, Bus::batch([new Cleanup()]), {export}])->dispatch();")
+    app.work()
+    fail_to_erase_outside(app, selection)
+    assert "note:" not in app.start("jobqueue", *FORGET, selection).output()
+    rows = "".join(app.query("SELECT options FROM job_batches"))
+    assert '"ada"' not in rows and '"bob"' in rows
+
+
+@pytest.mark.parametrize(
+    "selection", [r"--tag=Fixtures\Entry:7", "--arg=entry=7", "--arg=user=ada"]
+)
+def test_a_batch_whose_callback_matches_is_named_until_it_has_ended(app, selection):
+    batch = app.php(
+        r"""
+        [$user, $entry] = ['ada', new Fixtures\Entry(['id' => 7])];
+        echo Bus::batch([new Cleanup()])->then(static fn() => [$user, $entry])->dispatch()->id;
+        """
+    )
+    assert batch in app.start("jobqueue", *FORGET, selection).output(1)
+    app.php(f"Bus::findBatch('{batch}')->cancel();")
+    app.artisan("jobqueue", *FORGET, selection)
+    assert app.query("SELECT options FROM job_batches") == ["a:0:{}"]
+
+
+@pytest.mark.parametrize("selection", ["--tag=ada", "--arg=user=ada"])
+def test_a_job_that_is_added_to_a_batch_is_erased_with_the_one_that_added_it(app, selection):
+    app.php("Bus::batch([new GrowingExport('ada'), new GrowingExport('bob')])->dispatch();")
+    app.work()
+    assert "2 forgotten" in app.artisan("jobqueue", *FORGET, selection)
+
+
 def test_an_erasure_names_the_job_that_holds_a_later_member(app):
     holder = app.php(
         r"""

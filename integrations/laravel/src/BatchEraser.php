@@ -1,0 +1,88 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Bus\BatchRepository;
+use Illuminate\Contracts\Queue\ShouldQueue;
+use JobQueue\ActionIncomplete;
+
+/**
+ * Extends an erasure to the callbacks in job_batches. They hold the variables that they use, and the rest of a chain.
+ *
+ * @internal
+ */
+final class BatchEraser
+{
+    /** Ends the recursion for objects that refer to each other. */
+    private const MAX_DEPTH = 12;
+
+    public function __construct(private readonly ErasureFilter $filter) {}
+
+    /**
+     * Deletes the callbacks of each finished or cancelled batch in which one of them matches.
+     *
+     * @return list<string> the ids of the unfinished batches in which one matches
+     */
+    public function erase(bool $dryRun): array
+    {
+        $batches = app(BatchRepository::class);
+        $unfinished = [];
+        foreach ($batches instanceof Batches ? $batches->rowsWithCallbacks() : [] as $row) {
+            if (!$this->matches($row->options)) {
+                continue;
+            }
+            if ($row->finished_at === null) {
+                $unfinished[] = $row->id;
+            } elseif (!$dryRun) {
+                $batches->deleteCallbacks($row);
+            }
+        }
+
+        return $unfinished;
+    }
+
+    private function matches(string $serializedOptions): bool
+    {
+        $options = SerializedJob::propertiesOf($serializedOptions);
+        $queue = is_string($options['queue'] ?? null) ? $options['queue'] : null;
+        try {
+            foreach ([...self::payloadsIn($options, depth: 0), ['text' => $serializedOptions]] as $fields) {
+                if ($this->filter->matches($queue, $fields)) {
+                    return true;
+                }
+            }
+        } catch (ActionIncomplete) {
+            return true;
+        }
+
+        return false;
+    }
+
+    /** @return list<array> a payload as Laravel's for each job, and for the variables of each closure */
+    private static function payloadsIn(mixed $value, int $depth): array
+    {
+        $isSerialized = is_string($value) && str_starts_with($value, 'O:'); // such as a signed closure
+        if ($depth > self::MAX_DEPTH || (is_scalar($value) && !$isSerialized)) {
+            return [];
+        }
+        $parts = $isSerialized ? SerializedJob::propertiesOf($value) : (array) $value;
+        $class = $parts['__PHP_Incomplete_Class_Name'] ?? '';
+        if (is_subclass_of($class, ShouldQueue::class)) {
+            $command = $isSerialized ? $value : serialize($value);
+
+            return [['displayName' => $class, 'data' => ['commandName' => $class, 'command' => $command]]];
+        }
+        $payloads =
+            isset($parts['function']) && is_array($parts['use'] ?? null)
+                ? [SerializedJob::closureFields($parts['use'])]
+                : [];
+        foreach ($parts as $part) {
+            array_push($payloads, ...self::payloadsIn($part, $depth + 1));
+        }
+
+        return $payloads;
+    }
+}
