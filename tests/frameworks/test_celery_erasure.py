@@ -4,7 +4,7 @@ import os
 import sys
 
 import pytest
-from celery import chain, chord
+from celery import chain, chord, group
 from jobqueue import ActionIncomplete, Queue, console
 from jobqueue.celery import Celery
 
@@ -242,6 +242,17 @@ def test_the_error_is_erased_from_the_results_of_tasks_that_never_ran(app, filte
     assert all(ADA in str(app.AsyncResult(id).result) for id in ids)
     app.queue.forget(state="any", **filter)
     assert [app.AsyncResult(id).result for id in ids] == [None, None]
+
+
+def test_the_error_is_erased_from_the_result_of_a_nested_canvas(app, tmp_path):
+    (results := tmp_path / "results").mkdir()
+    app.backend_cls = app.conf.result_backend = f"file://{results}"
+    render = app.tasks["render"]
+    (app.tasks["bounce"].si(ADA) | group(render.s(), render.s()) | render.s()).delay()
+    work(app)
+    assert len(list(results.iterdir())) > 1
+    app.queue.forget(state="any", arg=f"to={ADA}")
+    assert list(results.iterdir()) == []
 
 
 def test_the_result_of_a_shared_chords_body_is_erased(app):

@@ -48,7 +48,12 @@ def _signatures(value: Any) -> Iterator[dict[str, Any]]:
                 value = {**value, "kwargs": _mapped_signatures(value["task"], value["kwargs"])}
             else:
                 yield value
-        yield from _signatures(list(value.values()))
+        inner = list(_signatures(list(value.values())))
+        yield from inner
+        if inner and is_celery_signature(value) and value["task"] in (*_CONTAINERS, *MAPS):
+            # A failure is also stored under the id of a whole canvas. Its first call stands for it.
+            if id := value["options"].get("task_id"):
+                yield {**inner[0], "options": {**inner[0]["options"], "task_id": id}}
 
 
 def _mapped_signatures(name: str, kwargs: dict[str, Any]) -> list[dict[str, Any]]:
