@@ -140,7 +140,7 @@ def test_the_rest_of_a_chain_is_erased_from_a_finished_batch(app, selection):
         app.php(f"Bus::chain([{export}, Bus::batch([new Cleanup()]), {export}])->dispatch();")
     app.work()
     fail_to_erase_outside(app, selection)
-    assert "note:" not in app.start("jobqueue", *FORGET, selection).output()
+    assert "only an erasure" not in app.start("jobqueue", *FORGET, selection).output()
     rows = "".join(app.query("SELECT options FROM job_batches"))
     assert '"ada"' not in rows and '"bob"' in rows
 

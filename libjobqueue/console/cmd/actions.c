@@ -184,6 +184,8 @@ int jobq__cmd_forget(jobq__cli *cli)
     /* Someone who erases a person's jobs must not believe that they are all gone. */
     if (!f->state && !f->reason && (f->tag || f->arg || f->group || f->search))
         jobq__cli_notice(cli, "only dead jobs are selected; add --state=any for the others");
+    else if ((f->arg || f->search) && jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli, "encrypted jobs and hidden arguments are selected only by --tag");
     return run_action(cli, &forget);
 }
 
