@@ -198,11 +198,10 @@ def test_the_limits_end_the_command(pool):  # rule G9
 )
 def test_a_limit_or_lost_connection_replaces_one_child(pool, option, body, reason):
     pool.on_boot("Queue::stopping(fn ($event) => record($event->reason->value ?? null));")
-    pool.php(
-        f"""dispatch(job('long', fn () => wait_for_gate()));
-        Queue::bulk(array_fill(0, 3, job('short', fn () => [insert(getmypid()), {body}])));"""
-    )
+    pool.php("dispatch(job('long', fn () => wait_for_gate()));")
     worker = pool.start_worker("--processes=2", option)
+    pool.wait_for("long 1")  # a pool that runs no job would exit at the limit (rule G9)
+    pool.php(f"Queue::bulk(array_fill(0, 3, job('short', fn () => [insert(getmypid()), {body}])));")
     wait_until(lambda: len(set(pool.entries())) == 3, "three children to run the short jobs")
     assert worker.poll() is None
     assert reason in pool.notes()
