@@ -174,6 +174,9 @@ def test_the_jobs_of_one_person_are_erased(site):
     site.queue.push("other", {"to": "ada@example.com"})
 
     assert site.run(by_tag).strip() == "6 forgotten"
-    assert site.run(by_address).strip() == "1 forgotten"
+    assert site.run(by_address).splitlines() == [
+        "note: encrypted jobs and hidden arguments are selected only by --tag",
+        "1 forgotten",
+    ]
 
     assert [job.id for job in site.queue.jobs()] == [other]
