@@ -80,7 +80,7 @@ print_exception(fn () => $queue->retry(all: 'no'));
 // prune() deletes more than one page of finished jobs whose retention has expired.
 $queue->pushMany(array_map(fn ($i) => ['k', $i, 'queue' => 'keep'], range(1, 1200)));
 $queue->push('retained', 0, queue: 'keep');
-(new Worker($queue, processes: 0, output: 'quiet', keepDone: 2))
+(new Worker($queue, processes: 0, output: 'quiet', keepDone: 2, memory: 0))
     ->handle('k', fn () => null)
     ->handle('retained', fn () => null, keepDone: 3600)
     ->run('keep', stopWhenEmpty: true);

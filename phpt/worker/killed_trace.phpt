@@ -3,6 +3,8 @@ A job whose process is killed or crashes has a stack trace (rule I6)
 --EXTENSIONS--
 jobqueue
 posix
+--SKIPIF--
+<?php if (getenv('USE_ZEND_ALLOC') === '0') die("skip memory_limit needs PHP's allocator"); ?>
 --INI--
 error_log=/dev/null
 display_errors=0
