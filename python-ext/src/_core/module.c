@@ -255,6 +255,7 @@ static int module_clear(PyObject *module)
 static void module_free(void *module)
 {
     core_state *state = core_state_of(module);
+    core_queues_detach(state);
     module_clear(module);
     if (state->reader) { /* do not call the library if its version check failed */
         jobq_reader_free(state->reader);

@@ -100,6 +100,14 @@ void core_queue_relock(core_queue *self)
     self->lock.idle_worker = NULL;
 }
 
+void core_queues_detach(core_state *state)
+{
+    for (core_queue *queue = state->queues; queue; queue = queue->next) {
+        queue->link = NULL;
+    }
+    state->queues = NULL;
+}
+
 /* Skips a Queue that another thread is using, because that thread may be waiting for a job
  * indefinitely. Leaving it connected is safe: a child opens its own connection instead of using the
  * inherited one. */

@@ -54,6 +54,8 @@ core_queue *core_queue_alloc(core_state *state);
 core_queue *core_queue_clone(core_queue *self);
 /* Closes the connection of every Queue, so that no child inherits one. They reopen on next use. */
 void core_queues_disconnect(core_state *state);
+/* Empties state->queues. At exit, the garbage collector may free the module before its Queues. */
+void core_queues_detach(core_state *state);
 
 /* Runs a library call with the handle locked and the GIL released. If locking fails, an exception
  * is set and `result` is unchanged. */
