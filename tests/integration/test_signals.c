@@ -177,7 +177,9 @@ static void test_status_lists_children(void **state)
                 pool_output_contains(p, ": idle; 0 jobs so far") && pool_output_contains(p, line)));
     wait_until(pool_output_contains(p, " s, no timeout; 0 jobs so far"));
     wait_until(pool_output_contains(p, " s, timeout 300.0 s; 0 jobs so far"));
-    wait_until(pool_output_contains(p, ": ready, 2 jobs in children, 0 jobs run"));
+    /* The dispatcher publishes this count after it has assigned the jobs. */
+    wait_until((pool_signal(p, SIGUSR1),
+                pool_output_contains(p, ": ready, 2 jobs in children, 0 jobs run")));
     pool_push(p, "unresponsive", PAST_STOP, NULL);
     wait_until(pool_ledger_count(p, "begin unresponsive") == 3);
     pool_push_many(p, "noop", 0, NULL, 4);
