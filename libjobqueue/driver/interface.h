@@ -94,10 +94,12 @@ typedef struct jobq_record {
     size_t history_count;
     jobq_slice cursor; /* list only: the value of `after` that continues after this job */
     /* Set only by list without keys_only and, except for goes_first, by find: */
-    uint8_t unique_role;  /* JOBQ_UNIQUE_* */
-    bool goes_first;      /* the job is blocked, and ahead of the rest of its group */
-    bool has_attachments; /* may also be true if all of them were deleted */
-    jobq_slice awaited;   /* see jobq_attachments */
+    uint8_t unique_role; /* JOBQ_UNIQUE_* */
+    bool goes_first;     /* the job is blocked, and ahead of the rest of its group */
+    /* May also be true if all of them were deleted. Also set by exchange, at least if the job had
+     * attachments when its previous delivery ended. */
+    bool has_attachments;
+    jobq_slice awaited; /* see jobq_attachments */
     /* Used only by restore: */
     const jobq_kv *attachments;
     size_t attachment_count;

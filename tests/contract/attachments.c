@@ -380,6 +380,43 @@ static void test_attachments_survive_until_the_job_is_deleted(void **state)
     expect_consistent();
 }
 
+enum { BY_REQUEUE, BY_RETRY, BY_DELAY, BY_RESCUE, BY_DEATH, BY_CANCELLATION, REDELIVERY_WAYS };
+
+/* Ends the delivery of job "a", and reserves the job again. */
+static const jobq_record *redeliver(const jobq_record *job, int way)
+{
+    if (way == BY_DELAY)
+        retry_in_an_hour(job, /* awaits */ false);
+    else if (way == BY_DEATH)
+        finish(job, JOBQ_OP_DEAD, 0);
+    else if (way != BY_RESCUE)
+        finish(job, way == BY_RETRY ? JOBQ_OP_RETRY : JOBQ_OP_REQUEUE, 0);
+    if (way == BY_CANCELLATION)
+        assert_int_equal(cancel_job("a", 0), 0);
+    if (way == BY_DEATH || way == BY_CANCELLATION)
+        assert_int_equal(retry_dead("a", /* fresh */ false, /* dry_run */ false), 0);
+    pass_time(2 * HOUR_MS, 2 * HOUR_MS);
+    maintain_all();
+    return reserve_one("w", "q", "a");
+}
+
+static void test_attachments_are_reported_with_a_redelivery(void **state)
+{
+    (void)state;
+    for (int before = 0; before < REDELIVERY_WAYS; before++) {
+        for (int after = 0; after < REDELIVERY_WAYS; after++) {
+            const jobq_record *job = redeliver(start("a"), before);
+
+            assert_false(job->has_attachments);
+            assert_int_equal(put(fenced(job), "k", "v"), 0);
+            assert_true(redeliver(job, after)->has_attachments);
+            assert_true(redeliver(got.first, before)->has_attachments);
+            finish(got.first, JOBQ_OP_DONE, 0);
+        }
+    }
+    expect_nothing_left();
+}
+
 /* The coordinator's claim is a lock on the whole queue, and its journal costs a round. */
 static void test_attachments_do_not_involve_the_coordinator(void **state)
 {
@@ -616,6 +653,22 @@ static void test_attachments_write_readies_a_job_that_maintenance_has_not_seen(v
     assert_int_equal(put(unfenced("a"), "signal", "late"), 0);
     assert_true(find_job("a")->available_at_ms < store_now() - HOUR_MS / 2); /* keeps its place */
     reserve_one("w", "q", "a");
+    expect_consistent();
+}
+
+static void test_attachments_only_new_deletion_of_the_awaited_key_ends_the_wait(void **state)
+{
+    jobq_attachments a = unfenced("a");
+
+    (void)state;
+    a.only_new = true;
+    suspend(start_with_attachment(), "signal");
+    assert_int_equal(put(a, "signal", NULL), 0);
+    assert_false(await_key(reserve_one("w", "q", "a"), "signal"));
+    assert_int_equal(put(a, "signal", NULL), 0); /* before the suspension */
+    retry_in_an_hour(got.first, /* awaits */ true);
+    assert_int_equal(find_job("a")->state, JOB_READY);
+    assert_string_equal(stored("a"), "k=v ");
     expect_consistent();
 }
 
@@ -958,6 +1011,7 @@ const struct CMUnitTest attachment_tests[] = {
     cmocka_unit_test(test_attachments_belong_to_a_job_in_any_state),
     cmocka_unit_test(test_attachments_need_the_current_lease),
     cmocka_unit_test(test_attachments_survive_until_the_job_is_deleted),
+    cmocka_unit_test(test_attachments_are_reported_with_a_redelivery),
     cmocka_unit_test(test_attachments_do_not_involve_the_coordinator),
     cmocka_unit_test(test_attachments_are_deleted_by_done),
     cmocka_unit_test(test_attachments_are_deleted_from_a_tombstone),
@@ -970,6 +1024,7 @@ const struct CMUnitTest attachment_tests[] = {
     cmocka_unit_test(test_attachments_are_deleted_by_a_fresh_retry),
     cmocka_unit_test(test_attachments_write_of_the_awaited_key_ends_the_delay),
     cmocka_unit_test(test_attachments_write_readies_a_job_that_maintenance_has_not_seen),
+    cmocka_unit_test(test_attachments_only_new_deletion_of_the_awaited_key_ends_the_wait),
     cmocka_unit_test(test_attachments_wait_ends_after_the_delay),
     cmocka_unit_test(test_attachments_existing_key_is_not_awaited),
     cmocka_unit_test(test_attachments_write_before_the_suspension_is_not_missed),

@@ -247,7 +247,7 @@ def test_damaged_redis_values(dsn: str, queue: Queue, serve: Callable[..., Serve
     assert reserved
     redis("set", f"{{{prefix}:bad}}:capacity", "x")
     redis("hset", f"{{{prefix}:bad}}:arrival_counts", "tenant", "x")
-    redis("xadd", f"{{{prefix}:bad}}:p0", "*", "j", b"\x01\xff", "m", b"\x7f" * 113)
+    redis("xadd", f"{{{prefix}:bad}}:p0", "*", "j", b"\x01\xff", "m", b"\x7f" * 114)
     redis("hset", f"{{{prefix}}}:pauses", "bad", "x")
     redis("zadd", f"{{{prefix}}}:queues", "inf", b"\xff")
     assert_listings_work(dsn, queue, serve())

@@ -61,6 +61,7 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
     job->tracked = row->integer(row, JOB_TRACKED);
     job->dedup_ms = row->integer(row, JOB_DEDUP_MS);
     jobq__sql_read_counters(row, JOB_COUNTERS, job);
+    job->has_attachments = job->fence > 0 && row->integer(row, JOB_HAS_ATTACHMENTS);
     /* The row was read before the UPDATE that increments the delivery count and the fence (a
      * delivery number that is never reset). */
     job->counters.deliveries = saturating_increment(job->counters.deliveries);

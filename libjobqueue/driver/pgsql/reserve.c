@@ -27,7 +27,8 @@ enum {
     COLUMN_ADMISSION,
     COLUMN_JOURNALED,
     COLUMN_TRACKED,
-    COLUMN_DEDUP_MS
+    COLUMN_DEDUP_MS,
+    COLUMN_HAS_ATTACHMENTS
 };
 
 /* Returns false if out of memory. */
@@ -49,6 +50,7 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
     job->journaled = jobq__pgsql_integer(res, row, COLUMN_JOURNALED);
     job->tracked = jobq__pgsql_integer(res, row, COLUMN_TRACKED);
     job->dedup_ms = jobq__pgsql_integer(res, row, COLUMN_DEDUP_MS);
+    job->has_attachments = job->fence > 1 && jobq__pgsql_integer(res, row, COLUMN_HAS_ATTACHMENTS);
     job->token =
         jobq__sql_token(jobq__pgsql_integer(res, row, COLUMN_SEQ), nonce, /* uses_journal */ false);
     return jobq__pgsql_copy(res, row, COLUMN_ID, out, &job->id) &&

@@ -15,7 +15,7 @@ enum {
 };
 
 /* The formats that scripts/includes/job.lua and metadata.lua describe. */
-enum { RDS_JOB_FORMAT = 1, RDS_JOB_PREFIX_SIZE = 15, RDS_DEDUP_SIZE = 8, RDS_META_SIZE = 113 };
+enum { RDS_JOB_FORMAT = 1, RDS_JOB_PREFIX_SIZE = 15, RDS_DEDUP_SIZE = 8, RDS_META_SIZE = 114 };
 
 /* Flags of an encoded job; scripts/includes/job.lua describes the format. */
 enum {

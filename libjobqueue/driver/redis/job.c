@@ -170,6 +170,7 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
     /* The flag byte holds the cancel request in bits 1 and 2, and the admission flags above. */
     record->cancel = meta[0] >> 1 & 3;
     record->admission = meta[0] >> 3;
+    record->has_attachments |= meta[RDS_META_SIZE - 1] == 1;
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
         *fields[i] = (int64_t)jobq__redis_read_le(meta + 1 + 8 * i, 8);
     record->counters.deliveries =

@@ -22,6 +22,7 @@ static void write_metadata(jobq__buf *out, const jobq_record *job)
     jobq__buf_addc(out, (char)(has_detail + 2 * job->cancel + 8 * job->admission));
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
         jobq__redis_write_le(out, (uint64_t)fields[i], 8);
+    jobq__buf_addc(out, (char)job->has_attachments);
 }
 
 static int add_job(rds_store *store, const jobq_record *job)

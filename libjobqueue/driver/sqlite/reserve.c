@@ -24,6 +24,7 @@ enum {
     COLUMN_JOURNALED,
     COLUMN_TRACKED,
     COLUMN_DEDUP_MS,
+    COLUMN_HAS_ATTACHMENTS,
     COLUMN_GROUP,
     COLUMN_HEADER,
     COLUMN_BODY
@@ -120,6 +121,7 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
     job->tracked = sqlite3_column_int(stmt, COLUMN_TRACKED);
     job->dedup_ms = sqlite3_column_int64(stmt, COLUMN_DEDUP_MS);
     jobq__sql_read_counters(&counters.base, COLUMN_COUNTERS, job);
+    job->has_attachments = job->fence > 0 && sqlite3_column_int(stmt, COLUMN_HAS_ATTACHMENTS);
     /* The stored delivery count and fence (a delivery number that is never reset) are incremented
      * only when the reservation ends. */
     job->counters.deliveries++;

@@ -253,6 +253,8 @@ end
 -- Returns the updated metadata of a job that leaves its stream, and keeps its progress.
 local function finish_delivery(settlement)
     local meta = decode_meta(settlement.meta, settlement.entry_id, settlement.delivery_count)
+    meta.has_attachments = meta.has_attachments or
+        has_attachments and job_has_attachments(queue, settlement.id)
     local rescue_counters =
         has_rescued_jobs and call('HGET', queue .. ':rescued', location_of(settlement))
     if rescue_counters then

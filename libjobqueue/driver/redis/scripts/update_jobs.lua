@@ -52,6 +52,7 @@ local function retry(id, record)
         if is_fresh then
             delete_attachments(queue, id)
         end
+        meta.has_attachments = job_has_attachments(queue, id)
         journal_change(queue, record.job, 0, 0, JOBQ_JOB_EVENT_RETRIED)
         store_ready_or_blocked(queue, id, record.priority, encode_meta(meta),
             without_lane_suffix(record.job, id))

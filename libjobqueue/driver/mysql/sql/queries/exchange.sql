@@ -105,7 +105,8 @@ UPDATE jobqueue_worker SET running = :running WHERE worker = :worker AND rescued
 -- fragment: job_columns(include_body)
 -- The columns listed in exchange.h.
 seq, `rank`, available_at, id, name, version, unique_key, {counter_columns}, cancel, group_name,
-admission, journaled, tracked, dedup_ms, header, IF({include_body}, body, NULL), OCTET_LENGTH(body)
+admission, journaled, tracked, dedup_ms, has_attachments, header, IF({include_body}, body, NULL),
+OCTET_LENGTH(body)
 
 -- fragment: first_jobs_locked(state, queue, limit)
 -- Locks the first jobs of a queue that no other transaction has locked. The server merges the

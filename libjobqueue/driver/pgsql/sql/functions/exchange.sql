@@ -42,7 +42,7 @@ CREATE OR REPLACE FUNCTION @.exchange(
     fence bigint, enqueued_at bigint, deadline_base bigint, suspensions bigint,
     rescued boolean, cancel smallint,
     header bytea, body bytea, group_name bytea, admission smallint, journaled boolean,
-    tracked boolean, dedup_ms bigint
+    tracked boolean, dedup_ms bigint, has_attachments boolean
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
@@ -195,7 +195,7 @@ BEGIN
         j.unique_key, @.increment(j.deliveries), j.failures, j.crashes, j.releases, j.stalls,
         j.snoozes, j.snoozed_since, j.snoozed_for, @.increment(j.fence), j.enqueued_at,
         j.deadline_base, j.suspensions, j.rescued, j.cancel, j.header, j.body, j.group_name,
-        j.admission, j.journaled, j.tracked, j.dedup_ms
+        j.admission, j.journaled, j.tracked, j.dedup_ms, j.has_attachments
     FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY u(seq, queue_index, ordinal),
         -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so
         -- it stays one index lookup per row.

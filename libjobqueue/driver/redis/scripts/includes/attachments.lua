@@ -12,6 +12,10 @@ local function attachments_key(queue, id)
     return queue .. ':job:' .. id .. ':attachments'
 end
 
+local function job_has_attachments(queue, id)
+    return call('HEXISTS', queue .. ':attached', id) == 1
+end
+
 -- Returns nil if the job awaits no key.
 local function awaited_key(queue, id)
     local key = call('HGET', attachments_key(queue, id), AWAITED_FIELD)

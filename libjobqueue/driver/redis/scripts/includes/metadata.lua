@@ -14,10 +14,13 @@
 -- of a group that have the same available time. The admission flags (JOBQ_ADMISSION_*) record that
 -- the coordinator has allowed such a job to run.
 --
+-- A last byte is 1 if the job had attachments when its previous delivery ended. A worker needs it,
+-- because it may read a stream entry without a script.
+--
 -- A new ready job has no metadata (''), because its stream entry id contains the enqueue time.
 
 local META_PREFIX, META_PREFIX_SIZE = '<Bi8i8i8i8i8i8', 49
-local ZERO_COUNTERS = string.rep('\0', RDS_META_SIZE - META_PREFIX_SIZE)
+local ZERO_COUNTERS = string.rep('\0', RDS_META_SIZE - META_PREFIX_SIZE - 1)
 
 local function new_meta(enqueued_at, available_at, sequence)
     return {
@@ -42,7 +45,8 @@ local function decode_meta(encoded, entry_id, delivery_count)
     return {
         has_detail = flags % 2 == 1, deliveries = deliveries + count, fence = fence + count,
         enqueued_at = enqueued_at, deadline_base = deadline_base, available_at = available_at,
-        sequence = sequence, counters = encoded:sub(META_PREFIX_SIZE + 1),
+        sequence = sequence, counters = encoded:sub(META_PREFIX_SIZE + 1, -2),
+        has_attachments = encoded:byte(-1) == 1,
     }
 end
 
@@ -51,7 +55,8 @@ end
 local function encode_meta(meta, cancel)
     local flags = (meta.has_detail and 1 or 0) + 2 * (cancel or 0)
     return struct.pack(META_PREFIX, flags, meta.deliveries, meta.fence, meta.enqueued_at,
-        meta.deadline_base, meta.available_at, meta.sequence) .. meta.counters
+        meta.deadline_base, meta.available_at, meta.sequence) .. meta.counters ..
+        (meta.has_attachments and '\1' or '\0')
 end
 
 -- These functions read and change encoded metadata without decoding all of it.

@@ -5,6 +5,7 @@
 --   job id; the lane, available time and admission flags with which the job was peeked; its new
 --   lane, available time and admission flags; 1 if it goes ahead of the rest of its new lane
 
+--- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/blocked"
 --- @include "includes/delete_job"
@@ -50,6 +51,7 @@ local function move_jobs(queue, first, last)
             return nil
         end
         local meta = decode_meta(encoded_meta, entry_id, delivery_count)
+        meta.has_attachments = meta.fence > 0 and job_has_attachments(queue, id)
         local cancel = cancel_request(queue, location, encoded_meta)
         local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
         if progress then

@@ -11,7 +11,8 @@
 SELECT e.rank, e.available_at, e.seq, j.id, j.name, j.version, j.unique_key, j.cancel,
     j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.snoozes,
     j.snoozed_since, j.snoozed_for, j.fence, j.enqueued_at, j.deadline_base, j.suspensions,
-    j.admission, j.journaled, j.tracked, j.dedup_ms, j.group_name, j.header, j.body
+    j.admission, j.journaled, j.tracked, j.dedup_ms, j.has_attachments, j.group_name, j.header,
+    j.body
 FROM {table} e
 CROSS JOIN jobqueue_job j ON j.seq = e.seq
 WHERE e.queue = :queue
