@@ -180,9 +180,12 @@ enum { JOBQ_CANCEL_NONE, JOBQ_CANCEL_SOFT, JOBQ_CANCEL_HARD };
 typedef struct {
     jobq_slice id;
     bool hard;
-    bool deletes;      /* delete a waiting job, as `clear` does, instead of making it dead */
-    bool skip_locked;  /* treat a job that another transaction has locked as not found */
-    bool only_waiting; /* record no request for a reserved job */
+    bool deletes;       /* delete a waiting job, as `clear` does, instead of making it dead */
+    bool skip_locked;   /* treat a job that another transaction has locked as not found */
+    bool only_waiting;  /* record no request for a reserved job */
+    bool only_reserved; /* treat a waiting job as not found */
+    /* With only_reserved: remove the job's request, even if it was made in an earlier delivery. */
+    bool withdraws;
     uint8_t reason;
     int64_t keep_ms;                      /* see JOBQ_OP_DEAD */
     jobq_slice history;                   /* history entry to append, absent = none */

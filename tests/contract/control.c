@@ -289,6 +289,82 @@ void test_cancel_request_survives_redelivery(void **state)
     assert_int_equal(reserve_one("v", "q", "a")->cancel, JOBQ_CANCEL_NONE);
 }
 
+static int cancel_reserved(const char *id, bool withdraws)
+{
+    jobq_cancel_params c = {.id = TEXT(id), .only_reserved = true, .withdraws = withdraws};
+
+    assert_ok(jobq__store_cancel(store, &c));
+    return c.result;
+}
+
+void test_cancel_only_reserved_leaves_waiting_jobs(void **state)
+{
+    jobq_push delayed = job_item("delayed", "q");
+
+    (void)state;
+    push_job("a", "q");
+    delayed.delay_ms = 60000;
+    push_item(&delayed);
+    for (int withdraws = 1; withdraws >= 0; withdraws--) {
+        assert_int_equal(cancel_reserved("a", withdraws), JOBQ_ENOTFOUND);
+        assert_int_equal(cancel_reserved("delayed", withdraws), JOBQ_ENOTFOUND);
+        assert_int_equal(cancel_reserved("unknown", withdraws), JOBQ_ENOTFOUND);
+    }
+    assert_int_equal(count_jobs("q").delayed, 1);
+    assert_int_equal(reserve_one("w", "q", "a")->cancel, JOBQ_CANCEL_NONE);
+    assert_int_equal(cancel_reserved("a", /* withdraws */ false), JOBQ_EEXISTS);
+    assert_int_equal(find_job("a")->cancel, JOBQ_CANCEL_SOFT);
+}
+
+/* Makes and withdraws a request for the reserved job "a". */
+static void request_and_withdraw(bool in_next_delivery)
+{
+    jobq_batch reserved = {0};
+
+    assert_int_equal(cancel_job("a", /* hard */ true), JOBQ_EEXISTS);
+    if (in_next_delivery) {
+        assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
+        assert_int_equal(reserve_one("w", "q", "a")->cancel, JOBQ_CANCEL_HARD);
+    }
+    assert_int_equal(cancel_reserved("a", /* withdraws */ true), JOBQ_EEXISTS);
+    assert_int_equal(find_job("a")->cancel, JOBQ_CANCEL_NONE);
+    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &reserved));
+    assert_int_equal(reserved.first->cancel, JOBQ_CANCEL_NONE);
+    jobq__batch_free(&reserved);
+}
+
+void test_cancel_request_can_be_withdrawn(void **state)
+{
+    jobq_settlement s;
+
+    (void)state;
+    push_job("a", "q");
+    for (int in_next_delivery = 0; in_next_delivery <= 1; in_next_delivery++) {
+        reserve_one("w", "q", "a");
+        request_and_withdraw(in_next_delivery);
+        assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
+        assert_int_equal(reserve_one("w", "q", "a")->cancel, JOBQ_CANCEL_NONE);
+        assert_int_equal(cancel_job("a", /* hard */ false), JOBQ_EEXISTS);
+        assert_int_equal(find_job("a")->cancel, JOBQ_CANCEL_SOFT);
+
+        request_and_withdraw(in_next_delivery);
+        s = settlement(got.first, JOBQ_OP_RETRY);
+        s.delay_ms = 60000;
+        assert_int_equal(settle_with("w", &s), 0);
+        assert_int_equal(find_job("a")->state, JOB_DELAYED);
+        pass_time(61000, 61000);
+        maintain_all();
+        assert_int_equal(reserve_one("w", "q", "a")->cancel, JOBQ_CANCEL_NONE);
+
+        request_and_withdraw(in_next_delivery);
+        s = settlement(got.first, JOBQ_OP_DEAD);
+        s.reason = 1;
+        assert_int_equal(settle_with("w", &s), 0);
+        assert_int_equal(find_job("a")->reason, 1);
+        assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "a", /* dry_run */ false), 0);
+    }
+}
+
 void test_clear(void **state)
 {
     jobq_clear_params c = {.queue = TEXT("q"), .limit = 2};

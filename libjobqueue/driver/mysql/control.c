@@ -104,6 +104,8 @@ static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, loc
 
         if (i >= call->count || call->jobs[i].result != JOBQ_ENOTFOUND)
             return jobq__mysql_missing_result_error();
+        if (!is_reserved && call->jobs->only_reserved)
+            continue;
         call->jobs[i].result = is_reserved ? JOBQ_EEXISTS : 0;
         if (is_reserved)
             locked->reserved_seqs[locked->reserved_count++] = rows->integer(rows, JOB_SEQ);
@@ -174,6 +176,9 @@ static int cancel(mysql_store *store, void *context)
         rc = cancel_waiting_jobs(store, params, locked);
     if (rc < 0 || locked->reserved_count == 0 || params->only_waiting)
         return rc;
+    if (params->withdraws)
+        return jobq__mysql_run(store, SQL_RESERVED_JOBS_WITHDRAW_CANCEL,
+                               ARGS(int_list_arg(locked->reserved_seqs, locked->reserved_count)));
     /* Only its worker can stop a reserved job. */
     rc = jobq__mysql_run(store, SQL_RESERVED_JOBS_REQUEST_CANCEL,
                          ARGS(int_list_arg(locked->reserved_seqs, locked->reserved_count),

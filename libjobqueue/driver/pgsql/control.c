@@ -39,6 +39,8 @@ int jobq__pgsql_cancel(void *store, jobq_cancel_params *jobs, size_t count)
         jobq__pgsql_append_int(&args, jobs[i].keep_ms);
     jobq__pgsql_add_bool(&args, jobs->deletes);
     jobq__pgsql_add_bool(&args, jobs->skip_locked);
+    jobq__pgsql_add_bool(&args, jobs->only_reserved);
+    jobq__pgsql_add_bool(&args, jobs->withdraws);
     rc = jobq__pgsql_call(store, SQL_CANCEL, &args, PG_REPORT_UNKNOWN, &rows);
     if (rc < 0)
         return rc;

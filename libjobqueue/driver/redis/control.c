@@ -84,7 +84,7 @@ static void add_cancel_script(rds_store *store, const void *context, jobq_slice 
     const jobq_cancel_params *jobs = context;
     const int request = jobs->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
     rds_conn *conn = &store->conn;
-    size_t argc = 4;
+    size_t argc = 6;
 
     for (size_t i = 0; i < count; i++)
         argc += 3 + (has_storable_hook(store, &jobs[positions[i]], queue) ? RDS_ITEM_ARGS : 0);
@@ -93,6 +93,8 @@ static void add_cancel_script(rds_store *store, const void *context, jobq_slice 
     jobq__redis_add_int(conn, jobs->reason);
     jobq__redis_add_slice(conn, jobs->history);
     jobq__redis_add_int(conn, jobs->deletes);
+    jobq__redis_add_int(conn, jobs->only_reserved);
+    jobq__redis_add_int(conn, jobs->withdraws);
     for (size_t i = 0; i < count; i++) {
         const jobq_cancel_params *job = &jobs[positions[i]];
         const bool has_hook = has_storable_hook(store, job, queue);
@@ -164,7 +166,7 @@ int jobq__redis_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
 
     rc = rc ? rc : cancel(store, jobs, count);
     for (size_t i = 0; i < count && rc == 0; i++)
-        has_requests |= jobs[i].result == JOBQ_EEXISTS && !jobs[i].only_waiting;
+        has_requests |= jobs[i].result == JOBQ_EEXISTS && !jobs->only_waiting && !jobs->withdraws;
     return has_requests ? notify_workers(store) : rc;
 }
 

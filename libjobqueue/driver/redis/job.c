@@ -187,8 +187,8 @@ int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batc
         return jobq__error_nomem();
     read_metadata(stored, record);
     record->priority = stored->priority % RDS_PRIORITIES;
-    if (stored->cancel_request > record->cancel)
-        record->cancel = stored->cancel_request;
+    if (stored->cancel_request.n == 1)
+        record->cancel = (uint8_t)(*(const char *)stored->cancel_request.p - '0');
     if (stored->meta.n == RDS_META_SIZE)
         flags |= RDS_HAS_METADATA;
     if (stored->rescue_counters.n == RESCUE_COUNTERS_SIZE) {

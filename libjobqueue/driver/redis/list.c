@@ -73,7 +73,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     stored.rescue_counters = jobq__redis_next_string(&iter);
     error = jobq__redis_next_string(&iter);
     history = jobq__redis_next_string(&iter);
-    stored.cancel_request = (uint8_t)jobq__redis_next_int(&iter);
+    stored.cancel_request = jobq__redis_next_string(&iter);
     record->keep_until_ms = jobq__redis_next_int(&iter);
     result = jobq__redis_next_string(&iter);
     record->unique_role = (uint8_t)jobq__redis_next_int(&iter);

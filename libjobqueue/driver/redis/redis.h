@@ -345,8 +345,8 @@ typedef struct {
     jobq_slice rescue_counters; /* counters that a rescue has updated; otherwise empty */
     jobq_slice entry;           /* entry id; empty unless the job is in a stream */
     uint8_t priority;
-    int64_t deliveries;     /* of this stream entry, as counted by Redis */
-    uint8_t cancel_request; /* JOBQ_CANCEL_* requested while the job was reserved */
+    int64_t deliveries;        /* of this stream entry, as counted by Redis */
+    jobq_slice cancel_request; /* a digit (JOBQ_CANCEL_*) that overrides `meta`, or empty */
 } rds_stored_job;
 /* Decodes a job into `record` and its token flags into *flags_out. Returns 0 or JOBQ_ENOMEM. */
 int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batch *out,

@@ -115,7 +115,7 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
         stored.job = jobq__redis_next_string(&iter);
         stored.meta = jobq__redis_next_string(&iter);
         stored.rescue_counters = jobq__redis_next_string(&iter);
-        stored.cancel_request = (uint8_t)jobq__redis_next_int(&iter);
+        stored.cancel_request = jobq__redis_next_string(&iter);
         rc = queue < fetch->range_end ? accept_entry(fetch, queue, &stored)
                                       : jobq__redis_protocol_error(fetch->store);
     }

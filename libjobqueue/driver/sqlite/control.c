@@ -71,6 +71,8 @@ static int cancel(sqlite_store *store, jobq_cancel_params *params)
     int64_t job[COLUMNS];
     int rc = jobq__sqlite_select(store, SQL_FIND_LIVE_JOB, ARGS(STRING(params->id)), job, COLUMNS);
 
+    if (rc > 0 && params->only_reserved && !job[IS_RESERVED])
+        rc = 0;
     params->result = rc > 0 ? 0 : JOBQ_ENOTFOUND;
     if (rc <= 0)
         return rc;
@@ -80,6 +82,8 @@ static int cancel(sqlite_store *store, jobq_cancel_params *params)
     params->result = JOBQ_EEXISTS;
     if (params->only_waiting)
         return 0;
+    if (params->withdraws)
+        return jobq__sqlite_execute(store, SQL_WITHDRAW_CANCEL, ARGS(INTEGER(job[SEQ])));
     rc = jobq__sqlite_execute(store, SQL_REQUEST_CANCEL, ARGS(INTEGER(job[SEQ]), INTEGER(request)));
     return rc ? rc : jobq__sqlite_execute(store, SQL_INCREMENT_CONTROL_VERSION, NO_ARGS);
 }

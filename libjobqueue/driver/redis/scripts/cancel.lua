@@ -7,7 +7,9 @@
 --   ARGV[2]    reason code
 --   ARGV[3]    history entry, or ''
 --   ARGV[4]    1 to delete waiting jobs instead of making them dead
---   ARGV[5..]  for each job:
+--   ARGV[5]    1 to treat waiting jobs as not found
+--   ARGV[6]    1 to remove the requests of reserved jobs instead
+--   ARGV[7..]  for each job:
 --                - its id
 --                - its retention as a dead job in milliseconds (0: unlimited)
 --                - 1 if a push item (includes/push_item.lua) follows, otherwise 0
@@ -31,6 +33,7 @@
 
 local queue, request, reason = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2])
 local history_entry, deletes = ARGV[3], ARGV[4] == '1'
+local only_reserved, withdraws = ARGV[5] == '1', ARGV[6] == '1'
 local must_notify = has_waiters(queue)
 
 -- A target has a job's `id`, `location`, `retention_ms` and optional `failure_hook_arg`.
@@ -63,7 +66,7 @@ end
 -- A delayed, blocked, done or dead job is a record in the hash :jobs.
 local function cancel_record(target)
     local record = read_record(queue, target.id)
-    if not record or record.is_corrupt or not is_waiting(record) then
+    if only_reserved or not record or record.is_corrupt or not is_waiting(record) then
         return JOBQ_ENOTFOUND
     elseif deletes then
         return delete(target, record)
@@ -85,12 +88,14 @@ local function cancel_entry(target)
 
     local consumer, delivery_count = read_pending(stream, entry_id)
     if worker_of(consumer) then
-        if request > 0 then
+        if request > 0 or withdraws then
             local strongest = math.max(request, cancel_request(queue, location, encoded_meta))
             allow_writes_at_maxmemory(queue)
-            call('HSET', queue .. ':delivery', location, strongest)
+            call('HSET', queue .. ':delivery', location, withdraws and 0 or strongest)
         end
         return JOBQ_EEXISTS
+    elseif only_reserved then
+        return JOBQ_ENOTFOUND
     elseif deletes then
         return delete(target, {location = location, job = job, meta = encoded_meta})
     end
@@ -110,7 +115,7 @@ local function cancel_entry(target)
     return mark_dead(target, priority, meta, job, admission)
 end
 
-local results, arg = {}, 5
+local results, arg = {}, 7
 while ARGV[arg] do
     local target = {
         id = ARGV[arg], location = locate(queue, ARGV[arg]), retention_ms = tonumber(ARGV[arg + 1]),

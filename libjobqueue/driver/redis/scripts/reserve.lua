@@ -34,7 +34,7 @@
 --   - the encoded job (includes/job.lua)
 --   - the encoded metadata (includes/metadata.lua), or ''
 --   - the crash and stall counts of a rescued job, or ''
---   - its cancel request (1 soft, 2 hard), or ''
+--   - its cancel request (0 withdrawn, 1 soft, 2 hard), or '' if the metadata has it
 
 --- @include "includes/base"
 --- @include "includes/detail"

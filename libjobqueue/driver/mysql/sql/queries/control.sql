@@ -48,6 +48,10 @@ WHERE seq IN (:seqs);
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET cancel = GREATEST(cancel, :cancel)
 WHERE seq IN (:seqs);
 
+-- name: reserved_jobs_withdraw_cancel
+-- params: seqs
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET cancel = 0 WHERE seq IN (:seqs);
+
 -- name: waiting_jobs_lock
 -- Locked rows are skipped, because another transaction is reserving or changing them.
 -- params: queue, state, limit

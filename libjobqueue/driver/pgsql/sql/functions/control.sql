@@ -85,7 +85,8 @@ END $$;
 -- reserved jobs alone. The hook_ arrays describe the jobs that run the `failed` callbacks.
 CREATE OR REPLACE FUNCTION @.cancel(
     ids text[], request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[],
-    hook_strings bytea[], keeps_ms bigint[], deletes boolean, skip_locked boolean
+    hook_strings bytea[], keeps_ms bigint[], deletes boolean, skip_locked boolean,
+    only_reserved boolean, withdraws boolean
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     -- A worker that is acknowledging a job waits for this lock and then sees the request.
@@ -94,11 +95,18 @@ DECLARE
             FOR NO KEY UPDATE SKIP LOCKED)
         ELSE (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE} FOR NO KEY UPDATE)
         END FROM unnest(ids) u(id));
-    jobs record := @.remove_waiting_entries(array_remove(seqs, NULL));
+    jobs record;
     part record;
     positions int[];
     successors bigint[];
 BEGIN
+    IF only_reserved THEN
+        seqs := ARRAY(
+            SELECT (SELECT r.seq FROM @.reserved r WHERE r.seq = u.seq) FROM unnest(seqs) u(seq));
+        SELECT '{}'::bigint[] AS removed, array_remove(seqs, NULL) AS reserved INTO jobs;
+    ELSE
+        jobs := @.remove_waiting_entries(array_remove(seqs, NULL));
+    END IF;
     FOR part IN
         SELECT j.queue, CASE WHEN NOT deletes THEN u.keep_ms END AS keep_ms,
             array_agg(u.seq) AS seqs, array_agg(u.i::int) AS positions,
@@ -119,7 +127,9 @@ BEGIN
     -- This follows the loop, because a successor may be one of the cancelled jobs.
     PERFORM @.promote_successors(jobs.removed, successors, @.now_ms()) WHERE successors IS NOT NULL;
     PERFORM @.push_failure_hooks(positions, hook_numbers, hook_strings);
-    IF request > 0 AND jobs.reserved <> '{}' THEN
+    IF withdraws THEN
+        UPDATE @.job j SET cancel = NULL WHERE j.seq = ANY (jobs.reserved);
+    ELSIF request > 0 AND jobs.reserved <> '{}' THEN
         UPDATE @.job j SET cancel = greatest(j.cancel, request) WHERE j.seq = ANY (jobs.reserved);
         PERFORM @.notify_control(false);
     END IF;

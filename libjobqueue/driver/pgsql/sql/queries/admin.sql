@@ -49,9 +49,9 @@ SELECT * FROM @.set_control(:action, :queue, :ttl);
 
 -- name: cancel
 -- params: ids, request, reason, history_entry, hook_numbers, hook_strings, keeps_ms, deletes
--- params: skip_locked
+-- params: skip_locked, only_reserved, withdraws
 SELECT * FROM @.cancel(:ids, :request, :reason, :history_entry, :hook_numbers, :hook_strings,
-    :keeps_ms, :deletes, :skip_locked);
+    :keeps_ms, :deletes, :skip_locked, :only_reserved, :withdraws);
 
 -- name: clear
 -- params: queue, limit

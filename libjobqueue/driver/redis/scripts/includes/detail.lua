@@ -5,7 +5,7 @@
 --   :detail    'e' .. job id    the last error and the history up to it, compressed (details.c)
 --              'h' .. job id    the later history
 --              'r' .. job id    the result
---   :delivery  location         the cancel request of a reserved job
+--   :delivery  location         the cancel request of a reserved job, or 0 if it was withdrawn
 --              'p' .. location  the progress of a reserved job
 --              's' .. location  set once an admitted job has started (JOBQ_ADMISSION_STARTED)
 --
@@ -54,10 +54,9 @@ local function append_history(queue, id, entry)
 end
 
 -- Returns the job's cancel request: 0 (none), 1 (soft) or 2 (hard: the handler is interrupted). It
--- is in :delivery, or in the flags of the metadata if it was made during an earlier delivery.
+-- is in :delivery, or else in the flags of the metadata if it was made during an earlier delivery.
 local function cancel_request(queue, location, encoded_meta)
-    local while_reserved = tonumber(call('HGET', queue .. ':delivery', location) or 0)
-    return math.max(while_reserved, cancel_of(encoded_meta))
+    return tonumber(call('HGET', queue .. ':delivery', location) or cancel_of(encoded_meta))
 end
 
 -- Returns the metadata of a stream entry with its current admission flags. An entry cannot be

@@ -42,6 +42,10 @@ WHERE j.id = :id AND j.state = {LIVE};
 -- params: seq, request
 UPDATE jobqueue_job SET cancel = max(cancel, :request) WHERE seq = :seq;
 
+-- name: withdraw_cancel
+-- params: seq
+UPDATE jobqueue_job SET cancel = 0 WHERE seq = :seq;
+
 -- name: cancel_waiting_job
 -- has_detail says that the job has an error, history or result in another table.
 -- params: seq, now, reason, adds_detail, keep_ms
