@@ -185,6 +185,7 @@ int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batc
 
     if (!read_strings(stored, keys_only, out, record, &flags))
         return jobq__error_nomem();
+    record->has_attachments = stored->has_attachments;
     read_metadata(stored, record);
     record->priority = stored->priority % RDS_PRIORITIES;
     if (stored->cancel_request.n == 1)

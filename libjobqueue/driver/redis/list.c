@@ -78,7 +78,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     result = jobq__redis_next_string(&iter);
     record->unique_role = (uint8_t)jobq__redis_next_int(&iter);
     awaited = jobq__redis_next_string(&iter);
-    record->has_attachments = awaited.n > 0;
+    stored.has_attachments = awaited.n > 0;
     record->goes_first = record->state == JOBQ_BLOCKED && record->died_at_ms;
     record->id = jobq_batch_copy(out, id.p, id.n);
     record->queue = jobq_batch_copy(out, queue.p, queue.n);

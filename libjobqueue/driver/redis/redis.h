@@ -347,6 +347,7 @@ typedef struct {
     uint8_t priority;
     int64_t deliveries;        /* of this stream entry, as counted by Redis */
     jobq_slice cancel_request; /* a digit (JOBQ_CANCEL_*) that overrides `meta`, or empty */
+    bool has_attachments;      /* even if `meta` does not say so */
 } rds_stored_job;
 /* Decodes a job into `record` and its token flags into *flags_out. Returns 0 or JOBQ_ENOMEM. */
 int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batch *out,

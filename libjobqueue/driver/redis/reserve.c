@@ -116,6 +116,7 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
         stored.meta = jobq__redis_next_string(&iter);
         stored.rescue_counters = jobq__redis_next_string(&iter);
         stored.cancel_request = jobq__redis_next_string(&iter);
+        stored.has_attachments = stored.deliveries > 1 && jobq__redis_next_int(&iter);
         rc = queue < fetch->range_end ? accept_entry(fetch, queue, &stored)
                                       : jobq__redis_protocol_error(fetch->store);
     }

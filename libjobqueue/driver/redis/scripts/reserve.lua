@@ -35,7 +35,9 @@
 --   - the encoded metadata (includes/metadata.lua), or ''
 --   - the crash and stall counts of a rescued job, or ''
 --   - its cancel request (0 withdrawn, 1 soft, 2 hard), or '' if the metadata has it
+--   - only if the delivery count is above 1: 1 if the job has attachments, otherwise 0
 
+--- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/detail"
 --- @include "includes/job"
@@ -109,6 +111,10 @@ local function redeliver(index, priority, pending)
     deliver(index, priority, entry_id, count + 1, job,
         redelivery_meta(queue, priority, entry_id, job, encoded_meta), rescue_counters,
         call('HGET', queue .. ':delivery', location))
+    if count > 0 then
+        local id = id_and_key(job, priority, entry_id)
+        reply[#reply + 1] = job_has_attachments(queue, id) and 1 or 0
+    end
 end
 
 -- Reserves requeued and rescued jobs, merging both lists into their original order.

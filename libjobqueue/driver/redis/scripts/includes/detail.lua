@@ -11,7 +11,6 @@
 --
 -- A location is "priority:entry id", the position of a job in the queue's streams.
 
---- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/job"
 --- @include "includes/metadata"
@@ -73,19 +72,15 @@ end
 -- Returns the metadata of a redelivered entry. A job's first stream entry has no metadata and
 -- cannot be changed. If an error or history was stored for such a job during an earlier delivery,
 -- this builds metadata with `has_detail` set, so that completing the job also deletes them.
--- Likewise, the entry does not know of attachments that were written during that delivery.
 local function redelivery_meta(queue, priority, entry_id, job, encoded_meta)
-    local id = id_and_key(job, priority, entry_id)
-    local has_attachments = job_has_attachments(queue, id)
     if encoded_meta == '' then
+        local id = id_and_key(job, priority, entry_id)
         local details = call('HMGET', queue .. ':detail', HISTORY_PREFIX .. id, ERROR_PREFIX .. id)
-        if details[1] or details[2] or has_attachments then
+        if details[1] or details[2] then
             local meta = decode_meta('', entry_id)
-            meta.has_detail, meta.has_attachments = true, has_attachments
+            meta.has_detail = true
             return encode_meta(meta)
         end
-    elseif has_attachments then
-        encoded_meta = encoded_meta:sub(1, -2) .. '\1'
     end
     return current_meta(queue, priority .. ':' .. entry_id, encoded_meta)
 end
