@@ -665,7 +665,7 @@ static void call_children(zval *self, const char *name, HashTable *items, zval *
     const size_t n = zend_hash_num_elements(items);
     jobq_step step, *children = ecalloc(n + 1, sizeof(*children));
     zend_string *keys = join_keys(items);
-    const jobq_call call = {messages, n, ZSTR_VAL(keys), ZSTR_LEN(keys), ms};
+    const jobq_call call = {messages, n, ZSTR_VAL(keys), ZSTR_LEN(keys), .timeout_ms = ms};
     const int rc = jobq_job_call(job->job, name, &call, &step, children);
     zend_string_release(keys);
     if (check(job, name, rc, &step) == SUCCESS) {

@@ -33,7 +33,7 @@ static int parse_reason(const char *name, uint8_t *reason_out)
             "reason",
             "reason must be attempts_exhausted, timed_out, crashed, deadline_passed, expired, "
             "undecodable, unknown_name, unsupported_version, failed_by_handler, not_retryable, "
-            "cancelled, released_too_often or any, got \"%.64s\"",
+            "cancelled, released_too_often, undo_failed or any, got \"%.64s\"",
             name);
     *reason_out = (uint8_t)reason;
     return 0;

@@ -30,6 +30,8 @@
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
+#include "orchestration/steps/request_undo.h"
+#include "orchestration/steps/undos.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -174,9 +176,30 @@ static int prepare_cancellation(removal *r, const jobq_record *job)
                                 &b->cancellations[b->count]);
 }
 
+/* Returns 1 if the job has pending undos, and so is not cancelled with its batch. Otherwise returns
+ * 0 or an error code. */
+static int cancel_by_undoing(removal *r, const jobq_record *job)
+{
+    int rc = jobq__cancel_by_undoing(r->run->queue->store, job, r->run->action->hard,
+                                     /* no_wait */ true);
+
+    if (rc == JOBQ_EBUSY) {
+        jobq__error_clear();
+        r->found.held++;
+        return 1;
+    }
+    if (rc != JOBQ__UNDO_REQUESTED)
+        return rc < 0 ? jobq__count_if_failed(r->run->queue, rc) : rc == JOBQ__UNDO_IN_PROGRESS;
+    catch_up_flows(r->run->queue->store, &r->batch.flow_queues);
+    r->found.changed++;
+    rc = jobq__action_count(r->run, 1);
+    return rc < 0 ? rc : 1;
+}
+
 static int add_to_batch(removal *r, const jobq_record *job)
 {
     job_batch *b = &r->batch;
+    bool is_urgent = false;
     int rc;
 
     for (size_t i = 0; i < b->count; i++) /* a job that moves can be listed twice */
@@ -184,10 +207,14 @@ static int add_to_batch(removal *r, const jobq_record *job)
             return 0;
     if (!(b->ids[b->count] = jobq__arena_copy(&b->arena, job->id.p, job->id.n)))
         return jobq__error_nomem();
-    if (r->cancels && !r->run->action->dry_run && (rc = prepare_cancellation(r, job)) < 0)
-        return rc;
+    if (r->cancels && !r->run->action->dry_run) {
+        if ((rc = prepare_cancellation(r, job)) < 0 || (rc = cancel_by_undoing(r, job)) != 0)
+            return rc < 0 ? rc : 0;
+        /* The job could begin a step with an undo while the batch fills. */
+        is_urgent = job->has_attachments && job->state != JOBQ_DELAYED;
+    }
     b->bytes += job->body.n;
-    return ++b->count == JOBQ__ACTION_BATCH || b->bytes >= BATCH_BYTES ? flush(r) : 0;
+    return ++b->count == JOBQ__ACTION_BATCH || b->bytes >= BATCH_BYTES || is_urgent ? flush(r) : 0;
 }
 
 /* Returns 1 if the budget has ended the scan, 0 or an error code. */
@@ -290,6 +317,13 @@ static int visit_job(void *context, const jobq_info *job)
 {
     removal *r = context;
 
+    /* A job that is being undone has been cancelled, or is about to end anyway. */
+    if (r->cancels && !(r->run->action->hard && job->record->cancel == JOBQ_CANCEL_SOFT)) {
+        const int rc = jobq__job_is_being_undone(r->run->queue->store, job->record);
+
+        if (rc != 0)
+            return rc < 0 ? jobq__count_if_failed(r->run->queue, rc) : 0;
+    }
     if (job->record->state == JOBQ_RESERVED)
         return visit_reserved(r, job->record);
     if (r->run->is_erasure && jobq__eraser_needs_notice(r->run, job))

@@ -13,6 +13,7 @@
 
 #include "api/admin/list.h"
 #include "api/admin/retry_check.h"
+#include "api/admin/retry_steps.h"
 #include "api/flows/flows.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "util/clock.h"
@@ -29,6 +30,7 @@ typedef struct {
     int *result_out;            /* may be NULL */
     int result;                 /* of the check, and then of the store */
     uint8_t state;
+    bool keeps_undos; /* see jobq__retry_checker */
 } candidate;
 
 typedef struct {
@@ -75,6 +77,7 @@ static int check_candidate(retrier *r, const jobq_info *job, candidate *out)
         jobq__action_explain_skip(r->run, jobq_error_message(jobq_error_last()));
         return 0;
     }
+    out->keeps_undos = r->checker.keeps_undos;
     if (*r->checker.keyed_ancestor && !(r->checker.flags & JOBQ_RETRY_DRY_RUN))
         out->keyed_ancestor = r->checker.keyed_ancestor;
     return out->result;
@@ -161,7 +164,26 @@ static int check_keyed_ancestor(retrier *r, candidate *job)
 
 static bool shares_batch(const candidate *first, const candidate *job)
 {
-    return job == first || (job->state == first->state && !job->keyed_ancestor);
+    return job == first || (job->state == first->state && !job->keyed_ancestor &&
+                            !job->keeps_undos && !first->keeps_undos);
+}
+
+/* The store's fresh retry would delete all attachments. The dry run ensures that no step is
+ * discarded for a job that the store refuses. */
+static int update_jobs(jobq__store *store, jobq_update_params update, bool keeps_undos)
+{
+    jobq_update_params dry_run = update;
+    int rc;
+
+    if (keeps_undos && update.count > 0 && !update.dry_run) {
+        dry_run.dry_run = true;
+        if ((rc = jobq__store_update_jobs(store, &dry_run)) < 0 || *update.results < 0)
+            return rc;
+        if ((rc = jobq__steps_discard(store, update.ids->p, NULL, /* dry_run */ false)) < 0)
+            return rc;
+        update.fresh = false;
+    }
+    return jobq__store_update_jobs(store, &update);
 }
 
 /* Passes as many of the `count` jobs to the store as one call takes. Returns their number or an
@@ -185,7 +207,7 @@ static int retry_batch(retrier *r, candidate *jobs, size_t count)
     for (; n < count && n < JOBQ__ACTION_BATCH && shares_batch(jobs, &jobs[n]); n++)
         if (jobs[n].result == 0)
             ids[update.count++] = jobq__slice_text(jobs[n].id);
-    if ((rc = jobq__store_update_jobs(r->run->queue->store, &update)) < 0)
+    if ((rc = update_jobs(r->run->queue->store, update, jobs->keeps_undos)) < 0)
         return jobq__count_if_failed(r->run->queue, rc);
     for (candidate *job = jobs; job < jobs + n; job++) {
         if (job->result == 0 && is_refusal(job->result = *update.results++))

@@ -118,14 +118,13 @@ static int check_flow(jobq__retry_checker *checker, const jobq_record *job,
     return rc;
 }
 
-int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
+static int check_start(jobq__retry_checker *checker, const jobq_info *job)
 {
     const jobq_record *record = job->record;
     jobq__header header = {0};
     jobq__arena arena = {0};
     int rc = jobq__header_read(record->header, &arena, &header);
 
-    checker->keyed_ancestor[0] = '\0';
     if (rc == 0) {
         rc = check_deadlines(checker, record, &header);
         rc = rc < 0 ? rc : check_flow(checker, record, &header.flow);
@@ -133,8 +132,28 @@ int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
     } else { /* a worker of a later version may be able to read the header */
         rc = rc == JOBQ_ENOMEM ? jobq__error_nomem() : 0;
     }
-    if (rc == 0 && !(checker->flags & (JOBQ_RETRY_FRESH | JOBQ_RETRY_FORCE)))
-        rc = jobq__steps_check_retry(checker->queue->store, record);
     jobq__arena_free(&arena);
     return rc;
+}
+
+int jobq__retry_check(jobq__retry_checker *checker, const jobq_info *job)
+{
+    jobq__store *store = checker->queue->store;
+    const bool is_fresh = checker->flags & JOBQ_RETRY_FRESH;
+    jobq_batch batch = {0};
+    jobq__undos undos;
+    int rc = jobq__undos_read(store, job->record, &batch, &undos);
+
+    checker->keyed_ancestor[0] = '\0';
+    /* Neither deadlines nor flows keep a job from continuing its undos. */
+    if (rc == 0 && !(undos.is_requested && undos.pending > 0)) {
+        rc = check_start(checker, job);
+        if (rc == 0 && !is_fresh && !(checker->flags & JOBQ_RETRY_FORCE))
+            rc = jobq__steps_check_retry(job->record, &undos);
+    }
+    checker->keeps_undos = is_fresh && undos.has_records;
+    if (rc == 0 && checker->keeps_undos)
+        rc = jobq__steps_discard(store, job->record->id.p, NULL, /* dry_run */ true);
+    jobq__batch_free(&batch);
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }

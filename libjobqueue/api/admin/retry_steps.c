@@ -5,6 +5,7 @@
  */
 #include "api/admin/retry_steps.h"
 
+#include <jobqueue/filter.h>
 #include <jobqueue/inspect.h>
 #include <string.h>
 
@@ -12,28 +13,24 @@
 #include "core/queue.h"
 #include "orchestration/flows/parent.h"
 #include "orchestration/steps/deliver_signal.h"
-#include "orchestration/steps/record.h"
+#include "orchestration/steps/discard.h"
 #include "util/error.h"
 #include "util/str.h"
 
-typedef struct {
-    jobq_slice key;
-    const char *name;
-    int64_t occurrence;
-    jobq__step_record record;
-} stored_step;
-
-/* Returns false unless the attachment is a readable step. */
-static bool read_step(jobq_kv item, stored_step *out)
+static bool read_step(jobq_kv item, jobq__stored_step *out)
 {
-    out->key = item.key;
-    return jobq__step_key_parse(item.key, &out->name, &out->occurrence) == JOBQ__KEY_STEP &&
-           jobq__step_record_decode(item.value, &out->record);
+    return jobq__stored_step_read(item, JOBQ__KEY_STEP, out);
+}
+
+static int refuse(const jobq_record *job, const char *how, const char *cause)
+{
+    return jobq__error_set(JOBQ_EINVAL, "cannot retry job \"%.*s\" %s: %s", (int)job->id.n,
+                           (const char *)job->id.p, how, cause);
 }
 
 /* ---- refusing a retry ------------------------------------------------------------------------ */
 
-/* A step's failure reaches the handler in a later run, so most dead jobs need no closer look. */
+/* A step's failure reaches the handler in a later run. */
 static bool may_have_failed_step(const jobq_record *job)
 {
     return job->has_attachments && job->state == JOBQ_DEAD &&
@@ -52,11 +49,10 @@ static bool is_error_of(const jobq__job_error *error, const jobq__step_record *s
 }
 
 /* Returns the name of the step that ended the job, if a retry would reopen no step. */
-static const char *find_handled_failure(const jobq_attachments *stored,
-                                        const jobq__job_error *error)
+static const char *find_handled_failure(const jobq__undos *stored, const jobq__job_error *error)
 {
     const char *name = NULL;
-    stored_step step;
+    jobq__stored_step step;
 
     for (size_t i = 0; i < stored->item_count; i++) {
         if (!read_step(stored->items[i], &step) || !jobq__step_has_failed(&step.record))
@@ -69,17 +65,16 @@ static const char *find_handled_failure(const jobq_attachments *stored,
     return name;
 }
 
-int jobq__steps_check_retry(jobq__store *store, const jobq_record *job)
+int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos)
 {
-    jobq_batch batch = {0};
-    jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
+    jobq__arena arena = {0};
     jobq__job_error error;
     const char *name;
     int rc = 0;
 
-    if (may_have_failed_step(job) && jobq__job_error_read(job->error, &batch.arena, &error) &&
-        (rc = jobq__store_attachments(store, &stored)) == 0 &&
-        (name = find_handled_failure(&stored, &error)))
+    if (may_have_failed_step(job) && undos->done == 0 &&
+        jobq__job_error_read(job->error, &arena, &error) &&
+        (name = find_handled_failure(undos, &error)))
         rc = jobq__error_set(
             JOBQ_EINVAL,
             "cannot retry job \"%.*s\": other steps ran after step \"%s\" failed and may have "
@@ -87,7 +82,7 @@ int jobq__steps_check_retry(jobq__store *store, const jobq_record *job)
             "to continue in the dashboard or with `jobqueue retry ID --step=NAME`, or start "
             "again with --fresh",
             (int)job->id.n, (const char *)job->id.p, name);
-    jobq__batch_free(&batch);
+    jobq__arena_free(&arena);
     return rc;
 }
 
@@ -115,9 +110,11 @@ int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_s
 {
     jobq_batch batch = {0};
     jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
-    stored_step step;
+    jobq__stored_step step;
     int rc = jobq__store_attachments(store, &stored);
 
+    if (rc == 0 && jobq__undos_of(stored.items, stored.item_count).is_requested)
+        stored.item_count = 0; /* it continues its undos, or begins again with new child jobs */
     for (size_t i = 0; rc == 0 && i < stored.item_count; i++)
         if (read_step(stored.items[i], &step) && step.record.flow_id &&
             jobq__slice_equal(flow, jobq__slice_text(step.record.flow_id)))
@@ -129,12 +126,12 @@ int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_s
     return rc;
 }
 
-/* ---- continuing from a step ------------------------------------------------------------------ */
+/* ---- discarding steps ------------------------------------------------------------------------ */
 
-static int find_step(const jobq_attachments *stored, const char *title, stored_step *out)
+static int find_step(const jobq_attachments *stored, const char *title, jobq__stored_step *out)
 {
     char numbered[JOBQ__STEP_NAME_MAX + 24];
-    stored_step step;
+    jobq__stored_step step;
     size_t matches = 0;
 
     for (size_t i = 0; i < stored->item_count; i++) {
@@ -160,46 +157,58 @@ static int find_step(const jobq_attachments *stored, const char *title, stored_s
                                          title);
 }
 
-/* A step that was concurrent with `from` stays, and so does a signal, which nobody sends again. */
-static bool is_discarded(const jobq__step_record *step, const jobq__step_record *from)
+static int apply_writes(jobq__store *store, const jobq_record *job, jobq__attachment_writes writes,
+                        jobq_batch *batch)
 {
-    return step->started_at_ms >= from->ended_at_ms &&
-           (step->started_at_ms == from->started_at_ms
-                ? step->position > from->position
-                : step->started_at_ms > from->started_at_ms) &&
-           !(step->kind == JOBQ_STEP_KIND_WAIT && step->state == JOBQ_STEP_DONE);
+    jobq_attachments call = {
+        .queue = job->queue, .id = job->id, .writes = writes.items, .out = batch};
+    int rc = 0;
+
+    for (size_t n = writes.count; rc == 0 && n > 0; n -= call.write_count) {
+        call.write_count = n < JOBQ_ATTACHMENT_MAX_WRITES ? n : JOBQ_ATTACHMENT_MAX_WRITES;
+        rc = jobq__store_attachments(store, &call);
+        call.writes += call.write_count;
+    }
+    return rc;
 }
 
-/* Deletes the steps after `from`. That step is deleted too if it has succeeded. Otherwise the retry
- * reopens it, with its checkpoint or child jobs. */
-static int discard_steps(jobq__store *store, const jobq_attachments *stored, stored_step *from,
-                         int64_t fence)
+static int discard(jobq__store *store, const jobq_attachments *stored, const char *title,
+                   bool dry_run)
 {
-    jobq_kv *writes = jobq_batch_alloc(stored->out, stored->item_count * sizeof(*writes));
-    jobq_attachments call = {
-        .queue = stored->queue, .id = stored->id, .writes = writes, .out = stored->out};
-    jobq__buf record = {0};
-    stored_step step;
-    size_t count = 0;
+    const jobq_record *job = stored->out->first;
+    const jobq__undos undos = jobq__undos_of(stored->items, stored->item_count);
+    const char *how = title ? "from a step" : "with fresh";
+    char cause[JOBQ_SKIP_REASON_SIZE];
+    jobq__attachment_writes writes;
+    jobq__stored_step from = {0};
     int rc;
 
-    if (!writes)
-        return jobq__error_nomem();
-    if (jobq__step_has_failed(&from->record))
-        from->record.failed_in_fence = fence;
-    if (from->record.state != JOBQ_STEP_DONE && from->record.kind != JOBQ_STEP_KIND_SLEEP)
-        jobq__step_record_encode(&record, &from->record);
-    for (size_t i = 0; i < stored->item_count; i++)
-        if (read_step(stored->items[i], &step) && is_discarded(&step.record, &from->record))
-            writes[count++] = (jobq_kv){.key = step.key};
-    /* It comes last, so that the retry can be repeated after an error. */
-    writes[count++] = (jobq_kv){from->key, jobq__slice(record.p, record.n)};
-    rc = record.failed ? jobq__error_nomem() : 0;
-    for (; rc == 0 && count > 0; count -= call.write_count, call.writes += call.write_count) {
-        call.write_count = count < JOBQ_ATTACHMENT_MAX_WRITES ? count : JOBQ_ATTACHMENT_MAX_WRITES;
-        rc = jobq__store_attachments(store, &call);
+    if (undos.is_requested && undos.pending > 0)
+        return refuse(job, how, "its undos have not finished; a plain retry continues them");
+    if (title && undos.done > 0)
+        return refuse(job, how, "it was undone, so it can only begin again; use a plain retry");
+    if (title && (rc = find_step(stored, title, &from)) < 0)
+        return rc;
+    rc = jobq__discard_for_retry(&undos, title ? &from : NULL, job->fence, &stored->out->arena,
+                                 &writes);
+    if (rc == JOBQ_EINVAL) {
+        jobq__format(cause, sizeof(cause), "%s; use a plain retry",
+                     jobq_error_message(jobq_error_last()));
+        return refuse(job, how, cause);
     }
-    jobq__buf_free(&record);
+    if (rc < 0 || dry_run || job->state != JOBQ_DEAD)
+        return rc;
+    return apply_writes(store, job, writes, stored->out);
+}
+
+int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bool dry_run)
+{
+    jobq_batch batch = {0};
+    jobq_attachments stored;
+    int rc = jobq__signal_read_job(store, id, &batch, &stored);
+
+    rc = rc < 0 ? rc : discard(store, &stored, step, dry_run);
+    jobq__batch_free(&batch);
     return rc;
 }
 
@@ -207,9 +216,6 @@ static int discard_steps(jobq__store *store, const jobq_attachments *stored, sto
 int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, size_t n,
                                    const char *step, unsigned flags, int *results)
 {
-    jobq_batch batch = {0};
-    jobq_attachments stored;
-    stored_step from = {0};
     int64_t rc;
 
     if (!step)
@@ -219,11 +225,7 @@ int64_t jobq_queue_retry_from_step(jobq_queue *queue, const char *const *ids, si
     if ((rc = jobq_queue_retry_dead_ids(queue, ids, n, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FORCE,
                                         results)) <= 0)
         return rc;
-    if ((rc = jobq__signal_read_job(queue->store, *ids, &batch, &stored)) == 0 &&
-        (rc = find_step(&stored, step, &from)) == 0 && !(flags & JOBQ_RETRY_DRY_RUN) &&
-        batch.first->state == JOBQ_DEAD)
-        rc = discard_steps(queue->store, &stored, &from, batch.first->fence);
-    jobq__batch_free(&batch);
+    rc = jobq__steps_discard(queue->store, *ids, step, flags & JOBQ_RETRY_DRY_RUN);
     return rc < 0 ? rc
                   : jobq_queue_retry_dead_ids(queue, ids, n, flags | JOBQ_RETRY_FORCE, results);
 }

@@ -5,11 +5,14 @@
 #ifndef JOBQ_API_ADMIN_RETRY_STEPS_H
 #define JOBQ_API_ADMIN_RETRY_STEPS_H
 
-#include "driver/store.h"
+#include "orchestration/steps/undos.h"
 
 /* Returns JOBQ_EINVAL, with an error that names the remedy, if a retry of the job would only replay
- * the failure that ended it. Otherwise returns 0 or a store error. */
-int jobq__steps_check_retry(jobq__store *store, const jobq_record *job);
+ * the failure that ended it. Otherwise returns 0. */
+int jobq__steps_check_retry(const jobq_record *job, const jobq__undos *undos);
+/* Discards the steps of a dead job from `step` on, or all steps and signals if it is NULL. Returns
+ * 0, JOBQ_EINVAL if the job's undos forbid that or it has no such step, or another error code. */
+int jobq__steps_discard(jobq__store *store, const char *id, const char *step, bool dry_run);
 /* Returns 1 if the job, once retried, continues the call whose child jobs form `flow`. Returns 0 if
  * it has gone past that call or will only read its outcomes, or a store error. */
 int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_slice flow,

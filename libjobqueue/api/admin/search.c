@@ -311,7 +311,8 @@ static void search_attachment(search *s, jobq_kv item)
     if (letter == JOBQ__KEY_REPORT) {
         for (jobq__decoder in = jobq__record_open(item.value); in.n > 0 && !in.failed;)
             search_step(s, jobq__child_outcome_decode(&in));
-    } else if ((letter == JOBQ__KEY_STEP || letter == JOBQ__KEY_SIGNAL) &&
+    } else if ((letter == JOBQ__KEY_STEP || letter == JOBQ__KEY_SIGNAL ||
+                letter == JOBQ__KEY_UNDO || letter == JOBQ__KEY_DISCARDED) &&
                jobq__step_record_decode(item.value, &record)) {
         jobq_step step = jobq__step_of_record(&record);
 

@@ -13,6 +13,7 @@
 #include "api/admin/prune.h"
 #include "core/job/result.h"
 #include "orchestration/coordinator/on_reserve.h"
+#include "orchestration/steps/request_undo.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -102,6 +103,33 @@ void jobq__reservation_decide(jobq__reservation *res, jobq_outcome outcome, int6
 
     jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job),
                        jobq__rng_unit(), out);
+}
+
+int jobq__reservation_review_undos(jobq__reservation *res, const char *worker,
+                                   jobq_outcome *outcome, jobq__disposition *disposition)
+{
+    jobq_job *job = &res->job;
+    jobq__undo_review review;
+    int rc;
+
+    if (!jobq__undos_need_review(disposition, job->cause, job->policy.has_attachments))
+        return 0;
+    review = (jobq__undo_review){.queue = job->queue,
+                                 .id = jobq__slice_text(job->id),
+                                 .worker = jobq__slice_text(worker),
+                                 .token = job->token,
+                                 .fence = job->fence,
+                                 .cause = job->cause};
+    if (!jobq__job_error_is_empty(&job->job_error)) {
+        jobq__job_error_write(&res->error, &job->job_error);
+        review.error = jobq__job_error_bytes(&res->error);
+    }
+    rc = jobq__undos_review(res->queue->store, &review, disposition);
+    if (*review.message) {
+        *outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
+        jobq_job_set_error(job, NULL, 0, review.message, strlen(review.message), NULL, 0, NULL, 0);
+    }
+    return jobq__count_if_failed(res->queue, rc);
 }
 
 void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jobq_outcome outcome,
@@ -212,6 +240,8 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     /* If the settlement fails and the caller gives up, the lease must expire. */
     stop_heartbeat(res);
     jobq__reservation_decide(res, outcome, delay_ms, &disposition);
+    if ((rc = jobq__reservation_review_undos(res, res->worker_id, &outcome, &disposition)) < 0)
+        return rc;
     jobq__reservation_settlement(res, res->worker_id, outcome, &disposition, &settlement);
     rc = jobq__reservation_send(res, res->worker_id, &settlement);
     if (rc == 0 && settlement.result == JOBQ_EINVAL && settlement.stored_result.p) {

@@ -40,6 +40,9 @@ int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease
 /* Applies the retry policy. `delay_ms` is the delay that the caller requested, or -1. */
 void jobq__reservation_decide(jobq__reservation *reservation, jobq_outcome outcome,
                               int64_t delay_ms, jobq__disposition *out);
+/* Applies jobq__undos_review if the job needs it. Returns 0 or a store error. */
+int jobq__reservation_review_undos(jobq__reservation *reservation, const char *worker,
+                                   jobq_outcome *outcome, jobq__disposition *disposition);
 /* Builds the job's settlement. The reservation owns the memory that it points to. */
 void jobq__reservation_settlement(jobq__reservation *reservation, const char *worker,
                                   jobq_outcome outcome, const jobq__disposition *disposition,

@@ -338,16 +338,22 @@ static int start_job(reserve_context *ctx)
 }
 
 /* Settles a job without delivering it. A lost lease is not an error here. */
-static int settle_undelivered(reserve_context *ctx, const jobq__disposition *disposition,
+static int settle_undelivered(reserve_context *ctx, const jobq__disposition *decided,
                               jobq_outcome outcome)
 {
     jobq__reservation *res = ctx->res;
     jobq_settlement settlement;
-    int rc;
+    jobq__disposition disposition = *decided;
+    int rc = jobq__reservation_review_undos(res, ctx->queue->idle_lease.id, &outcome, &disposition);
 
-    jobq__reservation_settlement(res, ctx->queue->idle_lease.id, outcome, disposition, &settlement);
+    if (rc < 0) {
+        mark_lease_in_doubt(ctx->queue);
+        return rc;
+    }
+    jobq__reservation_settlement(res, ctx->queue->idle_lease.id, outcome, &disposition,
+                                 &settlement);
     rc = send_settlement(ctx, &settlement);
-    if (rc == 0 && settlement.result == 0 && disposition->op == JOBQ_OP_DEAD) {
+    if (rc == 0 && settlement.result == 0 && disposition.op == JOBQ_OP_DEAD) {
         ctx->queue->counters[JOBQ__COUNT_DEAD]++;
         jobq__prune_expired_hooks(ctx->queue, res->job.queue, ctx->now_ms);
     }

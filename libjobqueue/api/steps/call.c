@@ -4,12 +4,18 @@
  * The results are kept apart from these, as the list that is the record's value. The children
  * are the members of one flow for life. A retry of the parent reopens that flow.
  */
+#include "api/steps/call.h"
+
+#include <jobqueue/inspect.h>
 #include <jobqueue/payload.h>
+#include <string.h>
 
 #include "api/steps/children.h"
+#include "api/steps/steps.h"
+#include "api/steps/undo.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
-#include "orchestration/steps/store.h"
+#include "orchestration/steps/request_undo.h"
 #include "util/hash.h"
 
 enum { LIST_HEADER_SIZE = 3, LIST_16 = 0xdc, STORE_RETRY_MS = 1000 };
@@ -19,6 +25,9 @@ typedef struct {
     jobq__begun_step *step;
     jobq__children children;
     int64_t keys_hash, timeout_ms;
+    /* Only while the job is being undone: */
+    bool has_active_child;
+    const char *failed_undo_id; /* of a child job, or NULL */
 } open_call;
 
 static const jobq_step_value nil = {JOBQ__MSGPACK_NIL, 1, JOBQ_FORMAT_MSGPACK};
@@ -336,6 +345,135 @@ static int advance(open_call *c, jobq_step *step_out)
     return c->children.count > 0 ? start(c, step_out) : finish(c, JOBQ__KEY_MARKER);
 }
 
+/* ---- undoing --------------------------------------------------------------------------------- */
+
+/* Returns 1 if the flow exists, 0 or an error code. Sets has_active_child. */
+static int inspect_flow(open_call *c, jobq__store *store)
+{
+    jobq__flow_summary summary;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, c->job->queue);
+    rc = jobq__flow_summary_get(&txn, c->children.flow, &summary) ? 1 : txn.error;
+    c->has_active_child = rc > 0 && jobq__flow_has_active_members(&summary);
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+/* A failed undo is tried again only if the parent has been retried since. */
+static int undo_child(open_call *c, jobq__store *store, const jobq_record *child, const char *id)
+{
+    const bool was_retried =
+        jobq__job_retry_fence(c->job) > 0 && child->died_at_ms <= c->job->deadline_base_ms;
+    int rc;
+
+    if (child->state != JOBQ_DEAD) {
+        c->has_active_child |= child->state != JOBQ_DONE;
+        return 0;
+    }
+    if (child->reason == JOBQ__REASON_UNDO_FAILED && !was_retried) {
+        c->failed_undo_id = id;
+        return 0;
+    }
+    rc = jobq__cancel_by_undoing(store, child, /* hard */ false, /* no_wait */ false);
+    c->has_active_child |= rc > 0;
+    return rc;
+}
+
+/* The flow cancels the child jobs that are alive. The dead ones are examined afterwards. */
+static int stop_children(open_call *c, jobq__store *store)
+{
+    int rc = inspect_flow(c, store);
+
+    if (c->has_active_child && (rc = withdraw(c, store)) == 0)
+        rc = inspect_flow(c, store);
+    if (c->has_active_child)
+        return rc;
+    for (size_t i = 0; rc >= 0 && i < c->children.count; i++) {
+        const jobq_step *child = &c->children.outcomes[i];
+        jobq_batch found = {0};
+
+        if (child->state == JOBQ_STEP_DONE)
+            continue;
+        rc = jobq__store_find(store, jobq__slice(NULL, 0), jobq__slice_text(child->child_id),
+                              &found);
+        if (rc == 0 && found.first)
+            rc = undo_child(c, store, found.first, child->child_id);
+        rc = rc == JOBQ_ENOTFOUND ? 0 : rc;
+        jobq__batch_free(&found);
+    }
+    return rc;
+}
+
+/* The report ends the wait early, unless the job has received it before. */
+static int await_children(const open_call *c, int64_t wait_ms)
+{
+    jobq__step_key key;
+    jobq__step_write write = {.awaited = link_key(c, JOBQ__KEY_REPORT, &key)};
+    jobq_step step;
+    int rc;
+
+    if (jobq__steps_get(c->job, write.awaited).p)
+        write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
+    if ((rc = jobq__steps_write(c->job, c->step, &write)) == 0)
+        jobq__steps_suspend(c->job, jobq__steps_now(c->job) + wait_ms, &step);
+    return rc;
+}
+
+int jobq__call_stop(jobq_job *job, const jobq__stored_step *call, int64_t wait_ms,
+                    const char **failed_id_out)
+{
+    jobq__begun_step step = {.name = call->name, .record = call->record};
+    open_call c = {.job = job, .step = &step};
+    jobq__decoder in = jobq__decoder_of(call->record.children);
+    int rc;
+
+    c.children.count = (size_t)jobq__decode_int_in(&in, 0, JOBQ__CALL_MAX_CHILDREN);
+    c.keys_hash = jobq__decode_int(&in);
+    c.children.outcomes =
+        jobq__arena_alloc(&job->arena, (c.children.count + 1) * sizeof(jobq_step));
+    if (!c.children.outcomes)
+        return jobq__error_nomem();
+    if ((rc = load_children(&c)) < 0 || (rc = with_store(&c, stop_children)) < 0)
+        return rc;
+    jobq__error_clear();
+    *failed_id_out = c.has_active_child ? NULL : c.failed_undo_id;
+    return c.has_active_child ? await_children(&c, wait_ms) : 0;
+}
+
+/* Child jobs may have succeeded since the record was stored. */
+static int read_last_outcomes(open_call *c)
+{
+    jobq__step_key key;
+    const jobq_slice report = jobq__steps_get(c->job, link_key(c, JOBQ__KEY_REPORT, &key));
+    const int rc = with_store(c, inspect_flow);
+
+    if (rc != 0)
+        return rc < 0 ? rc : with_store(c, read_flow);
+    return report.p ? read_report(c, report) : 0;
+}
+
+/* A child job that has not succeeded has undone its own steps. */
+static int start_undo(open_call *c, const jobq_conf *options, jobq_step *step_out)
+{
+    const jobq__step_record *record = &c->step->record;
+    int rc = record->flow_id && record->state != JOBQ_STEP_DONE ? read_last_outcomes(c) : 0;
+
+    for (size_t i = 0; i < c->children.count; i++) {
+        jobq_step *child = &c->children.outcomes[i];
+
+        if (child->error_class && strcmp(child->error_class, "result_lost") == 0)
+            *child = (jobq_step){.state = JOBQ_STEP_DONE, .child_id = child->child_id};
+    }
+    rc = rc < 0 ? rc : jobq__undo_start(c->job, c->step, options, step_out);
+    if (rc == 0 && step_out->state == JOBQ_STEP_UNDO && !find_child(c, JOBQ_STEP_DONE))
+        return jobq_job_step_done(c->job, step_out, (jobq_step_value){0});
+    return rc;
+}
+
+/* ---- the public function --------------------------------------------------------------------- */
+
 static int check_call(const jobq_call *call, const jobq_step *children_out)
 {
     if (call->timeout_ms < -1 || call->timeout_ms > JOBQ__TEN_YEARS_MS)
@@ -361,7 +499,9 @@ int jobq_job_call(jobq_job *job, const char *name, const jobq_call *call, jobq_s
     if (!call)
         return jobq__error_set(JOBQ_EINVAL, "call must not be NULL");
     if ((rc = check_call(call, children_out)) < 0 ||
-        (rc = jobq__steps_begin(job, name, JOBQ_STEP_KIND_CALL, &c.step, step_out)) < 0 || !c.step)
+        (rc = jobq__step_begin(job, name, JOBQ_STEP_KIND_CALL, call->has_undo, &c.step, step_out)) <
+            0 ||
+        !c.step)
         return rc;
     c.children.messages = call->messages;
     c.children.count = call->count;
@@ -370,10 +510,13 @@ int jobq_job_call(jobq_job *job, const char *name, const jobq_call *call, jobq_s
     for (size_t i = 0; i < call->count; i++)
         children_out[i] = (jobq_step){.state = JOBQ_STEP_RUNNING};
     rc = c.step->record.children.p ? load_children(&c) : 0;
+    if (rc == 0 && step_out->state == JOBQ_STEP_UNDO)
+        return start_undo(&c, call->undo_options, step_out);
     if (rc < 0 || (rc = advance(&c, step_out)) < 0 || jobq_job_is_suspended(job))
         return rc;
     failed = find_child(&c, JOBQ_STEP_FAILED);
     *step_out = jobq__step_of_record(&c.step->record);
+    step_out->handle = c.step->handle;
     step_out->child_id = failed ? failed->child_id : NULL;
     return 0;
 }

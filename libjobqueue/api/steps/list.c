@@ -8,7 +8,7 @@
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/steps/deliver_signal.h"
-#include "orchestration/steps/record.h"
+#include "orchestration/steps/undos.h"
 #include "util/error.h"
 
 typedef struct {
@@ -25,7 +25,18 @@ static int compare_steps(const void *left, const void *right)
     return (a->position > b->position) - (a->position < b->position);
 }
 
-/* Returns false if the attachment is neither a step nor an unused signal. An unreadable record is
+/* Within a millisecond, the steps come first, then the undos in their order, and then signals. */
+static int64_t position_of(const jobq__step_record *record, int64_t occurrence)
+{
+    const int64_t middle = INT64_MAX / 2;
+
+    if (record->kind == JOBQ_STEP_KIND_SIGNAL)
+        return middle + (occurrence & INT32_MAX);
+    return record->kind == JOBQ_STEP_KIND_UNDO ? middle - (record->position & middle)
+                                               : record->position;
+}
+
+/* Returns false if the attachment is not a step, a started undo or an unused signal. An unreadable record is
  * listed as a failure, so that the others can still be inspected. */
 static bool describe(jobq_kv item, int64_t now_ms, listed_step *out)
 {
@@ -34,7 +45,8 @@ static bool describe(jobq_kv item, int64_t now_ms, listed_step *out)
     const bool is_signal = letter == JOBQ__KEY_SIGNAL;
     jobq__step_record record;
 
-    if (is_signal ? jobq__signal_is_used(item.value) : letter != JOBQ__KEY_STEP)
+    if (is_signal ? jobq__signal_is_used(item.value)
+                  : letter != JOBQ__KEY_STEP && letter != JOBQ__KEY_UNDO)
         return false;
     if (!jobq__step_record_decode(item.value, &record))
         record =
@@ -42,6 +54,8 @@ static bool describe(jobq_kv item, int64_t now_ms, listed_step *out)
                                 .state = JOBQ_STEP_FAILED,
                                 .error_class = "unreadable",
                                 .error_message = "the record " JOBQ__IS_UNREADABLE};
+    if (record.kind == JOBQ_STEP_KIND_UNDO && record.started_at_ms == 0)
+        return false;
     if (record.kind == JOBQ_STEP_KIND_SLEEP && now_ms >= record.due_at_ms) {
         record.state = JOBQ_STEP_DONE;
         record.ended_at_ms = record.due_at_ms;
@@ -54,8 +68,25 @@ static bool describe(jobq_kv item, int64_t now_ms, listed_step *out)
     info->flow_id = record.flow_id;
     if (record.kind == JOBQ_STEP_KIND_WAIT)
         info->signals = record.signals ? record.signals : info->name;
-    out->position = is_signal ? JOBQ__STEPS_MAX + (info->occurrence & INT32_MAX) : record.position;
+    out->position = position_of(&record, info->occurrence);
     return true;
+}
+
+static void add_undo_and_key(const jobq_record *job, const jobq__undos *undos, jobq_step_info *info)
+{
+    const jobq_slice undo = jobq__step_attachment_find(
+        undos->items, undos->item_count, JOBQ__KEY_UNDO, info->name, info->occurrence);
+    const jobq_slice generation = jobq__step_attachment_find(
+        undos->items, undos->item_count, JOBQ__KEY_GENERATION, info->name, info->occurrence);
+    jobq__step_record record;
+
+    if (info->kind == JOBQ_STEP_KIND_FUNCTION || info->kind == JOBQ_STEP_KIND_CALL)
+        info->has_pending_undo = job->state != JOBQ_DONE && undo.p &&
+                                 jobq__step_record_decode(undo, &record) &&
+                                 jobq__undo_is_pending(undos, &record);
+    if (info->kind == JOBQ_STEP_KIND_FUNCTION || info->kind == JOBQ_STEP_KIND_UNDO)
+        jobq__step_idempotency_key(job->id.p, job->enqueued_at_ms, info->name, info->occurrence,
+                                   generation, info->key);
 }
 
 int jobq_queue_steps(jobq_queue *queue, const char *id,
@@ -64,6 +95,7 @@ int jobq_queue_steps(jobq_queue *queue, const char *id,
     jobq_batch batch = {0};
     jobq_attachments stored = {0};
     listed_step *steps = NULL;
+    jobq__undos undos = {0};
     size_t count = 0;
     int rc;
 
@@ -78,10 +110,14 @@ int jobq_queue_steps(jobq_queue *queue, const char *id,
         rc = jobq__error_nomem();
     for (size_t i = 0; steps && i < stored.item_count; i++)
         count += describe(stored.items[i], stored.now_ms, &steps[count]);
-    if (count > 0)
+    if (count > 0) {
         qsort(steps, count, sizeof(*steps), compare_steps);
-    for (size_t i = 0; i < count; i++)
+        undos = jobq__undos_of(stored.items, stored.item_count);
+    }
+    for (size_t i = 0; i < count; i++) {
+        add_undo_and_key(batch.first, &undos, &steps[i].info);
         visit(&steps[i].info, user_data);
+    }
     jobq__batch_free(&batch);
     return rc;
 }

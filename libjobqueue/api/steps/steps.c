@@ -2,19 +2,22 @@
  *
  * The steps that a handler can take without child jobs: functions, sleeps and waits for a signal.
  */
-#include <jobqueue/steps.h>
+#include "api/steps/steps.h"
+
 #include <string.h>
 
+#include "api/steps/undo.h"
 #include "core/job/backoff.h"
-#include "orchestration/steps/store.h"
 #include "util/error.h"
 #include "util/rng.h"
 #include "util/str.h"
 
-/* The key that a job awaits if only time can end its suspension. */
-static const char never_written[] = "-";
-
 /* ---- functions ------------------------------------------------------------------------------- */
+
+static bool is_undo(const jobq__begun_step *begun)
+{
+    return begun->record.kind == JOBQ_STEP_KIND_UNDO;
+}
 
 /* Returns NULL with the error set to JOBQ_EINVAL if the step is not running. */
 static jobq__begun_step *find_running(const jobq_job *job, const jobq_step *step)
@@ -22,7 +25,7 @@ static jobq__begun_step *find_running(const jobq_job *job, const jobq_step *step
     jobq__begun_step *begun = step ? jobq__steps_find(job, step->handle) : NULL;
 
     jobq__error_clear();
-    if (begun && begun->record.kind == JOBQ_STEP_KIND_FUNCTION &&
+    if (begun && (begun->record.kind == JOBQ_STEP_KIND_FUNCTION || is_undo(begun)) &&
         begun->record.state == JOBQ_STEP_RUNNING)
         return begun;
     jobq__error_invalid("step", "the step is not running: it has ended, or never began");
@@ -112,15 +115,22 @@ static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, 
     record = begun->record;
     forget_failures(&record);
     record.state = JOBQ_STEP_DONE;
-    record.value = result;
-    record.error_class = reason ? "result_lost" : NULL;
-    record.error_message = reason;
+    if (is_undo(begun)) {
+        record.value = (jobq_step_value){0};
+        record.done_in_fence = job->fence;
+    } else {
+        record.value = result;
+        record.error_class = reason ? "result_lost" : NULL;
+        record.error_message = reason;
+    }
     record.ended_at_ms = jobq__steps_now(job);
-    if ((rc = jobq__step_check_value("step", begun->name, result, jobq__job_max_result(job))) < 0 ||
-        (rc = jobq__steps_write(job, begun, &(jobq__step_write){.record = &record})) < 0)
+    rc = jobq__step_check_value("step", begun->name, record.value, jobq__job_max_result(job));
+    if (rc < 0 || (rc = jobq__steps_write(job, begun, &(jobq__step_write){.record = &record})) < 0)
         return rc;
     jobq__steps_set_running(job, begun, false);
     show_record(begun, step);
+    if (is_undo(begun))
+        jobq__undo_end_run(job, begun, step);
     return 0;
 }
 
@@ -153,7 +163,8 @@ static jobq__job_error copy_error(jobq_job *job, const char *name, const jobq_st
     const char *location = failure->where ? failure->where : "";
     char where[JOBQ__JOB_ERROR_WHERE_MAX];
 
-    jobq__format(where, sizeof(where), "step \"%s\"%s%s", name, *location ? " at " : "", location);
+    jobq__format(where, sizeof(where), "%sstep \"%s\"%s%s", job->undo_run ? "undo of " : "", name,
+                 *location ? " at " : "", location);
     return jobq__job_error_copy(
         job, &job->arena,
         (jobq__job_error){jobq__slice_text(failure->error_class ? failure->error_class : ""),
@@ -200,7 +211,7 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     record.error_code = failure->code;
     if (delay_ms >= 0) {
         record.due_at_ms = jobq__steps_now(job) + delay_ms;
-        write.awaited = jobq__slice_text(never_written);
+        write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
     }
     if ((rc = jobq__steps_write(job, begun, &write)) < 0)
         return rc;
@@ -211,6 +222,8 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
     jobq__steps_suspend(job, delay_ms < 0 ? record.ended_at_ms : record.due_at_ms, step_out);
     jobq__steps_set_running(job, begun, false);
     show_record(begun, step_out);
+    if (is_undo(begun) && delay_ms < 0)
+        jobq__undo_end_run(job, begun, step_out);
     return 0;
 }
 
@@ -263,11 +276,14 @@ static void add_interruption(jobq_job *job, jobq__begun_step *begun, jobq__polic
 }
 
 /* Stores the start of a try, unless it is a first try whose interruption would end neither the step
- * nor the job. A later run can infer that one, and a successful step then costs a single write. */
-static int start_function(jobq_job *job, jobq__begun_step *begun, const jobq__policy *policy)
+ * nor the job, and which no undo must know of. A later run can infer that one, and a successful
+ * step then costs a single write. */
+static int start_function(jobq_job *job, jobq__begun_step *begun, const jobq__policy *policy,
+                          bool has_undo)
 {
+    const bool stores_every_start = has_undo || policy->tries == 1;
     const bool was_interrupted =
-        (begun->is_stored || policy->tries != 1) && jobq__steps_was_interrupted(job, begun);
+        (begun->is_stored || !stores_every_start) && jobq__steps_was_interrupted(job, begun);
     jobq__step_write write = {.record = &begun->record, .is_repetition = !was_interrupted};
     int rc = 0;
 
@@ -275,7 +291,7 @@ static int start_function(jobq_job *job, jobq__begun_step *begun, const jobq__po
     begun->record.due_at_ms = 0;
     if (was_interrupted)
         add_interruption(job, begun, *policy);
-    if (was_interrupted || begun->is_stored || policy->tries == 1 ||
+    if (was_interrupted || begun->is_stored || stores_every_start ||
         jobq__retry_must_record_start(&job->policy, &job->counters))
         rc = jobq__steps_write(job, begun, &write);
     if (rc < 0 || begun->record.state != JOBQ_STEP_RUNNING)
@@ -287,35 +303,103 @@ static int start_function(jobq_job *job, jobq__begun_step *begun, const jobq__po
     return 0;
 }
 
-int jobq_job_step_begin(jobq_job *job, const char *name, const jobq_conf *options,
-                        jobq_step *step_out)
+int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
+                     jobq_step *step_out)
+{
+    const jobq__step_record step = begun->record;
+    const jobq__policy policy = jobq__steps_policy(job, options);
+    int rc;
+
+    if (jobq__steps_suspend_if_stopping(job, step_out))
+        return 0;
+    rc = jobq__steps_begin_undo(job, begun);
+    if (rc == 0 && begun->record.state == JOBQ_STEP_RUNNING)
+        rc = start_function(job, begun, &policy, /* has_undo */ false);
+    if (rc < 0)
+        return rc;
+    show_record(begun, step_out);
+    step_out->state = JOBQ_STEP_UNDO;
+    if (step.kind == JOBQ_STEP_KIND_FUNCTION && step.state == JOBQ_STEP_DONE)
+        step_out->result = step.value;
+    if (begun->record.state != JOBQ_STEP_RUNNING)
+        jobq__undo_end_run(job, begun, step_out);
+    return 0;
+}
+
+static int begin_function(jobq_job *job, const char *name, const jobq_conf *options, bool has_undo,
+                          jobq_step *step_out)
 {
     jobq__begun_step *begun;
     jobq__policy policy;
-    int rc = jobq__steps_begin(job, name, JOBQ_STEP_KIND_FUNCTION, &begun, step_out);
+    int rc = jobq__step_begin(job, name, JOBQ_STEP_KIND_FUNCTION, has_undo, &begun, step_out);
 
+    if (rc == 0 && step_out->state == JOBQ_STEP_UNDO)
+        return jobq__undo_start(job, begun, options, step_out);
     if (rc < 0 || step_out->state != JOBQ_STEP_RUNNING)
         return rc;
     policy = jobq__steps_policy(job, options);
-    if ((rc = start_function(job, begun, &policy)) == 0)
+    if ((rc = start_function(job, begun, &policy, has_undo)) == 0)
         show_record(begun, step_out);
     return rc;
+}
+
+int jobq_job_step_begin(jobq_job *job, const char *name, const jobq_conf *options,
+                        jobq_step *step_out)
+{
+    return begin_function(job, name, options, /* has_undo */ false, step_out);
+}
+
+int jobq_job_step_begin_with_undo(jobq_job *job, const char *name, const jobq_conf *options,
+                                  jobq_step *step_out)
+{
+    return begin_function(job, name, options, /* has_undo */ true, step_out);
+}
+
+int jobq_job_step_key(const jobq_job *job, const jobq_step *step, char key_out[JOBQ_STEP_KEY_SIZE])
+{
+    const jobq__begun_step *begun = find_running(job, step);
+    jobq__step_key key;
+
+    if (!begun)
+        return JOBQ_EINVAL;
+    jobq__step_key_make(&key, JOBQ__KEY_GENERATION, begun->name, begun->occurrence);
+    jobq__step_idempotency_key(job->id, job->enqueued_at_ms, begun->name, begun->occurrence,
+                               jobq__steps_get(job, jobq__slice(key.bytes, key.n)), key_out);
+    return 0;
+}
+
+void jobq_job_steps_set_concurrent(jobq_job *job)
+{
+    if (job)
+        job->has_concurrent_steps = true;
+}
+
+void jobq_job_step_caught(jobq_job *job, const jobq_step *step)
+{
+    jobq__begun_step *begun = step ? jobq__steps_find(job, step->handle) : NULL;
+
+    if (begun)
+        begun->is_caught = true;
 }
 
 /* ---- sleeps and waits ------------------------------------------------------------------------ */
 
 int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name)
 {
+    struct jobq_error error;
+
     if (!jobq_job_is_suspended(job) || !name)
         return jobq__error_set(JOBQ_EINVAL, "the job must be suspended, and name must not be NULL");
     jobq__error_invalid(name,
                         "step \"%s\" cannot wait while another step of job %s waits; wait for "
                         "one after the other, or for several signals or child jobs in one step",
                         name, job->id);
-    job->has_concurrent_wait = true;
-    job->suspension_error = copy_error(
-        job, name, &(jobq_step_failure){.message = jobq_error_message(jobq_error_last())});
-    return JOBQ_EINVAL;
+    jobq__error_save(&error);
+    if (!job->undo_run) /* there, an undo has suspended the job */
+        jobq__job_force_failure(
+            job, JOBQ_OUTCOME_NOT_RETRYABLE, JOBQ__REASON_NONE,
+            copy_error(job, name, &(jobq_step_failure){.message = jobq_error_message(&error)}));
+    return jobq__error_restore(&error);
 }
 
 static int check_duration(const char *what, int64_t ms, int64_t min_ms)
@@ -352,10 +436,12 @@ int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms, jobq_st
     int rc;
 
     if ((rc = check_duration("duration", duration_ms, 0)) < 0 ||
-        (rc = jobq__steps_begin(job, name, JOBQ_STEP_KIND_SLEEP, &begun, step_out)) < 0 || !begun)
+        (rc = jobq__step_begin(job, name, JOBQ_STEP_KIND_SLEEP, /* has_undo */ false, &begun,
+                               step_out)) < 0 ||
+        !begun)
         return rc;
     if (!is_due(job, begun) &&
-        (rc = await_key(job, begun, jobq__slice_text(never_written), duration_ms)) < 0)
+        (rc = await_key(job, begun, jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY), duration_ms)) < 0)
         return rc;
     if (is_due(job, begun))
         step_out->state = JOBQ_STEP_DONE;
@@ -477,7 +563,8 @@ int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
     for (size_t i = 1; rc == 0 && i < count; i++)
         rc = jobq__step_check_name("signal", names[i]);
     if (rc < 0 ||
-        (rc = jobq__steps_begin(job, names[0], JOBQ_STEP_KIND_WAIT, &begun, step_out)) < 0 ||
+        (rc = jobq__step_begin(job, names[0], JOBQ_STEP_KIND_WAIT, /* has_undo */ false, &begun,
+                               step_out)) < 0 ||
         !begun)
         return rc;
     if ((!begun->is_stored || begun->record.state == JOBQ_STEP_SUSPENDED) &&

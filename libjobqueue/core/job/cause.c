@@ -23,10 +23,16 @@ static uint8_t find_abort_reason(const char *outcome)
     return strcmp(outcome, "exited") == 0 ? JOBQ__REASON_ATTEMPTS_EXHAUSTED : JOBQ__REASON_NONE;
 }
 
+static void set_cause(jobq_job *job, uint8_t kind, uint8_t reason)
+{
+    job->cause.kind = kind;
+    job->cause.reason = reason;
+}
+
 void jobq_job_mark_timed_out(jobq_job *job)
 {
     if (job)
-        job->cause = (jobq__cause){JOBQ__CAUSE_TIMEOUT, JOBQ__REASON_TIMED_OUT};
+        set_cause(job, JOBQ__CAUSE_TIMEOUT, JOBQ__REASON_TIMED_OUT);
 }
 
 static void read_previous_attempt(jobq_job *job)
@@ -50,11 +56,20 @@ void jobq_job_mark_not_attempted(jobq_job *job)
 {
     if (!job)
         return;
-    job->cause = (jobq__cause){.kind = JOBQ__CAUSE_EARLIER_ATTEMPT};
+    set_cause(job, JOBQ__CAUSE_EARLIER_ATTEMPT, JOBQ__REASON_NONE);
     /* A manual retry resets the counters, but keeps the history. */
     if (job->counters.failures + job->counters.crashes > 0)
         read_previous_attempt(job);
     jobq__error_clear();
+}
+
+static void apply_forced_failure(jobq_job *job, jobq_outcome *outcome)
+{
+    *outcome = (jobq_outcome)job->forced_outcome;
+    job->job_error = job->suspension_error;
+    set_cause(job, JOBQ__CAUSE_OUTCOME,
+              job->forced_reason ? job->forced_reason
+                                 : find_abort_reason(job->job_error.class_name.p));
 }
 
 void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome)
@@ -62,13 +77,15 @@ void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome)
     const bool is_final =
         *outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER || *outcome == JOBQ_OUTCOME_NOT_RETRYABLE;
 
-    if (job->cause.kind == JOBQ__CAUSE_OUTCOME) {
+    if (job->must_fail) {
+        apply_forced_failure(job, outcome);
+    } else if (job->cause.kind == JOBQ__CAUSE_OUTCOME) {
         /* The error class of an interrupted step is the outcome of that run (rule S3). */
         if (is_final && job->steps)
             job->cause.reason = find_abort_reason(job->job_error.class_name.p);
     } else if (job->suspended ||
                (!is_final && *outcome != JOBQ_OUTCOME_DONE && *outcome != JOBQ_OUTCOME_FAILED)) {
-        job->cause = (jobq__cause){0};
+        set_cause(job, JOBQ__CAUSE_OUTCOME, JOBQ__REASON_NONE);
     } else if (job->cause.kind == JOBQ__CAUSE_TIMEOUT) {
         if (*outcome == JOBQ_OUTCOME_FAILED)
             *outcome = JOBQ_OUTCOME_TIMED_OUT;

@@ -312,11 +312,13 @@ static void apply_steps(jobq_job *job, jobq_outcome *outcome, int64_t *delay_ms)
 {
     static const char misuse[] = "the handler reported a suspension, but no step suspended the job";
 
+    if (job->must_fail)
+        return;
     if (job->suspended) {
         const int64_t left_ms =
             job->suspended_for_ms - (jobq__clock_mono_us() - job->suspended_mono_us) / 1000;
 
-        *outcome = job->has_concurrent_wait ? JOBQ_OUTCOME_NOT_RETRYABLE : JOBQ_OUTCOME_SUSPENDED;
+        *outcome = JOBQ_OUTCOME_SUSPENDED;
         *delay_ms = left_ms > 0 ? left_ms : 0;
         job->job_error = job->suspension_error;
     } else if (*outcome == JOBQ_OUTCOME_RELEASED && job->is_throttled) {
@@ -343,6 +345,16 @@ void jobq__job_suspend(jobq_job *job, int64_t delay_ms)
     job->suspended_mono_us = jobq__clock_mono_us();
     job->suspended_for_ms = delay_ms;
     jobq_job_record_outcome(job, JOBQ_OUTCOME_SUSPENDED, /* delay_ms */ -1);
+}
+
+void jobq__job_force_failure(jobq_job *job, jobq_outcome outcome, uint8_t reason,
+                             jobq__job_error error)
+{
+    job->suspended = job->must_fail = true;
+    job->forced_outcome = (uint8_t)outcome;
+    job->forced_reason = reason;
+    job->suspension_error = jobq__job_error_copy(job, &job->arena, error);
+    jobq_job_record_outcome(job, outcome, /* delay_ms */ -1);
 }
 
 void jobq_job_reset_timeout(jobq_job *job)

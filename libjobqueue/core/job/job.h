@@ -95,9 +95,12 @@ struct jobq_job {
     bool suspended;            /* the run has ended at a step, whatever the handler does next */
     int64_t suspended_mono_us, suspended_for_ms;
     jobq__job_error suspension_error; /* of the step that will be retried; in the arena */
-    bool has_concurrent_wait;         /* the job fails with suspension_error instead of waiting */
-    int64_t limits_reset_mono_ms;     /* see jobq_job_reset_timeout; 0 = never */
-    bool has_reset_counters;          /* see jobq__job_reset_limits */
+    bool has_concurrent_steps;        /* see jobq_job_steps_set_concurrent */
+    bool must_fail;                   /* with suspension_error; see jobq__job_force_failure */
+    uint8_t forced_outcome, forced_reason;
+    struct jobq__undo_run *undo_run; /* in the arena; NULL unless this run undoes the job */
+    int64_t limits_reset_mono_ms;    /* see jobq_job_reset_timeout; 0 = never */
+    bool has_reset_counters;         /* see jobq__job_reset_limits */
 };
 
 /* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`
@@ -115,6 +118,16 @@ int jobq__job_interruption(const jobq_job *job);
 int jobq__job_check_uninterrupted(const jobq_job *job);
 /* Ends the run: the job will continue after `delay_ms`. Only the first call has an effect. */
 void jobq__job_suspend(jobq_job *job, int64_t delay_ms);
+/* Ends the run like a suspension, but the job is settled with this final outcome and a copy of the
+ * error. `reason` replaces that of the outcome, unless it is JOBQ__REASON_NONE. */
+void jobq__job_force_failure(jobq_job *job, jobq_outcome outcome, uint8_t reason,
+                             jobq__job_error error);
+/* Returns the fence of the last run before the job was retried as a dead job, or 0. Such a retry
+ * resets the deliveries, but not the fence. */
+static inline int64_t jobq__job_retry_fence(const jobq_job *job)
+{
+    return job->fence - job->counters.deliveries;
+}
 /* Counts the job's tries, crashes, releases and timeout from now, because a step was stored. */
 void jobq__job_reset_limits(jobq_job *job);
 /* Returns a masked and sanitized copy with NUL-terminated strings, or placeholders if memory runs

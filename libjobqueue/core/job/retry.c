@@ -147,6 +147,7 @@ static void apply_push_options(jobq__policy *policy, const jobq__header *header,
 
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record)
 {
+    policy->has_attachments = record->has_attachments;
     policy->tracked = record->tracked;
     policy->dedup_ms = record->dedup_ms;
     if (policy->tracked)

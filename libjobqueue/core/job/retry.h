@@ -27,7 +27,8 @@
     X(9, FAILED_BY_HANDLER, "failed_by_handler")     \
     X(10, NOT_RETRYABLE, "not_retryable")            \
     X(11, CANCELLED, "cancelled")                    \
-    X(12, RELEASED_TOO_OFTEN, "released_too_often")
+    X(12, RELEASED_TOO_OFTEN, "released_too_often")  \
+    X(13, UNDO_FAILED, "undo_failed")
 #define JOBQ__REASON_ENUM(value, constant, name) JOBQ__REASON_##constant = (value),
 enum { JOBQ__REASON_NONE = 0, JOBQ__REASON_LIST(JOBQ__REASON_ENUM) };
 _Static_assert((int)JOBQ__REASON_CANCELLED == JOBQ_REASON_CANCELLED, "the drivers use this number");
@@ -48,6 +49,7 @@ typedef struct {
     bool in_flow;                /* the flow needs the result, even if the job is not retained */
     bool error_class_only;       /* the option errors=class */
     bool keeps_log;              /* the option job_log, unless errors=class */
+    bool has_attachments;        /* the job may have steps from an earlier run */
     bool unresolved; /* provisional: the handler is not known yet (worker/scheduler/resolve.h) */
     jobq__backoff backoff;
     double jitter;
@@ -62,7 +64,7 @@ void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
                                int64_t deadline_base_ms);
 /* Applies the options of a step, which may be NULL, to a copy of its job's policy. */
 void jobq__policy_apply_step(jobq__policy *policy, const jobq_conf *options);
-/* Applies the options track and idempotent_for, which are not in the header. */
+/* Applies what is not in the header: the options track and idempotent_for, and has_attachments. */
 void jobq__policy_apply_retention(jobq__policy *policy, const jobq_record *record);
 
 /* What really ended an attempt whose outcome the handler has chosen (cause.c). */
@@ -72,8 +74,10 @@ enum {
     JOBQ__CAUSE_EARLIER_ATTEMPT /* see jobq_job_mark_not_attempted */
 };
 typedef struct {
-    uint8_t kind;   /* JOBQ__CAUSE_* */
-    uint8_t reason; /* replaces the reason of a job that the handler fails; 0 = none */
+    uint8_t kind;    /* JOBQ__CAUSE_* */
+    uint8_t reason;  /* replaces the reason of a job that the handler fails; 0 = none */
+    bool gives_up;   /* see jobq_job_give_up */
+    bool began_step; /* in a run that continued the job instead of undoing it */
 } jobq__cause;
 
 /* A disposition: the policy's decision on what happens to the job next. */
@@ -87,6 +91,7 @@ typedef struct {
     bool has_result;        /* DONE: the settlement includes the result */
     jobq_counters counters; /* the updated counters */
     bool is_skipped;        /* DONE: the job is a member of a stopped flow, and did not run */
+    bool begins_undos;      /* RETRY: the job has given up or was cancelled */
     jobq_slice lane;        /* BLOCK: the job's new lane; absent = unchanged */
 } jobq__disposition;
 

@@ -50,6 +50,9 @@ enum { JOBQ_CANCELLED = 0, JOBQ_CANCEL_PENDING = 1 };
  * Returns JOBQ_CANCEL_PENDING if the job is running. jobq_job_is_cancelled becomes true within a
  * second. The job still completes if its handler returns normally, and is dead if it throws.
  *
+ * Also returns JOBQ_CANCEL_PENDING if the job has pending undos (steps.h), even if it is waiting or
+ * dead. A worker runs them, and the job is dead afterwards.
+ *
  * If `id` is that of a flow, its members are cancelled and no others are enqueued. The call waits
  * up to a second for that, and returns JOBQ_CANCEL_PENDING if the flow has not finished yet.
  *

@@ -11,6 +11,10 @@
  * function has reported JOBQ_STEP_SUSPENDED, the handler should return. The job is then suspended
  * whatever outcome it is settled with, and no further step can begin.
  *
+ * A step can have an undo, which is pending from the step's start. If the job gives up or is
+ * cancelled, each further run replays the stored steps up to the newest one whose undo is pending,
+ * and runs that undo in the step's place. After the last one, the job is dead.
+ *
  * The functions that take a job return 0, JOBQ_ELEASE if the lease is lost or the handler was
  * interrupted, JOBQ_ELIMIT if a value or the job's steps are too large, JOBQ_EPAYLOAD, JOBQ_EINVAL
  * or a store error. An error never discards stored steps. Calls on one job must not overlap.
@@ -35,7 +39,14 @@ typedef enum {
     JOBQ_STEP_DONE,      /* `value` is the result, unless there is an `error_class` */
     JOBQ_STEP_FAILED,    /* see `error_class` and `error_message`; `value` is the error's code */
     JOBQ_STEP_TIMED_OUT, /* no signal arrived in time */
-    JOBQ_STEP_SUSPENDED  /* the job waits; the handler should return */
+    JOBQ_STEP_SUSPENDED, /* the job waits; the handler should return */
+    /* The next two occur only while the job is being undone. */
+    /* Run the step's undo, and report its checkpoints and its end as those of a RUNNING step. That
+     * end makes the step SUSPENDED, and the undo's result is ignored. */
+    JOBQ_STEP_UNDO,
+    /* The step has no outcome to replay, and must not run. The handler should return, unless a
+     * concurrent branch can still reach the step whose undo is next. */
+    JOBQ_STEP_SKIPPED
 } jobq_step_state;
 
 /* What a step has come to. Pointers are borrowed until the job is settled. */
@@ -47,6 +58,7 @@ typedef struct {
     const char *child_id;                    /* NULL unless this is the outcome of a child job */
     const char *error_where, *error_trace;   /* of a function, or NULL; the first names the step */
     int64_t failures;                        /* of a function, since its last checkpoint */
+    jobq_step_value result; /* UNDO: the result of the step's function, if that was stored */
 } jobq_step;
 
 /* What the function of a step threw. Each pointer may be NULL. */
@@ -67,6 +79,16 @@ typedef struct {
  * tries. The error class is then the run's outcome, such as "timed_out" or "crashed". @since 0.1 */
 JOBQ_API int jobq_job_step_begin(jobq_job *job, const char *name, const jobq_conf *options,
                                  jobq_step *step_out);
+/* The same for a step that has an undo. Its start is always stored, and it can also be UNDO. The
+ * undo has the same `options`, but counts its own tries. @since 0.1 */
+JOBQ_API int jobq_job_step_begin_with_undo(jobq_job *job, const char *name,
+                                           const jobq_conf *options, jobq_step *step_out);
+
+#define JOBQ_STEP_KEY_SIZE 37
+/* Writes the idempotency key of a RUNNING or UNDO step, which is a UUID. It changes only when the
+ * step runs again after it has been undone. Makes no store call. @since 0.1 */
+JOBQ_API int jobq_job_step_key(const jobq_job *job, const jobq_step *step,
+                               char key_out[JOBQ_STEP_KEY_SIZE]);
 /* Stores the cursor from which a RUNNING step continues in a later run. The step becomes SUSPENDED
  * if the worker is stopping. @since 0.1 */
 JOBQ_API int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cursor);
@@ -96,10 +118,13 @@ typedef struct {
     const void *keys; /* any bytes that identify the child jobs; may be NULL */
     size_t keys_size;
     int64_t timeout_ms; /* from when the first run reached the step; -1 = none */
+    /* The call can also be UNDO, once all child jobs have ended and if one of them succeeded. */
+    bool has_undo;
+    const jobq_conf *undo_options; /* as in jobq_job_step_begin; may be NULL */
 } jobq_call;
 
 /* Pushes child jobs once, and waits until all have ended. *step_out is SUSPENDED, DONE, or FAILED
- * with the error of the first child job that failed. Unless it is SUSPENDED, children_out[i] is the
+ * with the error of the first child job that failed. Unless it is SUSPENDED or SKIPPED, children_out[i] is the
  * outcome of the i-th child job. After the timeout, the unfinished child jobs are cancelled and
  * fail with "call_timed_out". Returns JOBQ_EINVAL if an earlier run had another count or keys.
  * @since 0.1 */
@@ -110,6 +135,43 @@ JOBQ_API int jobq_job_call(jobq_job *job, const char *name, const jobq_call *cal
 JOBQ_API int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name);
 /* Returns true once a step of this run was SUSPENDED. @since 0.1 */
 JOBQ_API bool jobq_job_is_suspended(const jobq_job *job);
+
+/* A failure counts as caught once a new step follows it, and a retry then does not reopen it. A
+ * handler with concurrent branches calls the first function before its steps, after which this
+ * applies only to the FAILED or TIMED_OUT steps that it passes to the second. They make no store
+ * call, and may be repeated. @since 0.1 */
+JOBQ_API void jobq_job_steps_set_concurrent(jobq_job *job);
+JOBQ_API void jobq_job_step_caught(jobq_job *job, const jobq_step *step);
+
+/* ---- undoing a job --------------------------------------------------------------------------- */
+
+/* Marks a point of no return: the steps that have begun so far are never undone. This is a step
+ * named "commit", which is DONE, SUSPENDED or SKIPPED. @since 0.1 */
+JOBQ_API int jobq_job_commit(jobq_job *job, jobq_step *step_out);
+/* Says that the handler gives up: it is about to fail the job, or has not caught the failure of a
+ * step, wait or call. If the job is then settled so that it would be dead, its pending undos run
+ * first. Makes no store call. @since 0.1 */
+JOBQ_API void jobq_job_give_up(jobq_job *job);
+/* The same for a framework that must not report the failure before the undos have run. If some are
+ * pending, this suspends the job, keeps the error of jobq_job_set_error as the cause, and returns 1.
+ * Otherwise, and if the job is being undone already, it returns 0 or an error code. @since 0.1 */
+JOBQ_API int jobq_job_suspend_to_undo(jobq_job *job);
+/* Returns 1 if this run only serves to undo the job, 0 or an error code. @since 0.1 */
+JOBQ_API int jobq_job_is_undoing(jobq_job *job);
+
+/* Why a job with undos must fail. The strings are borrowed until it is settled, and never NULL. */
+typedef struct {
+    bool is_undone;     /* all undos have run, and the error is the one that caused them */
+    const char *reason; /* of the dead job, such as "cancelled" or "undo_failed" */
+    const char *error_class, *message;
+} jobq_undo_end;
+
+/* Call this when the handler has returned, or a step has ended its run. Returns 1 if the job must
+ * fail: its last undo has run, an undo has failed for good or was not reached, or the handler has
+ * skipped all steps although undos are pending. The job then no longer counts as suspended, and
+ * becomes dead with that error however it is settled. Otherwise returns 0 or an error code. It may
+ * be repeated, and makes no store call for a job without steps. @since 0.1 */
+JOBQ_API int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out);
 
 /* ---- outside a handler ----------------------------------------------------------------------- */
 
@@ -136,7 +198,9 @@ typedef enum {
     JOBQ_STEP_KIND_SLEEP,
     JOBQ_STEP_KIND_WAIT,
     JOBQ_STEP_KIND_CALL,
-    JOBQ_STEP_KIND_SIGNAL /* not a step, but a signal that no wait has taken yet */
+    JOBQ_STEP_KIND_SIGNAL, /* not a step, but a signal that no wait has taken yet */
+    JOBQ_STEP_KIND_COMMIT,
+    JOBQ_STEP_KIND_UNDO /* has the name and occurrence of its step; listed once it has started */
 } jobq_step_kind;
 
 /* A stored step. Times are on the store's clock, and 0 if they do not apply. */
@@ -146,9 +210,11 @@ typedef struct {
     jobq_step_kind kind;
     jobq_step step; /* SUSPENDED while the job waits for it. A call's value lists the results */
     int64_t started_at_ms, ended_at_ms;
-    int64_t due_at_ms;   /* when a sleep ends, a wait times out or a function is retried */
-    const char *flow_id; /* the flow whose members are a call's child jobs, or NULL */
-    const char *signals; /* of a wait: the names it awaits, joined by ", ", or the one it took */
+    int64_t due_at_ms;     /* when a sleep ends, a wait times out or a function is retried */
+    const char *flow_id;   /* the flow whose members are a call's child jobs, or NULL */
+    const char *signals;   /* of a wait: the names it awaits, joined by ", ", or the one it took */
+    bool has_pending_undo; /* its undo has neither succeeded nor been ended by a commit */
+    char key[JOBQ_STEP_KEY_SIZE]; /* of a function or undo; otherwise empty */
 } jobq_step_info;
 
 /* Calls `visit` for each stored step of the job, in the order in which they began. The argument is

@@ -8,7 +8,7 @@
 #ifndef JOBQ_ORCHESTRATION_FLOWS_PARENT_H
 #define JOBQ_ORCHESTRATION_FLOWS_PARENT_H
 
-#include "core/job/cancel.h"
+#include "orchestration/cancel.h"
 #include "orchestration/flows/pass.h"
 #include "orchestration/steps/record.h"
 

@@ -6,6 +6,7 @@
 #include "orchestration/flows/start_check.h"
 
 #include "orchestration/flows/parent.h"
+#include "orchestration/steps/undos.h"
 #include "util/error.h"
 
 enum { RECHECK_MS = 1000, UNREADABLE_RECHECK_MS = 30000 };
@@ -100,6 +101,17 @@ static int check_home(jobq__store *store, fetched_member **list)
     return rc;
 }
 
+/* A member that is being undone runs, whatever has become of its flow. */
+static int pass_if_being_undone(jobq__store *store, jobq_record *record)
+{
+    const int rc =
+        record->flow_check > JOBQ__FLOW_CHECK_PASSED ? jobq__job_is_being_undone(store, record) : 0;
+
+    if (rc != 0)
+        record->flow_check = rc > 0 ? JOBQ__FLOW_CHECK_PASSED : JOBQ__FLOW_CHECK_FAILED;
+    return rc;
+}
+
 int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
 {
     fetched_member *list = NULL;
@@ -114,9 +126,13 @@ int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
 
         result = rc < 0 ? rc : result;
     }
-    for (jobq_record *record = fetched->first; record; record = record->next)
+    for (jobq_record *record = fetched->first; record; record = record->next) {
+        const int rc = pass_if_being_undone(store, record);
+
+        result = rc < 0 ? rc : result;
         if (record->cancel && record->flow_check == JOBQ__FLOW_CHECK_UNWANTED)
             record->flow_check = JOBQ__FLOW_CHECK_PASSED; /* it ends like any cancelled job */
+    }
     return result;
 }
 

@@ -9,7 +9,7 @@
 
 #include <jobqueue/sys/array.h>
 
-#include "core/job/cancel.h"
+#include "orchestration/cancel.h"
 #include "orchestration/flows/parent.h"
 #include "util/error.h"
 

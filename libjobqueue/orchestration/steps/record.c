@@ -7,9 +7,11 @@
 
 #include <jobqueue/payload.h>
 #include <jobqueue/sys/array.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "util/error.h"
+#include "util/sha256.h"
 #include "util/str.h"
 
 enum { NUMBER_SIZE = 8 };
@@ -31,7 +33,8 @@ char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number
     const char *p = key.p;
     jobq__decoder in;
 
-    if (key.n < 3 + NUMBER_SIZE || p[key.n - NUMBER_SIZE - 1] != '\0')
+    if (key.n < 3 + NUMBER_SIZE || key.n > 2 + JOBQ__STEP_NAME_MAX + NUMBER_SIZE ||
+        p[key.n - NUMBER_SIZE - 1] != '\0')
         return 0;
     in = jobq__decoder_of(jobq__slice(p + key.n - NUMBER_SIZE, NUMBER_SIZE));
     *name_out = p + 1;
@@ -93,6 +96,8 @@ void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
         jobq__encode_text(out, record->error_trace);
         encode_value(out, record->error_code);
     }
+    if (record->kind == JOBQ_STEP_KIND_UNDO)
+        jobq__encode_int(out, record->done_in_fence);
     jobq__record_seal(out, start);
 }
 
@@ -103,7 +108,7 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
     const uint8_t state = jobq__decode_byte(&in);
 
     *out = (jobq__step_record){0};
-    if (kind > JOBQ_STEP_KIND_SIGNAL || state > JOBQ_STEP_SUSPENDED)
+    if (kind > JOBQ_STEP_KIND_UNDO || state > JOBQ_STEP_SUSPENDED)
         return false;
     out->kind = (jobq_step_kind)kind;
     out->state = (jobq_step_state)state;
@@ -130,12 +135,75 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
         out->error_trace = jobq__decode_text(&in);
         out->error_code = decode_value(&in);
     }
+    if (kind == JOBQ_STEP_KIND_UNDO)
+        out->done_in_fence = jobq__decode_int(&in);
     return jobq__record_close(&in) == JOBQ__RECORD_READABLE;
+}
+
+bool jobq__stored_step_read(jobq_kv item, char letter, jobq__stored_step *out)
+{
+    *out = (jobq__stored_step){.key = item.key};
+    return jobq__step_key_parse(item.key, &out->name, &out->occurrence) == letter &&
+           jobq__step_record_decode(item.value, &out->record);
+}
+
+static int compare_with_key(const void *key, const void *item)
+{
+    return jobq__slice_compare(*(const jobq_slice *)key, ((const jobq_kv *)item)->key);
+}
+
+jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char letter,
+                                      const char *name, int64_t number)
+{
+    jobq__step_key buffer;
+    const jobq_slice key = jobq__step_key_make(&buffer, letter, name, number);
+    const jobq_kv *found = bsearch(&key, items, count, sizeof(*items), compare_with_key);
+
+    return found ? found->value : jobq__slice(NULL, 0);
 }
 
 bool jobq__step_has_failed(const jobq__step_record *record)
 {
     return record->state == JOBQ_STEP_FAILED || record->state == JOBQ_STEP_TIMED_OUT;
+}
+
+bool jobq__step_has_ended(const jobq__step_record *record, int64_t now_ms)
+{
+    if (record->kind == JOBQ_STEP_KIND_SLEEP)
+        return record->due_at_ms > 0 && now_ms >= record->due_at_ms;
+    return record->state == JOBQ_STEP_DONE || jobq__step_has_failed(record);
+}
+
+bool jobq__step_got_further(const jobq__step_record *earlier, const jobq__step_record *later)
+{
+    return later->state != JOBQ_STEP_DONE &&
+           (earlier->state == JOBQ_STEP_DONE || !jobq__step_has_failed(later));
+}
+
+/* A name-based UUID of version 8 (RFC 9562, appendix B.2), because some services accept no longer
+ * key, or no other format. Running jobs depend on this formula. */
+void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const char *name,
+                                int64_t occurrence, jobq_slice generation,
+                                char out[JOBQ_STEP_KEY_SIZE])
+{
+    unsigned char sum[JOBQ__SHA256_SIZE];
+    char numbers[48], hex[2 * JOBQ__SHA256_SIZE + 1];
+    jobq__sha256 hash;
+
+    jobq__format(numbers, sizeof(numbers), "%lld %lld", (long long)enqueued_at_ms,
+                 (long long)occurrence);
+    jobq__sha256_begin(&hash);
+    jobq__sha256_add(&hash, id, strlen(id) + 1);
+    jobq__sha256_add(&hash, name, strlen(name) + 1);
+    jobq__sha256_add(&hash, numbers, strlen(numbers) + 1);
+    if (generation.n > 0)
+        jobq__sha256_add(&hash, generation.p, generation.n);
+    jobq__sha256_end(&hash, sum);
+    sum[6] = (sum[6] & 0x0f) | 0x80; /* the version */
+    sum[8] = (sum[8] & 0x3f) | 0x80; /* the variant */
+    jobq__put_hex(hex, sum, sizeof(sum));
+    jobq__format(out, JOBQ_STEP_KEY_SIZE, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12,
+                 hex + 16, hex + 20);
 }
 
 jobq_step jobq__step_of_record(const jobq__step_record *record)
@@ -186,14 +254,16 @@ int jobq__step_check_value(const char *what, const char *name, jobq_step_value v
 
 const char *jobq_step_state_name(jobq_step_state state)
 {
-    static const char *const names[] = {"running", "done", "failed", "timed_out", "suspended"};
+    static const char *const names[] = {"running",   "done", "failed", "timed_out",
+                                        "suspended", "undo", "skipped"};
 
     return (size_t)state < JOBQ_ARRAY_LENGTH(names) ? names[state] : "unknown";
 }
 
 const char *jobq_step_kind_name(jobq_step_kind kind)
 {
-    static const char *const names[] = {"function", "sleep", "wait", "call", "signal"};
+    static const char *const names[] = {"function", "sleep",  "wait", "call",
+                                        "signal",   "commit", "undo"};
 
     return (size_t)kind < JOBQ_ARRAY_LENGTH(names) ? names[kind] : "unknown";
 }

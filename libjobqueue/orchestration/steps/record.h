@@ -23,6 +23,10 @@ enum {
     JOBQ__KEY_SIGNAL = 'g',  /* the signals of each name are numbered from 0, without gaps */
     JOBQ__KEY_TOKEN = 't',   /* the number identifies a delivered signal that may be repeated */
     JOBQ__KEY_ARRIVAL = 'a', /* numbers all signals of the job; the name is "*" */
+    /* These have the name and the occurrence of a step: */
+    JOBQ__KEY_UNDO = 'u',       /* the record of its undo, which has the step's first position */
+    JOBQ__KEY_GENERATION = 'n', /* the fence of the run that undid it before the job began again */
+    JOBQ__KEY_DISCARDED = 'd',  /* its record before a retry discarded it, if undos were pending */
     /* These have the id of a call's flow as their name (flows/parent.h): */
     JOBQ__KEY_MARKER = 'm',
     JOBQ__KEY_REPORT = 'r'
@@ -41,7 +45,7 @@ char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number
 typedef struct {
     jobq_step_kind kind;
     jobq_step_state state; /* RUNNING has a start, a checkpoint or a retry. */
-    int64_t position;      /* orders signals, and steps that began in the same millisecond */
+    int64_t position;      /* orders signals, and steps by their first start */
     int64_t started_at_ms, ended_at_ms, due_at_ms;
     jobq_step_value value;
     const char *error_class, *error_message, *flow_id; /* each may be NULL */
@@ -54,7 +58,28 @@ typedef struct {
     jobq_step_value error_code;
     /* The fence of the run in which the step failed or timed out; 0 once that has been handled. */
     int64_t failed_in_fence;
+    int64_t done_in_fence; /* of an undo: the fence of the run in which it succeeded, or 0 */
 } jobq__step_record;
+
+/* A record with its key. It points into the attachment. */
+typedef struct {
+    jobq_slice key;
+    const char *name;
+    int64_t occurrence;
+    jobq__step_record record;
+} jobq__stored_step;
+
+/* Returns false unless the attachment has this letter and a readable record. */
+bool jobq__stored_step_read(jobq_kv item, char letter, jobq__stored_step *out);
+/* Returns the value of one of the attachments, which must be in key order, or an absent slice. */
+jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char letter,
+                                      const char *name, int64_t number);
+
+#define JOBQ__COMMIT_NAME "commit"
+/* The key of the job's jobq__undo_request (undos.h). */
+#define JOBQ__UNDO_REQUEST_KEY "x"
+/* The key that a job awaits if only time can end its suspension. */
+#define JOBQ__NEVER_WRITTEN_KEY "-"
 
 /* The key of the fence of the last run whose progress reset the job's counters. */
 #define JOBQ__PROGRESS_KEY "p"
@@ -71,6 +96,15 @@ void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record);
 bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out);
 /* Whether the step has failed for good or timed out. */
 bool jobq__step_has_failed(const jobq__step_record *record);
+/* Whether the step has an outcome that a run can replay. */
+bool jobq__step_has_ended(const jobq__step_record *record, int64_t now_ms);
+/* Compares two records of one step, from before and after a retry that discarded it. */
+bool jobq__step_got_further(const jobq__step_record *earlier, const jobq__step_record *later);
+/* Derives a step's idempotency key. `generation` is that attachment of the step, or absent. The
+ * time of the push tells apart two jobs that were given the same id. */
+void jobq__step_idempotency_key(const char *id, int64_t enqueued_at_ms, const char *name,
+                                int64_t occurrence, jobq_slice generation,
+                                char out[JOBQ_STEP_KEY_SIZE]);
 /* Returns the public form of the record, without a handle. */
 jobq_step jobq__step_of_record(const jobq__step_record *record);
 

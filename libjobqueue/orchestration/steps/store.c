@@ -15,6 +15,8 @@
 
 enum { FIRST_CAPACITY = 16, FIRST_RETRY_MS = 10, MAX_RETRY_MS = 500, FENCE_SIZE = 8 };
 enum { RESERVE_BYTES = 65536 };
+enum { POSITIONS_PER_RUN = 1 << 20 };
+enum { LATE_UNDO_TRIES = 3 }; /* if only retry_until would end the tries */
 
 /* An attachment, or the counters of a name. The key of those is the name with its NUL, which no
  * attachment has. */
@@ -240,7 +242,7 @@ static int read_attachments(jobq_job *job, struct jobq__steps *steps)
     return 0;
 }
 
-static int load(jobq_job *job)
+int jobq__steps_load(jobq_job *job)
 {
     struct jobq__steps *steps = jobq__arena_alloc(&job->arena, sizeof(*steps));
 
@@ -337,12 +339,12 @@ static int remember_write(jobq_job *job, jobq__begun_step *step, jobq__step_writ
 }
 
 static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
-                      jobq_slice encoded)
+                      jobq_slice encoded, jobq_kv undo)
 {
     struct jobq__steps *steps = job->steps;
     const bool is_progress = write->record && !write->is_repetition;
     unsigned char fence[FENCE_SIZE];
-    jobq_kv writes[3];
+    jobq_kv writes[4];
     jobq_attachments call = {.writes = writes, .awaited = write->awaited};
     int rc;
 
@@ -350,6 +352,8 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
         writes[call.write_count++] = (jobq_kv){step->key, encoded};
     if (write->other.key.p)
         writes[call.write_count++] = write->other;
+    if (undo.key.p)
+        writes[call.write_count++] = undo;
     if (is_progress && counted_runs(&job->counters) > 0)
         writes[call.write_count++] = progress_attachment(job, fence);
     /* A concurrent step that ends after the suspension must not end the wait. */
@@ -362,6 +366,27 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
     if (!job->suspended && (steps->awaited.n = write->awaited.n) > 0)
         memcpy(steps->awaited.bytes, write->awaited.p, write->awaited.n);
     return remember_write(job, step, write, &call);
+}
+
+/* Adds the record of an undo that has not started to the write. */
+static int send_write_with_undo(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
+                                jobq_slice encoded)
+{
+    const jobq__step_record record = {.kind = JOBQ_STEP_KIND_UNDO,
+                                      .position = step->record.position};
+    jobq__step_key key;
+    jobq_kv undo = {.key = jobq__step_key_make(&key, JOBQ__KEY_UNDO, step->name, step->occurrence)};
+    jobq__buf value = {0};
+    int rc;
+
+    jobq__step_record_encode(&value, &record);
+    undo.value = jobq__slice(value.p, value.n);
+    rc = value.failed ? jobq__error_nomem() : send_write(job, step, write, encoded, undo);
+    if (rc == 0 && !remember(&job->arena, job->steps, undo))
+        rc = jobq__error_nomem();
+    step->lacks_undo = rc < 0;
+    jobq__buf_free(&value);
+    return rc;
 }
 
 int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write)
@@ -380,12 +405,35 @@ int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
         jobq__step_record_encode(&encoded, &record);
         rc = encoded.failed ? jobq__error_nomem() : check_size(job, step, encoded.n, write);
     }
-    if (rc == 0)
-        rc = send_write(job, step, write, jobq__slice(encoded.p, encoded.n));
+    if (rc == 0 && step->lacks_undo)
+        rc = send_write_with_undo(job, step, write, jobq__slice(encoded.p, encoded.n));
+    else if (rc == 0)
+        rc = send_write(job, step, write, jobq__slice(encoded.p, encoded.n), (jobq_kv){0});
     if (rc == 0 && write->record)
         track_failure(job->steps, step);
     jobq__buf_free(&encoded);
     return rc;
+}
+
+int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t count)
+{
+    jobq_attachments call = {.writes = writes};
+    int rc = 0;
+
+    for (; rc == 0 && count > 0; count -= call.write_count, call.writes += call.write_count) {
+        call.write_count = count < JOBQ_ATTACHMENT_MAX_WRITES ? count : JOBQ_ATTACHMENT_MAX_WRITES;
+        rc = call_store(job, job->steps, &call);
+    }
+    return rc;
+}
+
+static bool is_started_function(jobq_kv item)
+{
+    const char letter = *(const char *)item.key.p;
+    jobq__step_record record;
+
+    return (letter == JOBQ__KEY_STEP || letter == JOBQ__KEY_UNDO) &&
+           jobq__step_record_decode(item.value, &record) && record.is_started;
 }
 
 /* Each delivery since the one that made progress has added at most 1 to the counters. */
@@ -408,12 +456,11 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
     }
     for (size_t i = 0; i < call.item_count; i++) {
         jobq__decoder in = jobq__decoder_of(call.items[i].value);
-        jobq__step_record record;
 
         if (jobq__slice_equal(call.items[i].key, jobq__slice_text(JOBQ__PROGRESS_KEY)))
             runs = job->fence - jobq__decode_int_in(&in, 0, job->fence);
-        else if (*(const char *)call.items[i].key.p == JOBQ__KEY_STEP)
-            in_step |= jobq__step_record_decode(call.items[i].value, &record) && record.is_started;
+        else
+            in_step |= is_started_function(call.items[i]);
     }
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counts); i++) {
         *counts[i] = *counts[i] < runs ? *counts[i] : runs;
@@ -434,6 +481,10 @@ jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options)
 
     policy.timeout_ms = job->steps->job_timeout_ms;
     jobq__policy_apply_step(&policy, options);
+    if (job->undo_run && policy.retry_until_at_ms) { /* that deadline may be why the job gave up */
+        policy.retry_until_at_ms = 0;
+        policy.tries = policy.tries ? policy.tries : LATE_UNDO_TRIES;
+    }
     return policy;
 }
 
@@ -473,26 +524,30 @@ bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *st
 /* The step that follows a failure may compensate for it, so that failure must never be reopened. */
 static int mark_failures_handled(jobq_job *job)
 {
-    struct jobq__steps *steps = job->steps;
+    jobq__begun_step **link = &job->steps->failed;
 
-    for (; steps->failed; steps->failed = steps->failed->next_failed) {
-        jobq__step_write write = {.record = &steps->failed->record, .is_repetition = true};
+    while (*link) {
+        jobq__begun_step *step = *link;
+        jobq__step_write write = {.record = &step->record, .is_repetition = true};
         int rc;
 
-        steps->failed->record.failed_in_fence = 0;
-        if ((rc = jobq__steps_write(job, steps->failed, &write)) < 0)
+        if (job->has_concurrent_steps && !step->is_caught) {
+            link = &step->next_failed;
+            continue;
+        }
+        step->record.failed_in_fence = 0;
+        if ((rc = jobq__steps_write(job, step, &write)) < 0)
             return rc;
+        *link = step->next_failed;
     }
     return 0;
 }
 
-/* Retrying a dead job resets its deliveries but not its fence, so their difference is the fence of
- * the last run before that retry. */
 static void reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
 {
     jobq__step_record *record = &step->record;
 
-    if (!record->failed_in_fence || record->failed_in_fence > job->fence - job->counters.deliveries)
+    if (!record->failed_in_fence || record->failed_in_fence > jobq__job_retry_fence(job))
         return;
     step->is_stored = record->kind != JOBQ_STEP_KIND_WAIT;
     record->state = JOBQ_STEP_RUNNING;
@@ -518,17 +573,6 @@ bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out)
 }
 
 /* ---- beginning a step ------------------------------------------------------------------------ */
-
-static int check_job(const jobq_job *job)
-{
-    if (!job)
-        return jobq__error_set(JOBQ_EINVAL, "job must not be NULL");
-    if (!job->ops)
-        return jobq__error_set(JOBQ_EINVAL, "a job that is attached to an event cannot run steps");
-    if (jobq__queue_is_internal(job->queue))
-        return jobq__error_set(JOBQ_EINVAL, "a failure hook cannot run steps; push a job instead");
-    return jobq__job_check_open(job, JOBQ_ELEASE);
-}
 
 /* Returns NULL if out of memory. */
 static jobq__begun_step *add_begun(jobq_job *job, const char *name)
@@ -567,8 +611,10 @@ static int read_record(const jobq_job *job, jobq__begun_step *step, jobq_step_ki
 
     step->is_stored = stored.p != NULL;
     if (!step->is_stored) {
-        step->record = (jobq__step_record){
-            .kind = kind, .position = (int64_t)step->handle, .started_at_ms = jobq__steps_now(job)};
+        step->record =
+            (jobq__step_record){.kind = kind,
+                                .position = job->fence * POSITIONS_PER_RUN + (int64_t)step->handle,
+                                .started_at_ms = jobq__steps_now(job)};
         if (job->steps->stored_steps < JOBQ__STEPS_MAX)
             return 0;
         return jobq__error_set_subject(
@@ -588,30 +634,31 @@ static int read_record(const jobq_job *job, jobq__begun_step *step, jobq_step_ki
                                jobq_step_kind_name(kind));
 }
 
-int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind,
+static jobq_slice get_of_step(const jobq_job *job, char letter, const jobq__begun_step *step)
+{
+    jobq__step_key key;
+
+    return jobq__steps_get(job, jobq__step_key_make(&key, letter, step->name, step->occurrence));
+}
+
+int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
                       jobq__begun_step **begun_out, jobq_step *step_out)
 {
-    jobq__begun_step *step;
+    jobq__begun_step *step = add_begun(job, name);
     int rc;
 
-    jobq__error_clear();
-    *begun_out = NULL;
-    if (!step_out)
-        return jobq__error_set(JOBQ_EINVAL, "step_out must not be NULL");
-    if ((rc = check_job(job)) < 0 || (rc = jobq__step_check_name("step", name)) < 0)
-        return rc;
-    *step_out = (jobq_step){.state = JOBQ_STEP_SUSPENDED, .handle = SIZE_MAX};
-    if (job->suspended)
-        return 0;
-    if ((rc = jobq__job_check_uninterrupted(job)) < 0 || (!job->steps && (rc = load(job)) < 0))
-        return rc;
-    if (!(step = add_begun(job, name)))
+    if (!step)
         return jobq__error_nomem();
     if ((rc = read_record(job, step, kind)) < 0 ||
         (!step->is_stored && (rc = mark_failures_handled(job)) < 0))
         return rc;
     reopen_if_retried(job, step);
     track_failure(job->steps, step);
+    step->lacks_undo = has_undo && !get_of_step(job, JOBQ__KEY_UNDO, step).p;
+    /* A deployment has added the undo to a step that had already begun. */
+    if (step->lacks_undo && step->is_stored &&
+        (rc = jobq__steps_write(job, step, &(jobq__step_write){0})) < 0)
+        return rc;
     if (step->record.state == JOBQ_STEP_RUNNING && jobq__steps_suspend_if_stopping(job, step_out))
         return 0;
     if (jobq_job_is_lost(job))
@@ -620,4 +667,56 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind,
     step_out->handle = step->handle;
     *begun_out = step;
     return 0;
+}
+
+/* ---- undos ----------------------------------------------------------------------------------- */
+
+int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
+                       jobq__begun_step **begun_out)
+{
+    jobq__begun_step *step = *begun_out = add_begun(job, name);
+    jobq__step_record earlier;
+    jobq_slice discarded;
+    int rc;
+
+    if (!step)
+        return jobq__error_nomem();
+    if ((rc = read_record(job, step, kind)) < 0)
+        return rc;
+    discarded = get_of_step(job, JOBQ__KEY_DISCARDED, step);
+    if (discarded.p && jobq__step_record_decode(discarded, &earlier) && earlier.kind == kind &&
+        jobq__step_got_further(&earlier, &step->record)) {
+        step->record = earlier;
+        step->is_stored = true;
+    }
+    return 0;
+}
+
+int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step)
+{
+    jobq__step_key key;
+    int rc;
+
+    jobq__step_key_make(&key, JOBQ__KEY_UNDO, step->name, step->occurrence);
+    if (!(step->key = jobq__arena_slice(&job->arena, key.bytes, key.n)).p)
+        return jobq__error_nomem();
+    if ((rc = read_record(job, step, JOBQ_STEP_KIND_UNDO)) < 0)
+        return rc;
+    reopen_if_retried(job, step);
+    if (step->record.started_at_ms == 0)
+        step->record.started_at_ms = jobq__steps_now(job);
+    return 0;
+}
+
+int jobq__steps_undos(jobq_job *job, jobq__undos *out)
+{
+    const struct jobq__steps *steps = job->steps;
+    jobq_kv *items = jobq__arena_alloc(&job->arena, (steps->entry_count + 1) * sizeof(*items));
+    size_t count = 0;
+
+    for (size_t i = 0; items && i < steps->table_capacity; i++)
+        if (steps->table[i] && steps->table[i]->value.p)
+            items[count++] = (jobq_kv){steps->table[i]->key, steps->table[i]->value};
+    *out = jobq__undos_of(items, count);
+    return items ? 0 : jobq__error_nomem();
 }

@@ -8,7 +8,7 @@
 #define JOBQ_ORCHESTRATION_STEPS_STORE_H
 
 #include "core/job/job.h"
-#include "orchestration/steps/record.h"
+#include "orchestration/steps/undos.h"
 
 /* A step that this run has begun. */
 typedef struct jobq__begun_step {
@@ -16,7 +16,9 @@ typedef struct jobq__begun_step {
     int64_t occurrence;
     size_t handle;
     jobq_slice key;
-    bool is_stored; /* `record` was read from the store or saved */
+    bool is_stored;  /* `record` was read from the store or saved */
+    bool lacks_undo; /* it has an undo, whose record the next write must add */
+    bool is_caught;  /* see jobq_job_step_caught */
     /* If it is not stored: RUNNING, with its kind, position and start time. */
     jobq__step_record record;
     char *cursor; /* the buffer of the last checkpoint */
@@ -26,12 +28,21 @@ typedef struct jobq__begun_step {
     struct jobq__begun_step *next_failed, *next_running;
 } jobq__begun_step;
 
+/* Reads the job's attachments, and sets job->steps, which the other functions need. */
+int jobq__steps_load(jobq_job *job);
 /* Begins the next occurrence of a step. A new step marks the run's failures as handled.
  * If the job is suspended, now or already, *begun_out is NULL and *step_out is SUSPENDED. That
  * happens to a step that is not stored if the worker is stopping or the job is cancelled. Otherwise
- * *step_out shows the record. Clears the last error and checks the job, name and kind. */
-int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind,
+ * *step_out shows the record. */
+int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
                       jobq__begun_step **begun_out, jobq_step *step_out);
+/* Begins the next occurrence of a step only to read its record, for a job that is being undone. */
+int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
+                       jobq__begun_step **begun_out);
+/* Makes such a step stand for its undo from now on. */
+int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step);
+/* Summarizes the cache. The items are not in key order. */
+int jobq__steps_undos(jobq_job *job, jobq__undos *out);
 /* Returns the job's policy with the options of a step, which may be NULL. */
 jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options);
 /* Tells the job's owner that the function of a step runs from now on, or has ended. */
@@ -64,6 +75,8 @@ typedef struct {
 
 /* Checks the job's bounds and writes. Repeats the write after a temporary store error. */
 int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write);
+/* Applies any number of writes in order. The steps must be loaded again afterwards. */
+int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t count);
 /* Suspends the job until `due_at_ms` (0 = no limit), or until the key that the last write awaited
  * is written. Without such a key, the job is due at once. */
 void jobq__steps_suspend(jobq_job *job, int64_t due_at_ms, jobq_step *step_out);

@@ -314,8 +314,10 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
     if (inflight->delivery->concurrency <= 1)
         inflight->usage = slot->final_usage;
     describe_death(slot, text, sizeof(text));
-    if (run && atomic_load(&run->reset_limits_delivery) == inflight->delivery->number)
+    if (run && atomic_load(&run->reset_limits_delivery) == inflight->delivery->number) {
         jobq__retry_reset_counters(&inflight->delivery->counters);
+        inflight->delivery->policy.has_attachments = true;
+    }
     outcome = apply_recorded_outcome(scheduler, inflight, run, outcome, text);
     explain_death(scheduler, slot, outcome, timeout_ms, text, sizeof(text));
     error.message = jobq__slice_text(text);

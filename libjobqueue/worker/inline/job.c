@@ -404,6 +404,7 @@ static void reset_limits(jobq_job *job)
     if (job->has_reset_counters)
         jobq__retry_reset_counters(&delivery->counters);
     delivery->in_step = job->running_step != NULL;
+    delivery->policy.has_attachments |= job->steps != NULL;
     state->deadline_ms = timeout_ms ? job->limits_reset_mono_ms + timeout_ms : 0;
     start_heartbeat(state, delivery);
     set_timer(state, next_interrupt(state));

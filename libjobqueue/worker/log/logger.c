@@ -187,6 +187,7 @@ static const label outcomes[JOBQ_OUTCOMES] = {
 
 static const label failed = {"Failed", "failed", true}; /* all other outcomes */
 static const label cancelled = {"Cancelled", "cancelled", true};
+static const label undoing = {"Undoing", "undoing", true};
 static const label outcome_unknown = {"Outcome unknown", "outcome_unknown", true};
 static const label result_lost = {"Result lost", "result_lost", true};
 
@@ -196,6 +197,8 @@ static const label *label_of(jobq_outcome outcome, const jobq__disposition *disp
 {
     if (outcome == JOBQ_OUTCOME_THROTTLED)
         outcome = JOBQ_OUTCOME_RELEASED;
+    if (status == 0 && disposition->begins_undos)
+        return &undoing;
     if (status == 0)
         return disposition->reason == JOBQ__REASON_CANCELLED ? &cancelled
                : outcomes[outcome].verb                      ? &outcomes[outcome]

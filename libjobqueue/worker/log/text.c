@@ -161,6 +161,8 @@ static void format_end(jobq__logger *logger, const jobq__log_attempt *end)
     if (end->status != 0) {
         add_status(&logger->line, end->outcome, end->status);
         jobq__text_error(&logger->line, end->job_error);
+    } else if (end->disposition->begins_undos) {
+        jobq__text_error(&logger->line, end->job_error);
     } else {
         add_outcome(&logger->line, end);
     }

@@ -48,7 +48,8 @@ static bool build_settlements(jobq__scheduler *scheduler, size_t *count_out)
         bytes += inflight->result_data.n;
         if (n > 0 && bytes > SETTLE_BYTES)
             break;
-        jobq__settlement_prepare(scheduler, inflight, &scheduler->settlements->items[n]);
+        if (!jobq__settlement_prepare(scheduler, inflight, &scheduler->settlements->items[n]))
+            break;
         /* Without memory for its failure hook, the job waits for a later exchange. */
         if (jobq__hooks_is_needed(scheduler, inflight) &&
             !scheduler->settlements->items[n].failure_hook)

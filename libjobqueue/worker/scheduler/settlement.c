@@ -8,6 +8,7 @@
 
 #include "core/job/result.h"
 #include "core/job/settlement.h"
+#include "orchestration/steps/request_undo.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/failure_hooks.h"
@@ -114,18 +115,54 @@ static jobq__ended_delivery describe(const jobq__scheduler *scheduler,
         .class_only = scheduler->settings->errors == JOBQ__ERRORS_CLASS};
 }
 
-void jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflight,
+/* Returns false after a store error, and postpones the settlement. */
+static bool review_undos(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+    jobq__undo_review review = {.queue = jobq__slice(delivery->queue, delivery->queue_n),
+                                .id = jobq__slice_text(delivery->id),
+                                .worker = scheduler->id,
+                                .token = delivery->token,
+                                .fence = delivery->fence,
+                                .cause = delivery->cause,
+                                .error = inflight->job_error,
+                                .class_only = delivery->policy.error_class_only,
+                                .no_wait = true};
+    int rc;
+
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    if ((rc = jobq__undos_review(scheduler->store, &review, &inflight->disposition)) < 0) {
+        if (rc != JOBQ_EBUSY && jobq__scheduler_should_log(scheduler, "undos", review.queue))
+            jobq__logger_error(scheduler->logger,
+                               "cannot check the undos of job %s, so its outcome is postponed: %s",
+                               delivery->id, jobq_error_message(jobq_error_last()));
+        jobq__jobs_postpone(scheduler, inflight);
+        jobq__settlement_schedule_resend(scheduler, /* resent */ true);
+    } else if (*review.message) {
+        inflight->outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
+        jobq__inflight_set_error_message(inflight, review.message);
+    }
+    return rc == 0;
+}
+
+bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflight,
                               jobq_settlement *out)
 {
+    const jobq__delivery *delivery = inflight->delivery;
     jobq__ended_delivery ended;
 
     jobq__jobs_decide(scheduler, inflight);
+    if (jobq__undos_need_review(&inflight->disposition, delivery->cause,
+                                delivery->policy.has_attachments || delivery->in_step) &&
+        !review_undos(scheduler, inflight))
+        return false;
     jobq__hooks_adjust_disposition(inflight);
     set_missing_handler_error(inflight);
     ended = describe(scheduler, inflight);
     jobq__settlement_build(&ended, &inflight->disposition, &scheduler->arena, &scheduler->buf, out);
     if (inflight->omit_details || (inflight->delivery->is_hook_job && out->op == JOBQ_OP_DONE))
         out->history = out->error = jobq__slice(NULL, 0);
+    return true;
 }
 
 /* A retry must not run with the old payload because the store has rejected the new one. */

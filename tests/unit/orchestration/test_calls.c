@@ -138,9 +138,10 @@ static jobq_job *push_parent(void)
 static int call(jobq_job *job)
 {
     assert_non_null(job);
-    return jobq_job_call(job, "work",
-                         &(jobq_call){messages, child_count, keys, strlen(keys), timeout_ms}, &step,
-                         children);
+    return jobq_job_call(
+        job, "work",
+        &(jobq_call){messages, child_count, keys, strlen(keys), .timeout_ms = timeout_ms}, &step,
+        children);
 }
 
 static void done(jobq_job *job)

@@ -240,7 +240,7 @@ PyObject *core_job_call(core_job *self, PyObject *args)
         return PyErr_NoMemory();
     }
     jobq_message **messages = core_messages_new(self->state, items);
-    const jobq_call call = {messages, n, keys, strlen(keys), ms};
+    const jobq_call call = {messages, n, keys, strlen(keys), .timeout_ms = ms};
     PyObject *result = messages ? call_children(self, name.p, &call, children) : NULL;
     core_messages_free(messages);
     PyMem_Free(children);

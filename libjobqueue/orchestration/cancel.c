@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels jobs. A waiting job becomes dead, and a running job is asked to stop.
+ * Cancels jobs. A waiting job becomes dead, and a running job is asked to stop. A job with pending undos is undone first.
  */
-#include "core/job/cancel.h"
+#include "orchestration/cancel.h"
 
 #include <jobqueue/control.h>
 #include <jobqueue/inspect.h>
@@ -10,6 +10,7 @@
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
 #include "core/job/retry.h"
+#include "orchestration/steps/request_undo.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -85,11 +86,13 @@ static int cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params c, in
 
     if (rc == 0) {
         *job_out = jobq__cancelled_job_of(batch.first);
-        rc = jobq__cancel_prepared(store, &c, 1);
+        rc = jobq__cancel_by_undoing(store, batch.first, c.hard, c.skip_locked);
     }
+    if (rc == JOBQ__UNDO_NOT_NEEDED)
+        rc = jobq__cancel_prepared(store, &c, 1);
     jobq__batch_free(&batch);
-    if (rc < 0)
-        return rc;
+    if (rc != 0)
+        return rc < 0 ? rc : JOBQ_CANCEL_PENDING;
     if (c.result == JOBQ_ENOTFOUND) /* the job was there a moment ago, so it may be locked */
         return c.skip_locked ? JOBQ_EBUSY : JOBQ_ENOTFOUND;
     return c.result == JOBQ_EEXISTS /* the job is running */ ? JOBQ_CANCEL_PENDING : JOBQ_CANCELLED;

@@ -2,8 +2,8 @@
  *
  * Cancels jobs, for callers that have a store but no queue handle.
  */
-#ifndef JOBQ_CORE_JOB_CANCEL_H
-#define JOBQ_CORE_JOB_CANCEL_H
+#ifndef JOBQ_ORCHESTRATION_CANCEL_H
+#define JOBQ_ORCHESTRATION_CANCEL_H
 
 #include "driver/driver.h"
 

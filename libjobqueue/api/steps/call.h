@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Stops the child jobs of a job that is being undone.
+ */
+#ifndef JOBQ_API_STEPS_CALL_H
+#define JOBQ_API_STEPS_CALL_H
+
+#include "orchestration/steps/store.h"
+
+/* Cancels the child jobs of a stored call, including dead ones with pending undos. While one has
+ * not ended, the job is suspended for at most `wait_ms`. *failed_id_out is a child job whose undo
+ * has failed, or NULL. Returns 0 or an error code. */
+int jobq__call_stop(jobq_job *job, const jobq__stored_step *call, int64_t wait_ms,
+                    const char **failed_id_out);
+
+#endif

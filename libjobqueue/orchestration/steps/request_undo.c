@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Requests the undos of a job that is cancelled or has given up, and keeps every other end of a
+ * delivery from dropping them.
+ */
+#include "orchestration/steps/request_undo.h"
+
+#include <jobqueue/inspect.h>
+
+#include "core/job/job_error.h"
+#include "orchestration/steps/undos.h"
+#include "util/error.h"
+
+/* ---- cancellations --------------------------------------------------------------------------- */
+
+static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_run)
+{
+    int result = 0;
+    jobq_update_params update = {JOBQ_UPDATE_RETRY, .dry_run = dry_run, .ids = &job->id, .count = 1,
+                                 .results = &result};
+    const int rc = jobq__store_update_jobs(store, &update);
+
+    if (rc < 0 || result == 0 || result == JOBQ_ENOTFOUND) /* someone else has retried it */
+        return rc;
+    return jobq__error_set(
+        JOBQ_EINVAL, "cannot undo job \"%.*s\": %s", (int)job->id.n, (const char *)job->id.p,
+        result == JOBQ_EEXISTS
+            ? "another job has its unique key; repeat this when that job has ended"
+            : "its retention (keep_dead) has expired");
+}
+
+/* Deleting the awaited key ends a wait. With only_new, it cannot delete a signal that has just
+ * arrived. */
+static int end_delay(jobq__store *store, const jobq_record *job, jobq_attachments call)
+{
+    const jobq_kv awaited = {.key = job->awaited};
+    jobq_update_params update = {JOBQ_UPDATE_RUN_NOW, .ids = &job->id, .count = 1,
+                                 .results = &(int){0}};
+
+    if (job->awaited.n == 0)
+        return jobq__store_update_jobs(store, &update);
+    call.writes = &awaited;
+    call.write_count = 1;
+    call.only_new = true;
+    return jobq__store_attachments(store, &call);
+}
+
+/* A run that begins from now on reads the stored request. One that has begun is stopped like any
+ * cancelled job. */
+static int make_job_notice(jobq__store *store, const jobq_attachments *call, bool hard)
+{
+    jobq_cancel_params stop = {.id = call->id, .hard = hard, .only_reserved = true};
+    const jobq_record *job;
+    int rc = jobq__store_cancel(store, &stop);
+
+    if (rc < 0 || stop.result == JOBQ_EEXISTS)
+        return rc;
+    rc = jobq__store_find(store, call->queue, call->id, call->out);
+    job = call->out->first;
+    if (rc < 0 || !job)
+        return rc == JOBQ_ENOTFOUND ? 0 : rc;
+    return job->state == JOBQ_DELAYED ? end_delay(store, job, *call) : 0;
+}
+
+static int request_cancellation(jobq__store *store, const jobq_record *job, jobq_attachments *call,
+                                bool hard)
+{
+    jobq__undo_request request = {.reason = JOBQ__REASON_CANCELLED, .fence = job->fence};
+    int rc = job->state == JOBQ_DEAD ? retry_dead_job(store, job, /* dry_run */ true) : 0;
+
+    if (rc < 0 || (rc = jobq__store_now(store, &request.at_ms)) < 0 ||
+        (rc = jobq__undo_request_store(store, call, &request)) < 0)
+        return rc;
+    if (call->result == JOBQ_ENOTFOUND) /* it has just completed */
+        return JOBQ__UNDO_NOT_NEEDED;
+    rc = job->state == JOBQ_DEAD ? retry_dead_job(store, job, /* dry_run */ false)
+                                 : make_job_notice(store, call, hard);
+    if (rc < 0)
+        return rc;
+    return call->result == JOBQ_EEXISTS ? JOBQ__UNDO_IN_PROGRESS : JOBQ__UNDO_REQUESTED;
+}
+
+int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool hard, bool no_wait)
+{
+    jobq_batch batch = {0};
+    jobq_attachments call = {.queue = job->queue, .id = job->id, .no_wait = no_wait, .out = &batch};
+    jobq__undos undos = {0};
+    int rc = job->state == JOBQ_DONE ? 0 : jobq__undos_read(store, job, &batch, &undos);
+
+    /* A repeated cancellation must neither interrupt an undo nor end its backoff. */
+    if (rc == 0 && undos.pending > 0)
+        rc = undos.has_begun && job->state != JOBQ_DEAD
+                 ? JOBQ__UNDO_IN_PROGRESS
+                 : request_cancellation(store, job, &call, hard);
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+/* ---- the end of a delivery ------------------------------------------------------------------- */
+
+static bool must_undo(const jobq__undos *undos, jobq__cause cause,
+                      const jobq__disposition *disposition)
+{
+    if (disposition->reason == JOBQ__REASON_CANCELLED || disposition->is_skipped)
+        return true;
+    if (!undos->is_requested)
+        return cause.gives_up;
+    /* The request came after the run had read its steps, or the job's expiry is in the way. */
+    return cause.began_step || disposition->reason == JOBQ__REASON_EXPIRED;
+}
+
+static int store_request(jobq__store *store, jobq_attachments *call,
+                         const jobq__undo_review *review, uint8_t reason)
+{
+    jobq__undo_request request = {reason, review->error, call->now_ms, review->fence};
+    jobq__buf class_only = {0};
+    jobq__job_error error = {0};
+    int rc;
+
+    if (review->class_only && review->error.n > 0) {
+        jobq__job_error_read(review->error, &call->out->arena, &error);
+        jobq__job_error_write(&class_only, &(jobq__job_error){.class_name = error.class_name});
+        request.error = jobq__job_error_bytes(&class_only);
+    }
+    rc = jobq__undo_request_store(store, call, &request);
+    jobq__buf_free(&class_only);
+    return rc;
+}
+
+/* The stored request replaces a cancel request, which would keep the job from running. */
+static int continue_with_undos(jobq__store *store, jobq_attachments *call,
+                               const jobq__undo_review *review, jobq__disposition *disposition)
+{
+    const uint8_t reason = disposition->is_skipped ? JOBQ__REASON_CANCELLED : disposition->reason;
+    jobq_cancel_params withdrawal = {.id = call->id, .only_reserved = true, .withdraws = true};
+    int rc = store_request(store, call, review, reason);
+
+    if (rc == 0 && call->result != JOBQ_ELEASE && reason == JOBQ__REASON_CANCELLED)
+        rc = jobq__store_cancel(store, &withdrawal);
+    if (rc < 0)
+        return rc;
+    *disposition = (jobq__disposition){.op = JOBQ_OP_RETRY,
+                                       .cause = disposition->cause,
+                                       .counters = disposition->counters,
+                                       .begins_undos = true};
+    jobq__retry_reset_counters(&disposition->counters);
+    disposition->counters.suspensions++;
+    return 0;
+}
+
+/* The job is kept without a time limit, because nothing else knows of its effects. */
+static void keep_as_dead(const jobq__undos *undos, jobq__undo_review *review,
+                         jobq__disposition *disposition)
+{
+    if (disposition->reason == JOBQ__REASON_NONE) {
+        jobq__undos_explain_return(undos, review->message, sizeof(review->message));
+        disposition->reason = JOBQ__REASON_NOT_RETRYABLE;
+    }
+    if (undos->is_requested)
+        disposition->reason = JOBQ__REASON_UNDO_FAILED;
+    disposition->op = JOBQ_OP_DEAD;
+    disposition->keep_ms = 0;
+    disposition->keep_tombstone = false;
+}
+
+int jobq__undos_review(jobq__store *store, jobq__undo_review *review,
+                       jobq__disposition *disposition)
+{
+    jobq_batch batch = {0};
+    jobq_attachments call = {.queue = review->queue,
+                             .id = review->id,
+                             .worker = review->worker,
+                             .token = review->token,
+                             .no_wait = review->no_wait,
+                             .read = true,
+                             .out = &batch};
+    int rc = jobq__store_attachments(store, &call);
+    /* After a lost lease there are no items, and the store will reject the settlement. */
+    const jobq__undos undos = jobq__undos_of(call.items, rc < 0 ? 0 : call.item_count);
+
+    if (undos.pending > 0 && must_undo(&undos, review->cause, disposition))
+        rc = continue_with_undos(store, &call, review, disposition);
+    else if (undos.pending > 0)
+        keep_as_dead(&undos, review, disposition);
+    jobq__batch_free(&batch);
+    return rc;
+}

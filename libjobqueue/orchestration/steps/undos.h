@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * What a job's attachments say about its undos (doc/internals/steps.md).
+ */
+#ifndef JOBQ_ORCHESTRATION_STEPS_UNDOS_H
+#define JOBQ_ORCHESTRATION_STEPS_UNDOS_H
+
+#include "driver/driver.h"
+#include "orchestration/steps/record.h"
+
+/* The decision to undo a job. It is stored once, and deleted when the job begins again. */
+typedef struct {
+    uint8_t reason;   /* JOBQ__REASON_* that the job will have when it has been undone */
+    jobq_slice error; /* likewise, its encoded error; may be absent */
+    int64_t at_ms, fence;
+} jobq__undo_request;
+
+typedef struct {
+    /* The undos that have neither succeeded nor been ended by a commit. */
+    size_t pending;
+    jobq__stored_step next; /* the newest of them */
+    size_t done;
+    bool has_begun;    /* an undo has started */
+    bool is_requested; /* with `pending`, the job is being undone; with only `done`, it was */
+    jobq__undo_request request;
+    int64_t last_fence;      /* of the request, or of the last run that completed an undo */
+    int64_t commit_position; /* of the last commit, or -1 */
+    bool has_records;        /* some step has had an undo, so the attachments determine its key */
+    const jobq_kv *items;    /* all attachments */
+    size_t item_count;
+} jobq__undos;
+
+/* The result points into `items`. */
+jobq__undos jobq__undos_of(const jobq_kv *items, size_t count);
+/* Reads the job's attachments into `batch`, unless its record says that it has none. A job that no
+ * longer exists has no undos. Returns 0 or a store error. */
+int jobq__undos_read(jobq__store *store, const jobq_record *job, jobq_batch *batch,
+                     jobq__undos *out);
+bool jobq__undo_is_pending(const jobq__undos *undos, const jobq__step_record *undo);
+/* Returns 1 if the job has a request and pending undos, 0 or a store error. */
+int jobq__job_is_being_undone(jobq__store *store, const jobq_record *job);
+/* Whether the job must run its undos and end, instead of continuing or beginning again.
+ * `retry_fence` is the fence of its last run before it was retried, or 0. */
+bool jobq__undos_are_in_progress(const jobq__undos *undos, int64_t retry_fence);
+/* Writes the error of a run that has returned although an undo is pending. */
+void jobq__undos_explain_return(const jobq__undos *undos, char *out, size_t size);
+/* Stores the request, unless the job has one. `call` identifies the job. Returns 0 or a store
+ * error, and sets call->result. */
+int jobq__undo_request_store(jobq__store *store, jobq_attachments *call,
+                             const jobq__undo_request *request);
+
+#endif

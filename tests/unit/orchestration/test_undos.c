@@ -1,0 +1,474 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Undos, in jobs from jobq_queue_reserve on the memory store (rules S17, S18, S19, S20, S21).
+ *
+ * A handler is a string with a character for each step:
+ *
+ *     a-f  a function with an undo       n  a function without one     .  a commit
+ *     k    a call with an undo           w  a wait for a signal        !  a bug
+ *
+ * The trace has the letter of each function that starts, and the capital letter for its undo.
+ */
+#include "unit/core/store.h"
+
+#include <ctype.h>
+#include <jobqueue/jobqueue.h>
+#include <jobqueue/sys/worker.h>
+
+#include "core/queue.h"
+#include "driver/store.h"
+#include "util/error.h"
+
+enum { HOUR_MS = 3600000, LETTERS = 128 };
+
+static jobq_queue *queue;
+static char id[JOBQ_ID_SIZE], trace[256], keys[LETTERS][JOBQ_STEP_KEY_SIZE];
+static const char *handler, *child_handler, *failing;
+static void (*during_function)(char letter);
+static const jobq_driver *real;
+static int writes, lost_write; /* the reply to that write is lost; 0 = none */
+
+static int attachments(void *store, jobq_attachments *call)
+{
+    const int rc = real->attachments(store, call);
+
+    return call->write_count > 0 && ++writes == lost_write ? jobq__error_nomem() : rc;
+}
+
+static int set_up(void **state)
+{
+    static jobq_driver wrapper;
+    const int rc = open_memory(state);
+
+    queue = *state;
+    real = jobq__store_driver(queue->store);
+    wrapper = *real;
+    wrapper.attachments = attachments;
+    queue->store->driver = &wrapper;
+    trace[0] = '\0';
+    failing = "";
+    during_function = NULL;
+    writes = lost_write = 0;
+    return rc;
+}
+
+/* ---- the handler ----------------------------------------------------------------------------- */
+
+static int run_function(jobq_job *job, char letter, jobq_step *step)
+{
+    if (step->state == JOBQ_STEP_UNDO)
+        letter = (char)toupper(letter);
+    else if (step->state != JOBQ_STEP_RUNNING)
+        return 0;
+    strncat(trace, &letter, 1);
+    assert_ok(jobq_job_step_key(job, step, keys[(int)letter]));
+    if (during_function)
+        during_function(letter);
+    if (strchr(failing, letter))
+        return jobq_job_step_failed(job, step, &(jobq_step_failure){.message = "refused"});
+    return jobq_job_step_done(job, step, (jobq_step_value){0});
+}
+
+static int call_child(jobq_job *job, jobq_step *step)
+{
+    jobq_message *m = jobq_message_new();
+    const jobq_call call = {.messages = &m, .count = 1, .timeout_ms = -1, .has_undo = true};
+    jobq_step child;
+    int rc;
+
+    assert_ok(jobq_message_set_name(m, "child", 5));
+    assert_ok(jobq_conf_set(jobq_message_options(m), "tries", "1", 1));
+    rc = jobq_job_call(job, "k", &call, step, &child);
+    jobq_message_free(m);
+    return rc;
+}
+
+static int run_step(jobq_job *job, char letter, jobq_step *step)
+{
+    const char *name = (char[]){letter, '\0'};
+    int rc;
+
+    if (letter == '.')
+        return jobq_job_commit(job, step);
+    if (letter == 'w')
+        return jobq_job_wait_for_any(job, &name, 1, /* no timeout */ -1, step, NULL);
+    if (letter == 'k')
+        rc = call_child(job, step);
+    else if (letter == 'n')
+        rc = jobq_job_step_begin(job, name, NULL, step);
+    else
+        rc = jobq_job_step_begin_with_undo(job, name, NULL, step);
+    return rc < 0 ? rc : run_function(job, letter, step);
+}
+
+static jobq_outcome handle(jobq_job *job)
+{
+    const char *next = strcmp(jobq_job_id(job), id) == 0 ? handler : child_handler;
+    jobq_step step = {.state = JOBQ_STEP_DONE};
+
+    for (; *next && step.state == JOBQ_STEP_DONE; next++) {
+        if (*next == '!')
+            return JOBQ_OUTCOME_NOT_RETRYABLE;
+        if (run_step(job, *next, &step) < 0)
+            return JOBQ_OUTCOME_RELEASED;
+    }
+    if (step.state != JOBQ_STEP_FAILED || jobq_job_is_suspended(job))
+        return JOBQ_OUTCOME_DONE;
+    jobq_job_set_error(job, NULL, 0, step.error_message, strlen(step.error_message), NULL, 0, NULL,
+                       0);
+    jobq_job_give_up(job);
+    return JOBQ_OUTCOME_NOT_RETRYABLE;
+}
+
+/* ---- helpers --------------------------------------------------------------------------------- */
+
+static void run_ready_jobs(void)
+{
+    for (jobq_job *job; (job = reserve(queue)) != NULL; jobq_job_free(job)) {
+        const jobq_outcome outcome = handle(job);
+
+        if (jobq_job_settle(job, outcome, -1) < 0)
+            assert_ok(jobq_job_settle(job, outcome, -1));
+    }
+}
+
+static void work(void)
+{
+    trace[0] = '\0';
+    for (int i = 0; i < 10; i++) {
+        run_ready_jobs();
+        assert_ok(jobq_queue_advance_time(queue, HOUR_MS));
+    }
+}
+
+static void start(const char *steps, const char *failing_functions)
+{
+    handler = steps;
+    failing = failing_functions;
+    push(queue, "saga", "tries", "2", id);
+    work();
+}
+
+static void assert_dead(const char *expected_trace, const char *reason)
+{
+    jobq_info *info;
+
+    assert_string_equal(trace, expected_trace);
+    assert_ok(jobq_queue_find(queue, id, strlen(id), &info));
+    assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DEAD);
+    assert_string_equal(jobq_info_text(info, JOBQ_INFO_REASON, NULL), reason);
+    jobq_info_free(info);
+}
+
+static void assert_done(const char *expected_trace)
+{
+    jobq_info *info;
+
+    assert_string_equal(trace, expected_trace);
+    assert_int_equal(jobq_queue_find(queue, id, strlen(id), &info), JOBQ_ENOTFOUND);
+}
+
+static int64_t try_retry(const char *step, unsigned flags)
+{
+    return jobq_queue_retry_from_step(queue, (const char *[]){id}, 1, step, flags, NULL);
+}
+
+static void retry(const char *failing_functions, const char *step, unsigned flags)
+{
+    failing = failing_functions;
+    assert_int_equal(try_retry(step, flags), 1);
+    work();
+}
+
+static void cancel(void)
+{
+    assert_int_equal(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_CANCEL_PENDING);
+}
+
+/* ---- giving up ------------------------------------------------------------------------------- */
+
+static void test_undos_run_newest_first_including_the_failed_step(void **state)
+{
+    (void)state;
+    start("anbcd", "c");
+    assert_dead("anbccCBA", "not_retryable");
+    assert_string_equal(keys['c'], keys['C']);
+    assert_string_not_equal(keys['a'], keys['b']);
+}
+
+static void test_only_a_step_with_an_undo_costs_a_second_write(void **state)
+{
+    (void)state;
+    start("nan", "");
+    assert_int_equal(writes, 4);
+}
+
+static void test_steps_before_a_commit_are_neither_undone_nor_repeated(void **state)
+{
+    (void)state;
+    start("a.bn", "n");
+    assert_dead("abnnB", "not_retryable");
+    retry("", NULL, 0);
+    assert_done("bn");
+}
+
+static void test_bug_undoes_nothing_until_the_dead_job_is_cancelled(void **state)
+{
+    (void)state;
+    start("ab!c", "");
+    assert_dead("ab", "not_retryable");
+    cancel();
+    work();
+    assert_dead("BA", "cancelled");
+}
+
+static void test_retention_spares_a_job_with_pending_undos(void **state)
+{
+    (void)state;
+    queue->conf->s.keep_dead_ms = 1000;
+    start("a!", "");
+    assert_ok(jobq_queue_prune(queue, NULL, NULL));
+    assert_dead("a", "not_retryable");
+}
+
+static void test_lost_reply_to_any_write_loses_no_undo(void **state)
+{
+    (void)state;
+    for (lost_write = 1; lost_write == 1 || lost_write <= writes; lost_write++) {
+        writes = 0;
+        start("abn", "n");
+        assert_dead("abnnBA", "not_retryable");
+        retry("", NULL, 0);
+        assert_done("abn");
+    }
+}
+
+/* ---- changed handlers ------------------------------------------------------------------------ */
+
+static void test_handler_that_skips_its_steps_does_not_complete(void **state)
+{
+    (void)state;
+    start("aw", "");
+    handler = "";
+    assert_ok(jobq_queue_signal(queue, id, "w", (jobq_step_value){0}, NULL));
+    work();
+    assert_dead("", "not_retryable");
+}
+
+static void test_new_step_does_not_run_while_the_job_is_undone(void **state)
+{
+    (void)state;
+    start("abw", "");
+    handler = "acbw";
+    cancel();
+    work();
+    assert_dead("", "undo_failed");
+    handler = "abw";
+    retry("", NULL, 0);
+    assert_dead("BA", "cancelled");
+}
+
+/* ---- retries --------------------------------------------------------------------------------- */
+
+static void test_retry_only_continues_a_failed_undo(void **state)
+{
+    (void)state;
+    start("abc", "cB");
+    assert_dead("abccCBB", "undo_failed");
+    assert_int_equal(try_retry(NULL, JOBQ_RETRY_FRESH), 0);
+    assert_int_equal(try_retry("c", 0), JOBQ_EINVAL);
+    retry("", NULL, 0);
+    assert_dead("BA", "not_retryable");
+}
+
+static void test_undone_job_begins_again_and_its_undone_steps_have_new_keys(void **state)
+{
+    char earlier[3][JOBQ_STEP_KEY_SIZE], not_undone[JOBQ_STEP_KEY_SIZE];
+
+    (void)state;
+    start("an", "n");
+    strcpy(not_undone, keys['n']);
+    assert_int_equal(try_retry("n", 0), JOBQ_EINVAL);
+    for (int i = 0; i < 3; i++) {
+        strcpy(earlier[i], keys['a']);
+        retry("n", NULL, i == 1 ? JOBQ_RETRY_FRESH : 0);
+        assert_dead("annA", "not_retryable");
+        assert_string_equal(keys['a'], keys['A']);
+        assert_string_equal(keys['n'], not_undone);
+        for (int j = 0; j <= i; j++)
+            assert_string_not_equal(keys['a'], earlier[j]);
+    }
+}
+
+static void test_discarded_step_keeps_its_key_and_its_undo(void **state)
+{
+    char key[JOBQ_STEP_KEY_SIZE];
+
+    (void)state;
+    for (int is_fresh = 0; is_fresh < 2; is_fresh++) {
+        start("anb!", "");
+        strcpy(key, keys['a']);
+        retry("a", is_fresh ? NULL : "a", is_fresh ? JOBQ_RETRY_FRESH : 0);
+        assert_dead("aaBA", "not_retryable");
+        assert_string_equal(keys['a'], key);
+    }
+}
+
+static void test_fresh_retry_does_not_undo_committed_steps(void **state)
+{
+    (void)state;
+    start("ab.n", "n");
+    retry("b", NULL, JOBQ_RETRY_FRESH);
+    assert_dead("abb", "not_retryable");
+}
+
+/* ---- cancellation ---------------------------------------------------------------------------- */
+
+static void cancel_in_b(char letter)
+{
+    if (tolower(letter) == 'b')
+        cancel();
+}
+
+static void test_job_that_is_cancelled_while_it_runs_keeps_the_backoff_of_its_undos(void **state)
+{
+    (void)state;
+    handler = "abwc";
+    failing = "B";
+    during_function = cancel_in_b;
+    push(queue, "saga", "backoff", "60", id);
+    run_ready_jobs();
+    assert_string_equal(trace, "abB");
+    failing = "";
+    work();
+    assert_dead("BA", "cancelled");
+}
+
+static void test_cancellation_ends_the_backoff_of_a_step(void **state)
+{
+    (void)state;
+    handler = "ab";
+    failing = "b";
+    push(queue, "saga", "backoff", "60", id);
+    run_ready_jobs();
+    cancel();
+    run_ready_jobs();
+    assert_dead("abBA", "cancelled");
+}
+
+static void test_cancellation_by_filter_counts_the_job_once(void **state)
+{
+    jobq_action action = {.kind = JOBQ_ACTION_CANCEL, .all = true};
+
+    (void)state;
+    start("abw", "");
+    assert_ok(jobq_queue_apply(queue, NULL, &action));
+    assert_int_equal(action.affected, 1);
+    work();
+    assert_dead("BA", "cancelled");
+}
+
+/* ---- child jobs ------------------------------------------------------------------------------ */
+
+static void test_undo_of_a_call_runs_if_the_child_has_succeeded(void **state)
+{
+    (void)state;
+    child_handler = "e";
+    start("akn", "n");
+    assert_dead("aennKA", "not_retryable");
+}
+
+static void test_failed_child_undoes_itself_before_its_parent(void **state)
+{
+    (void)state;
+    child_handler = "ef";
+    start("ak", "f");
+    assert_dead("aefFEA", "not_retryable");
+    retry("", NULL, 0);
+    assert_done("aef");
+}
+
+static void test_cancelled_parent_waits_for_the_undos_of_its_child(void **state)
+{
+    (void)state;
+    child_handler = "efw";
+    start("ak", "");
+    cancel();
+    work();
+    assert_dead("FEA", "cancelled");
+}
+
+static void cancel_in_e(char letter)
+{
+    if (letter == 'e') {
+        cancel();
+        run_ready_jobs();
+    }
+}
+
+static void test_child_that_completes_after_the_cancellation_is_undone(void **state)
+{
+    (void)state;
+    child_handler = "e";
+    during_function = cancel_in_e;
+    start("ak", "");
+    assert_dead("aeKA", "cancelled");
+}
+
+static void test_parent_undoes_a_child_that_has_died_of_a_bug(void **state)
+{
+    (void)state;
+    child_handler = "e!";
+    start("ak", "");
+    assert_dead("aeEA", "not_retryable");
+}
+
+static void test_retry_of_the_parent_continues_the_failed_undo_of_a_child(void **state)
+{
+    (void)state;
+    child_handler = "ef";
+    start("ak", "fE");
+    assert_dead("aefFE", "undo_failed");
+    retry("", NULL, 0);
+    assert_dead("EA", "not_retryable");
+}
+
+static void test_fresh_retry_is_refused_if_it_would_repeat_a_call_with_an_undo(void **state)
+{
+    (void)state;
+    child_handler = "e";
+    start("k!", "");
+    assert_int_equal(try_retry(NULL, JOBQ_RETRY_FRESH), 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, close_store)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_undos_run_newest_first_including_the_failed_step),
+        TEST(test_only_a_step_with_an_undo_costs_a_second_write),
+        TEST(test_steps_before_a_commit_are_neither_undone_nor_repeated),
+        TEST(test_bug_undoes_nothing_until_the_dead_job_is_cancelled),
+        TEST(test_retention_spares_a_job_with_pending_undos),
+        TEST(test_lost_reply_to_any_write_loses_no_undo),
+        TEST(test_handler_that_skips_its_steps_does_not_complete),
+        TEST(test_new_step_does_not_run_while_the_job_is_undone),
+        TEST(test_retry_only_continues_a_failed_undo),
+        TEST(test_undone_job_begins_again_and_its_undone_steps_have_new_keys),
+        TEST(test_discarded_step_keeps_its_key_and_its_undo),
+        TEST(test_fresh_retry_does_not_undo_committed_steps),
+        TEST(test_job_that_is_cancelled_while_it_runs_keeps_the_backoff_of_its_undos),
+        TEST(test_cancellation_ends_the_backoff_of_a_step),
+        TEST(test_cancellation_by_filter_counts_the_job_once),
+        TEST(test_undo_of_a_call_runs_if_the_child_has_succeeded),
+        TEST(test_failed_child_undoes_itself_before_its_parent),
+        TEST(test_cancelled_parent_waits_for_the_undos_of_its_child),
+        TEST(test_child_that_completes_after_the_cancellation_is_undone),
+        TEST(test_parent_undoes_a_child_that_has_died_of_a_bug),
+        TEST(test_retry_of_the_parent_continues_the_failed_undo_of_a_child),
+        TEST(test_fresh_retry_is_refused_if_it_would_repeat_a_call_with_an_undo),
+    };
+
+    return cmocka_run_group_tests_name("orchestration/undos", tests, NULL, NULL);
+}
