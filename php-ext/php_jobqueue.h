@@ -68,7 +68,8 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
     *php_jobq_ce_retry_after, *php_jobq_ce_queue_full, *php_jobq_ce_guard_failed,
     *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout, *php_jobq_ce_action_incomplete,
     *php_jobq_ce_uncommitted, *php_jobq_ce_signal_timed_out, *php_jobq_ce_step_failed,
-    *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value, *php_jobq_ce_invalid_secret;
+    *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value, *php_jobq_ce_invalid_secret,
+    *php_jobq_ce_step_exception, *php_jobq_ce_job_undone, *php_jobq_ce_undo_failed;
 
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);
@@ -243,6 +244,8 @@ void php_jobq_queues_disconnect(void);
 void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload);
 /* Updates the integer properties, some of which a step resets. */
 void php_jobq_job_read_counters(php_jobq_job *job);
+/* Throws JobUndone or UndoFailed if jobq_job_check_undos says that the job must fail. */
+void php_jobq_check_undos(jobq_job *job);
 /* Decrements job->boundaries, and stops the unwinding if a step of this job has started it. */
 void php_jobq_job_leave_boundary(php_jobq_job *job);
 /* Invalidates the object after its job has ended. User code may still hold a reference. */

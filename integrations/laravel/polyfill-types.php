@@ -245,7 +245,11 @@ final class InvalidSecret extends QueueException implements NotRetryable
 {
 }
 
-final class SignalTimedOut extends QueueException implements NotRetryable
+class StepException extends QueueException implements NotRetryable
+{
+}
+
+final class SignalTimedOut extends StepException
 {
 }
 
@@ -266,12 +270,22 @@ final class StepFailed extends QueueException implements NotRetryable
     }
 }
 
-final class ChildFailed extends QueueException implements NotRetryable
+final class ChildFailed extends StepException
 {
     public string $id = "";
     public string $reason = "";
     public array $results = [];
     public array $errors = [];
+}
+
+final class JobUndone extends QueueException implements NotRetryable
+{
+    public string $reason = "";
+    public string $errorClass = "";
+}
+
+final class UndoFailed extends QueueException implements NotRetryable
+{
 }
 
 final class FlowInfo
@@ -319,7 +333,7 @@ final class Job
     public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function revise(array $item): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function throttle(\DateInterval|int|float $delay): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function fail(string|\Throwable $reason): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function fail(string|\Throwable $reason, bool $undo = true): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function delete(?\Throwable $error = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function markTimedOut(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function markNotAttempted(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
@@ -338,12 +352,16 @@ final class Job
     public function log(string $message): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function mask(#[\SensitiveParameter] string $text): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function hideExceptionMessages(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $timeout = null, ?bool $failOnTimeout = null): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $timeout = null, ?bool $failOnTimeout = null, ?callable $undo = null): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function commit(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function isUndoing(): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function suspendToUndo(\Throwable $error): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function checkUndos(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function sleep(string $name, \DateInterval|int|float $seconds): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function waitFor(string $name, \DateInterval|int|float|null $timeout = null): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function waitForAny(array $names, \DateInterval|int|float|null $timeout = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, mixed ...$options): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function callAll(string $name, iterable $jobs, \DateInterval|int|float|null $within = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?callable $undo = null, mixed ...$options): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function callAll(string $name, iterable $jobs, \DateInterval|int|float|null $within = null, ?callable $undo = null, ?int $undoTries = null, \DateInterval|int|float|array|string|null $undoBackoff = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function untilSuspended(callable $function): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function isSuspended(): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function guardSteps(callable $guard): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }

@@ -16,7 +16,8 @@ zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
     *php_jobq_ce_guard_failed, *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout,
     *php_jobq_ce_action_incomplete, *php_jobq_ce_uncommitted, *php_jobq_ce_signal_timed_out,
     *php_jobq_ce_step_failed, *php_jobq_ce_child_failed, *php_jobq_ce_invalid_step_value,
-    *php_jobq_ce_invalid_secret;
+    *php_jobq_ce_invalid_secret, *php_jobq_ce_step_exception, *php_jobq_ce_job_undone,
+    *php_jobq_ce_undo_failed;
 
 ZEND_METHOD(JobQueue_QueueException, isRetryable)
 {
@@ -186,14 +187,18 @@ void php_jobq_register_exceptions(void)
     php_jobq_ce_uncommitted = register_class_JobQueue_UncommittedTransaction(
         php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
     php_jobq_ce_retry_after = register_class_JobQueue_RetryAfter(php_jobq_ce_queue_exception);
-    php_jobq_ce_signal_timed_out = register_class_JobQueue_SignalTimedOut(
-        php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
+    php_jobq_ce_step_exception = register_class_JobQueue_StepException(php_jobq_ce_queue_exception,
+                                                                       php_jobq_ce_not_retryable);
     php_jobq_ce_invalid_step_value = register_class_JobQueue_InvalidStepValue(
         php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
     php_jobq_ce_invalid_secret = register_class_JobQueue_InvalidSecret(php_jobq_ce_queue_exception,
                                                                        php_jobq_ce_not_retryable);
-    php_jobq_ce_step_failed =
-        register_class_JobQueue_StepFailed(php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
-    php_jobq_ce_child_failed =
-        register_class_JobQueue_ChildFailed(php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
+    php_jobq_ce_signal_timed_out =
+        register_class_JobQueue_SignalTimedOut(php_jobq_ce_step_exception);
+    php_jobq_ce_step_failed = register_class_JobQueue_StepFailed(php_jobq_ce_step_exception);
+    php_jobq_ce_child_failed = register_class_JobQueue_ChildFailed(php_jobq_ce_step_exception);
+    php_jobq_ce_job_undone =
+        register_class_JobQueue_JobUndone(php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
+    php_jobq_ce_undo_failed =
+        register_class_JobQueue_UndoFailed(php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
 }

@@ -259,12 +259,18 @@ ZEND_METHOD(JobQueue_Job, fail)
 {
     zend_object *exception = NULL;
     zend_string *reason = NULL;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
+    bool undo = true;
+    ZEND_PARSE_PARAMETERS_START(1, 2)
         Z_PARAM_OBJ_OF_CLASS_OR_STR(exception, zend_ce_throwable, reason)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_BOOL(undo)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_undecided(ZEND_THIS);
     if (job && !exception) {
         php_jobq_record_error(job->job, NULL, ZSTR_VAL(reason), ZSTR_LEN(reason));
+    }
+    if (job && undo) {
+        jobq_job_give_up(job->job);
     }
     set_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, PHP_JOBQ_NO_DELAY, exception);
 }

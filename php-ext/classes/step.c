@@ -6,11 +6,18 @@
 #include "php_jobqueue.h"
 
 #include <jobqueue/sys/array.h>
+#include <zend_interfaces.h>
 #include <zend_smart_str.h>
 
 #include "arginfo/step_arginfo.h"
 
-enum { P_NAME, P_CURSOR, P_FAILURES }; /* property indexes, in the order of the stub */
+enum {
+    P_NAME,
+    P_CURSOR,
+    P_FAILURES,
+    P_KEY,
+    P_RESULT
+}; /* property indexes, in the order of the stub */
 
 typedef struct {
     jobq_step step;
@@ -134,7 +141,9 @@ static zend_result check(php_jobq_job *job, const char *name, int rc, const jobq
         return FAILURE;
     }
     php_jobq_job_read_counters(job);
-    return step->state == JOBQ_STEP_SUSPENDED ? unwind(job, name) : SUCCESS;
+    return step->state == JOBQ_STEP_SUSPENDED || step->state == JOBQ_STEP_SKIPPED
+               ? unwind(job, name)
+               : SUCCESS;
 }
 
 static void throw_step_failed(const char *name, const jobq_step *step)
@@ -332,30 +341,114 @@ static void store_without_result(step_object *self)
     check(job, job->running_step, rc, &self->step);
 }
 
-static void run_function(php_jobq_job *job, jobq_step *step, zval *function, bool takes_step,
-                         const php_jobq_declared *type, jobq_conf *options, zval *return_value)
+/* The function of a step, or its undo. */
+typedef struct {
+    zend_fcall_info fci;
+    zend_fcall_info_cache fcc;
+} step_function;
+
+static bool takes_step(const step_function *function)
 {
-    zval object, result;
-    object_init_ex(&object, step_ce);
-    step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ(object));
+    const zend_function *handler = function->fcc.function_handler; /* NULL for __call() */
+    return handler && handler->common.required_num_args > 0;
+}
+
+/* Creates the Step in `object`. It is the job's running step until leave_function(). */
+static step_object *enter_function(php_jobq_job *job, const char *name, const jobq_step *step,
+                                   jobq_conf *options, zval *object)
+{
+    object_init_ex(object, step_ce);
+    step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(object));
     self->step = *step;
     self->job = job;
     self->options = options;
-    ZVAL_STRING(OBJ_PROP_NUM(&self->std, P_NAME), job->running_step);
+    job->running_step = name;
+    ZVAL_STRING(OBJ_PROP_NUM(&self->std, P_NAME), name);
     ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), (zend_long)step->failures);
-    ZVAL_UNDEF(&result);
-    /* A store error after the function has succeeded is not a failure of the step. */
-    if (decode(job, step->value, OBJ_PROP_NUM(&self->std, P_CURSOR)) == FAILURE ||
-        php_jobq_call(function, takes_step ? 1 : 0, &object, &result) == FAILURE) {
+    ZVAL_NULL(OBJ_PROP_NUM(&self->std, P_RESULT));
+    return self;
+}
+
+static void leave_function(step_object *self, zval *result)
+{
+    php_jobq_job *job = self->job;
+    self->job = NULL;
+    zval_ptr_dtor(result);
+    OBJ_RELEASE(&self->std);
+    job->running_step = NULL;
+}
+
+/* Stores the failure if the function throws, or if an exception is pending already. */
+static zend_result call_function(zval *object, step_function *function, zval *result)
+{
+    step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(object));
+    char key[JOBQ_STEP_KEY_SIZE];
+    ZVAL_UNDEF(result);
+    if (takes_step(function) &&
+        php_jobq_check(jobq_job_step_key(self->job->job, &self->step, key)) == SUCCESS) {
+        ZVAL_STRING(OBJ_PROP_NUM(&self->std, P_KEY), key);
+    }
+    if (EG(exception) ||
+        decode(self->job, self->step.value, OBJ_PROP_NUM(&self->std, P_CURSOR)) == FAILURE ||
+        php_jobq_call(&function->fci.function_name, takes_step(function) ? 1 : 0, object, result) ==
+            FAILURE) {
         handle_failure(self);
-    } else if (store(self, type, &result, jobq_job_step_done, return_value) == FAILURE &&
-               EG(exception)->ce == php_jobq_ce_invalid_step_value) {
+        return FAILURE;
+    }
+    return SUCCESS;
+}
+
+static void run_function(php_jobq_job *job, const char *name, jobq_step *step,
+                         step_function *function, const php_jobq_declared *type, jobq_conf *options,
+                         zval *return_value)
+{
+    zval object, result;
+    step_object *self = enter_function(job, name, step, options, &object);
+    /* A store error after the function has succeeded is not a failure of the step. */
+    if (call_function(&object, function, &result) == SUCCESS &&
+        store(self, type, &result, jobq_job_step_done, return_value) == FAILURE &&
+        EG(exception)->ce == php_jobq_ce_invalid_step_value) {
         store_without_result(self);
     }
     *step = self->step;
-    self->job = NULL;
+    leave_function(self, &result);
+}
+
+/* Always ends the run or throws. An exception from decoding `step_result` fails the undo. */
+static void run_undo(php_jobq_job *job, const char *name, const jobq_step *step,
+                     step_function *undo, jobq_conf *options, zval *step_result)
+{
+    zval object, ignored;
+    step_object *self = enter_function(job, name, step, options, &object);
+    if (!EG(exception)) {
+        ZVAL_COPY(OBJ_PROP_NUM(&self->std, P_RESULT), step_result);
+    }
+    if (call_function(&object, undo, &ignored) == SUCCESS &&
+        check_can_store(job, name) == SUCCESS) {
+        check(job, name, jobq_job_step_done(job->job, &self->step, value_of(NULL)), &self->step);
+    }
+    leave_function(self, &ignored);
+}
+
+static zend_result begin_step(php_jobq_job *job, const char *name, const step_function *undo,
+                              const jobq_conf *options, jobq_step *step_out)
+{
+    const int rc = ZEND_FCI_INITIALIZED(undo->fci)
+                       ? jobq_job_step_begin_with_undo(job->job, name, options, step_out)
+                       : jobq_job_step_begin(job->job, name, options, step_out);
+    return check(job, name, rc, step_out);
+}
+
+static void undo_function(php_jobq_job *job, const char *name, const jobq_step *step,
+                          step_function *undo, const php_jobq_declared *type, jobq_conf *options)
+{
+    zval result;
+    ZVAL_NULL(&result);
+    if (step->result.body) {
+        decode_result(job, name, type, step->result, &result);
+    }
+    run_undo(job, name, step, undo, options, &result);
     zval_ptr_dtor(&result);
-    zval_ptr_dtor(&object);
 }
 
 static const char *const option_names[] = {"tries", "backoff", "timeout", "failOnTimeout", NULL};
@@ -364,37 +457,34 @@ ZEND_METHOD(JobQueue_Job, step)
 {
     char *name;
     size_t n;
-    zend_fcall_info fci;
-    zend_fcall_info_cache fcc;
+    step_function function, undo = {0};
     zval *values[JOBQ_ARRAY_LENGTH(option_names)] = {NULL};
     jobq_step step;
-    ZEND_PARSE_PARAMETERS_START(2, 6)
+    ZEND_PARSE_PARAMETERS_START(2, 7)
         Z_PARAM_PATH(name, n)
-        Z_PARAM_FUNC(fci, fcc)
+        Z_PARAM_FUNC(function.fci, function.fcc)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL_OR_NULL(values[0])
         Z_PARAM_ZVAL_OR_NULL(values[1])
         Z_PARAM_ZVAL_OR_NULL(values[2])
         Z_PARAM_ZVAL_OR_NULL(values[3])
+        Z_PARAM_FUNC_OR_NULL(undo.fci, undo.fcc)
     ZEND_PARSE_PARAMETERS_END();
-    const php_jobq_declared type = php_jobq_return_type(fcc.function_handler, fcc.called_scope);
+    const php_jobq_declared type =
+        php_jobq_return_type(function.fcc.function_handler, function.fcc.called_scope);
     php_jobq_job *job = php_jobq_check_return_type(&type, name) == SUCCESS
                             ? require_can_begin(ZEND_THIS, name)
                             : NULL;
     jobq_conf *options =
         job ? php_jobq_conf_of_arguments(JOBQ_SCOPE_HANDLER, option_names, values) : NULL;
-    if (!options ||
-        check(job, name, jobq_job_step_begin(job->job, name, options, &step), &step) == FAILURE) {
+    if (!options || begin_step(job, name, &undo, options, &step) == FAILURE) {
         jobq_conf_free(options);
         RETURN_THROWS();
     }
     if (step.state == JOBQ_STEP_RUNNING) {
-        const zend_function *function = fcc.function_handler; /* NULL for __call() */
-        job->running_step = name;
-        run_function(job, &step, &fci.function_name,
-                     function && function->common.required_num_args > 0, &type, options,
-                     return_value);
-        job->running_step = NULL;
+        run_function(job, name, &step, &function, &type, options, return_value);
+    } else if (step.state == JOBQ_STEP_UNDO) {
+        undo_function(job, name, &step, &undo, &type, options);
     } else if (step.state == JOBQ_STEP_FAILED) {
         throw_step_failed(name, &step);
     } else if (!step.error_class) {
@@ -411,20 +501,38 @@ ZEND_METHOD(JobQueue_Job, step)
     jobq_conf_free(options);
 }
 
+static void make_unique_key(zval *out)
+{
+    zval prefix, more_entropy;
+    ZVAL_EMPTY_STRING(&prefix);
+    ZVAL_TRUE(&more_entropy);
+    zend_call_method(NULL, NULL, NULL, ZEND_STRL("uniqid"), out, 2, &prefix, &more_entropy);
+}
+
 ZEND_METHOD(JobQueue_Step, __construct)
 {
-    zend_string *name;
-    zval *cursor = &EG(uninitialized_zval);
+    zend_string *name, *given_key = NULL;
+    zval *cursor = &EG(uninitialized_zval), *result = &EG(uninitialized_zval), key;
     zend_long failures = 0;
-    ZEND_PARSE_PARAMETERS_START(1, 3)
+    ZEND_PARSE_PARAMETERS_START(1, 5)
         Z_PARAM_STR(name)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL(cursor)
         Z_PARAM_LONG(failures)
+        Z_PARAM_STR_OR_NULL(given_key)
+        Z_PARAM_ZVAL(result)
     ZEND_PARSE_PARAMETERS_END();
+    if (given_key) {
+        ZVAL_STR_COPY(&key, given_key);
+    } else {
+        make_unique_key(&key);
+    }
     zend_update_property_str(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("name"), name);
     zend_update_property(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("cursor"), cursor);
     zend_update_property_long(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("failures"), failures);
+    zend_update_property(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("key"), &key);
+    zend_update_property(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("result"), result);
+    zval_ptr_dtor(&key);
     PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS))->is_detached = !EG(exception);
 }
 
@@ -475,6 +583,63 @@ ZEND_METHOD(JobQueue_Step, setTries)
     if (self->job) {
         php_jobq_conf_set(self->options, "tries", tries);
     }
+}
+
+/* ---- undoing the job ------------------------------------------------------------------------- */
+
+ZEND_METHOD(JobQueue_Job, commit)
+{
+    jobq_step step;
+    ZEND_PARSE_PARAMETERS_NONE();
+    php_jobq_job *job = require_can_begin(ZEND_THIS, "commit");
+    if (job) {
+        check(job, "commit", jobq_job_commit(job->job, &step), &step);
+    }
+}
+
+ZEND_METHOD(JobQueue_Job, isUndoing)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    const int rc = jobq_job_is_undoing(php_jobq_job_from(Z_OBJ_P(ZEND_THIS))->job);
+    RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
+}
+
+ZEND_METHOD(JobQueue_Job, suspendToUndo)
+{
+    zend_object *error;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJ_OF_CLASS(error, zend_ce_throwable)
+    ZEND_PARSE_PARAMETERS_END();
+    const php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(ZEND_THIS));
+    if (!job->job || job->decided) {
+        RETURN_FALSE;
+    }
+    php_jobq_record_exception(job->job, error);
+    const int rc = jobq_job_suspend_to_undo(job->job);
+    jobq_job_set_error(job->job, NULL, 0, NULL, 0, NULL, 0, NULL, 0);
+    RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
+}
+
+void php_jobq_check_undos(jobq_job *job)
+{
+    zend_class_entry *ce = php_jobq_ce_job_undone;
+    jobq_undo_end end;
+    const int rc = jobq_job_check_undos(job, &end);
+    if (rc <= 0) {
+        php_jobq_check(rc);
+    } else if (!end.is_undone) {
+        php_jobq_throw_coded(php_jobq_ce_undo_failed, "undo_failed", "%s", end.message);
+    } else {
+        php_jobq_throw_coded(ce, "job_undone", "%s", end.message);
+        zend_update_property_string(ce, EG(exception), ZEND_STRL("reason"), end.reason);
+        zend_update_property_string(ce, EG(exception), ZEND_STRL("errorClass"), end.error_class);
+    }
+}
+
+ZEND_METHOD(JobQueue_Job, checkUndos)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    php_jobq_check_undos(php_jobq_job_from(Z_OBJ_P(ZEND_THIS))->job);
 }
 
 /* ---- sleep() and waitFor() ------------------------------------------------------------------- */
@@ -591,9 +756,9 @@ static zend_class_entry *job_class_of(zval *item)
     return item && Z_TYPE_P(item) == IS_OBJECT ? Z_OBJCE_P(item) : NULL;
 }
 
-/* Adds the outcome of each child to `results` under its key in `items`, or throws ChildFailed. */
+/* Adds the outcome of each child to `results` under its key in `items`, or throws ChildFailed. For an undo, it leaves out the children that have not succeeded. */
 static void collect_outcomes(const php_jobq_job *job, const char *name, HashTable *items,
-                             const jobq_step *child, zval *results)
+                             const jobq_step *child, bool for_undo, zval *results)
 {
     const jobq_step *first_failed = NULL;
     zend_string *key;
@@ -602,11 +767,14 @@ static void collect_outcomes(const php_jobq_job *job, const char *name, HashTabl
     array_init(&errors);
     ZEND_HASH_FOREACH_KEY_VAL (items, index, key, zval * item) {
         const php_jobq_declared type = php_jobq_result_type(job_class_of(item));
-        if (child->state != JOBQ_STEP_DONE) {
+        if (child->state == JOBQ_STEP_DONE) {
+            decode_result(job, name, for_undo && !child->value.body ? &no_type : &type,
+                          child->value, php_jobq_add_null(results, key, index));
+        } else if (!for_undo) {
             first_failed = first_failed ? first_failed : child;
             ZVAL_STRING(php_jobq_add_null(&errors, key, index), child->error_message);
-        } else if (decode_result(job, name, &type, child->value,
-                                 php_jobq_add_null(results, key, index)) == FAILURE) {
+        }
+        if (EG(exception)) {
             break;
         }
         child++;
@@ -651,26 +819,47 @@ static zend_string *join_keys(HashTable *items)
     return smart_str_extract(&out);
 }
 
+typedef struct {
+    step_function function; /* not initialized if the call has no undo */
+    zval *options[JOBQ_ARRAY_LENGTH(option_names)];
+    bool is_of_one_child; /* it gets that child's result instead of an array */
+} call_undo;
+
 /* `items` are as in Queue::batch(), `within` may be NULL, and `results` is an empty array. */
 static void call_children(zval *self, const char *name, HashTable *items, zval *within,
-                          zval *results)
+                          call_undo *undo, zval *results)
 {
     int64_t ms;
     php_jobq_job *job =
         read_timeout(within, "within", &ms) == SUCCESS ? require_can_begin(self, name) : NULL;
-    jobq_message **messages = job ? php_jobq_messages_new(items) : NULL;
+    jobq_conf *options =
+        job ? php_jobq_conf_of_arguments(JOBQ_SCOPE_HANDLER, option_names, undo->options) : NULL;
+    jobq_message **messages = options ? php_jobq_messages_new(items) : NULL;
     if (!messages) {
+        jobq_conf_free(options);
         return;
     }
     const size_t n = zend_hash_num_elements(items);
     jobq_step step, *children = ecalloc(n + 1, sizeof(*children));
     zend_string *keys = join_keys(items);
-    const jobq_call call = {messages, n, ZSTR_VAL(keys), ZSTR_LEN(keys), .timeout_ms = ms};
+    const jobq_call call = {.messages = messages,
+                            .count = n,
+                            .keys = ZSTR_VAL(keys),
+                            .keys_size = ZSTR_LEN(keys),
+                            .timeout_ms = ms,
+                            .has_undo = ZEND_FCI_INITIALIZED(undo->function.fci),
+                            .undo_options = options};
     const int rc = jobq_job_call(job->job, name, &call, &step, children);
     zend_string_release(keys);
     if (check(job, name, rc, &step) == SUCCESS) {
-        collect_outcomes(job, name, items, children, results);
+        collect_outcomes(job, name, items, children, step.state == JOBQ_STEP_UNDO, results);
+        if (step.state == JOBQ_STEP_UNDO) {
+            run_undo(job, name, &step, &undo->function, options,
+                     undo->is_of_one_child ? zend_hash_index_find(Z_ARRVAL_P(results), 0)
+                                           : results);
+        }
     }
+    jobq_conf_free(options);
     efree(children);
     php_jobq_messages_free(messages);
 }
@@ -681,13 +870,15 @@ ZEND_METHOD(JobQueue_Job, call)
     size_t n;
     zval *child, *payload = &EG(uninitialized_zval), *within = NULL, items, results;
     HashTable *options = php_jobq_named_arguments(execute_data);
+    call_undo undo = {.is_of_one_child = true};
     php_jobq_accept_interval(execute_data, 4);
-    ZEND_PARSE_PARAMETERS_START(2, 4)
+    ZEND_PARSE_PARAMETERS_START(2, 5)
         Z_PARAM_PATH(name, n)
         Z_PARAM_ZVAL(child)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL(payload)
         Z_PARAM_NUMBER_OR_NULL(within)
+        Z_PARAM_FUNC_OR_NULL(undo.function.fci, undo.function.fcc)
     ZEND_PARSE_PARAMETERS_END();
     HashTable *item = options ? zend_array_dup(options) : zend_new_array(2);
     Z_TRY_ADDREF_P(child);
@@ -697,7 +888,7 @@ ZEND_METHOD(JobQueue_Job, call)
     array_init(&items);
     add_next_index_array(&items, item);
     array_init(&results);
-    call_children(ZEND_THIS, name, Z_ARRVAL(items), within, &results);
+    call_children(ZEND_THIS, name, Z_ARRVAL(items), within, &undo, &results);
     if (!EG(exception)) {
         RETVAL_COPY(zend_hash_index_find(Z_ARRVAL(results), 0));
     }
@@ -722,12 +913,16 @@ ZEND_METHOD(JobQueue_Job, callAll)
     char *name;
     size_t n;
     zval *jobs, *within = NULL, items, results;
+    call_undo undo = {0};
     php_jobq_accept_interval(execute_data, 3);
-    ZEND_PARSE_PARAMETERS_START(2, 3)
+    ZEND_PARSE_PARAMETERS_START(2, 6)
         Z_PARAM_PATH(name, n)
         Z_PARAM_ITERABLE(jobs)
         Z_PARAM_OPTIONAL
         Z_PARAM_NUMBER_OR_NULL(within)
+        Z_PARAM_FUNC_OR_NULL(undo.function.fci, undo.function.fcc)
+        Z_PARAM_ZVAL_OR_NULL(undo.options[0])
+        Z_PARAM_ZVAL_OR_NULL(undo.options[1])
     ZEND_PARSE_PARAMETERS_END();
     array_init(&items);
     php_jobq_each(jobs, collect_item, Z_ARRVAL(items));
@@ -736,7 +931,7 @@ ZEND_METHOD(JobQueue_Job, callAll)
     zend_hash_sort(sorted, compare_keys, /* renumber */ false);
     array_init(&results);
     if (!EG(exception)) {
-        call_children(ZEND_THIS, name, sorted, within, &results);
+        call_children(ZEND_THIS, name, sorted, within, &undo, &results);
     }
     RETVAL_ARR(zend_array_dup(Z_ARRVAL(items))); /* for the order of the keys */
     zend_hash_copy(Z_ARRVAL_P(return_value), Z_ARRVAL(results), zval_add_ref);

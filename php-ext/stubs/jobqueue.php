@@ -381,8 +381,16 @@ final class InvalidSecret extends QueueException implements NotRetryable
 {
 }
 
+/**
+ * A step, a wait or a child job has failed for good. The failure is stored, so every run gets it. If the handler does
+ * not catch it, the job gives up: its pending undos run, and it becomes dead without a retry.
+ */
+class StepException extends QueueException implements NotRetryable
+{
+}
+
 /** No signal arrived within the timeout of Job::waitFor(). The timeout is stored, so a retry could not succeed. */
-final class SignalTimedOut extends QueueException implements NotRetryable
+final class SignalTimedOut extends StepException
 {
 }
 
@@ -390,7 +398,7 @@ final class SignalTimedOut extends QueueException implements NotRetryable
  * A step has failed permanently. It has the message and code of the original exception. That
  * exception itself is not available, because every run must see the same failure.
  */
-final class StepFailed extends QueueException implements NotRetryable
+final class StepFailed extends StepException
 {
     /** The name of the step. */
     public readonly string $step;
@@ -409,7 +417,7 @@ final class StepFailed extends QueueException implements NotRetryable
 }
 
 /** A child job of Job::call() or callAll() did not succeed. The message, $id and $reason describe the first such child job. */
-final class ChildFailed extends QueueException implements NotRetryable
+final class ChildFailed extends StepException
 {
     public string $id = "";
     /** attempts_exhausted, cancelled, expired, call_timed_out, ... */
@@ -418,6 +426,26 @@ final class ChildFailed extends QueueException implements NotRetryable
     public array $results = [];
     /** @var array<array-key, string> the error messages of the other child jobs, by key */
     public array $errors = [];
+}
+
+/**
+ * Ends a job whose last undo has run. Listeners and frameworks get it; the handler never does. It has the message of
+ * the error for which the job gave up.
+ */
+final class JobUndone extends QueueException implements NotRetryable
+{
+    /** The reason of the dead job, such as "cancelled". */
+    public string $reason = "";
+    /** As in StepFailed. It is empty if the job did not give up for an exception. */
+    public string $errorClass = "";
+}
+
+/**
+ * Ends a job whose undos remain pending, because one has failed for good or the handler did not reach its step.
+ * Listeners and frameworks get it; the handler never does.
+ */
+final class UndoFailed extends QueueException implements NotRetryable
+{
 }
 
 /**
@@ -542,8 +570,12 @@ final class Job
     /** Pauses the job's group, or else its name, for $delay seconds, and releases the job without counting that. */
     public function throttle(\DateInterval|int|float $delay): void {}
 
-    /** Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error. */
-    public function fail(string|\Throwable $reason): void {}
+    /**
+     * Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error.
+     *
+     * @param bool $undo whether the pending undos of its steps run first; otherwise they stay pending, as after a bug
+     */
+    public function fail(string|\Throwable $reason, bool $undo = true): void {}
 
     /**
      * Marks the job as done, even if the handler throws afterwards.
@@ -681,11 +713,38 @@ final class Job
      * @phpstan-param \DateInterval|int|float|list<\DateInterval|int|float>|string|null $backoff
      * @param \DateInterval|int|float|null $timeout seconds for each try, instead of the job's; 0 is unlimited
      * @param bool|null $failOnTimeout whether a timeout ends the step's tries; null takes the job's option
+     * @param callable|null $undo reverses the step if the job gives up or is cancelled, even if $function has failed. It
+     *     is called like $function, in a later run, and has the same options but its own tries. See Step::$key.
+     * @phpstan-param (callable(): mixed)|(callable(Step): mixed)|null $undo
      * @throws StepFailed
      * @throws InvalidStepValue in every run, if the caller uses a result that could not be stored; the step is done
      * @throws PayloadException the job has too many steps
      */
-    public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $timeout = null, ?bool $failOnTimeout = null): mixed {}
+    public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $timeout = null, ?bool $failOnTimeout = null, ?callable $undo = null): mixed {}
+
+    /** Marks a point of no return: the steps so far are never undone. It is a step, and costs one write. */
+    public function commit(): void {}
+
+    /** Returns whether this run only replays the stored steps to reach the next undo. */
+    public function isUndoing(): bool {}
+
+    /**
+     * For a framework that must not report a failure before the undos have run. If some are pending, and the job is not
+     * being undone already, this suspends the job with $error as the cause and returns true.
+     *
+     * @internal
+     */
+    public function suspendToUndo(\Throwable $error): bool {}
+
+    /**
+     * For frameworks: call this when the handler has returned or was suspended. After an exception the job no longer
+     * counts as suspended, and becomes dead however it is settled.
+     *
+     * @internal
+     * @throws JobUndone
+     * @throws UndoFailed
+     */
+    public function checkUndos(): void {}
 
     /**
      * Suspends the job until $seconds after it first reached this step. A suspended job holds no process and uses no try.
@@ -716,6 +775,8 @@ final class Job
      *
      * @param string|object $job the child job's name, or an object of a class with #[AsJob]
      * @param \DateInterval|int|float|null $within seconds after which the child job is cancelled and ChildFailed is thrown; null is no limit
+     * @param callable|null $undo as in step(), but it runs only if the child job has succeeded
+     * @phpstan-param (callable(): mixed)|(callable(Step): mixed)|null $undo
      * @param ?string $queue default queue for pushing and processing jobs (default default)
      * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
      * @param \DateInterval|int|float|null $timeout maximum run time of one attempt (default 60)
@@ -740,7 +801,7 @@ final class Job
      * @phpstan-param array<string, string> $context
      * @throws ChildFailed
      */
-    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array $context = []): mixed {}
+    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?callable $undo = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array $context = []): mixed {}
 
     /**
      * Like call(), for child jobs that run at the same time. Waits until all have ended, and returns their results under the
@@ -749,10 +810,15 @@ final class Job
      *
      * @template TKey of array-key
      * @phpstan-param iterable<TKey, array<mixed>|object|string> $jobs
+     * @param callable|null $undo runs once if any child job has succeeded; Step::$result has the results of those, by key
+     * @phpstan-param (callable(): mixed)|(callable(Step): mixed)|null $undo
+     * @param int|null $undoTries replaces the job's option for the undo; 0 is unlimited
+     * @param \DateInterval|int|float|array|string|null $undoBackoff replaces the job's option for the undo
+     * @phpstan-param \DateInterval|int|float|list<\DateInterval|int|float>|string|null $undoBackoff
      * @phpstan-return array<TKey, mixed>
      * @throws ChildFailed
      */
-    public function callAll(string $name, iterable $jobs, \DateInterval|int|float|null $within = null): array {}
+    public function callAll(string $name, iterable $jobs, \DateInterval|int|float|null $within = null, ?callable $undo = null, ?int $undoTries = null, \DateInterval|int|float|array|string|null $undoBackoff = null): array {}
 
     /**
      * Returns the result of $function, or null if a step ends the run inside it. Use isSuspended() to tell them apart.
@@ -2027,8 +2093,7 @@ final class Stats implements \JsonSerializable
 }
 
 /**
- * The running step. Job::step() passes it to a function that has a required parameter, so that a long loop can continue
- * where an earlier run stopped.
+ * The running step or undo. Job::step() passes it to a function that has a required parameter.
  *
  * @strict-properties
  * @not-serializable
@@ -2041,9 +2106,16 @@ class Step
     public readonly mixed $cursor;
     /** The failed tries of this step since its cursor last changed. */
     public readonly int $failures;
+    /**
+     * The idempotency key, a UUID. The step and its undo have the same key in every try and after every retry of the job.
+     * It changes only when the step runs again after it has been undone.
+     */
+    public readonly string $key;
+    /** In an undo, the result of its step. It is null if none was stored, as when the step has failed. */
+    public readonly mixed $result;
 
-    /** Creates a step that stores nothing, for calling a step's function without a worker. */
-    public function __construct(string $name, mixed $cursor = null, int $failures = 0) {}
+    /** Creates a step that stores nothing, for calling a step's function without a worker. The default key is unique. */
+    public function __construct(string $name, mixed $cursor = null, int $failures = 0, ?string $key = null, mixed $result = null) {}
 
     /** @internal Returns the bytes of a result, cursor or signal, for an adapter that encrypts them. */
     protected static function encode(mixed $value): string {}

@@ -106,6 +106,9 @@ static void handle_exception(php_jobq_attempt *a)
         return;
     }
     php_jobq_record_exception(a->job, EG(exception));
+    if (instanceof_function(EG(exception)->ce, php_jobq_ce_step_exception)) {
+        jobq_job_give_up(a->job);
+    }
     classify_exception(a, EG(exception));
     zend_clear_exception();
 }
@@ -228,6 +231,9 @@ static void call_handler(void *argument)
         job_of(a)->boundaries++;
         php_jobq_handler_run(a);
         php_jobq_job_leave_boundary(job_of(a));
+    }
+    if (!EG(exception) && !job_of(a)->decided && a->interrupt == JOBQ_INTERRUPT_NONE) {
+        php_jobq_check_undos(a->job);
     }
 }
 

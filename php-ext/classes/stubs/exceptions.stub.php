@@ -158,8 +158,16 @@ final class InvalidSecret extends QueueException implements NotRetryable
 {
 }
 
+/**
+ * A step, a wait or a child job has failed for good. The failure is stored, so every run gets it. If the handler does
+ * not catch it, the job gives up: its pending undos run, and it becomes dead without a retry.
+ */
+class StepException extends QueueException implements NotRetryable
+{
+}
+
 /** No signal arrived within the timeout of Job::waitFor(). The timeout is stored, so a retry could not succeed. */
-final class SignalTimedOut extends QueueException implements NotRetryable
+final class SignalTimedOut extends StepException
 {
 }
 
@@ -167,7 +175,7 @@ final class SignalTimedOut extends QueueException implements NotRetryable
  * A step has failed permanently. It has the message and code of the original exception. That
  * exception itself is not available, because every run must see the same failure.
  */
-final class StepFailed extends QueueException implements NotRetryable
+final class StepFailed extends StepException
 {
     /** The name of the step. */
     public readonly string $step;
@@ -186,7 +194,7 @@ final class StepFailed extends QueueException implements NotRetryable
 }
 
 /** A child job of Job::call() or callAll() did not succeed. The message, $id and $reason describe the first such child job. */
-final class ChildFailed extends QueueException implements NotRetryable
+final class ChildFailed extends StepException
 {
     public string $id = "";
     /** attempts_exhausted, cancelled, expired, call_timed_out, ... */
@@ -195,4 +203,24 @@ final class ChildFailed extends QueueException implements NotRetryable
     public array $results = [];
     /** @var array<array-key, string> the error messages of the other child jobs, by key */
     public array $errors = [];
+}
+
+/**
+ * Ends a job whose last undo has run. Listeners and frameworks get it; the handler never does. It has the message of
+ * the error for which the job gave up.
+ */
+final class JobUndone extends QueueException implements NotRetryable
+{
+    /** The reason of the dead job, such as "cancelled". */
+    public string $reason = "";
+    /** As in StepFailed. It is empty if the job did not give up for an exception. */
+    public string $errorClass = "";
+}
+
+/**
+ * Ends a job whose undos remain pending, because one has failed for good or the handler did not reach its step.
+ * Listeners and frameworks get it; the handler never does.
+ */
+final class UndoFailed extends QueueException implements NotRetryable
+{
 }

@@ -82,8 +82,12 @@ final class Job
     /** Pauses the job's group, or else its name, for $delay seconds, and releases the job without counting that. */
     public function throttle(\DateInterval|int|float $delay): void {}
 
-    /** Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error. */
-    public function fail(string|\Throwable $reason): void {}
+    /**
+     * Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error.
+     *
+     * @param bool $undo whether the pending undos of its steps run first; otherwise they stay pending, as after a bug
+     */
+    public function fail(string|\Throwable $reason, bool $undo = true): void {}
 
     /**
      * Marks the job as done, even if the handler throws afterwards.
@@ -221,11 +225,38 @@ final class Job
      * @phpstan-param \DateInterval|int|float|list<\DateInterval|int|float>|string|null $backoff
      * @param \DateInterval|int|float|null $timeout seconds for each try, instead of the job's; 0 is unlimited
      * @param bool|null $failOnTimeout whether a timeout ends the step's tries; null takes the job's option
+     * @param callable|null $undo reverses the step if the job gives up or is cancelled, even if $function has failed. It
+     *     is called like $function, in a later run, and has the same options but its own tries. See Step::$key.
+     * @phpstan-param (callable(): mixed)|(callable(Step): mixed)|null $undo
      * @throws StepFailed
      * @throws InvalidStepValue in every run, if the caller uses a result that could not be stored; the step is done
      * @throws PayloadException the job has too many steps
      */
-    public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $timeout = null, ?bool $failOnTimeout = null): mixed {}
+    public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $timeout = null, ?bool $failOnTimeout = null, ?callable $undo = null): mixed {}
+
+    /** Marks a point of no return: the steps so far are never undone. It is a step, and costs one write. */
+    public function commit(): void {}
+
+    /** Returns whether this run only replays the stored steps to reach the next undo. */
+    public function isUndoing(): bool {}
+
+    /**
+     * For a framework that must not report a failure before the undos have run. If some are pending, and the job is not
+     * being undone already, this suspends the job with $error as the cause and returns true.
+     *
+     * @internal
+     */
+    public function suspendToUndo(\Throwable $error): bool {}
+
+    /**
+     * For frameworks: call this when the handler has returned or was suspended. After an exception the job no longer
+     * counts as suspended, and becomes dead however it is settled.
+     *
+     * @internal
+     * @throws JobUndone
+     * @throws UndoFailed
+     */
+    public function checkUndos(): void {}
 
     /**
      * Suspends the job until $seconds after it first reached this step. A suspended job holds no process and uses no try.
@@ -256,10 +287,12 @@ final class Job
      *
      * @param string|object $job the child job's name, or an object of a class with #[AsJob]
      * @param \DateInterval|int|float|null $within seconds after which the child job is cancelled and ChildFailed is thrown; null is no limit
+     * @param callable|null $undo as in step(), but it runs only if the child job has succeeded
+     * @phpstan-param (callable(): mixed)|(callable(Step): mixed)|null $undo
      * @param mixed $options push options by name
      * @throws ChildFailed
      */
-    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, mixed ...$options): mixed {}
+    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?callable $undo = null, mixed ...$options): mixed {}
 
     /**
      * Like call(), for child jobs that run at the same time. Waits until all have ended, and returns their results under the
@@ -268,10 +301,15 @@ final class Job
      *
      * @template TKey of array-key
      * @phpstan-param iterable<TKey, array<mixed>|object|string> $jobs
+     * @param callable|null $undo runs once if any child job has succeeded; Step::$result has the results of those, by key
+     * @phpstan-param (callable(): mixed)|(callable(Step): mixed)|null $undo
+     * @param int|null $undoTries replaces the job's option for the undo; 0 is unlimited
+     * @param \DateInterval|int|float|array|string|null $undoBackoff replaces the job's option for the undo
+     * @phpstan-param \DateInterval|int|float|list<\DateInterval|int|float>|string|null $undoBackoff
      * @phpstan-return array<TKey, mixed>
      * @throws ChildFailed
      */
-    public function callAll(string $name, iterable $jobs, \DateInterval|int|float|null $within = null): array {}
+    public function callAll(string $name, iterable $jobs, \DateInterval|int|float|null $within = null, ?callable $undo = null, ?int $undoTries = null, \DateInterval|int|float|array|string|null $undoBackoff = null): array {}
 
     /**
      * Returns the result of $function, or null if a step ends the run inside it. Use isSuspended() to tell them apart.

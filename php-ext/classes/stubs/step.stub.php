@@ -5,8 +5,7 @@
 namespace JobQueue;
 
 /**
- * The running step. Job::step() passes it to a function that has a required parameter, so that a long loop can continue
- * where an earlier run stopped.
+ * The running step or undo. Job::step() passes it to a function that has a required parameter.
  *
  * @strict-properties
  * @not-serializable
@@ -19,9 +18,16 @@ class Step
     public readonly mixed $cursor;
     /** The failed tries of this step since its cursor last changed. */
     public readonly int $failures;
+    /**
+     * The idempotency key, a UUID. The step and its undo have the same key in every try and after every retry of the job.
+     * It changes only when the step runs again after it has been undone.
+     */
+    public readonly string $key;
+    /** In an undo, the result of its step. It is null if none was stored, as when the step has failed. */
+    public readonly mixed $result;
 
-    /** Creates a step that stores nothing, for calling a step's function without a worker. */
-    public function __construct(string $name, mixed $cursor = null, int $failures = 0) {}
+    /** Creates a step that stores nothing, for calling a step's function without a worker. The default key is unique. */
+    public function __construct(string $name, mixed $cursor = null, int $failures = 0, ?string $key = null, mixed $result = null) {}
 
     /** @internal Returns the bytes of a result, cursor or signal, for an adapter that encrypts them. */
     protected static function encode(mixed $value): string {}
