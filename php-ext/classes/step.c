@@ -615,7 +615,7 @@ ZEND_METHOD(JobQueue_Job, suspendToUndo)
         RETURN_FALSE;
     }
     php_jobq_record_exception(job->job, error);
-    const int rc = jobq_job_suspend_to_undo(job->job);
+    const int rc = jobq_job_suspend_to_undo(job->job, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     jobq_job_set_error(job->job, NULL, 0, NULL, 0, NULL, 0, NULL, 0);
     RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
 }

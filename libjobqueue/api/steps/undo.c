@@ -251,7 +251,7 @@ void jobq_job_give_up(jobq_job *job)
         job->cause.gives_up = true;
 }
 
-int jobq_job_suspend_to_undo(jobq_job *job)
+int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome)
 {
     jobq__undos undos;
     int rc = load_if_stored(job);
@@ -261,8 +261,13 @@ int jobq_job_suspend_to_undo(jobq_job *job)
     if ((rc = jobq__steps_undos(job, &undos)) < 0 || undos.pending == 0)
         return rc;
     jobq_job_give_up(job);
-    jobq__job_force_failure(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, JOBQ__REASON_NONE, job->job_error);
+    jobq__job_force_failure(job, outcome, JOBQ__REASON_NONE, job->job_error);
     return 1;
+}
+
+bool jobq_job_may_have_steps(const jobq_job *job)
+{
+    return job && job->policy.has_attachments;
 }
 
 int jobq_job_is_undoing(jobq_job *job)
@@ -317,6 +322,7 @@ int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
                                    job->undo_run && job->forced_reason != JOBQ__REASON_UNDO_FAILED,
                                .reason = jobq__reason_name(job->forced_reason),
                                .error_class = text_of(job->suspension_error.class_name),
-                               .message = text_of(job->suspension_error.message)};
+                               .message = text_of(job->suspension_error.message),
+                               .trace = text_of(job->suspension_error.trace)};
     return 1;
 }

@@ -135,6 +135,8 @@ JOBQ_API int jobq_job_call(jobq_job *job, const char *name, const jobq_call *cal
 JOBQ_API int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name);
 /* Returns true once a step of this run was SUSPENDED. @since 0.1 */
 JOBQ_API bool jobq_job_is_suspended(const jobq_job *job);
+/* Returns false if no earlier run has stored a step. Makes no store call. @since 0.1 */
+JOBQ_API bool jobq_job_may_have_steps(const jobq_job *job);
 
 /* A failure counts as caught once a new step follows it, and a retry then does not reopen it. A
  * handler with concurrent branches calls the first function before its steps, after which this
@@ -154,8 +156,9 @@ JOBQ_API int jobq_job_commit(jobq_job *job, jobq_step *step_out);
 JOBQ_API void jobq_job_give_up(jobq_job *job);
 /* The same for a framework that must not report the failure before the undos have run. If some are
  * pending, this suspends the job, keeps the error of jobq_job_set_error as the cause, and returns 1.
- * Otherwise, and if the job is being undone already, it returns 0 or an error code. @since 0.1 */
-JOBQ_API int jobq_job_suspend_to_undo(jobq_job *job);
+ * Otherwise, and if the job is being undone already, it returns 0 or an error code. `outcome`
+ * determines the reason: JOBQ_OUTCOME_FAILED_BY_HANDLER or JOBQ_OUTCOME_NOT_RETRYABLE. @since 0.1 */
+JOBQ_API int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome);
 /* Returns 1 if this run only serves to undo the job, 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_job_is_undoing(jobq_job *job);
 
@@ -163,7 +166,7 @@ JOBQ_API int jobq_job_is_undoing(jobq_job *job);
 typedef struct {
     bool is_undone;     /* all undos have run, and the error is the one that caused them */
     const char *reason; /* of the dead job, such as "cancelled" or "undo_failed" */
-    const char *error_class, *message;
+    const char *error_class, *message, *trace;
 } jobq_undo_end;
 
 /* Call this when the handler has returned, or a step has ended its run. Returns 1 if the job must
