@@ -21,6 +21,7 @@ from . import _core, _job_log, _process
 from ._callbacks import await_result, check_result, is_awaitable, is_loop_running
 from ._core import Job
 from ._reporting import (
+    REASONS_OF_ATTEMPTS,
     error_with_frames,
     exception_chain,
     log,
@@ -29,6 +30,7 @@ from ._reporting import (
     log_open_transaction,
     may_retry,
     record_error,
+    ungrouped,
 )
 from ._runner import Callback
 from ._signals import getsignal
@@ -38,12 +40,14 @@ from .errors import (
     JobStop,
     JobTimeout,
     PayloadError,
+    QueueError,
     RecordedError,
     RetryAfter,
+    StepError,
     Suspended,
 )
 from .records import Event, JobInfo
-from .steps import has_running_steps, let_running_steps_finish, take_retried_error, ungrouped
+from .steps import check_undos, has_running_steps, let_running_steps_finish, take_retried_error
 from .tasks import Task, as_handler, split_options
 
 if TYPE_CHECKING:
@@ -76,6 +80,12 @@ def _then(result: Any, function: Callback) -> Any:
         return function(await await_result(result))
 
     return when_done() if is_awaitable(result) else function(result)
+
+
+def _is_raised_by_step(error: BaseException) -> bool:
+    if isinstance(error, BaseExceptionGroup):
+        return any(map(_is_raised_by_step, error.exceptions))
+    return isinstance(error, Suspended | StepError)
 
 
 def log_killed_attempt(event: Event) -> None:
@@ -217,6 +227,8 @@ class Attempt:
         if self.job.is_suspended():
             self._set_outcome(_core.OUTCOME_SUSPENDED)
             self.error = take_retried_error(self.job)
+            if self.error is not None and self.job.is_undoing():
+                self._log_failure(self.error)
         elif self.job._interrupt and not self.explicit_outcome:
             self.outcome = self.job._resolve_outcome(self.outcome)
         self.job._outcome = self.outcome, self.delay_ms
@@ -417,12 +429,50 @@ class Attempt:
                 f'a middleware did not await call_next(), so the handler of "{self.job.name}" '
                 "did not finish"
             )
+        if self.job._has_steps and self._handle_undos(None if ok else value):
+            return
         if not ok:
             self._handle_result(ok, value)
         elif self.job._outcome is not None:
             self._apply_explicit_outcome()
         elif value is not None:
             self._store_result(value)
+
+    def _handle_undos(self, error: BaseException | None) -> bool:
+        """Returns whether the job's undos determine the outcome. `error` is the handler's."""
+        job = self.job
+        try:
+            failure = check_undos(job) if self._has_ended_steps(error) else None
+        except QueueError as store_error:
+            self._handle_exception(store_error)
+            return True
+        if failure is not None:
+            self.error = failure
+            self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
+            if failure.reason in REASONS_OF_ATTEMPTS:
+                self._log_failure(failure)
+            return True
+        if error is None:
+            return False
+        if job.is_suspended():
+            return _is_raised_by_step(error) and job.is_undoing()  # a replay needs no warning
+        if job._outcome is not None or not isinstance(cause := ungrouped(error), StepError):
+            return False
+        record_error(job, cause)
+        job._give_up()
+        return job._run is not None and job._suspend_to_undo(_core.OUTCOME_NOT_RETRYABLE)
+
+    def _has_ended_steps(self, error: BaseException | None) -> bool:
+        """False if the run was cut short, so that a later one may still reach the steps."""
+        job = self.job
+        if isinstance(error, SystemExit):
+            return False
+        if job.is_suspended():
+            return True
+        if job._outcome is not None:
+            is_failed = job._outcome[0] == _core.OUTCOME_FAILED_BY_HANDLER
+            return job._outcome[0] == _core.OUTCOME_DONE or (is_failed and job.is_undoing())
+        return not job._interrupt and (error is None or _is_raised_by_step(error))
 
     def _call_next_finished(self) -> bool:
         return all(

@@ -8,9 +8,9 @@ from typing import Any
 
 from . import _core
 from ._core import Job
-from ._reporting import record_error
+from ._reporting import record_error, ungrouped
 from ._values import placeholders_of
-from .errors import _interruption
+from .errors import StepError, _interruption
 from .queue import Member, Seconds, Value
 
 
@@ -43,6 +43,8 @@ def _fail_attempt(job: Job, method: str, delay: Seconds | None, error: Any) -> N
     _require_undecided(job, method)
     if error is not None:
         record_error(job, error)
+        if isinstance(ungrouped(error), StepError):
+            job._give_up()
     job._set_outcome(_core.OUTCOME_FAILED, delay, None)
 
 
@@ -64,6 +66,8 @@ class JobMethods:
         if error is not None:
             return _fail_attempt(self, "release", delay, error)
         _require_undecided(self, "release")
+        if self._kind == "reserved" and self._run is not None:
+            self._check_undos()  # a job that cannot reach its undo must not be released forever
         self._set_outcome(_core.OUTCOME_RELEASED, delay, None)
 
     def throttle(self: Any, delay: Seconds) -> None:
@@ -72,12 +76,19 @@ class JobMethods:
         self._throttle(delay)
         self.release(delay)
 
-    def fail(self: Any, reason: str | BaseException) -> None:
-        """Marks the job as dead without retrying it. reason is a string or an exception."""
+    def fail(self: Any, reason: str | BaseException, *, undo: bool = True) -> None:
+        """Marks the job as dead without retrying it. reason is a string or an exception.
+
+        The pending undos of its steps run first. With undo=False they stay pending, so that a retry
+        continues the job.
+        """
         if not isinstance(reason, (str, BaseException)):
             raise TypeError("fail(): reason must be a string or an exception")
         _require_undecided(self, "fail")
         record_error(self, reason)
+        if undo and self._has_steps:
+            self._give_up()
+            self._suspend_to_undo(_core.OUTCOME_FAILED_BY_HANDLER)
         self._set_outcome(_core.OUTCOME_FAILED_BY_HANDLER, None, None)
 
     def delete(self: Any) -> None:

@@ -10,7 +10,7 @@ from contextlib import suppress
 from types import FunctionType, TracebackType
 from typing import TYPE_CHECKING
 
-from .errors import NotRetryable, RecordedError, RetryAfter, StepFailed
+from .errors import NotRetryable, RecordedError, RetryAfter, StepError, StepFailed
 
 if TYPE_CHECKING:
     from ._core import Job
@@ -41,13 +41,15 @@ _TRACE_MAX = 60 * 1024
 # Tracebacks quote source lines, which may contain a URL with a password.
 _PASSWORD = re.compile(r"(\w://[^\s:/@'\"]*):[^\s@'\"]+@")
 _FRAME = re.compile(r'^  File "(.*)", line (\d+), in (.*)$', re.MULTILINE)
-_REASONS_OF_ATTEMPTS = (
+# The reasons of dead jobs whose error is logged by their last attempt, not by log_dead_job().
+REASONS_OF_ATTEMPTS = (
     "attempts_exhausted",
     "crashed",
     "deadline_passed",
     "not_retryable",
     "timed_out",
     "undecodable",
+    "undo_failed",
 )
 _CHAIN_MAX = 16
 _FRAMES_MAX = 100
@@ -172,6 +174,14 @@ def exception_chain(error: BaseException) -> list[BaseException]:
     return found
 
 
+def ungrouped(error: BaseException) -> BaseException:
+    """Returns the stored failure that ended a TaskGroup, or else the error itself."""
+    for member in map(ungrouped, error.exceptions) if isinstance(error, ExceptionGroup) else ():
+        if isinstance(member, StepError):
+            return member
+    return error
+
+
 def log_exception(source: str, error: BaseException) -> None:
     """Logs an exception that cannot be propagated to the application.
 
@@ -218,7 +228,7 @@ def log_dead_job(info: JobInfo, cause: str) -> None:
         return
     last = info.history[-1] if info.history else {}
     is_reported = (
-        info.reason in _REASONS_OF_ATTEMPTS
+        info.reason in REASONS_OF_ATTEMPTS
         and last.get("outcome") in ("failed", "timed_out", "crashed", "exited", "cleanup_failed")
         and last["class"] != class_name(RetryAfter)
     )

@@ -156,7 +156,14 @@ class Suspended(BaseException):
     """
 
 
-class SignalTimedOut(QueueError, TimeoutError, NotRetryable):
+class StepError(QueueError, NotRetryable):
+    """Base class of the failures of a step, a wait and a child job.
+
+    If the handler does not catch one, the job gives up: its undos run, and it becomes dead.
+    """
+
+
+class SignalTimedOut(StepError, TimeoutError):
     """Raised by Job.wait_for(). The timeout is stored, so a retry could not succeed."""
 
     error_code = "signal_timed_out"
@@ -174,7 +181,7 @@ class InvalidSecret(QueueError, ValueError, NotRetryable):
     error_code = "invalid_secret"
 
 
-class StepFailed(QueueError, NotRetryable):
+class StepFailed(StepError):
     """The function of the step named `step` has failed permanently. It is the same in every run.
 
     The message is the original exception's, and `error_class` names its class, such as "KeyError"
@@ -189,7 +196,7 @@ class StepFailed(QueueError, NotRetryable):
     _location = _trace = ""
 
 
-class ChildFailed(QueueError, NotRetryable):
+class ChildFailed(StepError):
     """A child job of Job.call() or call_all() did not succeed.
 
     `id` and `reason` are of the first such job. `results` has the results of the child jobs that
@@ -202,6 +209,26 @@ class ChildFailed(QueueError, NotRetryable):
     reason: str = ""
     results: dict[Any, Any] = {}
     errors: dict[Any, str] = {}
+
+
+class JobUndone(QueueError, NotRetryable):
+    """The failure of a job whose last undo has run. Listeners and tests see it, not the handler.
+
+    `reason` is the same as JobInfo.reason. The message and `error_class` are those of the error
+    with which the job gave up. The class is empty if there was no exception.
+    """
+
+    error_code = "job_undone"
+    reason: str = ""
+    error_class: str = ""
+
+
+class UndoFailed(QueueError, NotRetryable):
+    """Like JobUndone, but an undo has failed for good or was not reached, so effects remain."""
+
+    error_code = "undo_failed"
+    reason: str = ""
+    error_class: str = ""
 
 
 # ---- the exceptions of the extension module --------------------------------------------------

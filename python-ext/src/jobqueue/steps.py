@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The methods of Job for durable steps (doc/guides/steps.md), and the Step that holds a cursor."""
+"""The methods of Job for durable steps (doc/guides/steps.md), and the class Step."""
 from __future__ import annotations
 
 import asyncio
@@ -8,9 +8,8 @@ import functools
 import inspect
 import itertools
 import os
-import typing
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping
+from contextlib import asynccontextmanager, contextmanager, suppress
 from datetime import timedelta
 from typing import (
     Any,
@@ -24,7 +23,7 @@ from typing import (
     overload,
 )
 
-from ._annotations import Scope, function_scope, signature
+from ._annotations import Scope
 from ._arguments import Conversion
 from ._call_thread import CallThread
 from ._callbacks import await_result, check_result, is_awaitable, is_loop_running
@@ -32,19 +31,23 @@ from ._converters import keeps_types
 from ._core import Job, validate_task
 from ._job import add_methods
 from ._reporting import describe_error, log_failed_attempt, may_retry
+from ._step_functions import StepFunction
 from ._transactions import Transactions
 from .errors import (
     ChildFailed,
     InvalidStepValue,
     JobStop,
     JobTimeout,
+    JobUndone,
     LeaseLost,
     PayloadError,
     RetryAfter,
     SignalTimedOut,
+    StepError,
     StepFailed,
     Suspended,
     UncommittedTransaction,
+    UndoFailed,
 )
 from .queue import Backoff, Member, Seconds
 from .tasks import Task, TaskMessage
@@ -53,6 +56,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 C = TypeVar("C")
 K = TypeVar("K")
+Undo = Callable[..., object]
 
 # The step whose function the calling code is part of.
 _enclosing: contextvars.ContextVar[Step[Any] | None] = contextvars.ContextVar("step", default=None)
@@ -60,6 +64,7 @@ _enclosing: contextvars.ContextVar[Step[Any] | None] = contextvars.ContextVar("s
 _thread_numbers = itertools.cycle(range(8))
 # Seconds after an async step's timeout at which the worker ends the run, if the step still runs.
 _CANCELLATION_GRACE = 1
+_FUNCTION_OPTIONS = "tries", "backoff", "timeout"
 
 
 class _DjangoTask(Protocol):
@@ -79,6 +84,9 @@ class _Outcome(NamedTuple):
     error_location: str = ""
     error_trace: str = ""
     child_id: str = ""
+    key: str = ""
+    has_result: bool = False
+    result: Any = None
 
 
 class _Run:
@@ -96,6 +104,7 @@ class _Run:
     def of(job: Job) -> _Run:
         if job._run is None:
             job._run = _Run(next(_thread_numbers) if job._concurrent else 0)
+            job._has_steps = True
         return cast(_Run, job._run)
 
 
@@ -105,11 +114,15 @@ def take_retried_error(job: Job) -> Exception | None:
     return error
 
 
-def ungrouped(error: BaseException) -> BaseException:
-    """Returns the stored failure that ended a TaskGroup, or else the error itself."""
-    for member in map(ungrouped, error.exceptions) if isinstance(error, ExceptionGroup) else ():
-        if isinstance(member, StepFailed | ChildFailed | SignalTimedOut):
-            return member
+def check_undos(job: Job) -> JobUndone | UndoFailed | None:
+    """Returns the failure of a job whose undos have ended or cannot continue."""
+    if (end := job._check_undos()) is None:
+        return None
+    is_undone, reason, error_class, message, trace = end
+    error: JobUndone | UndoFailed = JobUndone(message) if is_undone else UndoFailed(message)
+    error.reason, error.error_class = reason, error_class
+    if trace:
+        error.add_note(trace)
     return error
 
 
@@ -127,7 +140,7 @@ def _check_may_begin(owner: Any, name: str, *allowed: str) -> tuple[Job, dict[st
     for option in options.keys() - allowed:
         raise TypeError(
             f'"{option}" does not apply to the step "{name}"; step() accepts tries, backoff '
-            "and timeout, and call() and call_all() accept within"
+            "and timeout, and call() and call_all() accept within and, for an undo, those three"
         )
     if (outer := _enclosing.get()) is not None and outer._job.id == job.id:
         raise RuntimeError(f'the step "{name}" cannot begin inside the step "{outer.name}"')
@@ -173,6 +186,8 @@ def _unless_suspended(name: str, fields: tuple[Any, ...]) -> _Outcome:
     outcome = _Outcome(*fields)
     if outcome.state == "suspended":
         raise Suspended(f'the job is suspended at the step "{name}"')
+    if outcome.state == "skipped":
+        raise Suspended(f'the job is being undone, so the step "{name}" does not run')
     return outcome
 
 
@@ -191,43 +206,48 @@ def _code_of(error: Exception) -> int | str | None:
     return None
 
 
-def _declared_types(function: Any) -> tuple[Any, Any, Scope]:
-    """Returns the types of the result and of the cursor, which is None without a Step parameter."""
-    if isinstance(function, type):
-        return function, None, Scope(function)
-    try:
-        declared, scope = signature(function), function_scope(function)
-    except ValueError:  # some built-in functions have no signature
-        return Any, None, Scope(Step)
-    cursor = None
-    for first in itertools.islice(declared.parameters.values(), 1):
-        with suppress(TypeError):  # for example, a class that only type checkers import
-            annotation = scope.evaluate(first.annotation)
-            if (typing.get_origin(annotation) or annotation) is Step:
-                (cursor,) = typing.get_args(annotation) or (Any,)
-    return declared.return_annotation, cursor, scope
-
-
 class Step(Generic[C]):
-    """A running step. A step's function receives it if its first parameter is annotated as Step.
+    """A running step or undo. A function receives it if its first parameter is annotated as Step,
+    or is named `step` and has no annotation, no default and no argument.
+
+    `key` is the idempotency key of the step and its undo, a UUID. It stays the same through every
+    try and retry, until the step has been undone.
+
+    In an undo, `result` is what the step returned, or None if no result was stored.
 
     `cursor` is the value of the last checkpoint, also from an earlier run, or None at first. With
     Step[UUID], for example, it is converted as a task's argument of that type would be.
     """
 
     name: str
+    key: str
+    result: Any
     cursor: C | None
 
-    def __init__(self, owner: Any, name: str, function: Callable[..., Any]) -> None:
-        if not callable(function):
-            raise TypeError(f'the step "{name}" requires a function, got {type(function).__name__}')
-        self.name, self.cursor = name, None
-        self._job, self._options = _check_may_begin(owner, name, "tries", "backoff", "timeout")
-        self._function: Any = function
-        self._handle = -1
-        result, cursor, scope = _declared_types(function)
-        self._result = Conversion(f'step "{name}"', "result", result, scope)
-        self._cursor = cursor and Conversion(f'step "{name}"', "cursor", cursor, scope)
+    def __init__(
+        self,
+        job: Job,
+        name: str,
+        options: dict[str, Any],
+        function: StepFunction | None,
+        undo: Undo | None,
+        is_async: bool,
+    ) -> None:
+        """`function` is None for a call of child jobs, which needs a Step only for its undo."""
+        self.name, self.key, self.result, self.cursor = name, "", None, None
+        self._job, self._options, self._handle = job, options, -1
+        self._function: Any = function  # replaced by the undo if that runs
+        self._result: Any = function and function.result_conversion()
+        self._decode_result: Callable[[Any], Any] = self._result and self._result.decode
+        self._undo = None
+        if undo is not None:
+            args, kwargs = (function.args, function.kwargs) if function else ((), {})
+            self._undo = StepFunction(name, undo, args, kwargs, Step)
+            self._undo.prepare_as_undo(function, may_be_async=is_async)
+        self._timeout = _in_seconds(options.get("timeout")) or None
+        # The worker's timeout would also end the steps that are concurrent with this one.
+        if is_async and self._timeout:
+            self._options = {**options, "timeout": self._timeout + _CANCELLATION_GRACE}
 
     def checkpoint(self, cursor: C) -> None:
         """Stores the cursor from which a later run continues this step.
@@ -242,7 +262,7 @@ class Step(Generic[C]):
 
     def _prepare_checkpoint(self, cursor: C) -> Callable[[], None]:
         _check_no_transaction(self.name, "cannot store a checkpoint")
-        store = self._prepare_store(self._job._step_checkpoint, self._cursor, cursor)
+        store = self._prepare_store(self._job._step_checkpoint, self._function.cursor, cursor)
 
         def call() -> None:
             store()
@@ -251,23 +271,28 @@ class Step(Generic[C]):
         return call
 
     def _begin(self) -> _Outcome:
-        outcome = _unless_suspended(self.name, self._job._step_begin(self.name, self._options))
-        self._handle = outcome.handle
-        return outcome
+        fields = self._job._step_begin(self.name, self._options, self if self._undo else None)
+        return _unless_suspended(self.name, fields)
 
     @contextmanager
-    def _running(self, begun: _Outcome) -> Iterator[Callable[..., Any]]:
-        """Provides the function to call."""
-        if begun.has_value and self._cursor:
-            self.cursor = self._cursor.decode(begun.value)
+    def _running(self, begun: _Outcome) -> Iterator[StepFunction]:
+        """Provides the function or undo to call."""
+        self._handle, self.key = begun.handle, begun.key
+        if begun.state == "undo":
+            self._function = self._undo
+        if cursor := self._function.cursor:
+            self.cursor = cursor.decode(begun.value) if begun.has_value else None
+            self.result = self._decode_result(begun.result) if begun.has_result else None
         token = _enclosing.set(self)
         try:
-            yield functools.partial(self._function, self) if self._cursor else self._function
+            yield self._function
         finally:
             _enclosing.reset(token)
 
     def _prepare_done(self, result: Any) -> Callable[[], _Outcome]:
         _check_no_transaction(self.name, "cannot store its result")
+        if self._function is self._undo:
+            return lambda: _unless_suspended(self.name, self._job._step_done(self._handle, None))
         try:
             store = self._prepare_store(self._job._step_done, self._result, result)
         except InvalidStepValue as error:
@@ -305,7 +330,8 @@ class Step(Generic[C]):
                 raise error from error.__cause__
             if _Outcome(*fields).state == "suspended":
                 _Run.of(job).retried_error = error
-                log_failed_attempt(job, "suspended", error)
+                if self._function is not self._undo:  # Attempt learns whether an undo is retried
+                    log_failed_attempt(job, "suspended", error)
             # After a final failure too, so that the handler compensates in a fresh run.
             return _unless_suspended(self.name, ("suspended",) if job.is_suspended() else fields)
 
@@ -347,45 +373,61 @@ class Step(Generic[C]):
             raise InvalidStepValue(message) from error
 
 
-def _step(step: Step[Any], args: Any, kwargs: Any) -> Any:
-    outcome = step._begin()
-    if outcome.state == "running":
-        try:
-            with step._running(outcome) as call:
-                result = check_result(call(*args, **kwargs))
-            if inspect.iscoroutine(result):
-                result.close()
-                raise TypeError(f'the function of the step "{step.name}" is async; await astep()')
-            store = step._prepare_done(result)
-        except Exception as error:
-            store = step._prepare_failed(error)
-        outcome = store()
-    return step._result_of(outcome)
+def _function_step(
+    owner: Any, name: str, function: Any, args: Any, kwargs: Any, undo: Any, is_async: bool
+) -> Step[Any]:
+    job, options = _check_may_begin(owner, name, *_FUNCTION_OPTIONS)
+    return Step(
+        job, name, options, StepFunction(name, function, args, kwargs, Step), undo, is_async
+    )
 
 
-async def _astep(step: Step[Any], args: Any, kwargs: Any) -> Any:
-    in_thread = _Run.of(step._job).in_thread
-    # The worker's timeout would also end the steps that are concurrent with this one.
-    if seconds := _in_seconds(step._options.get("timeout")):
-        step._options = {**step._options, "timeout": seconds + _CANCELLATION_GRACE}
-    outcome = await in_thread(step._begin)
-    if outcome.state == "running":
-        timeout = asyncio.timeout(seconds or None)
-        try:
-            async with timeout:
-                with step._running(outcome) as call:
-                    value = call(*args, **kwargs)
-                    value = (
-                        await await_result(value) if is_awaitable(value) else check_result(value)
-                    )
-            store = step._prepare_done(value)
-        except Exception as error:
-            if timeout.expired() and not error.args:
-                error.args = (f"the step exceeded its timeout of {seconds:g} s",)
-            store = step._prepare_failed(error, timeout.expired())
-        # The function has had its effects, so a cancellation must not drop the outcome.
-        outcome = await asyncio.shield(in_thread(store))
-    return step._result_of(outcome)
+def _execute(step: Step[Any], begun: _Outcome) -> _Outcome:
+    """Runs the step's function or undo if `begun` asks for it, and stores the outcome."""
+    if begun.state not in ("running", "undo"):
+        return begun
+    try:
+        with step._running(begun) as function:
+            result = check_result(function(step))
+        if inspect.iscoroutine(result):
+            result.close()
+            role = "undo" if begun.state == "undo" else "function"
+            raise TypeError(f'the {role} of the step "{step.name}" is async; await astep()')
+        store = step._prepare_done(result)
+    except Exception as error:
+        store = step._prepare_failed(error)
+    return store()
+
+
+async def _aexecute(step: Step[Any], begun: _Outcome) -> _Outcome:
+    if begun.state not in ("running", "undo"):
+        return begun
+    timeout = asyncio.timeout(step._timeout)
+    try:
+        async with timeout:
+            with step._running(begun) as function:
+                value = function(step)
+                value = await await_result(value) if is_awaitable(value) else check_result(value)
+        store = step._prepare_done(value)
+    except Exception as error:
+        if timeout.expired() and not error.args:
+            error.args = (f"the step exceeded its timeout of {step._timeout:g} s",)
+        store = step._prepare_failed(error, timeout.expired())
+    # The function has had its effects, so a cancellation must not drop the outcome.
+    return cast(_Outcome, await asyncio.shield(_Run.of(step._job).in_thread(store)))
+
+
+@asynccontextmanager
+async def _concurrent_step(job: Job) -> AsyncIterator[_Run]:
+    """Counts the block as a running step, and delays its failure until the others have ended."""
+    run = _Run.of(job)
+    try:
+        with _counted_as_running(job):
+            yield run
+    except (Suspended, StepFailed):
+        await run.in_thread(lambda: None)  # a concurrent call replays first
+        await let_running_steps_finish(job)
+        raise
 
 
 class _Wait(NamedTuple):
@@ -395,23 +437,29 @@ class _Wait(NamedTuple):
     name: str
     begin: Callable[[], Any]
     finish: Callable[[Any], Any]
+    undoable: Step[Any] | None = None  # of a call with an undo, whose `begin` returns an _Outcome
 
     def run(self) -> Any:
-        return self.finish(self.begin())
+        begun = self.begin()
+        return self.finish(_execute(self.undoable, begun) if self.undoable else begun)
 
     async def arun(self) -> Any:
         run = _Run.of(self.job)
         is_concurrent = run.waits > 0
 
         def begin() -> Any:
-            if is_concurrent and self.job.is_suspended():
+            if is_concurrent and self.job.is_suspended() and not self.job.is_undoing():
                 self.job._reject_wait(self.name)
             return self.begin()
 
         run.waits += 1
         try:
-            return self.finish(await run.in_thread(begin))
-        except (Suspended, ChildFailed, SignalTimedOut):
+            begun = await run.in_thread(begin)
+            if self.undoable:
+                with _counted_as_running(self.job):
+                    begun = await _aexecute(self.undoable, begun)
+            return self.finish(begun)
+        except (Suspended, StepError):
             await let_running_steps_finish(self.job)
             await run.in_thread(lambda: None)  # a rejection must precede the end of the run
             raise
@@ -468,8 +516,34 @@ def _child(target: Any, /, *args: Any, **kwargs: Any) -> Any:
     raise TypeError(f"expected a jobqueue task or a job name to call, got {target!r}")
 
 
-def _call(owner: Any, name: str, children: Any) -> _Wait:
-    job, options = _check_may_begin(owner, name, "within")
+def _child_results(messages: dict[Any, Any], children: list[_Outcome]) -> dict[Any, Any]:
+    """Returns the results of the child jobs that succeeded."""
+    results = {}
+    for (key, message), child in zip(messages.items(), children, strict=True):
+        if child.state == "done" and isinstance(message, TaskMessage):
+            results[key] = message.task._arguments.decode_result(child.value)
+        elif child.state == "done":
+            results[key] = child.value
+    return results
+
+
+def _child_failed(name: str, messages: dict[Any, Any], outcome: _Outcome) -> ChildFailed:
+    cause = outcome.error_message or outcome.error_class
+    error = ChildFailed(f'the child {outcome.child_id} of the step "{name}" failed: {cause}')
+    error.id, error.reason = outcome.child_id, outcome.error_class
+    error.results = _child_results(messages, outcome.result)
+    error.errors = {
+        key: child.error_message or child.error_class
+        for key, child in zip(messages, outcome.result, strict=True)
+        if child.state != "done"
+    }
+    return error
+
+
+def _call(
+    owner: Any, name: str, children: Any, undo: Any, is_async: bool = False, is_single: bool = False
+) -> _Wait:
+    job, options = _check_may_begin(owner, name, "within", *(_FUNCTION_OPTIONS if undo else ()))
     if isinstance(children, str):
         raise TypeError("children: expected a list or dict of jobs, got str")
     is_mapping = isinstance(children, Mapping)
@@ -483,31 +557,29 @@ def _call(owner: Any, name: str, children: Any) -> _Wait:
     with suppress(TypeError):  # keys that cannot be compared keep their order
         messages = {key: messages[key] for key in sorted(keys)}
 
-    def finish(reply: Any) -> Any:
-        outcome = _unless_suspended(name, reply[0])
-        results, errors = {}, {}
-        for (key, message), fields in zip(messages.items(), reply[1], strict=True):
-            child = _Outcome(*fields)
-            if child.state != "done":
-                errors[key] = child.error_message or child.error_class
-            elif isinstance(message, TaskMessage):
-                results[key] = message.task._arguments.decode_result(child.value)
-            else:
-                results[key] = child.value
+    def decode(outcomes: list[_Outcome]) -> Any:
+        results = _child_results(messages, outcomes)
+        return results[0] if is_single else {key: results[key] for key in keys if key in results}
+
+    def begin() -> _Outcome:
+        fields, each = job._call(name, prepared, identity, within, step._options, undoable)
+        outcomes = [_Outcome(*child) for child in each]
+        return _unless_suspended(name, fields)._replace(has_result=True, result=outcomes)
+
+    def finish(outcome: _Outcome) -> Any:
         if outcome.state == "failed":
-            cause = outcome.error_message or outcome.error_class
-            error = ChildFailed(
-                f'the child {outcome.child_id} of the step "{name}" failed: {cause}'
-            )
-            error.id, error.reason = outcome.child_id, outcome.error_class
-            error.results, error.errors = results, errors
-            raise error
-        return {key: results[key] for key in keys} if is_mapping else list(results.values())
+            raise _child_failed(name, messages, outcome)
+        results = decode(outcome.result)
+        return results if is_mapping or is_single else list(results.values())
 
     prepared = tuple(messages.values())
     identity = ascii([str(key) for key in messages]).encode() if is_mapping else b""
-    within = _not_negative(options.get("within"))
-    return _Wait(job, name, lambda: job._call(name, prepared, identity, within), finish)
+    options = dict(options)
+    within = _not_negative(options.pop("within", None))
+    step: Step[Any] = Step(job, name, options, None, undo, is_async)
+    step._decode_result = decode
+    undoable = step if undo else None
+    return _Wait(job, name, begin, finish, undoable)
 
 
 class StepMethods:
@@ -525,15 +597,22 @@ class StepMethods:
     ) -> StepMethods:
         """Returns the step methods with options: job.using(tries=5).step("charge", charge).
 
-        For step(), `tries`, `backoff` and `timeout` (seconds for each try) replace the job's. For
-        call() and call_all(), `within` is the timeout in seconds, after which the child jobs are
-        cancelled and ChildFailed is raised.
+        For step() and for any undo, `tries`, `backoff` and `timeout` (seconds for each try) replace
+        the job's. For call() and call_all(), `within` is the timeout in seconds, after which the
+        child jobs are cancelled and ChildFailed is raised.
         """
         options: dict[str, Any] = {"tries": tries, "backoff": backoff, "timeout": timeout}
         validate_task("step", {}, options)
         options["within"] = within
         job, earlier = (self.job, self.options) if isinstance(self, _Using) else (self, {})
         return _Using(job, earlier | {k: v for k, v in options.items() if v is not None})
+
+    # A ParamSpec allows no further keyword, so the arguments are not checked if there is an undo.
+    @overload
+    def step(
+        self, name: str, function: Callable[..., R], /, *args: Any, undo: Undo | None, **kwargs: Any
+    ) -> R:
+        ...
 
     @overload
     def step(
@@ -550,21 +629,46 @@ class StepMethods:
     def step(self, name: str, function: Callable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
         ...
 
-    def step(self: Any, name: str, function: Any, /, *args: Any, **kwargs: Any) -> Any:
+    def step(
+        self: Any, name: str, function: Any, /, *args: Any, undo: Any = None, **kwargs: Any
+    ) -> Any:
         """Calls function(*args, **kwargs) and stores its result, which later runs return instead.
 
         The result is converted by the function's return annotation, as a task's result is. A crash
         before it is stored repeats the function. Steps with the same name are numbered in the order
-        in which they begin. See Step for long loops.
+        in which they begin. See Step for the idempotency key and for long loops.
 
         An exception, a timeout or a crash in the function uses a try of the step and ends the run;
         see using(). After the last try, every later run gets StepFailed. If the result cannot be
         stored, the step is done all the same, and every run gets InvalidStepValue.
 
+        `undo` runs if the job gives up or is cancelled after the step has started, even if the step
+        failed. It is called with the same arguments, or with none if it has no parameters for them,
+        and can also take the Step. If neither fits, TypeError is raised before the step starts.
+
         Raises Suspended if the worker is stopping, UncommittedTransaction if a database transaction
         is open before or after the call, LeaseLost, and RuntimeError inside another step.
         """
-        return _step(Step(self, name, function), args, kwargs)
+        step = _function_step(self, name, function, args, kwargs, undo, is_async=False)
+        return step._result_of(_execute(step, step._begin()))
+
+    @overload
+    async def astep(
+        self,
+        name: str,
+        function: Callable[..., Awaitable[R]],
+        /,
+        *args: Any,
+        undo: Undo | None,
+        **kwargs: Any,
+    ) -> R:
+        ...
+
+    @overload
+    async def astep(
+        self, name: str, function: Callable[..., R], /, *args: Any, undo: Undo | None, **kwargs: Any
+    ) -> R:
+        ...
 
     @overload
     async def astep(
@@ -589,22 +693,33 @@ class StepMethods:
     ) -> R:
         ...
 
-    async def astep(self: Any, name: str, function: Any, /, *args: Any, **kwargs: Any) -> Any:
-        """step() for asyncio. The function is called on the event loop, and may be async.
+    async def astep(
+        self: Any, name: str, function: Any, /, *args: Any, undo: Any = None, **kwargs: Any
+    ) -> Any:
+        """step() for asyncio. The function and undo are called on the event loop, and may be async.
 
         Several steps can run at once, for example in gather(). The awaitable methods raise
         Suspended or a failure only after the running steps have stored their results. A later run
         may see them end in another order, so a race belongs inside one step's function. Concurrent
         sleeps, waits or calls make the job dead. A step's function must not await another step.
         """
-        step: Step[Any] = Step(self, name, function)
-        try:
-            with _counted_as_running(step._job):
-                return await _astep(step, args, kwargs)
-        except (Suspended, StepFailed):
-            await _Run.of(step._job).in_thread(lambda: None)  # a concurrent call replays first
-            await let_running_steps_finish(step._job)
-            raise
+        step = _function_step(self, name, function, args, kwargs, undo, is_async=True)
+        async with _concurrent_step(step._job) as run:
+            return step._result_of(await _aexecute(step, await run.in_thread(step._begin)))
+
+    def commit(self) -> None:
+        """Marks a point of no return: the steps that have begun so far are never undone.
+
+        It is itself a step, named "commit", and can raise Suspended.
+        """
+        job, _ = _check_may_begin(self, "commit")
+        _unless_suspended("commit", job._commit())
+
+    async def acommit(self) -> None:
+        """commit() for asyncio. It also applies to the steps of concurrent tasks."""
+        job, _ = _check_may_begin(self, "commit")
+        async with _concurrent_step(job) as run:
+            _unless_suspended("commit", await run.in_thread(job._commit))
 
     def sleep(self: Any, name: str, seconds: Seconds) -> None:
         """Suspends the job until `seconds` (or a timedelta) after a run first reached this step.
@@ -662,60 +777,107 @@ class StepMethods:
         ...
 
     @overload
-    def call(self, name: str, task: str | _DjangoTask, /, *args: Any, **kwargs: Any) -> Any:
+    def call(
+        self,
+        name: str,
+        task: str | _DjangoTask,
+        /,
+        *args: Any,
+        undo: Undo | None = None,
+        **kwargs: Any,
+    ) -> Any:
         ...
 
-    def call(self: Any, name: str, task: Any, /, *args: Any, **kwargs: Any) -> Any:
+    @overload
+    def call(
+        self, name: str, task: Task[..., R], /, *args: Any, undo: Undo | None, **kwargs: Any
+    ) -> R:
+        ...
+
+    def call(
+        self: Any, name: str, task: Any, /, *args: Any, undo: Any = None, **kwargs: Any
+    ) -> Any:
         """Pushes a child job once, suspends this job until it has ended, and returns its result.
 
         A task is followed by its arguments, and its result has its return type. A job name is
         followed by the payload and push options: call("label", "label.print", {...}, queue="php").
         The default queue is this job's, and the restrictions of Queue.batch() apply.
 
+        `undo` is as in step(), but runs only if the child job succeeded, and takes only the Step or
+        nothing. Step.result is the child job's result.
+
         Raises ChildFailed if the child job is dead, cancelled or deleted.
         """
-        return _call(self, name, [_child(task, *args, **kwargs)]).run()[0]
+        return _call(self, name, [_child(task, *args, **kwargs)], undo, is_single=True).run()
 
     @overload
     async def acall(self, name: str, task: Task[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R:
         ...
 
     @overload
-    async def acall(self, name: str, task: str | _DjangoTask, /, *args: Any, **kwargs: Any) -> Any:
+    async def acall(
+        self,
+        name: str,
+        task: str | _DjangoTask,
+        /,
+        *args: Any,
+        undo: Undo | None = None,
+        **kwargs: Any,
+    ) -> Any:
         ...
 
-    async def acall(self: Any, name: str, task: Any, /, *args: Any, **kwargs: Any) -> Any:
+    @overload
+    async def acall(
+        self, name: str, task: Task[..., R], /, *args: Any, undo: Undo | None, **kwargs: Any
+    ) -> R:
+        ...
+
+    async def acall(
+        self: Any, name: str, task: Any, /, *args: Any, undo: Any = None, **kwargs: Any
+    ) -> Any:
         """call() for asyncio."""
-        return (await _call(self, name, [_child(task, *args, **kwargs)]).arun())[0]
+        child = _child(task, *args, **kwargs)
+        return await _call(self, name, [child], undo, is_async=True, is_single=True).arun()
 
     @overload
-    def call_all(self, name: str, children: dict[K, Any]) -> dict[K, Any]:
+    def call_all(
+        self, name: str, children: dict[K, Any], *, undo: Undo | None = None
+    ) -> dict[K, Any]:
         ...
 
     @overload
-    def call_all(self, name: str, children: Iterable[Member]) -> list[Any]:
+    def call_all(
+        self, name: str, children: Iterable[Member], *, undo: Undo | None = None
+    ) -> list[Any]:
         ...
 
-    def call_all(self: Any, name: str, children: Any) -> Any:
+    def call_all(self: Any, name: str, children: Any, *, undo: Undo | None = None) -> Any:
         """Like call(), for child jobs that run at the same time. Waits until all have ended.
 
         The child jobs are as in Queue.batch(), such as task.message(...). Returns a list of their
         results, or a dict with the same keys. Raises ValueError if an earlier run had another
         number of child jobs or other keys, which are compared by str().
+
+        `undo` runs once if any child job succeeded. Step.result is a dict of the results of those
+        that did, by key or position.
         """
-        return _call(self, name, children).run()
+        return _call(self, name, children, undo).run()
 
     @overload
-    async def acall_all(self, name: str, children: dict[K, Any]) -> dict[K, Any]:
+    async def acall_all(
+        self, name: str, children: dict[K, Any], *, undo: Undo | None = None
+    ) -> dict[K, Any]:
         ...
 
     @overload
-    async def acall_all(self, name: str, children: Iterable[Member]) -> list[Any]:
+    async def acall_all(
+        self, name: str, children: Iterable[Member], *, undo: Undo | None = None
+    ) -> list[Any]:
         ...
 
-    async def acall_all(self: Any, name: str, children: Any) -> Any:
+    async def acall_all(self: Any, name: str, children: Any, *, undo: Undo | None = None) -> Any:
         """call_all() for asyncio."""
-        return await _call(self, name, children).arun()
+        return await _call(self, name, children, undo, is_async=True).arun()
 
 
 class _Using(StepMethods):

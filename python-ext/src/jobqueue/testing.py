@@ -25,6 +25,7 @@ from ._attempt import Attempt
 from ._callbacks import await_result, is_loop_running
 from ._memory_transactions import PUSH_METHODS, MemoryTransactions, current_label
 from ._runner import Runner
+from .errors import JobUndone
 from .queue import Queue, Seconds
 from .records import Event, JobInfo
 from .tasks import Task
@@ -170,6 +171,8 @@ class JobTester:
         Stops at the first failure and raises the exception of the handler or failure hook. A
         failure without an exception, such as job.fail() or a missing handler, raises
         AssertionError. With raise_errors=False, failures are only stored, as in production.
+
+        A job that gives up raises JobUndone or UndoFailed after its undos, if it has any.
         """
         if is_loop_running():
             raise RuntimeError("in an async test, use `await arun_pending()`, not run_pending()")
@@ -250,7 +253,8 @@ class JobTester:
         elif error is None and not self._is_expected(attempt):
             outcome = _core.outcome_name(attempt.outcome)
             error = AssertionError(f'the job "{job.name}" ended with the outcome {outcome}')
-        if error is not None:
+        is_cancelled = isinstance(error, JobUndone) and error.reason == "cancelled"
+        if error is not None and not is_cancelled:
             self._errors.append(error)
 
     # ---- immediate mode ----------------------------------------------------------------------

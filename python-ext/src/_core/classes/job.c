@@ -71,6 +71,7 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
     self->lock = queue->parent ? &queue->parent->lock : &queue->lock;
     self->job = job;
     self->kind = kind;
+    self->has_steps = jobq_job_may_have_steps(job);
     self->needs_lock = kind == CORE_JOB_RESERVED;
     core_job_copy_numbers(self);
     if (!(self->id = PyUnicode_FromString(jobq_job_id(job))) ||
@@ -199,6 +200,7 @@ static PyMemberDef members[] = {
     {"_renewed", NUMBER(JOBQ_JOB_RENEWED), NULL},
     {"_queue", T_OBJECT, offsetof(core_job, queue), READONLY, NULL},
     {"_concurrent", T_BOOL, offsetof(core_job, concurrent), READONLY, NULL},
+    {"_has_steps", T_BOOL, offsetof(core_job, has_steps), 0, NULL},
     {"_lease_lost", T_BOOL, offsetof(core_job, lease_lost), READONLY, NULL},
     {"_outcome", T_OBJECT, offsetof(core_job, outcome), 0, NULL},
     {"_cleanups", T_OBJECT, offsetof(core_job, cleanups), 0, NULL},

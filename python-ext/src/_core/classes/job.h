@@ -21,6 +21,7 @@ typedef struct {
     bool lease_lost; /* only for CORE_JOB_RESERVED */
     bool needs_lock; /* calls lock `queue`: the job came from Queue.reserve() or runs inline */
     bool used_store; /* the handler made a store call, so settling must take `lock` */
+    bool has_steps;  /* it may have stored some, or this run has tried to begin one */
     bool concurrent; /* runs as an asyncio task alongside other jobs (async_concurrency) */
     int interrupt;   /* JOBQ_INTERRUPT_* (timeout or stop) that a concurrent job received */
     /* Indexed by jobq_job_number. Copied, so that they stay readable without `job`. */

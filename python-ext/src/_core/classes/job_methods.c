@@ -447,6 +447,14 @@ PyMethodDef core_job_methods[] = {
      "is_suspended($self, /)\n--\n\n"
      "Returns whether a step has suspended the job, which overrides any other outcome. Call\n"
      "release() on such a job if it came from Queue.reserve()."},
+    {"is_undoing", METHOD(core_job_is_undoing), METH_NOARGS,
+     "is_undoing($self, /)\n--\n\n"
+     "Returns whether this run only serves to undo the job. Before the run's first step, it\n"
+     "may read the store."},
+    {"_commit", METHOD(core_job_commit), METH_NOARGS, NULL},
+    {"_give_up", METHOD(core_job_give_up), METH_NOARGS, NULL},
+    {"_suspend_to_undo", METHOD(core_job_suspend_to_undo), METH_VARARGS, NULL},
+    {"_check_undos", METHOD(core_job_check_undos), METH_NOARGS, NULL},
     {"_step_begin", METHOD(core_job_step_begin), METH_VARARGS, NULL},
     {"_step_checkpoint", METHOD(core_job_step_checkpoint), METH_VARARGS, NULL},
     {"_step_done", METHOD(core_job_step_done), METH_VARARGS, NULL},

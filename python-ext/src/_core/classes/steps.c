@@ -3,7 +3,8 @@
  * Private methods of Job for jobqueue/steps.py, and the native part of Queue.signal().
  *
  * The methods of Job return a jobq_step as the tuple (state name, handle, has a value, value, error
- * class, error message, error location, error trace, child id).
+ * class, error message, error location, error trace, child id, idempotency key, has a result,
+ * result).
  */
 #include "classes/steps.h"
 
@@ -23,17 +24,25 @@ static jobq_step_value value_of(PyObject *bytes)
                              JOBQ_FORMAT_MSGPACK};
 }
 
-static PyObject *make_step(core_state *state, const jobq_step *step)
+static PyObject *make_step(core_job *self, const jobq_step *step)
 {
-    PyObject *value = make_value(state, step->value);
-    if (!value) {
+    char key[JOBQ_STEP_KEY_SIZE] = "";
+    if (!step->child_id && (step->state == JOBQ_STEP_RUNNING || step->state == JOBQ_STEP_UNDO) &&
+        !core_check(self->state, jobq_job_step_key(self->job, step, key))) {
         return NULL;
     }
-    return Py_BuildValue("(snONNNNNN)", jobq_step_state_name(step->state), (Py_ssize_t)step->handle,
-                         step->value.body ? Py_True : Py_False, value,
+    PyObject *value = make_value(self->state, step->value);
+    PyObject *result = value ? make_value(self->state, step->result) : NULL;
+    if (!result) {
+        Py_XDECREF(value);
+        return NULL;
+    }
+    return Py_BuildValue("(snONNNNNNsON)", jobq_step_state_name(step->state),
+                         (Py_ssize_t)step->handle, step->value.body ? Py_True : Py_False, value,
                          core_str_or_none(step->error_class), core_str_or_none(step->error_message),
                          core_str_or_none(step->error_where), core_str_or_none(step->error_trace),
-                         core_str_or_none(step->child_id));
+                         core_str_or_none(step->child_id), key,
+                         step->result.body ? Py_True : Py_False, result);
 }
 
 /* ---- in a handler ---------------------------------------------------------------------------- */
@@ -50,42 +59,57 @@ static bool lock_job(core_job *self)
     if (!core_lock_acquire(self->lock)) {
         return false;
     }
-    if (core_job_check_not_ended(self) && self->outcome) {
+    if (!core_job_check_not_ended(self)) {
+        core_lock_release(self->lock);
+        return false;
+    }
+    return true;
+}
+
+static bool lock_job_for_step(core_job *self)
+{
+    if (!lock_job(self)) {
+        return false;
+    }
+    if (self->outcome) {
         PyErr_Format(
             PyExc_RuntimeError, "cannot run a step: the job's outcome is already set (%s)",
             jobq_outcome_name((jobq_outcome)PyLong_AsLong(PyTuple_GetItem(self->outcome, 0))));
-    }
-    if (PyErr_Occurred()) {
         core_lock_release(self->lock);
+        return false;
     }
-    return !PyErr_Occurred();
+    return true;
 }
 
 /* Sets `result` to the tuple for `step` after the call, or leaves it NULL after an error. */
 #define STEP_CALL(job, step, result, call)                          \
     do {                                                            \
         int rc_;                                                    \
-        if (lock_job(job)) {                                        \
+        if (lock_job_for_step(job)) {                               \
             Py_BEGIN_ALLOW_THREADS rc_ = (call);                    \
             Py_END_ALLOW_THREADS if (core_check((job)->state, rc_)) \
             {                                                       \
-                result = make_step((job)->state, &(step));          \
+                result = make_step(job, &(step));                   \
             }                                                       \
             core_job_copy_numbers(job);                             \
             core_lock_release((job)->lock);                         \
         }                                                           \
     } while (0)
 
-/* _step_begin(name, options) */
+/* _step_begin(name, options, the Step if it has an undo or None) */
 PyObject *core_job_step_begin(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
     jobq_step step = {0};
     PyObject *options, *result = NULL;
     jobq_conf *conf;
-    if (PyArg_ParseTuple(args, "O&O!", core_str_arg_read, &name, &PyDict_Type, &options) &&
+    int has_undo;
+    if (PyArg_ParseTuple(args, "O&O!p", core_str_arg_read, &name, &PyDict_Type, &options,
+                         &has_undo) &&
         (conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options))) {
-        STEP_CALL(self, step, result, jobq_job_step_begin(self->job, name.p, conf, &step));
+        STEP_CALL(self, step, result,
+                  has_undo ? jobq_job_step_begin_with_undo(self->job, name.p, conf, &step)
+                           : jobq_job_step_begin(self->job, name.p, conf, &step));
         jobq_conf_free(conf);
     }
     return result;
@@ -207,30 +231,37 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
 {
     jobq_step step = {0};
     int rc = 0;
-    if (!lock_job(self)) {
+    if (!lock_job_for_step(self)) {
         return NULL;
     }
     Py_BEGIN_ALLOW_THREADS rc = jobq_job_call(self->job, name, call, &step, children);
     Py_END_ALLOW_THREADS core_job_copy_numbers(self);
     PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
-    for (size_t i = 0; list && step.state != JOBQ_STEP_SUSPENDED && i < call->count; i++) {
-        core_list_add(&list, make_step(self->state, &children[i]));
+    const bool has_children = step.state != JOBQ_STEP_SUSPENDED && step.state != JOBQ_STEP_SKIPPED;
+    for (size_t i = 0; list && has_children && i < call->count; i++) {
+        core_list_add(&list, make_step(self, &children[i]));
     }
-    step.value = (jobq_step_value){0}; /* it repeats the children's results */
-    PyObject *result = list ? Py_BuildValue("(NN)", make_step(self->state, &step), list) : NULL;
+    /* These repeat the children's results, but the value of an undo is its checkpoint. */
+    step.result = (jobq_step_value){0};
+    if (step.state != JOBQ_STEP_UNDO) {
+        step.value = (jobq_step_value){0};
+    }
+    PyObject *result = list ? Py_BuildValue("(NN)", make_step(self, &step), list) : NULL;
     core_lock_release(self->lock);
     return result;
 }
 
-/* _call(name, tuple of jobs, keys as bytes, timeout or None) -> (step, the children's steps) */
+/* _call(name, tuple of jobs, keys as bytes, timeout or None, options of the undo, the Step if it
+ * has an undo or None) -> (step, the children's steps) */
 PyObject *core_job_call(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
-    PyObject *items, *timeout;
+    PyObject *items, *timeout, *options;
+    int has_undo;
     const char *keys;
     int64_t ms = -1;
-    if (!PyArg_ParseTuple(args, "O&O!yO", core_str_arg_read, &name, &PyTuple_Type, &items, &keys,
-                          &timeout) ||
+    if (!PyArg_ParseTuple(args, "O&O!yOO!p", core_str_arg_read, &name, &PyTuple_Type, &items, &keys,
+                          &timeout, &PyDict_Type, &options, &has_undo) ||
         (timeout != Py_None && !core_read_duration(timeout, "within", &ms))) {
         return NULL;
     }
@@ -239,10 +270,12 @@ PyObject *core_job_call(core_job *self, PyObject *args)
     if (!children) {
         return PyErr_NoMemory();
     }
-    jobq_message **messages = core_messages_new(self->state, items);
-    const jobq_call call = {messages, n, keys, strlen(keys), .timeout_ms = ms};
+    jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
+    jobq_message **messages = conf ? core_messages_new(self->state, items) : NULL;
+    const jobq_call call = {messages, n, keys, strlen(keys), ms, has_undo, conf};
     PyObject *result = messages ? call_children(self, name.p, &call, children) : NULL;
     core_messages_free(messages);
+    jobq_conf_free(conf);
     PyMem_Free(children);
     return result;
 }
@@ -251,6 +284,66 @@ PyObject *core_job_is_suspended(core_job *self, PyObject *Py_UNUSED(unused))
 {
     return core_job_check_not_ended(self) ? PyBool_FromLong(jobq_job_is_suspended(self->job))
                                           : NULL;
+}
+
+/* ---- undoing a job --------------------------------------------------------------------------- */
+
+PyObject *core_job_commit(core_job *self, PyObject *Py_UNUSED(unused))
+{
+    jobq_step step = {0};
+    PyObject *result = NULL;
+    STEP_CALL(self, step, result, jobq_job_commit(self->job, &step));
+    return result;
+}
+
+PyObject *core_job_give_up(core_job *self, PyObject *Py_UNUSED(unused))
+{
+    if (!core_job_check_not_ended(self)) {
+        return NULL;
+    }
+    jobq_job_give_up(self->job);
+    Py_RETURN_NONE;
+}
+
+/* _suspend_to_undo(outcome) */
+PyObject *core_job_suspend_to_undo(core_job *self, PyObject *args)
+{
+    int outcome, rc;
+    if (!PyArg_ParseTuple(args, "i", &outcome) || !lock_job(self)) {
+        return NULL;
+    }
+    Py_BEGIN_ALLOW_THREADS rc = jobq_job_suspend_to_undo(self->job, (jobq_outcome)outcome);
+    Py_END_ALLOW_THREADS core_lock_release(self->lock);
+    return core_check(self->state, rc) ? PyBool_FromLong(rc) : NULL;
+}
+
+PyObject *core_job_is_undoing(core_job *self, PyObject *Py_UNUSED(unused))
+{
+    int rc;
+    if (!lock_job(self)) {
+        return NULL;
+    }
+    Py_BEGIN_ALLOW_THREADS rc = jobq_job_is_undoing(self->job);
+    Py_END_ALLOW_THREADS core_lock_release(self->lock);
+    return core_check(self->state, rc) ? PyBool_FromLong(rc) : NULL;
+}
+
+/* _check_undos() -> None, or (is undone, reason, error class, message, trace) */
+PyObject *core_job_check_undos(core_job *self, PyObject *Py_UNUSED(unused))
+{
+    jobq_undo_end end;
+    int rc;
+    if (!lock_job(self)) {
+        return NULL;
+    }
+    Py_BEGIN_ALLOW_THREADS rc = jobq_job_check_undos(self->job, &end);
+    Py_END_ALLOW_THREADS core_lock_release(self->lock);
+    if (rc <= 0) {
+        return core_none_or_raise(self->state, rc);
+    }
+    return Py_BuildValue("(OsNNN)", end.is_undone ? Py_True : Py_False, end.reason,
+                         core_str_or_none(end.error_class), core_str_or_none(end.message),
+                         core_str_or_none(end.trace));
 }
 
 /* ---- outside a handler ----------------------------------------------------------------------- */

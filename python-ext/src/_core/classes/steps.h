@@ -17,6 +17,11 @@ PyObject *core_job_sleep(core_job *self, PyObject *args);
 PyObject *core_job_wait_for(core_job *self, PyObject *args);
 PyObject *core_job_call(core_job *self, PyObject *args);
 PyObject *core_job_is_suspended(core_job *self, PyObject *unused);
+PyObject *core_job_commit(core_job *self, PyObject *unused);
+PyObject *core_job_give_up(core_job *self, PyObject *unused);
+PyObject *core_job_suspend_to_undo(core_job *self, PyObject *args);
+PyObject *core_job_is_undoing(core_job *self, PyObject *unused);
+PyObject *core_job_check_undos(core_job *self, PyObject *unused);
 
 PyObject *core_queue_signal(core_queue *self, PyObject *args);
 

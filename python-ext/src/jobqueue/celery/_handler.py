@@ -85,7 +85,7 @@ class TaskHandler:
             self.app.queue.cancel(job.id)
             return job.release()
         if request.expires and request.revoked():
-            return job.fail(f"the task expired at {request.expires}")
+            return job.fail(f"the task expired at {request.expires}", undo=False)
         request.on_reject = lambda logger, errors, requeue: job.release() if requeue else None
         signals.task_received.send(sender=self.worker, request=request)
         request.on_accepted(os.getpid(), time.monotonic())
@@ -124,7 +124,7 @@ class TaskHandler:
         if run.retry_at is not None:
             run.end(failure.retval)
         elif failure.state != states.RETRY:
-            job.fail(error)
+            job.fail(error, undo=False)
         elif isinstance(error, BaseException):
             record_error(job, error)  # the retry is in another queue; the metrics count a failure
 

@@ -92,7 +92,9 @@ class ConsumedJobs:
         with self._lock:
             self._forget(job)
             if job._outcome is None:
-                return job.release() if requeue else job.fail("a consumer rejected the message")
+                if requeue:
+                    return job.release()
+                return job.fail("a consumer rejected the message", undo=False)
 
     def _forget(self, job: Job) -> None:
         self._waiting = {id: run for id, run in self._waiting.items() if run.job is not job}

@@ -3,6 +3,8 @@
 """Runs steps and child jobs in place on Django's immediate backend. Nothing waits or is retried."""
 from __future__ import annotations
 
+import itertools
+import traceback
 import uuid
 from typing import Any
 
@@ -11,20 +13,51 @@ from django.utils.module_loading import import_string
 
 from .._callbacks import await_result, is_awaitable
 from .._core import decode, encode
-from .._reporting import describe_error, may_retry
-from ..steps import StepMethods, _Outcome, _Run
+from .._reporting import class_name, describe_error, log_exception, may_retry, ungrouped
+from ..errors import StepError, UndoFailed
+from ..steps import Step, StepMethods, _Outcome, _Run
 from ..tasks import TaskMessage
 from ._api import normalize_json, packages, tasks
 from ._results import new_result, update
 
 IMMEDIATE_BACKENDS = tuple(package.backends.immediate.ImmediateBackend for package in packages)
+_STEP_ERRORS = frozenset(map(class_name, StepError.__subclasses__()))
+
+_running: dict[str, ImmediateJob] = {}  # by the id of the task's result
 
 
 def job_of(context: Any) -> ImmediateJob:
     result = context.task_result
     if not isinstance(result.task.get_backend(), IMMEDIATE_BACKENDS):
         raise AttributeError(f'the task backend "{result.backend}" does not provide context.job')
-    return ImmediateJob(result.id, result.backend)
+    return _running.setdefault(result.id, ImmediateJob(result.id, result.backend))
+
+
+def _finish_task(task_result: Any, **kwargs: Any) -> None:
+    """Receives task_finished, which tells only the class of the task's exception."""
+    job = _running.get(task_result.id)
+    if job is None:
+        return
+    path = task_result.errors[-1].exception_class_path if task_result.errors else None
+    try:
+        if path in _STEP_ERRORS or (path == "builtins.ExceptionGroup" and job._has_failed_step):
+            job._run_undos()
+    except UndoFailed as error:
+        log_exception(f'the task "{task_result.task.module_path}"', error)
+        text = "".join(traceback.format_exception(error))
+        task_result.errors.append(
+            tasks.base.TaskError(exception_class_path=class_name(UndoFailed), traceback=text)
+        )
+    finally:
+        del _running[task_result.id]
+
+
+for _package in packages:
+    _package.signals.task_finished.connect(_finish_task)
+
+
+def _stored(value: Any) -> _Outcome:
+    return _Outcome("done", value=decode(encode(value)))
 
 
 class ImmediateJob(StepMethods):
@@ -36,6 +69,9 @@ class ImmediateJob(StepMethods):
     def __init__(self, id: str, alias: str) -> None:
         self.id, self._alias, self._run = id, alias, _Run()
         self._run.in_thread = lambda call: sync_to_async(call)()  # the thread of the transaction
+        self._handles = itertools.count()
+        self._undos: dict[int, tuple[Step[Any], _Outcome]] = {}  # the pending ones, by handle
+        self._has_failed_step = self._is_undoing = False
 
     def __getattr__(self, name: str) -> Any:
         raise AttributeError(
@@ -43,25 +79,57 @@ class ImmediateJob(StepMethods):
             "jobqueue.django.testing.job_tester() and its run_immediately()"
         )
 
-    def _step_begin(self, name: str, options: Any) -> _Outcome:
-        return _Outcome("running")
+    def _step_begin(self, name: str, options: Any, undoable: Step[Any] | None) -> _Outcome:
+        begun = _Outcome("running", next(self._handles), key=str(uuid.uuid4()))
+        if undoable:
+            self._undos[begun.handle] = undoable, begun._replace(state="undo")
+        return begun
+
+    def _keep_result(self, handle: int, result: Any) -> None:
+        if handle in self._undos:
+            step, undo = self._undos[handle]
+            self._undos[handle] = step, undo._replace(has_result=True, result=result)
 
     def _step_done(self, handle: int, value: Any) -> _Outcome:
-        return _Outcome("done", value=decode(encode(value)))
+        self._keep_result(handle, _stored(value).value)
+        return _stored(value)
 
-    _step_checkpoint = _step_done
+    def _step_checkpoint(self, handle: int, value: Any) -> _Outcome:
+        return _stored(value)
 
     def _step_done_without_result(self, handle: int, reason: bytes) -> _Outcome:
         return _Outcome("done", error_message=reason.decode())
 
     def _step_failed(self, handle: int, texts: Any, code: Any, *retries: Any) -> _Outcome:
-        return _Outcome("failed", handle, True, code, *map(bytes.decode, texts))
+        self._has_failed_step = True
+        return _Outcome("failed", handle, True, code, *(text.decode() for text in texts))
 
     def _sleep(self, name: str, seconds: Any) -> _Outcome:
         return _Outcome("done")
 
     def _wait_for(self, names: Any, timeout: Any) -> Any:
+        self._has_failed_step = True
         return _Outcome("timed_out"), 0
+
+    def _commit(self) -> _Outcome:
+        self._undos.clear()
+        return _Outcome("done")
+
+    def _run_undos(self) -> None:
+        """Runs the pending undos, newest first. Raises UndoFailed at the first one that fails."""
+        self._is_undoing = True
+        while self._undos:
+            _, (step, begun) = self._undos.popitem()
+            try:
+                with step._running(begun) as undo:
+                    if is_awaitable(value := undo(step)):
+                        async_to_sync(await_result)(value)
+            except Exception as error:
+                self._undos.clear()
+                raise UndoFailed(f'the undo of the step "{step.name}" failed: {error}') from error
+
+    def is_undoing(self) -> bool:
+        return self._is_undoing
 
     def is_suspended(self) -> bool:
         return False
@@ -76,20 +144,37 @@ class ImmediateJob(StepMethods):
 
     checkpoint = extend = keep_alive = progress
 
-    def _call(self, name: str, messages: Any, keys: bytes, within: Any) -> Any:
+    def _call(
+        self, name: str, messages: Any, keys: bytes, within: Any, options: Any, undoable: Any
+    ) -> Any:
         children = [self._run_child(message) for message in messages]
+        states = {child.state for child in children}
+        self._has_failed_step |= "failed" in states
+        if "done" in states:
+            self._keep_result(self._step_begin(name, options, undoable).handle, children)
         return next((c for c in children if c.state == "failed"), _Outcome("done")), children
 
     def _run_child(self, message: Any) -> _Outcome:
         child: Any = ImmediateJob(str(uuid.uuid4()), self._alias)
         try:
-            return self._step_done(0, child._run_task(message))
+            return _stored(child._run_task(message))
         except Exception as error:
             reason = "attempts_exhausted" if may_retry(child, error) else "not_retryable"
             text = ": ".join(describe_error(error)[:2])
             return _Outcome("failed", error_class=reason, error_message=text, child_id=child.id)
 
-    def _run_task(self: Any, message: Any) -> Any:
+    def _run_task(self, message: Any) -> Any:
+        _running[self.id] = self
+        try:
+            return self._call_task(message)
+        except Exception as error:
+            if isinstance(ungrouped(error), StepError):
+                self._run_undos()
+            raise
+        finally:
+            del _running[self.id]
+
+    def _call_task(self: Any, message: Any) -> Any:
         payload = decode(encode(message[1])) or {}
         if isinstance(message, TaskMessage):
             value = message.task.run(self, payload)

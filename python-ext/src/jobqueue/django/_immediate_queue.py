@@ -78,7 +78,7 @@ class _ImmediateQueue(DjangoThreadQueue):
         except Exception as error:
             log_exception(f'the task "{job.name}"', error)
             running.failure = error
-        job.fail(running.failure)
+        job.fail(running.failure, undo=False)
         hook, info = task and task.options.get("failed"), self.find(job.id)
         if hook and info and info.state is State.DEAD:
             _call(hook, info, recorded_error(info))
@@ -98,8 +98,12 @@ class _ReservedJob(ImmediateJob):
             return super().__getattr__(name)
         return getattr(self._job, name)
 
-    def fail(self, reason: str | BaseException) -> None:
+    def fail(self, reason: str | BaseException, *, undo: bool = True) -> None:
         self.failure = reason
+        if undo:
+            self.defer(self._run_undos)
+        else:
+            self._undos.clear()
 
     def delete(self) -> None:
         """Does nothing, because the job is not retried anyway."""

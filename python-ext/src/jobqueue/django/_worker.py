@@ -266,7 +266,8 @@ class _TaskRunner:
         try:
             value = normalize_json(value)
         except (TypeError, ValueError) as error:
-            job.fail(error)  # a retry would repeat the task's work and fail in the same way
+            # A retry would repeat the task's work and fail in the same way.
+            job.fail(error, undo=False)
             return None
         self.successes[job] = update(
             result,

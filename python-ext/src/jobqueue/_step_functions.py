@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: MIT
+"""Decides from their signatures how the function and the undo of a step are called."""
+from __future__ import annotations
+
+import inspect
+import typing
+from contextlib import suppress
+from typing import Any
+
+from ._annotations import Scope, function_scope, signature
+from ._arguments import Conversion
+from ._callbacks import is_async, reject_generator
+
+
+class StepFunction:
+    """A function with its arguments. `step_class` is Step, whose module imports this one."""
+
+    def __init__(self, name: str, function: Any, args: Any, kwargs: Any, step_class: type) -> None:
+        if not callable(function):
+            raise TypeError(f'the step "{name}" requires a function, got {type(function).__name__}')
+        self.name, self.function, self.args, self.kwargs = name, function, args, kwargs
+        self.cursor: Conversion | None = None  # set if the function receives the Step
+        self._signature: inspect.Signature | None = None
+        self._scope = Scope(function if isinstance(function, type) else step_class)
+        if not isinstance(function, type):
+            with suppress(ValueError):  # some built-in functions have no signature
+                self._signature, self._scope = signature(function), function_scope(function)
+        parameters = self._signature.parameters if self._signature else None
+        self._first = next(iter(parameters.values())) if parameters else None
+        annotation = None
+        with suppress(TypeError):  # for example, a class that only type checkers import
+            annotation = self._first and self._scope.evaluate(self._first.annotation)
+        if (typing.get_origin(annotation) or annotation) is step_class:
+            self._pass_step(*typing.get_args(annotation))
+        elif self._has_plain_step_parameter() and self._mismatch():
+            self._pass_step()
+
+    def __call__(self, step: object) -> Any:
+        if self.cursor:
+            return self.function(step, *self.args, **self.kwargs)
+        return self.function(*self.args, **self.kwargs)
+
+    def result_conversion(self) -> Conversion:
+        declared = self._signature.return_annotation if self._signature else Any
+        declared = self.function if isinstance(self.function, type) else declared
+        return Conversion(f'step "{self.name}"', "result", declared, self._scope)
+
+    def prepare_as_undo(self, forward: StepFunction | None, may_be_async: bool) -> None:
+        """Raises TypeError before the step has any effect if its undo could not be called."""
+        role = f'the undo of the step "{self.name}"'
+        reject_generator(self.function, role)
+        if is_async(self.function) and not may_be_async:
+            raise TypeError(f"{role} is async; await astep(), acall() or acall_all()")
+        # One argument would fit `lambda step: ...`, but it was given for another parameter.
+        if self._has_plain_step_parameter() and not (forward and forward._has_step_argument()):
+            self._pass_step()
+        if mismatch := self._mismatch():
+            self.args, self.kwargs = (), {}
+            if self._mismatch():
+                expected = "the step's arguments or none" if forward else "only the Step or nothing"
+                raise TypeError(f"{role} must take {expected}: {mismatch}")
+
+    def _pass_step(self, cursor_type: Any = Any) -> None:
+        self.cursor = Conversion(f'step "{self.name}"', "cursor", cursor_type, self._scope)
+
+    def _has_plain_step_parameter(self) -> bool:
+        """A default supplies the parameter too, as in `lambda step=step: ...` in a loop."""
+        first = self._first
+        if first is None or first.name != "step" or "step" in self.kwargs:
+            return False
+        return first.annotation is first.empty and first.default is first.empty
+
+    def _has_step_argument(self) -> bool:
+        return bool(self._first and self._first.name == "step" and self.args and not self.cursor)
+
+    def _mismatch(self) -> str | None:
+        """Returns why the arguments do not fit the parameters, or None."""
+        try:
+            if self._signature:
+                self._signature.bind(*([None] if self.cursor else []), *self.args, **self.kwargs)
+        except TypeError as error:
+            return str(error)
+        return None
