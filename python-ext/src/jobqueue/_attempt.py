@@ -47,7 +47,13 @@ from .errors import (
     Suspended,
 )
 from .records import Event, JobInfo
-from .steps import check_undos, has_running_steps, let_running_steps_finish, take_retried_error
+from .steps import (
+    check_undos,
+    has_running_steps,
+    let_running_steps_finish,
+    take_retried_error,
+    with_branches,
+)
 from .tasks import Task, as_handler, split_options
 
 if TYPE_CHECKING:
@@ -348,6 +354,8 @@ class Attempt:
             entry = worker._handlers[self.handler_index]
             self.handler, self.failure_hook = entry.function, entry.failed
             self.declared_task = entry.task
+            if self.job._has_steps:
+                self.handler = with_branches(entry.function)
             return True
         if worker._resolver is not None:
             ok, handler = self.runner.call(worker._resolver, self.job.name)
@@ -370,6 +378,8 @@ class Attempt:
         delivers the job again.
         """
         self.handler = as_handler(handler)
+        if self.job._has_steps:
+            self.handler = with_branches(self.handler)
         concurrent = False
         options: dict[str, Any] = {}
         if isinstance(handler, Task):

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from . import _core
+from ._branches import is_replaying_to_undo
 from ._core import Job
 from ._reporting import record_error, ungrouped
 from ._values import placeholders_of
@@ -85,6 +86,8 @@ class JobMethods:
         if not isinstance(reason, (str, BaseException)):
             raise TypeError("fail(): reason must be a string or an exception")
         _require_undecided(self, "fail")
+        if is_replaying_to_undo(self):
+            return  # an outcome would keep another branch from running the undo
         record_error(self, reason)
         if undo and self._has_steps:
             self._give_up()

@@ -25,6 +25,7 @@ from typing import (
 
 from ._annotations import Scope
 from ._arguments import Conversion
+from ._branches import Branches, current_branch
 from ._call_thread import CallThread
 from ._callbacks import await_result, check_result, is_awaitable, is_loop_running
 from ._converters import keeps_types
@@ -94,6 +95,7 @@ class _Run:
 
     def __init__(self, thread: int = 0) -> None:
         self.running: set[asyncio.Future[None]] = set()  # one for each unfinished astep()
+        self.branches = Branches(self.running)
         self.waits = 0  # the sleeps, waits and calls that have not yet returned or raised
         self.retried_error: Exception | None = None  # of a step that awaits its next try
         self.invalid_value: str | None = None  # the message of an InvalidStepValue that was raised
@@ -180,6 +182,41 @@ async def let_running_steps_finish(job: Job) -> None:
     """Precedes settling, and any exception of a step that ends a gather() or a TaskGroup."""
     while running := _Run.of(job).running:
         await asyncio.wait(running)
+
+
+def with_branches(handler: Callable[..., Any]) -> Callable[[Job, Any], Any]:
+    """Wraps the handler of a job that has stored steps, so that its asyncio tasks are tracked."""
+
+    async def track(job: Job, awaitable: Awaitable[Any]) -> Any:
+        run = _Run.of(job)
+        try:
+            run.branches.is_undoing = await run.in_thread(job.is_undoing)
+            with run.branches.tracked(job):
+                return await await_result(awaitable)
+        finally:
+            if inspect.iscoroutine(awaitable):  # it has not started after an error of the store
+                awaitable.close()
+
+    def call(job: Job, payload: Any) -> Any:
+        result = handler(job, payload)
+        return track(job, result) if is_awaitable(result) else result
+
+    return call
+
+
+async def _wait_before_raising(job: Job, error: BaseException) -> None:
+    run = _Run.of(job)
+    with suppress(RuntimeError):  # the job has ended
+        # The thread keeps calls in order, so a concurrent call also replays first.
+        run.branches.is_undoing = await run.in_thread(job.is_undoing)
+    await let_running_steps_finish(job)
+    await run.branches.delay_in_step(job, error)
+
+
+def _begin(job: Job, begin: Callable[..., R], *args: Any) -> R:
+    """Makes the native call that begins a step of any kind."""
+    _Run.of(job).branches.begin_step(job)
+    return begin(*args)
 
 
 def _unless_suspended(name: str, fields: tuple[Any, ...]) -> _Outcome:
@@ -271,7 +308,8 @@ class Step(Generic[C]):
         return call
 
     def _begin(self) -> _Outcome:
-        fields = self._job._step_begin(self.name, self._options, self if self._undo else None)
+        job, undoable = self._job, self if self._undo else None
+        fields = _begin(job, job._step_begin, self.name, self._options, undoable)
         return _unless_suspended(self.name, fields)
 
     @contextmanager
@@ -283,11 +321,12 @@ class Step(Generic[C]):
         if cursor := self._function.cursor:
             self.cursor = cursor.decode(begun.value) if begun.has_value else None
             self.result = self._decode_result(begun.result) if begun.has_result else None
-        token = _enclosing.set(self)
+        token, branch_token = _enclosing.set(self), current_branch.set(None)
         try:
             yield self._function
         finally:
             _enclosing.reset(token)
+            current_branch.reset(branch_token)
 
     def _prepare_done(self, result: Any) -> Callable[[], _Outcome]:
         _check_no_transaction(self.name, "cannot store its result")
@@ -344,6 +383,7 @@ class Step(Generic[C]):
                 _Run.of(self._job).invalid_value = outcome.error_message
                 raise InvalidStepValue(outcome.error_message)
             return self._result.decode(outcome.value)
+        _Run.of(self._job).branches.note_failure(outcome.handle)
         error = StepFailed(outcome.error_message or "")
         error.step, error.error_class, error.code = self.name, outcome.error_class, outcome.value
         error._location, error._trace = outcome.error_location or "", outcome.error_trace or ""
@@ -424,9 +464,8 @@ async def _concurrent_step(job: Job) -> AsyncIterator[_Run]:
     try:
         with _counted_as_running(job):
             yield run
-    except (Suspended, StepFailed):
-        await run.in_thread(lambda: None)  # a concurrent call replays first
-        await let_running_steps_finish(job)
+    except (Suspended, StepFailed) as error:
+        await _wait_before_raising(job, error)
         raise
 
 
@@ -440,7 +479,7 @@ class _Wait(NamedTuple):
     undoable: Step[Any] | None = None  # of a call with an undo, whose `begin` returns an _Outcome
 
     def run(self) -> Any:
-        begun = self.begin()
+        begun = _begin(self.job, self.begin)
         return self.finish(_execute(self.undoable, begun) if self.undoable else begun)
 
     async def arun(self) -> Any:
@@ -450,7 +489,7 @@ class _Wait(NamedTuple):
         def begin() -> Any:
             if is_concurrent and self.job.is_suspended() and not self.job.is_undoing():
                 self.job._reject_wait(self.name)
-            return self.begin()
+            return _begin(self.job, self.begin)
 
         run.waits += 1
         try:
@@ -459,8 +498,8 @@ class _Wait(NamedTuple):
                 with _counted_as_running(self.job):
                     begun = await _aexecute(self.undoable, begun)
             return self.finish(begun)
-        except (Suspended, StepError):
-            await let_running_steps_finish(self.job)
+        except (Suspended, StepError) as error:
+            await _wait_before_raising(self.job, error)
             await run.in_thread(lambda: None)  # a rejection must precede the end of the run
             raise
         finally:
@@ -495,6 +534,7 @@ def _wait_for(owner: Any, signals: Iterable[str], timeout: Seconds | None, type:
     def finish(reply: Any) -> Any:
         outcome = _unless_suspended(names[0], reply[0])
         if outcome.state == "timed_out":
+            _Run.of(job).branches.note_failure(outcome.handle)
             raise SignalTimedOut(f"the {subject} did not arrive in time")
         return names[reply[1]], conversion.decode(outcome.value)
 
@@ -568,6 +608,7 @@ def _call(
 
     def finish(outcome: _Outcome) -> Any:
         if outcome.state == "failed":
+            _Run.of(job).branches.note_failure(outcome.handle)
             raise _child_failed(name, messages, outcome)
         results = decode(outcome.result)
         return results if is_mapping or is_single else list(results.values())
@@ -713,13 +754,13 @@ class StepMethods:
         It is itself a step, named "commit", and can raise Suspended.
         """
         job, _ = _check_may_begin(self, "commit")
-        _unless_suspended("commit", job._commit())
+        _unless_suspended("commit", _begin(job, job._commit))
 
     async def acommit(self) -> None:
         """commit() for asyncio. It also applies to the steps of concurrent tasks."""
         job, _ = _check_may_begin(self, "commit")
         async with _concurrent_step(job) as run:
-            _unless_suspended("commit", await run.in_thread(job._commit))
+            _unless_suspended("commit", await run.in_thread(lambda: _begin(job, job._commit)))
 
     def sleep(self: Any, name: str, seconds: Seconds) -> None:
         """Suspends the job until `seconds` (or a timedelta) after a run first reached this step.

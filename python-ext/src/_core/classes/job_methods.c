@@ -461,6 +461,7 @@ PyMethodDef core_job_methods[] = {
     {"_step_done_without_result", METHOD(core_job_step_done_without_result), METH_VARARGS, NULL},
     {"_reject_wait", METHOD(core_job_reject_wait), METH_VARARGS, NULL},
     {"_step_failed", METHOD(core_job_step_failed), METH_VARARGS, NULL},
+    {"_steps_caught", METHOD(core_job_steps_caught), METH_O, NULL},
     {"_sleep", METHOD(core_job_sleep), METH_VARARGS, NULL},
     {"_wait_for", METHOD(core_job_wait_for), METH_VARARGS, NULL},
     {"_call", METHOD(core_job_call), METH_VARARGS, NULL},

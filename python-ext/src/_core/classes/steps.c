@@ -182,6 +182,21 @@ PyObject *core_job_step_failed(core_job *self, PyObject *args)
     return result;
 }
 
+/* _steps_caught(tuple of handles) declares the steps concurrent, and these failures caught. */
+PyObject *core_job_steps_caught(core_job *self, PyObject *handles)
+{
+    if (!lock_job(self)) {
+        return NULL;
+    }
+    jobq_job_steps_set_concurrent(self->job);
+    for (Py_ssize_t i = 0; i < PyTuple_Size(handles); i++) {
+        const jobq_step step = {.handle = PyLong_AsSize_t(PyTuple_GetItem(handles, i))};
+        jobq_job_step_caught(self->job, &step);
+    }
+    core_lock_release(self->lock);
+    return core_none_or_raise(self->state, 0);
+}
+
 /* _reject_wait(name) always raises. */
 PyObject *core_job_reject_wait(core_job *self, PyObject *args)
 {

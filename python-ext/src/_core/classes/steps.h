@@ -12,6 +12,7 @@ PyObject *core_job_step_checkpoint(core_job *self, PyObject *args);
 PyObject *core_job_step_done(core_job *self, PyObject *args);
 PyObject *core_job_step_done_without_result(core_job *self, PyObject *args);
 PyObject *core_job_step_failed(core_job *self, PyObject *args);
+PyObject *core_job_steps_caught(core_job *self, PyObject *handles);
 PyObject *core_job_reject_wait(core_job *self, PyObject *args);
 PyObject *core_job_sleep(core_job *self, PyObject *args);
 PyObject *core_job_wait_for(core_job *self, PyObject *args);
