@@ -282,6 +282,7 @@ final class JobUndone extends QueueException implements NotRetryable
 {
     public string $reason = "";
     public string $errorClass = "";
+    public bool $wasDead = false;
 }
 
 final class UndoFailed extends QueueException implements NotRetryable
@@ -333,6 +334,7 @@ final class Job
     public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function revise(array $item): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function throttle(\DateInterval|int|float $delay): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function postpone(float $delay): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function fail(string|\Throwable $reason, bool $undo = true): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function delete(?\Throwable $error = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function markTimedOut(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
@@ -597,9 +599,16 @@ final class Stats implements \JsonSerializable
 class Step
 {
     public mixed $cursor;
+    public readonly string $key;
 
-    public function __construct(public readonly string $name, mixed $cursor = null, public readonly int $failures = 0)
-    {
+    public function __construct(
+        public readonly string $name,
+        mixed $cursor = null,
+        public readonly int $failures = 0,
+        ?string $key = null,
+        public readonly mixed $result = null,
+    ) {
+        $this->key = $key ?? uniqid(more_entropy: true);
         $this->cursor = $cursor;
     }
 

@@ -115,9 +115,16 @@ final class Bytes implements \Stringable
 class Step
 {
     public mixed $cursor;
+    public readonly string $key;
 
-    public function __construct(public readonly string $name, mixed $cursor = null, public readonly int $failures = 0)
-    {
+    public function __construct(
+        public readonly string $name,
+        mixed $cursor = null,
+        public readonly int $failures = 0,
+        ?string $key = null,
+        public readonly mixed $result = null,
+    ) {
+        $this->key = $key ?? uniqid(more_entropy: true);
         $this->cursor = $cursor;
     }
 

@@ -236,6 +236,18 @@ ZEND_METHOD(JobQueue_Job, throttle)
     }
 }
 
+ZEND_METHOD(JobQueue_Job, postpone)
+{
+    double delay;
+    int64_t ms;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_DOUBLE(delay)
+    ZEND_PARSE_PARAMETERS_END();
+    if (php_jobq_seconds(delay, "delay", &ms) == SUCCESS) {
+        set_outcome(require_undecided(ZEND_THIS), JOBQ_OUTCOME_THROTTLED, ms, NULL);
+    }
+}
+
 ZEND_METHOD(JobQueue_Job, revise)
 {
     zval *item;

@@ -633,6 +633,7 @@ void php_jobq_check_undos(jobq_job *job)
         php_jobq_throw_coded(ce, "job_undone", "%s", end.message);
         zend_update_property_string(ce, EG(exception), ZEND_STRL("reason"), end.reason);
         zend_update_property_string(ce, EG(exception), ZEND_STRL("errorClass"), end.error_class);
+        zend_update_property_bool(ce, EG(exception), ZEND_STRL("wasDead"), end.was_dead);
     }
 }
 

@@ -438,6 +438,8 @@ final class JobUndone extends QueueException implements NotRetryable
     public string $reason = "";
     /** As in StepFailed. It is empty if the job did not give up for an exception. */
     public string $errorClass = "";
+    /** Whether the job has been dead before: it was cancelled as a dead job, or retried after an undo had failed. */
+    public bool $wasDead = false;
 }
 
 /**
@@ -569,6 +571,9 @@ final class Job
 
     /** Pauses the job's group, or else its name, for $delay seconds, and releases the job without counting that. */
     public function throttle(\DateInterval|int|float $delay): void {}
+
+    /** @internal Like throttle(), but pauses no other job. It is for a framework whose middleware delays the job. */
+    public function postpone(float $delay): void {}
 
     /**
      * Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error.

@@ -320,6 +320,8 @@ int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
     job->suspended = false;
     *end_out = (jobq_undo_end){.is_undone =
                                    job->undo_run && job->forced_reason != JOBQ__REASON_UNDO_FAILED,
+                               .was_dead = job->undo_run && job->undo_run->undos.request.fence <=
+                                                                jobq__job_retry_fence(job),
                                .reason = jobq__reason_name(job->forced_reason),
                                .error_class = text_of(job->suspension_error.class_name),
                                .message = text_of(job->suspension_error.message),

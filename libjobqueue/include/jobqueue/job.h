@@ -36,7 +36,7 @@ typedef struct jobq_job jobq_job;
     X(JOBQ_OUTCOME_UNSUPPORTED_VERSION, "unsupported_version") /* snoozed: unknown version */      \
     X(JOBQ_OUTCOME_UNSTARTED, "unstarted")                     /* requeued before it started */    \
     X(JOBQ_OUTCOME_SUSPENDED, "suspended")                     /* waits at a step (steps.h) */     \
-    X(JOBQ_OUTCOME_THROTTLED, "throttled") /* a release after jobq_job_throttle */
+    X(JOBQ_OUTCOME_THROTTLED, "throttled") /* an uncounted release; see jobq_job_throttle */
 #define JOBQ__OUTCOME_ENUM(constant, name) constant,
 typedef enum { JOBQ_OUTCOME_LIST(JOBQ__OUTCOME_ENUM) JOBQ_OUTCOMES } jobq_outcome;
 /* Returns the outcome's name as a static string, such as "timed_out", or "unknown". */

@@ -165,6 +165,7 @@ JOBQ_API int jobq_job_is_undoing(jobq_job *job);
 /* Why a job with undos must fail. The strings are borrowed until it is settled, and never NULL. */
 typedef struct {
     bool is_undone;     /* all undos have run, and the error is the one that caused them */
+    bool was_dead;      /* it has been dead since the undos were requested, or was at that time */
     const char *reason; /* of the dead job, such as "cancelled" or "undo_failed" */
     const char *error_class, *message, *trace;
 } jobq_undo_end;

@@ -215,6 +215,8 @@ final class JobUndone extends QueueException implements NotRetryable
     public string $reason = "";
     /** As in StepFailed. It is empty if the job did not give up for an exception. */
     public string $errorClass = "";
+    /** Whether the job has been dead before: it was cancelled as a dead job, or retried after an undo had failed. */
+    public bool $wasDead = false;
 }
 
 /**

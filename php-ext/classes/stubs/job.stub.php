@@ -82,6 +82,9 @@ final class Job
     /** Pauses the job's group, or else its name, for $delay seconds, and releases the job without counting that. */
     public function throttle(\DateInterval|int|float $delay): void {}
 
+    /** @internal Like throttle(), but pauses no other job. It is for a framework whose middleware delays the job. */
+    public function postpone(float $delay): void {}
+
     /**
      * Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error.
      *
