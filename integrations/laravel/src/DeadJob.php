@@ -43,7 +43,8 @@ final class DeadJob extends Base implements JobContract
             in_array($info->lastError['class'] ?? null, ['timed_out', 'crashed', 'exited'], true) ||
             ($info->failures > 0 &&
                 ($last['outcome'] ?? null) === 'failed' &&
-                $last['class'] &&
+                // The errors of Job::checkUndos() may be stored without a class.
+                ($last['class'] || in_array($info->reason, ['cancelled', 'undo_failed', 'not_retryable'], true)) &&
                 !isset($last['trace']));
     }
 

@@ -16,7 +16,13 @@ final class EncryptedStep extends Step
 {
     public function __construct(private readonly Step $stored)
     {
-        parent::__construct($stored->name, self::decrypt($stored->cursor), $stored->failures);
+        parent::__construct(
+            $stored->name,
+            self::decrypt($stored->cursor),
+            $stored->failures,
+            $stored->key,
+            $stored->result,
+        );
     }
 
     public function checkpoint(mixed $cursor): void

@@ -47,9 +47,7 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
                 if ($method !== 'dispatchNow') {
                     return $call();
                 }
-                $handle = fn() => $this->transactions->aroundHandle(
-                    fn() => $this->job->native()->untilSuspended($call),
-                );
+                $handle = fn() => $this->transactions->aroundHandle(fn() => $this->job->untilSuspended($call));
                 $result = $this->locks ? $this->locks->whileHeld($handle) : $handle();
                 $packed = $this->job->native()->flowId === null ? null : StepValue::pack($result);
                 $this->job->result = Job::isEncrypted($this->job->payload())
@@ -99,18 +97,26 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     /** deleteWhenMissingModels must not discard a job that has done a part of its work. */
     protected function handleModelNotFound(JobContract $job, $e, ...$arguments)
     {
-        return $this->job->hasStoredSteps() ? $job->fail($e) : parent::handleModelNotFound($job, $e, ...$arguments);
+        return $this->job->hasStoredSteps()
+            ? $this->job->failWithoutUndo($e)
+            : parent::handleModelNotFound($job, $e, ...$arguments);
     }
 
     protected function dispatchThroughMiddleware(JobContract $job, $command, ...$arguments)
     {
         $this->dispatcher->locks = Job::hasSteps($command) ? new OverlapLocks($command, $job->getJobId()) : null;
         $this->dispatcher->locks?->releaseAbandoned();
+        $pipeline = ResumedJobPipeline::of($this->job, $command);
         $result = JobOptions::inheriting(
             $this->inheritanceOfBatchJobs($command),
-            fn() => parent::dispatchThroughMiddleware($job, $command, ...$arguments),
+            fn() => $pipeline
+                ? $pipeline->run(
+                    fn($command) => $this->dispatcher->dispatchNow($command, $this->resolveHandler($job, $command)),
+                )
+                : parent::dispatchThroughMiddleware($job, $command, ...$arguments),
         );
         $job->checkTransactions();
+        $job->checkUndos();
 
         return $result;
     }

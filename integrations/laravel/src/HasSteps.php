@@ -51,10 +51,12 @@ trait HasSteps
     /**
      * Runs $function until it has succeeded once, and returns a copy of its result in this and every later run.
      *
-     * @param callable $function receives a JobQueue\Step, which holds a cursor, if it has a required parameter
+     * @param callable $function receives a JobQueue\Step, with a key and a cursor, if it has a required parameter
      * @param int|null $tries 0 is unlimited, and null takes the job's
      * @param int|float|list<int|float>|null $backoff seconds before each retry; null takes the job's
      * @param int|float|null $timeout seconds for each try; 0 is unlimited, and null takes the job's
+     * @param callable|null $undo reverses the step if the job gives up or is cancelled, even if $function has failed.
+     *     It is called like $function, and has the same options but its own tries.
      * @throws \JobQueue\StepFailed after the last try; it fails the job without a retry, unless it is caught
      */
     public function step(
@@ -63,15 +65,31 @@ trait HasSteps
         ?int $tries = null,
         int|float|array|null $backoff = null,
         int|float|null $timeout = null,
+        ?callable $undo = null,
     ): mixed {
         $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
         $run = static fn(Step $step) => StepValue::pack($takesStep ? $function($step) : $function());
+        $undo = UndoStep::wrap($undo, static fn($result) => StepValue::unpack($name, $result));
         $job = Job::of($this);
 
         return StepValue::unpack(
             $name,
-            $job ? $job->step($name, $run, $tries, $backoff, $timeout) : InPlaceSteps::step($name, $run),
+            $job
+                ? $job->step($name, $run, $tries, $backoff, $timeout, $undo)
+                : InPlaceSteps::of($this->job)->step($name, $run, $undo),
         );
+    }
+
+    /** Marks a point of no return: the steps so far are never undone. */
+    public function commit(): void
+    {
+        (Job::of($this)?->forSteps() ?? InPlaceSteps::of($this->job))->commit();
+    }
+
+    /** Whether this run only replays the stored steps to reach the next undo. Without a worker, no run does. */
+    public function isUndoing(): bool
+    {
+        return ($this->job ?? null) instanceof Job && $this->job->native()->isUndoing();
     }
 
     /**
@@ -119,6 +137,7 @@ trait HasSteps
      * @param mixed $payload only for a named job
      * @param \DateTimeInterface|\DateInterval|int|float|null $within when to cancel the child and fail the call, as in
      *     sleep()
+     * @param callable|null $undo as in step(), but it runs only if the child has succeeded
      * @param mixed $options push options of a named job, which must include `queue`
      * @throws ChildFailed which fails the job without a retry, unless it is caught
      */
@@ -127,6 +146,7 @@ trait HasSteps
         object|string $job,
         mixed $payload = null,
         \DateTimeInterface|\DateInterval|int|float|null $within = null,
+        ?callable $undo = null,
         mixed ...$options,
     ): mixed {
         if (is_object($job) && ($payload !== null || $options)) {
@@ -137,19 +157,26 @@ trait HasSteps
             );
         }
 
-        return $this->callAll($name, [is_object($job) ? $job : [$job, $payload, ...$options]], $within)[0];
+        return $this->callAll(
+            $name,
+            [is_object($job) ? $job : [$job, $payload, ...$options]],
+            $within,
+            UndoStep::wrap($undo, static fn(array $results) => $results[0]),
+        )[0];
     }
 
     /**
      * Like call(), for children that run at the same time. Returns their results under the keys of $jobs.
      *
      * @param iterable<object|array<mixed>> $jobs queued jobs, or named jobs as [name, payload, 'queue' => …]
+     * @param callable|null $undo runs once if any child has succeeded; Step::$result has the results of those, by key
      * @throws ChildFailed
      */
     public function callAll(
         string $name,
         iterable $jobs,
         \DateTimeInterface|\DateInterval|int|float|null $within = null,
+        ?callable $undo = null,
     ): array {
         $parent = Job::of($this);
         $children = $isLaravel = [];
@@ -164,10 +191,11 @@ trait HasSteps
         $unpack = static fn(array $results) => collect($results)
             ->map(fn($value, $key) => $isLaravel[$key] ? StepValue::unpack($name, $value) : $value)
             ->all();
+        $undo = UndoStep::wrap($undo, $unpack);
         try {
             return $unpack(
-                $parent?->forSteps()->callAll($name, $children, within: Job::toSeconds($within)) ??
-                    InPlaceSteps::callAll($name, $children),
+                $parent?->callAll($name, $children, Job::toSeconds($within), $undo) ??
+                    InPlaceSteps::of($this->job)->callAll($name, $children, $undo),
             );
         } catch (ChildFailed $e) {
             $e->results = $unpack($e->results);

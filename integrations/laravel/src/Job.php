@@ -17,20 +17,20 @@ use Illuminate\Queue\MaxAttemptsExceededException;
 use Illuminate\Queue\TimeoutExceededException;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\Carbon;
-use JobQueue\ChildFailed;
 use JobQueue\InvalidStepValue;
 use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 use JobQueue\JobTimeout;
+use JobQueue\JobUndone;
 use JobQueue\LeaseLost;
 use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\PayloadException;
 use JobQueue\RecordedException;
-use JobQueue\SignalTimedOut;
 use JobQueue\Step;
-use JobQueue\StepFailed;
+use JobQueue\StepException;
 use JobQueue\UncommittedTransaction;
+use JobQueue\UndoFailed;
 
 /**
  * A reserved job. The first call of release(), delete() or fail() settles it: that outcome is stored, and later ones
@@ -64,6 +64,9 @@ final class Job extends Base implements JobContract
 
     /** @internal Called when Laravel has decided to run the job. */
     public ?\Closure $onFire = null;
+
+    /** @internal Set while the middleware of a job with stored steps has not called the job yet. */
+    public ?ResumedJobPipeline $pipeline = null;
 
     private readonly int $reservedAtNs;
     private readonly TransactionGuard $transactions;
@@ -176,49 +179,122 @@ final class Job extends Base implements JobContract
         ?int $tries,
         int|float|array|null $backoff,
         int|float|null $timeout,
+        ?\Closure $undo,
     ): mixed {
+        [$tries, $isLate] = $tries === null ? $this->stepTries() : [$tries, false];
+
+        return $this->forSteps()->step(
+            $name,
+            $this->wrapStep($function, $timeout, $isLate),
+            tries: $tries,
+            backoff: $backoff ?? $this->stepBackoff(),
+            timeout: $timeout,
+            failOnTimeout: (bool) $this->shouldFailOnTimeout(),
+            undo: $undo ? $this->wrapStep($undo, $timeout) : null,
+        );
+    }
+
+    /**
+     * @internal
+     * @param array<array> $children results of child()
+     */
+    public function callAll(string $name, array $children, int|float|null $within, ?\Closure $undo): array
+    {
+        $options = $undo
+            ? [
+                'undo' => $this->wrapStep($undo),
+                'undoTries' => $this->stepTries()[0],
+                'undoBackoff' => $this->stepBackoff(),
+            ]
+            : [];
+
+        return $this->forSteps()->callAll($name, $children, $within, ...$options);
+    }
+
+    /** @return array{int, bool} the tries of a step that sets none, and whether the job's deadline has passed */
+    private function stepTries(): array
+    {
         $deadline = $this->deadline();
-        $isLate = $tries === null && $deadline && $deadline < $this->currentTime();
-        $tries ??= $isLate
-            ? 1
-            : (int) collect([$deadline ? null : $this->maxTries(), $this->maxExceptions()])
-                ->filter()
-                ->min();
-        $backoff ??= array_map(
+        if ($deadline && $deadline < $this->currentTime()) {
+            return [1, true];
+        }
+        $limits = array_filter([$deadline ? null : $this->maxTries(), $this->maxExceptions()]);
+
+        return [$limits ? (int) min($limits) : 0, false];
+    }
+
+    /** @return list<int> */
+    private function stepBackoff(): array
+    {
+        return array_map(
             static fn($seconds) => max(0, (int) $seconds),
             explode(',', (string) ($this->backoff() ?? $this->driver->workerBackoff)),
         );
+    }
 
+    /** Adds encryption, the timeout, the check for transactions and error reports to a step's function or undo. */
+    private function wrapStep(\Closure $function, int|float|null $timeout = null, bool $isLate = false): \Closure
+    {
         if (self::isEncrypted($this->payload())) {
             $function = static fn(Step $step) => EncryptedStep::encrypt($function(new EncryptedStep($step)));
         }
 
-        return $this->forSteps()->step(
-            $name,
-            function (Step $step) use ($function, $timeout, $isLate): mixed {
-                [$this->inStep, $this->stepTimeout] = [true, $timeout];
+        return function (Step $step) use ($function, $timeout, $isLate): mixed {
+            [$this->inStep, $this->stepTimeout] = [true, $timeout];
+            $this->restartAlarm();
+            try {
+                $isLate && $step->failures > 0 && throw MaxAttemptsExceededException::forJob($this);
+
+                return tap($function($step), fn() => $this->beforeStoring($step->name));
+            } catch (\Throwable $e) {
+                $this->transactions->rollBack(); // The transaction could lock the store.
+                report($e); // The worker will not see this exception.
+
+                throw $e;
+            } finally {
+                [$this->inStep, $this->stepTimeout] = [false, null];
                 $this->restartAlarm();
-                try {
-                    $isLate && $step->failures > 0 && throw MaxAttemptsExceededException::forJob($this);
+                // The extension must know of a release() or fail(), or it would store the step.
+                $this->postponed && $this->endRun();
+            }
+        };
+    }
 
-                    return tap($function($step), fn() => $this->beforeStoring($step->name));
-                } catch (\Throwable $e) {
-                    $this->transactions->rollBack(); // The transaction could lock the store.
-                    report($e); // The worker will not see this exception.
+    /**
+     * Returns the result of $handle, or null if the job is suspended in it. An uncaught StepException suspends a job
+     * that has pending undos.
+     *
+     * @internal
+     */
+    public function untilSuspended(\Closure $handle): mixed
+    {
+        try {
+            return $this->native->untilSuspended($handle);
+        } catch (StepException $e) {
+            throw_unless($this->suspendToUndo($e), $e);
+            report($e);
 
-                    throw $e;
-                } finally {
-                    [$this->inStep, $this->stepTimeout] = [false, null];
-                    $this->restartAlarm();
-                    // The extension must know of a release() or fail(), or it would store the step.
-                    $this->postponed && $this->endRun();
-                }
-            },
-            tries: $tries,
-            backoff: $backoff,
-            timeout: $timeout,
-            failOnTimeout: (bool) $this->shouldFailOnTimeout(),
-        );
+            return null;
+        }
+    }
+
+    /**
+     * Call this before Laravel takes the job for successful or suspended. fire() fails the job with the exception.
+     *
+     * @internal
+     * @throws JobUndone|UndoFailed
+     */
+    public function checkUndos(): void
+    {
+        if (!$this->settled && !$this->postponed) {
+            $this->suspended = false; // The check can end the suspension, so isSuspended() has to ask again.
+            $this->native->checkUndos();
+        }
+    }
+
+    private function suspendToUndo(\Throwable $cause): bool
+    {
+        return !$this->settled && !$this->postponed && $this->native->suspendToUndo($cause);
     }
 
     /**
@@ -327,13 +403,18 @@ final class Job extends Base implements JobContract
             return;
         }
         $this->deleted = false; // Laravel does not fail a job that it takes for deleted.
-        $this->fail($error);
+        $this->failWithoutUndo($error);
 
         throw $error;
     }
 
     public function release($delay = 0, ...$arguments)
     {
+        if ($this->pipeline?->mayPostpone()) {
+            $this->postpone($this->secondsUntil($delay));
+
+            return;
+        }
         $this->releaseWith(fn() => $this->releaseInStore($this->secondsUntil($delay)), [$delay, ...$arguments]);
     }
 
@@ -342,6 +423,12 @@ final class Job extends Base implements JobContract
     {
         $seconds = max(0, self::toSeconds($delay));
         $this->releaseWith(fn() => $this->settle(fn() => $this->native->throttle($seconds)));
+    }
+
+    /** @internal Releases the job for at least a second, without using an attempt. */
+    public function postpone(int|float $seconds): void
+    {
+        $this->releaseWith(fn() => $this->settle(fn() => $this->native->postpone(max(1, $seconds))));
     }
 
     private function releaseWith(\Closure $release, array $arguments = []): void
@@ -354,10 +441,29 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Inside a transaction this waits for the end of the job, because a rollback would undo failed() and the row in
-     * failed_jobs.
+     * When the job or its middleware calls this, the job gives up: if it has pending undos, it is suspended, and fails
+     * after the last one. The worker calls it before or after fire(), or with a timeout, and that undoes nothing.
      */
     public function fail($e = null, ...$arguments)
+    {
+        $givesUp = $this->running && !($e instanceof TimeoutExceededException);
+        if (!$givesUp || !$this->suspendToUndo(self::toFailure($e))) {
+            $this->failWithoutUndo($e, $arguments);
+        }
+    }
+
+    private static function toFailure(mixed $e): \Throwable
+    {
+        return $e instanceof \Throwable ? $e : new ManuallyFailedException('The job was failed manually.');
+    }
+
+    /**
+     * Inside a transaction this waits for the end of the job, because a rollback would undo failed() and the row in
+     * failed_jobs.
+     *
+     * @internal
+     */
+    public function failWithoutUndo(mixed $e, array $arguments = []): void
     {
         if ($this->isSuspended() || ($this->inStep && $e instanceof TimeoutExceededException)) {
             return;
@@ -366,18 +472,42 @@ final class Job extends Base implements JobContract
             $this->endRun(); // The process is about to be killed, so the job will not end.
         } elseif ($this->isInTransaction()) {
             $this->failed = $this->deleted = true;
-            $this->postponed ??= fn() => $this->fail($e);
+            $this->postponed ??= fn() => $this->failWithoutUndo($e);
 
             return;
         }
-        $this->failure = $e instanceof \Throwable ? $e : new ManuallyFailedException('The job was failed manually.');
+        $this->failure = self::toFailure($e);
         // A cancelled job gets no row in failed_jobs, from which `queue:retry all` would run it. The store is asked
         // because isCancelled() may be a second behind.
         $info = rescue(fn() => $this->driver->native()->find($this->native->id));
-        $this->cancelled = (bool) $info?->cancel;
+        $this->cancelled = $e instanceof JobUndone ? $e->reason === 'cancelled' : (bool) $info?->cancel;
+        if ($this->cancelled && $this->settleIfReportedByOtherRun()) {
+            return;
+        }
         if ($info && $this->isAboutEarlierAttempts($this->failure) && !$this->previousAttempt) {
             self::addLastError($this->failure, $info);
         }
+        $this->reportFailure($e, $arguments);
+    }
+
+    /** A cancelled job is reported after its undos, unless that was done when it first became dead. */
+    private function settleIfReportedByOtherRun(): bool
+    {
+        if ($this->failure instanceof JobUndone && $this->failure->wasDead) {
+            $this->markAsFailed();
+            $this->delete();
+
+            return true;
+        }
+        if ($this->suspended = $this->suspendToUndo($this->failure)) {
+            $this->releaseInStore(0);
+        }
+
+        return $this->suspended;
+    }
+
+    private function reportFailure(mixed $e, array $arguments): void
+    {
         if (!$this->cancelled) {
             (new FailedJobEraser($this->container, $this->driver))->noteFailure();
         }
@@ -410,15 +540,19 @@ final class Job extends Base implements JobContract
      */
     public function delete(...$arguments)
     {
-        if ($this->isSuspended()) {
+        // For the pipeline, a middleware that deletes the job has skipped it.
+        if ($this->isSuspended() || ($this->pipeline && !$this->failed)) {
             return;
+        }
+        if ($this->running && !$this->failed) {
+            $this->checkUndos();
         }
         parent::delete(...$arguments);
         if ($this->isInTransaction()) {
             $this->container->make('db.transactions')->addCallback(fn() => $this->isInTransaction() || $this->delete());
         } elseif ($this->failed && (FailedJobs::isConfigured($this->container) || $this->needsDeadJob())) {
             $this->settle(
-                fn() => $this->native->fail($this->failure ?? 'The job was marked as failed.'),
+                fn() => $this->native->fail($this->failure ?? 'The job was marked as failed.', undo: false),
                 $this->failure,
             );
         } elseif ($this->failure) {
@@ -430,7 +564,15 @@ final class Job extends Base implements JobContract
         }
     }
 
-    /** The deadline must not end a job before it can compensate for a failed step. See also step(). */
+    /** Releases and earlier attempts must not keep an undo from starting. An error in the run still uses a try. */
+    public function maxTries(...$arguments)
+    {
+        return !$this->fired && !$this->previousAttempt && $this->native->isUndoing()
+            ? 0
+            : parent::maxTries(...$arguments);
+    }
+
+    /** The deadline must not end a job that has pending undos or can compensate for a failed step. See stepTries(). */
     public function retryUntil(...$arguments)
     {
         $deadline = $this->deadline(...$arguments);
@@ -439,18 +581,21 @@ final class Job extends Base implements JobContract
             $deadline < $this->currentTime() &&
             self::hasSteps($this->payload()['data']['commandName'] ?? null) &&
             ($this->native->stalls + $this->native->crashes > 0 ||
-                array_filter(array_column($this->driver->native()->steps($this->native->id), 'errorClass')));
+                array_filter(
+                    $this->driver->native()->steps($this->native->id),
+                    static fn(array $step) => $step['errorClass'] || !empty($step['hasPendingUndo']),
+                ));
 
         return $mayCompensate ? null : $deadline;
     }
 
     /**
      * A retried dead job gets a new deadline when it first runs. The cache keeps it, because a retry cannot change the
-     * payload.
+     * payload. Undos have no deadline.
      */
     private function deadline(...$arguments): mixed
     {
-        $deadline = parent::retryUntil(...$arguments);
+        $deadline = $this->native->isUndoing() ? null : parent::retryUntil(...$arguments);
         $deliveriesBeforeRetry = $this->native->fence - $this->native->deliveries;
         if (!$deadline || (!$deliveriesBeforeRetry && $deadline >= $this->currentTime())) {
             return $deadline;
@@ -553,13 +698,19 @@ final class Job extends Base implements JobContract
         $this->fired = $this->running = true;
         try {
             $this->forgetEarlierFailure();
-            $this->native->untilSuspended(fn() => parent::fire(...$arguments));
+            try {
+                $this->untilSuspended(fn() => parent::fire(...$arguments));
+            } finally {
+                if ($this->isSuspended()) {
+                    $this->checkUndos();
+                }
+            }
             $this->checkTransactions();
             if ($this->deleted) {
                 $this->delete();
             }
-        } catch (StepFailed | ChildFailed | SignalTimedOut | InvalidStepValue $e) {
-            $this->fail($e); // Another attempt would end in the same way.
+        } catch (StepException | InvalidStepValue | JobUndone | UndoFailed $e) {
+            $this->failWithoutUndo($e); // Another attempt would end in the same way.
 
             throw $e;
         } finally {
@@ -621,7 +772,7 @@ final class Job extends Base implements JobContract
             $this->native->done($this->result);
         } catch (PayloadException $e) {
             report($e);
-            $this->native->fail($e);
+            $this->native->fail($e, undo: false);
         }
     }
 

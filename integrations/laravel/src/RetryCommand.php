@@ -80,7 +80,11 @@ final class RetryCommand extends Base
         $this->laravel['events']->dispatch(new JobRetryRequested($row));
         $driver = Queue::of($this->laravel, $row->connection);
         $batchId = $driver ? JobOptions::batchIdOf($row->payload) : null;
-        if (!$batchId || !$this->laravel[BatchRepository::class]->find($batchId)?->cancelled()) {
+        if (
+            !$batchId ||
+            !$this->laravel[BatchRepository::class]->find($batchId)?->cancelled() ||
+            $this->continuesUndos($row)
+        ) {
             return $this->requeue($driver, $row);
         }
         if (!$this->option('force')) {
@@ -92,6 +96,13 @@ final class RetryCommand extends Base
         } finally {
             $driver->native()->refuseBatchRetries($batchId, Batches::refusal($batchId));
         }
+    }
+
+    private function continuesUndos(object $row): bool
+    {
+        $id = json_decode($row->payload, true)[Job::DEAD_ID_FIELD] ?? $row->id;
+
+        return (new FailedJobs($this->laravel))->findDead($id)?->reason === 'undo_failed';
     }
 
     private function requeue(?Queue $driver, object $row): bool

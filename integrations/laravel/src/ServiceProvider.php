@@ -17,6 +17,7 @@ use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\JobPopping;
 use Illuminate\Queue\Events\JobTimedOut;
+use Illuminate\Queue\Events\JobProcessed;
 use Illuminate\Queue\Events\JobRetryRequested;
 use Illuminate\Queue\Events\Looping;
 use Illuminate\Queue\Events\QueuePaused;
@@ -31,6 +32,7 @@ use Illuminate\Support\Facades\Queue as QueueFacade;
 use Illuminate\Support\ServiceProvider as Base;
 use Illuminate\Support\Testing\Fakes\QueueFake as StockFake;
 use JobQueue\ActionIncomplete;
+use JobQueue\JobUndone;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Secret;
 use JobQueue\StepFailed;
@@ -113,7 +115,9 @@ final class ServiceProvider extends Base
             if ($event->job instanceof Job) {
                 $event->job->thrown = $event->exception;
             }
+            InPlaceSteps::end($event->job, $event->exception);
         });
+        $this->app['events']->listen(static fn(JobProcessed $event) => InPlaceSteps::end($event->job));
         $this->app['events']->listen(function (JobTimedOut $event): void {
             $event->job instanceof Job && $event->job->timedOut();
         });
@@ -122,11 +126,13 @@ final class ServiceProvider extends Base
                 $driver->workerBackoff = $event->workerOptions->backoff;
             }
         });
-        // The step has reported its original exception.
-        $this->callAfterResolving(
-            ExceptionHandler::class,
-            static fn($handler) => method_exists($handler, 'ignore') && $handler->ignore(StepFailed::class),
-        );
+        // The exceptions that cause these have been reported.
+        $this->callAfterResolving(ExceptionHandler::class, static function ($handler): void {
+            if (method_exists($handler, 'ignore')) {
+                $handler->ignore(StepFailed::class);
+                $handler->ignore(JobUndone::class);
+            }
+        });
         if ($this->app->runningInConsole()) {
             $this->passForQueueWork();
         }

@@ -1,0 +1,123 @@
+<?php
+
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Events\CallQueuedListener;
+use Illuminate\Pipeline\Pipeline;
+use Illuminate\Queue\ManuallyFailedException;
+use Illuminate\Queue\Middleware\Skip;
+use Illuminate\Queue\Middleware\SkipIfBatchCancelled;
+use Illuminate\Support\Facades\Cache;
+
+/**
+ * Runs the middleware of a job that has stored steps. Laravel would take the job for successful if a middleware skipped
+ * it, that is, returned without calling, releasing or failing it.
+ *
+ * A skip may only mean that a lock is taken, so the job is postponed. Once the skip is known to be permanent, the job
+ * gives up, and its undos bypass that middleware.
+ *
+ * @internal
+ */
+final class ResumedJobPipeline
+{
+    private const PERMANENT_AFTER_SECONDS = 3600;
+    private const MAX_DELAY_SECONDS = 60;
+    private const KEEP_SECONDS = 30 * 86400;
+
+    /** The cache key of the time since which no run has passed all middleware. A dead job's retry has a new one. */
+    private readonly string $key;
+
+    private bool $hasBypassed = false;
+
+    private function __construct(
+        private readonly Job $job,
+        private readonly object $command,
+        private readonly array $middleware,
+    ) {
+        $native = $job->native();
+        $this->key = "jobqueue:postponed-since:$native->id:" . ($native->fence - $native->deliveries);
+    }
+
+    /** Returns null if the job has no middleware or no stored steps. */
+    public static function of(Job $job, object $command): ?self
+    {
+        if (
+            $job->native()->fence === 1 ||
+            !Job::hasSteps($command instanceof CallQueuedListener ? $command->class : $command)
+        ) {
+            return null;
+        }
+        $declared = method_exists($command, 'middleware') ? $command->middleware() : [];
+        $middleware = array_merge($declared, $command->middleware ?? []);
+
+        return $middleware && $job->hasStoredSteps() ? new self($job, $command, $middleware) : null;
+    }
+
+    public function run(\Closure $handle): mixed
+    {
+        $pipes = array_map(
+            fn($middleware) => fn($command, $next) => $this->call($middleware, $command, $next),
+            $this->middleware,
+        );
+        $this->job->pipeline = $this;
+        try {
+            return self::send($this->command, $pipes, function ($command) use ($handle) {
+                $this->job->pipeline = null;
+                if (!$this->hasBypassed) {
+                    Cache::forget($this->key);
+                }
+
+                return $handle($command);
+            });
+        } finally {
+            $this->job->pipeline = null;
+        }
+    }
+
+    public function mayPostpone(): bool
+    {
+        return $this->waitedSeconds() < self::PERMANENT_AFTER_SECONDS;
+    }
+
+    private function call(mixed $middleware, object $command, \Closure $next): mixed
+    {
+        $hasCalled = false;
+        $result = self::send($command, [$middleware], function ($command) use ($next, &$hasCalled) {
+            $hasCalled = true;
+
+            return $next($command);
+        });
+        if ($hasCalled || $this->job->isReleased() || $this->job->hasFailed()) {
+            return $result;
+        }
+        $name = is_string($middleware) ? $middleware : get_debug_type($middleware);
+        if (!in_array($name, [Skip::class, SkipIfBatchCancelled::class], true) && $this->mayPostpone()) {
+            $this->job->postpone(min($this->waitedSeconds() / 4, self::MAX_DELAY_SECONDS));
+        } elseif ($this->job->native()->isUndoing()) {
+            $this->hasBypassed = true;
+
+            return $next($command);
+        } else {
+            $this->job->fail(
+                new ManuallyFailedException("The middleware $name skipped the job after its steps had begun."),
+            );
+        }
+
+        return null;
+    }
+
+    private function waitedSeconds(): int
+    {
+        $now = now()->getTimestamp();
+
+        return $now - (int) Cache::remember($this->key, self::KEEP_SECONDS, static fn() => $now);
+    }
+
+    private static function send(object $command, array $middleware, \Closure $destination): mixed
+    {
+        return (new Pipeline(app()))->send($command)->through($middleware)->then($destination);
+    }
+}
