@@ -42,6 +42,15 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal the name of the handler that has used a step in this run */
     public ?string $stepHandler = null;
 
+    /** @internal whether that handler has reached a step with an undo since its last commit() */
+    public bool $hasUndos = false;
+
+    /** @internal what Steps::fail() has thrown */
+    public ?\Throwable $failedWith = null;
+
+    /** @internal whether this run has finished the undos of a cancelled job, which the store does not show yet */
+    public bool $endsCancelled = false;
+
     /** @internal whether the job belongs to jobqueue:work, which takes $result as the return value of its handler */
     public bool $inPool = false;
 

@@ -108,7 +108,7 @@ final class OutcomeListener implements EventSubscriberInterface
         }
         if (!$this->transports->copiesFailuresOf($event->getReceiverName())) {
             $stamp->failure = $event->getThrowable();
-        } elseif ($stamp->transport->isCancelled($stamp->id)) {
+        } elseif ($stamp->endsCancelled || $stamp->transport->isCancelled($stamp->id)) {
             $stamp->failure = $event->getThrowable();
             // With this stamp, Messenger sends no copy to the failure transport.
             $event->addStamps(new SentToFailureTransportStamp($event->getReceiverName()));

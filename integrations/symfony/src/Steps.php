@@ -13,11 +13,14 @@ use JobQueue\Step;
 use JobQueue\StepFailed;
 use JobQueue\Symfony\Doctrine\StoreConnections;
 use JobQueue\Symfony\Steps\ChildStamp;
+use JobQueue\Symfony\Steps\InPlaceSteps;
 use JobQueue\Symfony\Steps\StepMiddleware;
 use JobQueue\Symfony\Steps\StepRetries;
+use JobQueue\Symfony\Steps\UndoStep;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Exception\LogicException;
+use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
 use Symfony\Component\Messenger\MessageBusInterface;
 use Symfony\Component\Messenger\Stamp\BusNameStamp;
 use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
@@ -78,6 +81,8 @@ final class Steps
      * @param int|null $tries 0 is unlimited, and null asks the transport's retry strategy
      * @param int|float|list<int|float>|null $backoff seconds before each retry; null asks the retry strategy
      * @param int|float|null $timeout seconds for each try under jobqueue:work; 0 is unlimited, null the message's
+     * @param (callable(): mixed)|(callable(Step): mixed)|null $undo reverses the step if the handler gives up or the
+     *     message is cancelled, even if $function has failed. It has the same options, but its own tries.
      * @return T
      * @throws StepFailed after the last try. Unless it is caught, it fails the message without a retry.
      */
@@ -87,34 +92,61 @@ final class Steps
         ?int $tries = null,
         int|float|array|null $backoff = null,
         int|float|null $timeout = null,
+        ?callable $undo = null,
     ): mixed {
-        $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
-        $call = static fn(Step $step) => $function(...array_slice([$step], 0, (int) $takesStep));
+        $call = self::takingStep($function);
         if ($this->runsInPlace()) {
-            try {
-                return $call(new Step($name));
-            } catch (\Throwable $e) {
-                throw new StepFailed($name, $e);
-            }
+            /** @var T */
+            return $this->inPlace()->step($name, $call, $undo ? self::takingStep($undo) : null);
         }
         $values = Transport::stampOf($this->envelope())->transport->stepValues();
-        $run = function (Step $step) use ($call, $values, $tries, $backoff): mixed {
-            $this->current->step = $step->name;
-            try {
-                return $values->pack($call($step));
-            } catch (\Throwable $e) {
-                throw $this->retries->decide($this->envelope(), $step, $e, $tries, $backoff !== null);
-            } finally {
-                $this->current->step = null;
-            }
-        };
+        $unpack = static fn(mixed $result) => $values->unpack($name, $result);
+        $run = $this->wrapStep(static fn(Step $step) => $values->pack($call($step)), $tries, $backoff !== null);
+        $undo = $undo ? $this->wrapStep($this->prepareUndo($undo, $unpack), $tries, $backoff !== null) : null;
         [$defaultTries, $defaultBackoff] = $this->retries->forInterruptions($this->envelope());
 
         /** @var T */
-        return $values->unpack(
-            $name,
-            $this->job()->step($name, $run, $tries ?? $defaultTries, $backoff ?? $defaultBackoff, $timeout),
+        return $unpack(
+            $this->job()->step(
+                $name,
+                $run,
+                $tries ?? $defaultTries,
+                $backoff ?? $defaultBackoff,
+                $timeout,
+                undo: $undo,
+            ),
         );
+    }
+
+    /** Marks a point of no return: the steps so far are never undone. */
+    public function commit(): void
+    {
+        if ($this->runsInPlace()) {
+            $this->inPlace()->commit();
+        } else {
+            $this->job()->commit();
+            Transport::stampOf($this->envelope())->hasUndos = false;
+        }
+    }
+
+    /** Returns whether this run only replays the stored steps to reach the next undo. Without a worker, no run does. */
+    public function isUndoing(): bool
+    {
+        return !$this->runsInPlace() && $this->job()->isUndoing();
+    }
+
+    /**
+     * Gives up: the pending undos run, and then the message fails without a retry. It also works inside a step.
+     *
+     * @throws UnrecoverableMessageHandlingException to end the handler. Catching it does not change the outcome.
+     */
+    public function fail(string|\Throwable $reason): never
+    {
+        $run = $this->runsInPlace() ? $this->inPlace() : Transport::stampOf($this->envelope());
+
+        throw ($run->failedWith ??= is_string($reason)
+            ? new UnrecoverableMessageHandlingException($reason)
+            : new UnrecoverableMessageHandlingException($reason->getMessage(), (int) $reason->getCode(), $reason));
     }
 
     /** Suspends the message until $seconds after it first reached this step. */
@@ -152,11 +184,14 @@ final class Steps
      *
      * @param object $message a message or an envelope that is routed to one jobqueue transport of the same store
      * @param int|float|null $within seconds after which the child is cancelled and the call fails; null is no limit
+     * @param (callable(): mixed)|(callable(Step): mixed)|null $undo as in step(), but only if the child has succeeded
      * @throws ChildFailed unless it is caught, it fails the message without a retry
      */
-    public function call(string $name, object $message, int|float|null $within = null): mixed
+    public function call(string $name, object $message, int|float|null $within = null, ?callable $undo = null): mixed
     {
-        return $this->callAll($name, [$message], $within)[0];
+        $undo = $undo ? self::mappingResult($undo, static fn(array $results) => $results[0]) : null;
+
+        return $this->callAll($name, [$message], $within, $undo)[0];
     }
 
     /**
@@ -164,12 +199,18 @@ final class Steps
      *
      * @template TKey of array-key
      * @param iterable<TKey, object> $messages
+     * @param (callable(): mixed)|(callable(Step): mixed)|null $undo runs once if any child has succeeded;
+     *     Step::$result has the results of those, by key
      * @return array<TKey, mixed>
      */
-    public function callAll(string $name, iterable $messages, int|float|null $within = null): array
-    {
+    public function callAll(
+        string $name,
+        iterable $messages,
+        int|float|null $within = null,
+        ?callable $undo = null,
+    ): array {
         if ($this->runsInPlace()) {
-            return $this->callInPlace($name, $messages);
+            return $this->callInPlace($name, $messages, $undo);
         }
         $transports = [];
         $children = function () use ($name, $messages, &$transports): \Generator {
@@ -178,10 +219,15 @@ final class Steps
                 yield $key => $transports[$key]->describeChild($child);
             }
         };
+        $unpack = static function (array $results) use ($name, &$transports): array {
+            return self::unpack($name, $results, $transports);
+        };
+        $undo = $undo ? $this->wrapStep($this->prepareUndo($undo, $unpack)) : null;
+        [$tries, $backoff] = $undo ? $this->retries->forInterruptions($this->envelope()) : [null, null];
         try {
-            return self::unpack($name, $this->job()->callAll($name, $children(), $within), $transports);
+            return $unpack($this->job()->callAll($name, $children(), $within, $undo, $tries, $backoff));
         } catch (ChildFailed $e) {
-            $e->results = self::unpack($name, $e->results, $transports);
+            $e->results = $unpack($e->results);
 
             throw $e;
         }
@@ -248,6 +294,54 @@ final class Steps
         return $result ?? new LogicException('No transport has a DSN that starts with "jobqueue:".');
     }
 
+    /** Returns a closure that passes its Step on if $function has a required parameter. */
+    private static function takingStep(callable $function): \Closure
+    {
+        $takesStep = (new \ReflectionFunction($function(...)))->getNumberOfRequiredParameters() > 0;
+
+        return static fn(Step $step) => $takesStep ? $function($step) : $function();
+    }
+
+    private static function mappingResult(callable $undo, \Closure $map): \Closure
+    {
+        return static fn(Step $step) => self::takingStep($undo)(new UndoStep($step, $map($step->result)));
+    }
+
+    private function prepareUndo(callable $undo, \Closure $unpack): \Closure
+    {
+        Transport::stampOf($this->envelope())->hasUndos = true;
+
+        return self::mappingResult($undo, $unpack);
+    }
+
+    /** Applies Messenger's retry rules to a step's function or undo. See StepRetries::decide(). */
+    private function wrapStep(\Closure $function, ?int $tries = null, bool $hasBackoff = false): \Closure
+    {
+        return function (Step $step) use ($function, $tries, $hasBackoff): mixed {
+            $this->current->step = $step->name;
+            try {
+                return $function($step);
+            } catch (\Throwable $e) {
+                // fail() is no failure of the step. StepMiddleware::guard() throws it again, so nothing is stored.
+                if (Transport::stampOf($this->envelope())->failedWith) {
+                    return null;
+                }
+
+                throw $this->retries->decide($this->envelope(), $step, $e, $tries, $hasBackoff);
+            } finally {
+                $this->current->step = null;
+            }
+        };
+    }
+
+    /** A handler that is called without a bus keeps no undos, because nothing would run them. */
+    private function inPlace(): InPlaceSteps
+    {
+        $steps = $this->current->innermost ? ($this->current->inPlace ??= new InPlaceSteps()) : new InPlaceSteps();
+
+        return $steps->failedWith ? throw $steps->failedWith : $steps;
+    }
+
     private function runsInPlace(): bool
     {
         return ($this->isDevelopment && !$this->current->envelope) ||
@@ -277,8 +371,9 @@ final class Steps
      * @param iterable<TKey, object> $messages
      * @return array<TKey, mixed>
      */
-    private function callInPlace(string $name, iterable $messages): array
+    private function callInPlace(string $name, iterable $messages, ?callable $undo): array
     {
+        $steps = $this->inPlace();
         $results = $errors = [];
         foreach ($messages as $key => $message) {
             $child = Envelope::wrap($message)->withoutAll(DispatchAfterCurrentBusStamp::class);
@@ -290,6 +385,9 @@ final class Steps
             } catch (\Throwable $e) {
                 $errors[$key] = $e->getMessage();
             }
+        }
+        if ($undo && $results) {
+            $steps->addUndo(self::takingStep($undo), new Step($name, result: $results));
         }
         if ($errors) {
             $failure = new ChildFailed("Step \"$name\": a child job failed: " . reset($errors));

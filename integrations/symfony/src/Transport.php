@@ -263,9 +263,13 @@ final class Transport implements
     public static function noteOf(Envelope $envelope): string
     {
         $code = $envelope->last(ErrorDetailsStamp::class)?->getExceptionCode();
+        $stamp = $envelope->last(JobStamp::class);
+        // Later runs must not skip a handler that has given up, or whose steps may still have to be undone.
+        $unfinished = $stamp?->hasUndos || $stamp?->failedWith ? [(string) $stamp->stepHandler] : [];
+        $handlers = array_diff(self::handlersOf($envelope), $unfinished);
 
         return ($code ? self::ERROR_CODE . json_encode($code) . "\n" : '') .
-            (($handlers = self::handlersOf($envelope)) ? self::HANDLED_BY . implode("\n", $handlers) : '');
+            ($handlers ? self::HANDLED_BY . implode("\n", $handlers) : '');
     }
 
     /** @return array<string> */
@@ -327,7 +331,7 @@ final class Transport implements
                 'error' => $e->getMessage(),
                 'exception' => $e,
             ]);
-            $job->fail($e);
+            $job->fail($e, undo: false);
 
             return null;
         }
@@ -391,7 +395,8 @@ final class Transport implements
         $this->settle(
             $stamp,
             fn() => match (true) {
-                $failure !== null => $stamp->job?->fail($failure), // A job that is not reserved stays where it is.
+                // A job that is not reserved stays where it is.
+                $failure !== null => $stamp->job?->fail($failure, undo: false),
                 $stamp->job?->flowId !== null => self::finishChild($stamp, $stamp->job, $envelope),
                 $stamp->job !== null => $stamp->job->delete(self::causeOf($stamp->error)),
                 $stamp->dead => $this->store->forget($stamp->id),
@@ -416,12 +421,12 @@ final class Transport implements
         try {
             $stamp->result = $stamp->transport->stepValues()->pack(self::resultOf($envelope));
             match (true) {
-                $stamp->error !== null => $job->fail(self::causeOf($stamp->error) ?? $stamp->error),
+                $stamp->error !== null => $job->fail(self::causeOf($stamp->error) ?? $stamp->error, undo: false),
                 $stamp->inPool => $job->delete(),
                 default => $job->done($stamp->result),
             };
         } catch (PayloadException $e) {
-            $job->fail($e);
+            $job->fail($e, undo: false);
         }
     }
 

@@ -6,11 +6,13 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Steps;
 
 use JobQueue\Job;
+use JobQueue\JobUndone;
 use JobQueue\Symfony\DeadJobRetries;
 use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\JobStamp;
 use JobQueue\Symfony\Throttled;
 use JobQueue\Symfony\Transports;
+use JobQueue\UndoFailed;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\HandlerFailedException;
@@ -41,6 +43,9 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
 
     /** The message whose handler is running. It may come from any transport, or from a dispatch in another handler. */
     public ?Envelope $innermost = null;
+
+    /** The steps of that message, if it has no job and has used one. */
+    public ?InPlaceSteps $inPlace = null;
 
     public function __construct(
         private readonly Transports $transports,
@@ -92,7 +97,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
             $result = $e instanceof HandlerFailedException ? $e->getEnvelope() : $envelope;
             $errors = $e instanceof HandlerFailedException ? $e->getWrappedExceptions(recursive: true) : [$e];
             $throttled = current(array_filter($errors, static fn($error) => $error instanceof Throttled)) ?: null;
-            if (!$throttled && !$job->isSuspended()) {
+            if (!$throttled && !$job->isSuspended() && !self::suspendIfCancelled($stamp, $job, $e)) {
                 throw $e;
             }
             $context = ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e];
@@ -103,14 +108,50 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
                 $context,
             );
         }
-        if (!$throttled && !$job->isSuspended()) {
+        $isSuspended = $job->isSuspended();
+        if ($isSuspended || !$throttled) {
+            // A handler that has returned without reaching its undo must not count as successful.
+            self::checkUndos($isSuspended ? $result : $envelope, $stamp, $job);
+        }
+        if (!$throttled && !$isSuspended && !$stamp->endsCancelled) {
             return $result;
         }
         $stamp->transport->suspend($stamp, $result, $throttled);
         $this->connections->resetManagers(clear: true); // Symfony does this only after a handled or failed message.
-        $this->logger->info('Message {id} is suspended.', ['id' => $job->id]);
+        $this->logger->info($stamp->endsCancelled ? 'Message {id} has been undone.' : 'Message {id} is suspended.', [
+            'id' => $job->id,
+        ]);
 
         return $envelope->with(new NoAutoAckStamp(new HandlerDescriptor($this->flush(...))));
+    }
+
+    /** The failure of a cancelled message is reported after its undos. */
+    private static function suspendIfCancelled(JobStamp $stamp, Job $job, \Throwable $error): bool
+    {
+        return ($stamp->hasUndos ? $stamp->transport->isCancelled($job->id) : $job->fence > 1 && $job->isCancelled()) &&
+            $job->suspendToUndo($error);
+    }
+
+    /**
+     * Fails the message if its undos have ended. A dead job that was cancelled has been reported already. It is settled
+     * like a suspended one instead, and becomes dead all the same.
+     */
+    private static function checkUndos(Envelope $envelope, JobStamp $stamp, Job $job): void
+    {
+        try {
+            $job->checkUndos();
+        } catch (JobUndone | UndoFailed $e) {
+            if ($e instanceof JobUndone && $e->reason === 'cancelled') {
+                $stamp->endsCancelled = true;
+                if ($e->wasDead) {
+                    return;
+                }
+            }
+
+            throw new HandlerFailedException($envelope, [
+                new UnrecoverableMessageHandlingException($e->getMessage(), 0, $e),
+            ]);
+        }
     }
 
     /**
@@ -122,6 +163,9 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     private function guard(string $step, array $levels): void
     {
         $stamp = $this->envelope?->last(JobStamp::class);
+        if ($stamp?->failedWith) {
+            throw $stamp->failedWith;
+        }
         $handler = $stamp?->handler;
         $open = array_keys(
             array_filter(

@@ -7,6 +7,7 @@ namespace JobQueue\Symfony\Steps;
 
 use JobQueue\InvalidSecret;
 use JobQueue\NotRetryable;
+use JobQueue\StepException;
 use JobQueue\Symfony\JobStamp;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\HandlerFailedException;
@@ -18,7 +19,7 @@ use Symfony\Component\Messenger\Middleware\StackMiddleware;
 /**
  * Stops a suspension at its handler, so that other handlers run and middleware sees a normal return. A suspension skips
  * catch blocks, in which middleware restores its state. This middleware precedes handle_message, and calls it once for
- * each handler.
+ * each handler. It also starts the undos of a handler that gives up.
  *
  * @internal
  */
@@ -30,14 +31,33 @@ final class SuspensionBoundary implements MiddlewareInterface
     {
         $stamp = $envelope->last(JobStamp::class);
         [$outer, $this->current->innermost] = [$this->current->innermost, $envelope];
+        [$outerSteps, $this->current->inPlace] = [$this->current->inPlace, null];
         try {
             if ($stamp && !$stamp->handler && $stamp === $this->current->envelope?->last(JobStamp::class)) {
                 $envelope = self::callHandlers($envelope, $stack->next(), $stamp);
             }
 
-            return $stack->next()->handle($envelope, $stack);
+            return $this->handleInPlace($envelope, $stack);
         } finally {
-            $this->current->innermost = $outer;
+            [$this->current->innermost, $this->current->inPlace] = [$outer, $outerSteps];
+        }
+    }
+
+    /** Calls the rest of the stack, which includes the handlers of a message that has no job. */
+    private function handleInPlace(Envelope $envelope, StackInterface $stack): Envelope
+    {
+        try {
+            $result = $stack->next()->handle($envelope, $stack);
+            $caught = $this->current->inPlace?->failedWith;
+
+            return $caught ? throw new HandlerFailedException($envelope, [$caught]) : $result;
+        } catch (HandlerFailedException $e) {
+            $steps = $this->current->inPlace;
+            if ($steps && ($steps->failedWith || $e->getWrappedExceptions(StepException::class))) {
+                $steps->undo();
+            }
+
+            throw $e;
         }
     }
 
@@ -69,9 +89,30 @@ final class SuspensionBoundary implements MiddlewareInterface
                             : $error;
                 }
             }
+            if ($stamp->failedWith) {
+                $stamp->stepHandler ??= $stamp->handler?->getName();
+            }
             $stamp->handler = null;
         } while ($stamp->nextHandlers);
+        $errors = self::suspendIfGivenUp($stamp, $errors);
 
         return $errors ? throw new HandlerFailedException($envelope, $errors) : $envelope;
+    }
+
+    /**
+     * @param array<\Throwable> $errors by handler
+     * @return array<\Throwable> those that Messenger has to see in this run
+     */
+    private static function suspendIfGivenUp(JobStamp $stamp, array $errors): array
+    {
+        $handler = (string) $stamp->stepHandler;
+        $error = $stamp->failedWith ?? ($errors[$handler] ?? null);
+        $cause = $error instanceof UnrecoverableMessageHandlingException ? $error->getPrevious() : null;
+        if (!$error || !($stamp->failedWith || $cause instanceof StepException)) {
+            return $errors;
+        }
+        unset($errors[$handler]);
+
+        return $stamp->job?->suspendToUndo($cause ?? $error) ? $errors : [$handler => $error] + $errors;
     }
 }

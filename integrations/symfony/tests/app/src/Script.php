@@ -79,6 +79,17 @@ final class Script implements ResetInterface
         Ledger::write('note', $value);
     }
 
+    /** Runs a step that notes "+NAME". Its undo notes "-NAME", or fails while the file "broken-NAME" exists. */
+    private function book(string $name, ?\Closure $effect = null): void
+    {
+        $isBroken = file_exists(getenv('TEST_DIRECTORY') . "/broken-$name");
+        $this->steps->step(
+            $name,
+            fn() => $this->note("+$name") ?? $effect?->__invoke(),
+            undo: fn() => $isBroken ? throw new \DomainException('broken') : $this->note("-$name"),
+        );
+    }
+
     /** Returns true only the first time that any process of the test calls it. */
     private function first(): bool
     {
