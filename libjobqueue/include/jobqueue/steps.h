@@ -157,7 +157,7 @@ JOBQ_API void jobq_job_give_up(jobq_job *job);
 /* The same for a framework that must not report the failure before the undos have run. If some are
  * pending, this suspends the job, keeps the error of jobq_job_set_error as the cause, and returns 1.
  * Otherwise, and if the job is being undone already, it returns 0 or an error code. `outcome`
- * determines the reason: JOBQ_OUTCOME_FAILED_BY_HANDLER or JOBQ_OUTCOME_NOT_RETRYABLE. @since 0.1 */
+ * sets the reason: JOBQ_OUTCOME_FAILED_BY_HANDLER or JOBQ_OUTCOME_NOT_RETRYABLE. @since 0.1 */
 JOBQ_API int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome);
 /* Returns 1 if this run only serves to undo the job, 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_job_is_undoing(jobq_job *job);
