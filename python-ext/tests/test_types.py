@@ -53,9 +53,10 @@ def ship(job: Job) -> int:
     return n + job.call("f", double, n=1) + len(job.call("g", "label.print", {}, queue="php"))
 async def saga(job: Job) -> int:
     n = job.step("a", load, "file", undo=print) + job.call("b", double, 1, undo=print)
-    n += job.step("c", lambda step: len(step.key), undo=lambda step: print(step.result))
+    m = job.step("c", lambda step: len(step.key), undo=lambda step: print(step.result))
     n += job.step("d", lambda step: len(step.key))
-    return n + await job.astep("e", count, job, "a", undo=count)
+    await job.astep("f", lambda step: count(job, step.key), undo=lambda step: step.key)
+    return n + m + await job.astep("e", count, job, "a", undo=count)
 async def main(job: Job) -> str:
     print(await job.astep("a", count, job, "a") + await job.acall("b", count, "a"))
     print(await count(job, "a") + await (await count.adelay("a")).await_())
@@ -72,7 +73,7 @@ BAD = {
     "asyncio.run(queue.apush(7))": "arg-type",
     'def f(job: Job) -> None: job.call("a", double, "two")': "arg-type",
     'def g(job: Job) -> str: n = job.step("a", load, "file"); return n': "return-value",
-    'def h(job: Job) -> None: job.step("a", load, "file", undo=5)': "call-overload",
+    'def h(job: Job) -> None: job.step("a", load, "file", undo=5)': "call-arg",
     'def i(job: Job) -> str: n = job.step("a", load, "", undo=print); return n': "return-value",
     'double("two")': "arg-type",
     'text: str = count.delay("a").wait()': "assignment",

@@ -83,7 +83,7 @@ def run_saga(get_job, end):
     if end == "fail":
         return get_job().fail("no")
     assert end != "bug"
-    get_job().step("e", int, "e", undo=undo)
+    get_job().using(tries=1).step("e", int, "e", undo=undo)
 
 
 @task(takes_context=True)
@@ -141,10 +141,14 @@ class UndoTest(TestCase):
         def receive(task_result, **kwargs):
             note.func(f"{task_result.status} {task_result.errors[-1].exception_class_path}")
 
-        import_module(f"{settings.TASK_API}.signals").task_finished.connect(receive)
+        finished = import_module(f"{settings.TASK_API}.signals").task_finished
+        finished.connect(receive)
+        self.addCleanup(finished.disconnect, receive)
         with job_tester() as jobs:
+            jobs.worker.register(invert)
             result = django_saga.enqueue("step")
             jobs.run_pending(raise_errors=False)
             result.refresh()
         self.assertEqual(notes(), [*self.UNDONE, "FAILED builtins.ValueError"])
-        self.assertEqual((result.status, len(result.errors)), ("FAILED", 1), result.errors)
+        self.assertEqual(result.status, "FAILED")
+        self.assertEqual([error.exception_class for error in result.errors], [ValueError] * 2)
