@@ -27,6 +27,9 @@ void jobq__worker_status_write(const jobq__worker_status *status, jobq__buf *out
         jobq__buf_addf(out, "job\t%lld\t%s\t%s\t%s\t%lld\n", (long long)job->started_at_ms,
                        printable(job->id), printable(job->queue), printable(job->name),
                        (long long)job->pid);
+        if (job->step.name)
+            jobq__buf_addf(out, "step\t%lld\t%s\t%lld\n", (long long)job->step.started_at_ms,
+                           printable(job->step.name), (long long)job->step.occurrence);
     }
     for (size_t i = 0; i < status->child_count; i++)
         jobq__buf_addf(out, "child\t%lld\n", (long long)status->child_pids[i]);
@@ -40,6 +43,15 @@ void jobq__worker_status_write(const jobq__worker_status *status, jobq__buf *out
 static bool read_number(const char *field, int64_t *out)
 {
     return field && jobq__str_int(field, strlen(field), out);
+}
+
+static void read_step(jobq__worker_status *status, const char *const *fields, int64_t started_at_ms)
+{
+    enum { NAME = 2, OCCURRENCE };
+    jobq_running_step step = {.name = fields[NAME], .started_at_ms = started_at_ms};
+
+    if (status->job_count > 0 && read_number(fields[OCCURRENCE], &step.occurrence))
+        status->jobs[status->job_count - 1].step = step;
 }
 
 void jobq__worker_status_read_line(jobq__worker_status *status, char *line)
@@ -60,6 +72,8 @@ void jobq__worker_status_read_line(jobq__worker_status *status, char *line)
         status->is_unresponsive = true;
     else if (strcmp(fields[KIND], "child") == 0 && status->child_count < status->child_capacity)
         status->child_pids[status->child_count++] = number;
+    else if (strcmp(fields[KIND], "step") == 0)
+        read_step(status, fields, number);
     else if (strcmp(fields[KIND], "job") == 0 && read_number(fields[PID], &pid) &&
              status->job_count < JOBQ_MAX_RUNNING_JOBS)
         status->jobs[status->job_count++] = (jobq_running_job){.id = fields[ID],

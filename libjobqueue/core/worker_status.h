@@ -5,6 +5,7 @@
  *
  *     memory        BYTES
  *     job           STARTED_AT_MS  ID  QUEUE  NAME  PID
+ *     step          STARTED_AT_MS  NAME  OCCURRENCE      (of the preceding job)
  *     child         PID
  *     unresponsive  1
  */

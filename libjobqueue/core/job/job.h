@@ -8,6 +8,7 @@
 #ifndef JOBQ_CORE_JOB_JOB_H
 #define JOBQ_CORE_JOB_JOB_H
 
+#include <jobqueue/inspect.h>
 #include <jobqueue/job.h>
 
 #include "core/job/job_error.h"
@@ -101,6 +102,7 @@ struct jobq_job {
     struct jobq__undo_run *undo_run; /* in the arena; NULL unless this run undoes the job */
     int64_t limits_reset_mono_ms;    /* see jobq_job_reset_timeout; 0 = never */
     bool has_reset_counters;         /* see jobq__job_reset_limits */
+    jobq_running_step unstored_step; /* for the worker's status */
 };
 
 /* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`

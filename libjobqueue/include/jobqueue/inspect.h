@@ -343,11 +343,18 @@ JOBQ_API int jobq_queue_backlogs(jobq_queue *queue, const char *name, int64_t fi
 /* A snapshot of the store's live workers. It owns the strings that its accessors return. */
 typedef struct jobq_workers jobq_workers;
 
+/* A step whose function is running although its start is not stored. */
+typedef struct {
+    const char *name; /* NULL if there is no such step */
+    int64_t occurrence, started_at_ms;
+} jobq_running_step;
+
 /* A job that a worker was running at its last heartbeat. */
 typedef struct {
     const char *id, *name, *queue;
     int64_t started_at_ms;
-    int64_t pid; /* of the process that runs it */
+    int64_t pid;            /* of the process that runs it */
+    jobq_running_step step; /* the oldest one; an inline worker reports none */
 } jobq_running_job;
 /* A worker reports at most this many running jobs. */
 #define JOBQ_MAX_RUNNING_JOBS 32

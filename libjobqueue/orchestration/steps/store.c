@@ -489,6 +489,14 @@ jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options)
 }
 
 /* Of concurrent functions, the one with the shortest timeout stands for all. */
+static jobq_running_step first_unstored(const jobq__begun_step *running)
+{
+    for (const jobq__begun_step *step = running; step; step = step->next_running)
+        if (!step->is_stored)
+            return (jobq_running_step){step->name, step->occurrence, step->record.started_at_ms};
+    return (jobq_running_step){0};
+}
+
 void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_running)
 {
     jobq__begun_step **link = &job->steps->running;
@@ -503,6 +511,7 @@ void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_runn
             (step->timeout_ms && step->timeout_ms < shortest->timeout_ms))
             shortest = step;
     job->running_step = shortest ? shortest->where : NULL;
+    job->unstored_step = first_unstored(job->steps->running);
     job->step_backoff_ms = shortest ? shortest->backoff_ms : 0;
     job->policy.timeout_ms = shortest ? shortest->timeout_ms : job->steps->job_timeout_ms;
     jobq_job_reset_timeout(job);

@@ -255,8 +255,10 @@ static void reset_limits(jobq_job *job)
 
     if (job->has_reset_counters)
         atomic_store(&run->reset_limits_delivery, delivery_of(job));
-    if (job->running_step)
+    if (job->running_step) {
         jobq__format(run->running_step, sizeof(run->running_step), "%s", job->running_step);
+        jobq__slot_write_step(run, job->unstored_step);
+    }
     run->step_timeout_ms = timeout_ms;
     run->step_backoff_ms = job->step_backoff_ms;
     atomic_store(&run->step_delivery, job->running_step ? delivery_of(job) : 0);

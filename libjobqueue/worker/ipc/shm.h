@@ -12,6 +12,7 @@
 #ifndef JOBQ_WORKER_IPC_SHM_H
 #define JOBQ_WORKER_IPC_SHM_H
 
+#include <jobqueue/inspect.h>
 #include <jobqueue/sys/worker.h>
 
 #include "core/job/log.h"
@@ -85,6 +86,12 @@ enum { JOBQ__KILL_NONE, JOBQ__KILL_TIMEOUT, JOBQ__KILL_STOP, JOBQ__KILL_MEMORY }
 
 enum { JOBQ__FATAL_SIZE = 8192, JOBQ__RECORDED_ERROR_SIZE = 65536, JOBQ__RUNNING_STEP_SIZE = 144 };
 
+/* A copy of a job's `unstored_step`. The name is empty if it has none. */
+typedef struct {
+    int64_t occurrence, started_at_ms;
+    char name[JOBQ__RUNNING_STEP_SIZE];
+} jobq__step_report;
+
 /* A "run entry": one running job. The child writes it and the master reads it. */
 typedef struct {
     jobq__atomic_u64 delivery_number; /* 0 = none; written last */
@@ -103,6 +110,8 @@ typedef struct {
     jobq__atomic_u64 step_delivery;
     int64_t step_timeout_ms, step_backoff_ms;
     char running_step[JOBQ__RUNNING_STEP_SIZE];
+    jobq__atomic_u64 step_report_sequence; /* a seqlock, as in jobq__progress_report */
+    jobq__step_report step_report;
     /* An outcome recorded before the handler returns. The child writes recorded_delivery last. */
     jobq__atomic_u32 recorded_outcome;
     jobq__cause recorded_cause;
@@ -302,4 +311,9 @@ void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, co
 /* Copies up to JOBQ__PROGRESS_SIZE bytes. Returns the length, or 0 if empty or being written. */
 size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *number_out,
                                 void *out);
+void jobq__slot_write_step(jobq__run *run, jobq_running_step step);
+/* Returns the step of delivery `number`, whose name points into `copy`. It has no name if there is
+ * none, or if the child is changing it. */
+jobq_running_step jobq__slot_read_step(const jobq__run *run, uint64_t number,
+                                       jobq__step_report *copy);
 #endif

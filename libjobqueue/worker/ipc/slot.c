@@ -7,6 +7,7 @@
  * bits or 3 flag bits.
  */
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -211,4 +212,32 @@ size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *nu
     memcpy(out, progress->bytes, n);
     atomic_thread_fence(memory_order_acquire);
     return atomic_load(&progress->sequence) == sequence ? n : 0;
+}
+
+void jobq__slot_write_step(jobq__run *run, jobq_running_step step)
+{
+    jobq__step_report *report = &run->step_report;
+    const uint64_t sequence = atomic_load(&run->step_report_sequence) | 1;
+
+    atomic_store(&run->step_report_sequence, sequence);
+    atomic_thread_fence(memory_order_release);
+    report->occurrence = step.occurrence;
+    report->started_at_ms = step.started_at_ms;
+    snprintf(report->name, sizeof(report->name), "%s", step.name ? step.name : "");
+    atomic_store(&run->step_report_sequence, sequence + 1);
+}
+
+jobq_running_step jobq__slot_read_step(const jobq__run *run, uint64_t number,
+                                       jobq__step_report *copy)
+{
+    const uint64_t sequence = atomic_load(&run->step_report_sequence);
+
+    if (sequence % 2 || atomic_load(&run->step_delivery) != number)
+        return (jobq_running_step){0};
+    *copy = run->step_report;
+    copy->name[sizeof(copy->name) - 1] = '\0';
+    atomic_thread_fence(memory_order_acquire);
+    if (atomic_load(&run->step_report_sequence) != sequence || !*copy->name)
+        return (jobq_running_step){0};
+    return (jobq_running_step){copy->name, copy->occurrence, copy->started_at_ms};
 }

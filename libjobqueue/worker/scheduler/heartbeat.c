@@ -71,9 +71,10 @@ static int64_t measure_memory(const jobq__scheduler *scheduler)
 
 /* `started_ms` is on the monotonic clock. A handler can corrupt it, as it is in shared memory. */
 static void add_running_job(const jobq__scheduler *scheduler, jobq__worker_status *status,
-                            const jobq__delivery *delivery, int64_t started_ms, int64_t pid)
+                            const jobq__delivery *delivery, int64_t started_ms, int64_t pid,
+                            jobq_running_step step)
 {
-    if (delivery->is_hook_job || status->job_count == JOBQ_MAX_RUNNING_JOBS)
+    if (delivery->is_hook_job)
         return;
     if (started_ms < delivery->delivered_mono_ms || started_ms > scheduler->now_ms)
         started_ms = scheduler->now_ms;
@@ -82,11 +83,13 @@ static void add_running_job(const jobq__scheduler *scheduler, jobq__worker_statu
         .name = delivery->name,
         .queue = delivery->queue,
         .pid = pid,
+        .step = step,
         .started_at_ms = delivery->delivered_at_ms + (started_ms - delivery->delivered_mono_ms)};
 }
 
+/* `steps` provides the memory for the step of each job of the status. */
 static void add_jobs_of_child(const jobq__scheduler *scheduler, jobq__worker_status *status,
-                              const jobq__child_state *child)
+                              const jobq__child_state *child, jobq__step_report *steps)
 {
     for (const jobq__inflight *inflight = child->assigned.first; inflight;
          inflight = inflight->next) {
@@ -95,9 +98,10 @@ static void add_jobs_of_child(const jobq__scheduler *scheduler, jobq__worker_sta
                                    ? jobq__slot_find(child->slot, number)
                                    : NULL;
 
-        if (run)
+        if (run && status->job_count < JOBQ_MAX_RUNNING_JOBS)
             add_running_job(scheduler, status, inflight->delivery, atomic_load(&run->started_ms),
-                            atomic_load(&child->slot->pid));
+                            atomic_load(&child->slot->pid),
+                            jobq__slot_read_step(run, number, &steps[status->job_count]));
     }
 }
 
@@ -113,6 +117,7 @@ static bool is_master_unresponsive(const jobq__scheduler *scheduler)
 static void update_status(jobq__scheduler *scheduler, const jobq__inflight *current, int64_t pid)
 {
     int64_t child_pids[MAX_CHILDREN];
+    jobq__step_report steps[JOBQ_MAX_RUNNING_JOBS];
     jobq__worker_status status = {.memory_bytes = measure_memory(scheduler),
                                   .child_pids = child_pids,
                                   .child_capacity = MAX_CHILDREN,
@@ -120,11 +125,11 @@ static void update_status(jobq__scheduler *scheduler, const jobq__inflight *curr
 
     if (current) /* an inline worker starts a job as soon as it is delivered */
         add_running_job(scheduler, &status, current->delivery, current->delivery->delivered_mono_ms,
-                        pid);
+                        pid, (jobq_running_step){0});
     for (size_t i = 0; i < scheduler->child_count; i++) {
         const jobq__child_state *child = &scheduler->children[i];
 
-        add_jobs_of_child(scheduler, &status, child);
+        add_jobs_of_child(scheduler, &status, child, steps);
         if (jobq__child_is_open(child) && status.child_count < status.child_capacity)
             child_pids[status.child_count++] = atomic_load(&child->slot->pid);
     }

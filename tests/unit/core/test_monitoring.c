@@ -219,17 +219,20 @@ static void display_name_omits_adapter_prefix(void **state)
 static void worker_status_survives_hostile_names(void **state)
 {
     const jobq__worker_status written = {
-        .memory_bytes = 7, .jobs = {{"id", "a\nmail@1", "\xff", 5, 9}}, .job_count = 1};
-    char truncated[] = "job\t5\tid", empty[] = "";
+        .memory_bytes = 7,
+        .jobs = {{"id", "a\nmail@1", "\xff", 5, 9, {"a\tb", 2, 6}}},
+        .job_count = 1};
+    char truncated[] = "job\t5\tid", empty[] = "", without_job[] = "step\t6\ta\t2";
     jobq__worker_status parsed = {0};
     jobq__buf lines = {0};
 
     (void)state;
     jobq__worker_status_write(&written, &lines);
-    assert_string_equal(jobq__buf_text(&lines), "memory\t7\njob\t5\tid\t?\t?\t9\n");
+    assert_string_equal(jobq__buf_text(&lines), "memory\t7\njob\t5\tid\t?\t?\t9\nstep\t6\t?\t2\n");
     jobq__buf_free(&lines);
     jobq__worker_status_read_line(&parsed, truncated);
     jobq__worker_status_read_line(&parsed, empty);
+    jobq__worker_status_read_line(&parsed, without_job);
     assert_int_equal(parsed.job_count, 0);
 }
 
