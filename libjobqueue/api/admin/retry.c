@@ -391,6 +391,8 @@ void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_R
     jobq_action action = {.ids = &id, .id_count = 1};
 
     retry_ids(queue, &action, JOBQ__ONLY_DEAD | JOBQ__ONLY_DELAYED, JOBQ_RETRY_DRY_RUN);
+    if (!*action.skip_reason) /* a job with undos may refuse only a fresh retry */
+        retry_ids(queue, &action, JOBQ__ONLY_DEAD, JOBQ_RETRY_DRY_RUN | JOBQ_RETRY_FRESH);
     if (*action.skip_reason)
         memcpy(out, action.skip_reason, JOBQ_SKIP_REASON_SIZE);
     else
