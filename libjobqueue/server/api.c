@@ -7,6 +7,7 @@
 #include "util/str.h"
 
 #include <jobqueue/control.h>
+#include <jobqueue/sys/step_summary.h>
 
 #include <string.h>
 
@@ -47,6 +48,7 @@ int jobq__api_reply_ok(jobq__request *request, int rc)
 int jobq__api_cancel(jobq__request *request)
 {
     const char *id = request->segment;
+    jobq_undo_state undo = JOBQ_UNDO_STATE_NONE;
     bool hard = false;
     int rc = jobq__request_bool(request, "hard", &hard);
 
@@ -54,6 +56,9 @@ int jobq__api_cancel(jobq__request *request)
     if (rc < 0)
         return rc;
     jobq__json_bool(request->json, "pending", rc == JOBQ_CANCEL_PENDING);
+    if (rc == JOBQ_CANCEL_PENDING && (rc = jobq_queue_undo_state(request->queue, id, &undo)) < 0)
+        return rc;
+    jobq__json_bool(request->json, "undoing", undo != JOBQ_UNDO_STATE_NONE);
     return 0;
 }
 

@@ -3,7 +3,7 @@
  * The handlers for listing and searching jobs, and for one job.
  */
 #include <jobqueue/flow.h>
-#include <jobqueue/steps.h>
+#include <jobqueue/sys/step_summary.h>
 
 #include <string.h>
 
@@ -90,35 +90,24 @@ void jobq__api_write_summary(jobq__json *json, const jobq_info *job)
 
 /* ---- listing and searching ------------------------------------------------------------------- */
 
-typedef struct {
-    const char *text;
-    bool matches; /* the last suspended step */
-} signal_search;
-
-static void match_wait(const jobq_step_info *info, void *user_data)
-{
-    signal_search *search = user_data;
-
-    if (info->step.state == JOBQ_STEP_SUSPENDED)
-        search->matches = info->signals &&
-                          (strcmp(search->text, "*") == 0 || strstr(info->signals, search->text));
-}
-
 /* Reads the steps of a job that may be suspended. A store error fails the request. */
 static bool waits_for_signal(jobq__request *request, const jobq_info *job, const char *text,
                              int *error_out)
 {
-    signal_search search = {.text = text};
+    jobq_step_summary *summary = NULL;
+    bool matches = false;
     int rc;
 
     if (jobq_info_number(job, JOBQ_INFO_STATE) != JOBQ_DELAYED ||
         jobq_info_number(job, JOBQ_INFO_SUSPENSIONS) == 0)
         return false;
-    rc = jobq_queue_steps(request->queue, jobq_info_text(job, JOBQ_INFO_ID, NULL), match_wait,
-                          &search);
+    rc = jobq_queue_step_summary(request->queue, jobq_info_text(job, JOBQ_INFO_ID, NULL), &summary);
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         *error_out = jobq__request_fail_library(request, rc);
-    return search.matches;
+    if (summary && summary->waiting && summary->waiting->info.signals)
+        matches = strcmp(text, "*") == 0 || strstr(summary->waiting->info.signals, text);
+    jobq_step_summary_free(summary);
+    return matches;
 }
 
 /* Replies with the job `id` alone. Returns JOBQ_ENOTFOUND without writing if there is none. */
@@ -309,12 +298,19 @@ static int delete_job(jobq__request *request)
 static int cancel_job(jobq__request *request)
 {
     const int state = find_state(request);
+    jobq_undo_state undo = JOBQ_UNDO_STATE_NONE;
+    const int rc =
+        state == JOBQ_DEAD ? jobq_queue_undo_state(request->queue, request->segment, &undo) : state;
+    const bool has_pending_undos =
+        undo == JOBQ_UNDO_STATE_PENDING || undo == JOBQ_UNDO_STATE_FAILED;
 
-    if (state == JOBQ_DONE || state == JOBQ_DEAD)
+    if (rc < 0)
+        return rc;
+    if (state == JOBQ_DONE || (state == JOBQ_DEAD && !has_pending_undos))
         return jobq__request_fail(request, 409, "conflict",
                                   "cannot cancel job \"%s\": it is already %s", request->segment,
                                   jobq_state_name((jobq_state)state));
-    return state < 0 ? state : jobq__api_cancel(request);
+    return jobq__api_cancel(request);
 }
 
 const jobq__route jobq__api_job_routes[] = {

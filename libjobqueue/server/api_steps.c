@@ -2,87 +2,56 @@
  *
  * The handlers that list a job's steps and send it a signal.
  */
-#include <jobqueue/steps.h>
+#include <jobqueue/sys/step_summary.h>
 
 #include <inttypes.h>
 #include <string.h>
 
 #include "server/api.h"
 
-enum { NAME_SIZE = 256 };
-
-typedef struct {
-    jobq__json *json;
-    int64_t first, end; /* the positions of the page */
-    int64_t total;
-    /* The last suspended step, which may be on another page. Its name is "" if there is none. */
-    char waiting_name[NAME_SIZE], waiting_signals[4 * NAME_SIZE];
-    jobq_step_kind waiting_kind;
-    int64_t waiting_due_at_ms;
-} step_list;
-
-static void write_step(const step_list *list, const jobq_step_info *info)
+static void write_waiting(jobq__json *json, const jobq_step_entry *step)
 {
-    const bool has_ended = info->started_at_ms && info->ended_at_ms;
-    jobq__json *json = list->json;
-
-    jobq__json_open(json, NULL, '{');
-    jobq_step_fields(info, "value_error", JOBQ__JSON_FIELDS(json));
-    jobq__json_seconds(json, "duration", has_ended ? info->ended_at_ms - info->started_at_ms : -1);
-    jobq__json_close(json, '}');
-}
-
-static void visit_step(const jobq_step_info *info, void *user_data)
-{
-    step_list *list = user_data;
-
-    if (list->total >= list->first && list->total < list->end)
-        write_step(list, info);
-    list->total++;
-    if (info->step.state != JOBQ_STEP_SUSPENDED || info->kind == JOBQ_STEP_KIND_SIGNAL)
-        return;
-    snprintf(list->waiting_name, sizeof(list->waiting_name), "%s", info->name);
-    snprintf(list->waiting_signals, sizeof(list->waiting_signals), "%s",
-             info->signals ? info->signals : "");
-    list->waiting_kind = info->kind;
-    list->waiting_due_at_ms = info->due_at_ms;
-}
-
-static void write_waiting(const step_list *list)
-{
-    jobq__json *json = list->json;
-
-    if (!*list->waiting_name) {
+    if (!step) {
         jobq__json_null(json, "waiting_for");
         return;
     }
     jobq__json_open(json, "waiting_for", '{');
-    jobq__json_string(json, "name", list->waiting_name);
-    jobq__json_string(json, "kind", jobq_step_kind_name(list->waiting_kind));
-    jobq__json_string(json, "signals", list->waiting_signals);
-    jobq__json_time(json, "due_at", list->waiting_due_at_ms);
+    jobq__json_string(json, "name", step->info.name);
+    jobq__json_string(json, "kind", jobq_step_kind_name(step->info.kind));
+    jobq__json_string(json, "signals", step->info.signals ? step->info.signals : "");
+    jobq__json_time(json, "due_at", step->info.due_at_ms);
     jobq__json_close(json, '}');
 }
 
 static int list_steps(jobq__request *request)
 {
+    const int limit = jobq__api_limit(request);
     jobq__json *json = request->json;
-    step_list list = {.json = json};
+    jobq_step_summary *summary;
+    int64_t first = 0, total;
     char next[24];
-    int rc = jobq__api_limit(request);
+    int rc;
 
-    if (rc < 0 || jobq__request_int(request, "after", 0, INT32_MAX, &list.first) < 0)
+    if (limit < 0 || jobq__request_int(request, "after", 0, INT32_MAX, &first) < 0)
         return JOBQ_EINVAL;
-    list.end = list.first + rc;
-    jobq__json_open(json, "steps", '[');
-    rc = jobq_queue_steps(request->queue, request->segment, visit_step, &list);
-    if (rc < 0)
+    if ((rc = jobq_queue_step_summary(request->queue, request->segment, &summary)) < 0)
         return rc;
+    total = (int64_t)summary->count;
+    jobq__json_open(json, "steps", '[');
+    for (int64_t i = first; i < first + limit && i < total; i++) {
+        jobq__json_open(json, NULL, '{');
+        jobq_step_entry_fields(&summary->steps[i], JOBQ__JSON_FIELDS(json));
+        jobq__json_bool(json, "can_retry_from", summary->steps[i].can_retry_from);
+        jobq__json_close(json, '}');
+    }
     jobq__json_close(json, ']');
-    snprintf(next, sizeof(next), "%" PRId64, list.end);
-    jobq__json_string(json, "next", list.total > list.end ? next : NULL);
-    jobq__json_int(json, "total", list.total);
-    write_waiting(&list);
+    snprintf(next, sizeof(next), "%" PRId64, first + limit);
+    jobq__json_string(json, "next", total > first + limit ? next : NULL);
+    jobq__json_int(json, "total", total);
+    write_waiting(json, summary->waiting);
+    jobq_step_summary_fields(summary, JOBQ__JSON_FIELDS(json));
+    jobq__json_bool(json, "can_retry_fresh", summary->can_retry_fresh);
+    jobq_step_summary_free(summary);
     return 0;
 }
 

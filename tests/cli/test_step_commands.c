@@ -153,6 +153,92 @@ static void test_retry_keeps_steps_unless_it_is_fresh(void **state)
     assert_output("\"steps\":[]");
 }
 
+static void begin_shipping(jobq_step_state expected)
+{
+    assert_ok(jobq_job_step_begin_with_undo(job, "ship", NULL, &step));
+    assert_int_equal(step.state, expected);
+}
+
+static void begin_undo(void)
+{
+    reserve();
+    assert_ok(jobq_job_step_begin(job, "charge", NULL, &step));
+    begin_shipping(JOBQ_STEP_UNDO);
+}
+
+/* Leaves the job dead, with the undo of "ship" pending. */
+static void die_while_shipping(void)
+{
+    begin_shipping(JOBQ_STEP_RUNNING);
+    settle(jobq_job_fail);
+}
+
+static void test_show_names_the_running_step_and_its_key(void **state)
+{
+    char key[JOBQ_STEP_KEY_SIZE];
+
+    (void)state;
+    run(0, "show j");
+    assert_output("running    no step is reported; the last one was stored at 2");
+    begin_shipping(JOBQ_STEP_RUNNING);
+    assert_ok(jobq_job_step_key(job, &step, key));
+    run(0, "show j");
+    assert_output("running    the step \"ship\" since 2");
+    assert_output(key);
+    run(0, "cancel j");
+    run(0, "show j");
+    assert_output("running, undo pending");
+    settle(jobq_job_fail);
+}
+
+static void test_dead_job_with_pending_undos_is_undone_by_cancel(void **state)
+{
+    (void)state;
+    die_while_shipping();
+    run(0, "show j");
+    assert_output("has not been undone; these steps may still be in effect: \"ship\"\n");
+    assert_output("`jobqueue cancel j` undoes it");
+    assert_null(strstr(output, "running"));
+    run(0, "cancel j");
+    assert_output("j: cancellation requested, a worker will undo it");
+    begin_undo();
+    run(0, "show j");
+    assert_output("the job is being undone");
+    assert_output("running    the undo of \"ship\"");
+    assert_output("function  unfinished, undo pending");
+    assert_ok(jobq_job_step_done(job, &step, (jobq_step_value){0}));
+    settle(jobq_job_done);
+    run(0, "show j");
+    assert_output("the job was undone\n           `jobqueue retry j` begins again");
+    run(0, "retry j");
+    run(0, "show j --json");
+    assert_output("\"undo\":null");
+}
+
+static void test_failed_undo_is_reported_with_its_remedy(void **state)
+{
+    (void)state;
+    die_while_shipping();
+    run(0, "cancel j");
+    begin_undo();
+    assert_ok(jobq_job_step_failed(job, &step, &(jobq_step_failure){.is_final = true}));
+    settle(jobq_job_done);
+    run(0, "show j");
+    assert_output("an undo failed; these steps may still be in effect: \"ship\"\n");
+    assert_output("`jobqueue retry j` continues the undoing");
+    run(0, "dead --reason=undo_failed");
+    assert_output("an undo failed in 1 of these jobs");
+}
+
+static void test_undo_of_a_discarded_step_is_still_named(void **state)
+{
+    (void)state;
+    die_while_shipping();
+    run(0, "retry j --fresh");
+    run(0, "show j --json");
+    assert_output("\"undo\":{\"state\":\"pending\",\"pending\":1,\"steps\":[\"ship\"]}");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -162,6 +248,10 @@ int main(void)
         TEST(test_job_with_steps_is_not_exported),
         TEST(test_show_names_the_flow_of_a_call),
         TEST(test_retry_keeps_steps_unless_it_is_fresh),
+        TEST(test_show_names_the_running_step_and_its_key),
+        TEST(test_dead_job_with_pending_undos_is_undone_by_cancel),
+        TEST(test_failed_undo_is_reported_with_its_remedy),
+        TEST(test_undo_of_a_discarded_step_is_still_named),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -181,7 +181,7 @@ def test_job_details_and_actions(api: Api, queue: Queue) -> None:
     api.post("jobs/{id}/retry", dead)
     assert api.get("jobs/{id}", dead)["state"] == "ready"
     assert api.request("POST", "jobs/{id}/retry", dead).error == (409, "conflict")
-    assert api.post("jobs/{id}/cancel", dead) == {"pending": False}
+    assert api.post("jobs/{id}/cancel", dead) == {"pending": False, "undoing": False}
     assert api.get("jobs/{id}", dead)["reason"] == "cancelled"
     api.post("jobs/{id}/delete", dead)
     assert api.request("GET", "jobs/{id}", dead).error == (404, "not_found")

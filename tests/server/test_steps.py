@@ -131,3 +131,66 @@ def test_a_child_names_its_parent(server: Server, queue: Queue) -> None:
     (child,) = api.get("jobs", state="ready", queue="default")["jobs"]
     assert api.get("jobs/{id}", child["id"])["parent_id"] == parent
     assert api.get("jobs/{id}", parent)["parent_id"] is None
+
+
+def test_a_running_job_without_a_report_shows_its_last_stored_step(
+    server: Server, queue: Queue
+) -> None:
+    api, job_id = Api(server), queue.push("ship")
+    job = queue.reserve()
+    assert job is not None
+    assert api.get(STEPS, job_id)["running"] is None
+    job.step("charge", lambda: None)
+    listed = job.step("pack", lambda: api.get(STEPS, job_id))
+    (charge,) = listed["steps"]
+    assert listed["running"] == {"step": None, "is_undo": False, "since": charge["ended_at"]}
+    job.release()
+
+
+def test_a_dead_job_with_pending_undos_can_be_cancelled(server: Server, queue: Queue) -> None:
+    api, job_id = Api(server), queue.push("ship")
+    job = queue.reserve()
+    assert job is not None
+    job.step("charge", lambda: None, undo=lambda: None)
+    job.commit()
+    for _ in range(12):
+        job.step("pack", lambda: None, undo=lambda: None)
+    job.fail("bug", undo=False)
+
+    listed = api.get(STEPS, job_id, limit=3)
+    assert [(s["kind"], s["has_pending_undo"], bool(s["key"])) for s in listed["steps"]] == [
+        ("function", False, True),
+        ("commit", False, False),
+        ("function", True, True),
+    ]
+    assert queue.steps(job_id)[2].key == listed["steps"][2]["key"]
+    newest = [f"pack #{n}" for n in range(12, 2, -1)]
+    assert listed["undo"] == {"state": "pending", "pending": 12, "steps": newest}
+    assert api.post("jobs/{id}/cancel", job_id) == {"pending": True, "undoing": True}
+    assert api.get(STEPS, job_id)["undo"]["state"] == "undoing"
+
+
+def test_no_retry_is_offered_that_would_repeat_a_call_with_an_undo(
+    server: Server, queue: Queue
+) -> None:
+    api, job_id = Api(server), queue.push("ship")
+    job = queue.reserve()
+    assert job is not None
+    with pytest.raises(Suspended):
+        job.call("print", "label", undo=lambda: None)
+    job.release()
+    child = queue.reserve()
+    assert child is not None
+    child.done()
+    job = queue.reserve()
+    assert job is not None
+    job.call("print", "label", undo=lambda: None)
+    job.step("pack", lambda: None)
+    job.fail("bug", undo=False)
+
+    listed = api.get(STEPS, job_id)
+    assert [step["can_retry_from"] for step in listed["steps"]] == [False, True]
+    assert listed["can_retry_fresh"] is False
+    for query in ({"fresh": "true"}, {"step": "print"}):
+        assert "has not been undone" in api.request("POST", "jobs/{id}/retry", job_id, **query).text
+    api.post("jobs/{id}/retry", job_id, step="pack")

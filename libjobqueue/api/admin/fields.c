@@ -5,6 +5,7 @@
  */
 #include "api/admin/fields.h"
 
+#include <jobqueue/sys/step_summary.h>
 #include <string.h>
 
 #include "config/conf_table.h"
@@ -291,6 +292,57 @@ void jobq_step_fields(const jobq_step_info *info, const char *value_error_name,
     jobq__emit_time(v, "ended_at", info->ended_at_ms);
     jobq__emit_time(v, "due_at", info->due_at_ms);
     jobq__emit_string(v, "flow_id", info->flow_id);
+    jobq__emit_string(v, "key", *info->key ? info->key : NULL);
+    jobq__emit_bool(v, "has_pending_undo", info->has_pending_undo);
+}
+
+void jobq_step_entry_fields(const jobq_step_entry *step, const jobq_field_visitor *v)
+{
+    const int64_t duration_ms = step->info.ended_at_ms - step->info.started_at_ms;
+
+    jobq_step_fields(&step->info, "value_error", v);
+    jobq__emit_string(v, "status", step->status);
+    if (step->info.ended_at_ms == 0)
+        jobq__emit_marker(v, "duration", JOBQ_FIELD_NULL);
+    else
+        emit_seconds(v, "duration", duration_ms > 0 ? duration_ms : 0);
+}
+
+static void emit_running_step(const jobq_field_visitor *v, const jobq_step_summary *summary)
+{
+    const jobq_step_entry *step = summary->running;
+
+    if (summary->running_since_ms == 0) {
+        jobq__emit_marker(v, "running", JOBQ_FIELD_NULL);
+        return;
+    }
+    jobq__emit_marker(v, "running", JOBQ_FIELD_MAP);
+    jobq__emit_string(v, "step", step ? step->title : NULL);
+    jobq__emit_bool(v, "is_undo", step && step->info.kind == JOBQ_STEP_KIND_UNDO);
+    jobq__emit_time(v, "since", summary->running_since_ms);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+}
+
+void jobq_step_summary_fields(const jobq_step_summary *summary, const jobq_field_visitor *v)
+{
+    static const char *const states[] = {[JOBQ_UNDO_STATE_PENDING] = "pending",
+                                         [JOBQ_UNDO_STATE_UNDOING] = "undoing",
+                                         [JOBQ_UNDO_STATE_UNDONE] = "undone",
+                                         [JOBQ_UNDO_STATE_FAILED] = "failed"};
+
+    emit_running_step(v, summary);
+    if (summary->undo_state == JOBQ_UNDO_STATE_NONE) {
+        jobq__emit_marker(v, "undo", JOBQ_FIELD_NULL);
+        return;
+    }
+    jobq__emit_marker(v, "undo", JOBQ_FIELD_MAP);
+    jobq__emit_string(v, "state", states[summary->undo_state]);
+    jobq__emit_int(v, "pending", (int64_t)summary->pending_undos);
+    jobq__emit_marker(v, "steps", JOBQ_FIELD_LIST);
+    for (const char *const *title = summary->pending_titles; *title; title++)
+        jobq__emit_string(v, NULL, *title);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
 }
 
 /* ---- statistics ------------------------------------------------------------------------------ */

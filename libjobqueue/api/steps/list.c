@@ -2,23 +2,18 @@
  *
  * Lists a job's steps and unused signals, from outside its handler.
  */
-#include <jobqueue/steps.h>
+#include "api/steps/list.h"
+
 #include <stdlib.h>
 
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/steps/deliver_signal.h"
-#include "orchestration/steps/undos.h"
 #include "util/error.h"
-
-typedef struct {
-    jobq_step_info info;
-    int64_t position;
-} listed_step;
 
 static int compare_steps(const void *left, const void *right)
 {
-    const listed_step *a = left, *b = right;
+    const jobq__listed_step *a = left, *b = right;
 
     if (a->info.started_at_ms != b->info.started_at_ms)
         return a->info.started_at_ms < b->info.started_at_ms ? -1 : 1;
@@ -36,9 +31,9 @@ static int64_t position_of(const jobq__step_record *record, int64_t occurrence)
                                                : record->position;
 }
 
-/* Returns false if the attachment is not a step, a started undo or an unused signal. An unreadable record is
- * listed as a failure, so that the others can still be inspected. */
-static bool describe(jobq_kv item, int64_t now_ms, listed_step *out)
+/* Returns false if the attachment is not a step, a started undo or an unused signal. An unreadable
+ * record is listed as a failure, so that the others can still be inspected. */
+static bool describe(jobq_kv item, int64_t now_ms, jobq__listed_step *out)
 {
     jobq_step_info *info = &out->info;
     const char letter = jobq__step_key_parse(item.key, &info->name, &info->occurrence);
@@ -72,8 +67,10 @@ static bool describe(jobq_kv item, int64_t now_ms, listed_step *out)
     return true;
 }
 
-static void add_undo_and_key(const jobq_record *job, const jobq__undos *undos, jobq_step_info *info)
+void jobq__step_list_add_undo_and_key(const jobq__step_list *list, jobq_step_info *info)
 {
+    const jobq_record *job = list->batch.first;
+    const jobq__undos *undos = &list->undos;
     const jobq_slice undo = jobq__step_attachment_find(
         undos->items, undos->item_count, JOBQ__KEY_UNDO, info->name, info->occurrence);
     const jobq_slice generation = jobq__step_attachment_find(
@@ -89,35 +86,41 @@ static void add_undo_and_key(const jobq_record *job, const jobq__undos *undos, j
                                    generation, info->key);
 }
 
-int jobq_queue_steps(jobq_queue *queue, const char *id,
-                     void (*visit)(const jobq_step_info *info, void *user_data), void *user_data)
+int jobq__step_list_read(jobq_queue *queue, const char *id, jobq__step_list *list)
 {
-    jobq_batch batch = {0};
     jobq_attachments stored = {0};
-    listed_step *steps = NULL;
-    jobq__undos undos = {0};
-    size_t count = 0;
     int rc;
 
     jobq__error_clear();
-    if (!queue || !id || !visit)
-        return jobq__error_set(JOBQ_EINVAL, "queue, id and visit must not be NULL");
+    *list = (jobq__step_list){0};
+    if (!queue || !id)
+        return jobq__error_set(JOBQ_EINVAL, "queue and id must not be NULL");
     rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
     rc = jobq__count_if_failed(
-        queue, rc < 0 ? rc : jobq__signal_read_job(queue->store, id, &batch, &stored));
-    if (rc == 0 && stored.item_count > 0 &&
-        !(steps = jobq__arena_alloc(&batch.arena, stored.item_count * sizeof(*steps))))
-        rc = jobq__error_nomem();
-    for (size_t i = 0; steps && i < stored.item_count; i++)
-        count += describe(stored.items[i], stored.now_ms, &steps[count]);
-    if (count > 0) {
-        qsort(steps, count, sizeof(*steps), compare_steps);
-        undos = jobq__undos_of(stored.items, stored.item_count);
-    }
-    for (size_t i = 0; i < count; i++) {
-        add_undo_and_key(batch.first, &undos, &steps[i].info);
-        visit(&steps[i].info, user_data);
-    }
-    jobq__batch_free(&batch);
+        queue, rc < 0 ? rc : jobq__signal_read_job(queue->store, id, &list->batch, &stored));
+    if (rc < 0 || stored.item_count == 0)
+        return rc;
+    if (!(list->steps = jobq_batch_alloc(&list->batch, stored.item_count * sizeof(*list->steps))))
+        return jobq__error_nomem();
+    list->undos = jobq__undos_of(stored.items, stored.item_count);
+    for (size_t i = 0; i < stored.item_count; i++)
+        if (describe(stored.items[i], stored.now_ms, &list->steps[list->count]))
+            jobq__step_list_add_undo_and_key(list, &list->steps[list->count++].info);
+    qsort(list->steps, list->count, sizeof(*list->steps), compare_steps);
+    return 0;
+}
+
+int jobq_queue_steps(jobq_queue *queue, const char *id,
+                     void (*visit)(const jobq_step_info *info, void *user_data), void *user_data)
+{
+    jobq__step_list list;
+    int rc;
+
+    if (!visit)
+        return jobq__error_set(JOBQ_EINVAL, "visit must not be NULL");
+    rc = jobq__step_list_read(queue, id, &list);
+    for (size_t i = 0; i < list.count; i++)
+        visit(&list.steps[i].info, user_data);
+    jobq__batch_free(&list.batch);
     return rc;
 }

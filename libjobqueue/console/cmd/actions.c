@@ -5,6 +5,7 @@
  */
 #include <jobqueue/control.h>
 #include <jobqueue/flow.h>
+#include <jobqueue/sys/step_summary.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -21,7 +22,7 @@ typedef struct {
 } verb;
 
 static const verb cancel = {JOBQ_ACTION_CANCEL, "cancelled", "cancelling",
-                            "Cancel, and run the failure hooks of,"};
+                            "Cancel, and run the undos and failure hooks of,"};
 static const verb retry = {JOBQ_ACTION_RETRY, "retried", "retrying", "Run"};
 static const verb forget = {JOBQ_ACTION_DELETE, "forgotten", "forgetting", "Permanently delete"};
 static const verb prune = {JOBQ_ACTION_DELETE, "pruned", "pruning", NULL};
@@ -198,6 +199,17 @@ int jobq__cmd_prune(jobq__cli *cli)
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
+static const char *describe_request(jobq__cli *cli, const char *id)
+{
+    jobq_undo_state undo;
+
+    if (jobq_queue_undo_state(cli->queue, id, &undo) < 0)
+        return "cancellation requested";
+    if (undo != JOBQ_UNDO_STATE_NONE)
+        return "cancellation requested, a worker will undo it";
+    return cli->parsed.hard ? "running, interruption requested" : "running, cancellation requested";
+}
+
 static int cancel_by_id(jobq__cli *cli)
 {
     const jobq__arg_list *args = &cli->parsed.args;
@@ -216,9 +228,7 @@ static int cancel_by_id(jobq__cli *cli)
             return jobq__cli_fail(cli);
         else if (jobq__cli_prints_text(cli))
             printf("%s: %s\n", label,
-                   rc == JOBQ_CANCELLED ? "cancelled"
-                   : cli->parsed.hard   ? "running, interruption requested"
-                                        : "running, cancellation requested");
+                   rc == JOBQ_CANCELLED ? "cancelled" : describe_request(cli, id));
         cancelled += rc == JOBQ_CANCELLED;
         requested += rc == JOBQ_CANCEL_PENDING;
         unknown += rc == JOBQ_ENOTFOUND;

@@ -103,18 +103,25 @@ static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
     jobq_state state;
     const int layout =
         state_name && jobq_state_parse(state_name, &state) == 0 ? (int)state : SEVERAL_STATES;
+    int64_t failed_undos = 0;
     jobq__table t;
 
     begin_table(&t, cli, layout);
     jobq__json_open(cli->json, "jobs", '[');
     for (int64_t i = 0; job && i < cli->parsed.limit; i++, job = jobq_scan_next(scan)) {
         add_row(&t, cli, job, layout);
+        failed_undos += strcmp(jobq__job_string(cli, job, JOBQ_INFO_REASON), "undo_failed") == 0;
         jobq__json_open(cli->json, NULL, '{');
         jobq__job_json(cli->json, job);
         jobq__json_close(cli->json, '}');
     }
     jobq__json_close(cli->json, ']');
     jobq__table_end(&t);
+    if (failed_undos > 0 && jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli,
+                         "an undo failed in %lld of these jobs, so steps may still be in effect; "
+                         "`%s retry --reason=undo_failed` continues the undoing",
+                         (long long)failed_undos, cli->program);
 }
 
 /* If no job matches, prints `empty_notice` and returns `empty_code`. */

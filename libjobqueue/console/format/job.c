@@ -358,7 +358,7 @@ static void print_logs(jobq__cli *cli, const jobq_info *info)
     print_block(cli, jobq_info_log(info));
 }
 
-static void print_details(jobq__cli *cli, const jobq_info *info)
+static void print_details(jobq__cli *cli, const jobq_info *info, const jobq_step_summary *steps)
 {
     print_field("id", jobq__job_string(cli, info, JOBQ_INFO_ID));
     print_field("name", jobq__cli_format(cli, "%s (version %lld)",
@@ -366,6 +366,7 @@ static void print_details(jobq__cli *cli, const jobq_info *info)
                                          (long long)jobq_info_number(info, JOBQ_INFO_VERSION)));
     print_field("queue", jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
     print_state(cli, info);
+    jobq__steps_print_status(cli, info, steps);
     print_field(
         "priority",
         jobq__cli_format(cli, "%lld", (long long)jobq_info_number(info, JOBQ_INFO_PRIORITY)));
@@ -383,17 +384,20 @@ static void print_details(jobq__cli *cli, const jobq_info *info)
     print_progress(cli, info);
     print_decoded(cli, "result", jobq__job_result(cli, info));
     print_error(cli, info);
-    jobq__steps_print(cli, info);
+    jobq__steps_print_table(cli, steps);
     print_history(cli, info);
     print_logs(cli, info);
 }
 
 void jobq__job_print(jobq__cli *cli, const jobq_info *info)
 {
+    jobq_step_summary *steps = jobq__steps_read_summary(cli, info);
+
     if (jobq__cli_prints_json(cli)) {
         jobq__job_json(cli->json, info);
-        jobq__steps_json(cli, info);
+        jobq__steps_json(cli, info, steps);
     } else if (jobq__cli_prints_text(cli)) {
-        print_details(cli, info);
+        print_details(cli, info, steps);
     }
+    jobq_step_summary_free(steps);
 }

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints the durable steps of a job, and the step at which it waits.
+ * Prints the durable steps of a job, what it runs or waits for, and the state of its undos.
  */
 #include "console/format/steps.h"
-
-#include <jobqueue/steps.h>
 
 #include "console/format/print.h"
 #include "console/format/table.h"
@@ -12,37 +10,29 @@
 
 enum { MAX_VALUE_BYTES = 200 }; /* in the table; --json has the whole value */
 
-typedef struct {
-    jobq__cli *cli;
-    jobq__table table;
-    size_t count;
-    jobq_step_info waiting; /* only a name, kind, due time and flow; no name if there is none */
-} printer;
-
-/* A deployment may have removed an earlier step while the job waited, so the last one counts. */
-static void note_waiting(printer *p, const jobq_step_info *info)
-{
-    if (info->step.state != JOBQ_STEP_SUSPENDED)
-        return;
-    p->waiting = (jobq_step_info){
-        .name = jobq__cli_format(p->cli, "%s", info->signals ? info->signals : info->name),
-        .kind = info->kind,
-        .due_at_ms = info->due_at_ms,
-        .flow_id = info->flow_id ? jobq__cli_format(p->cli, "%s", info->flow_id) : NULL};
-}
-
-static void visit_steps(printer *p, const jobq_info *job,
-                        void (*visit)(const jobq_step_info *, void *))
+static const char *id_of(jobq__cli *cli, const jobq_info *job)
 {
     size_t n = 0;
     const char *id = jobq_info_text(job, JOBQ_INFO_ID, &n);
-    const int rc =
-        jobq_queue_steps(p->cli->queue, jobq__cli_format(p->cli, "%.*s", (int)n, id), visit, p);
+
+    return jobq__cli_format(cli, "%.*s", (int)n, id);
+}
+
+jobq_step_summary *jobq__steps_read_summary(jobq__cli *cli, const jobq_info *job)
+{
+    jobq_step_summary *summary = NULL;
+    const int rc = jobq_queue_step_summary(cli->queue, id_of(cli, job), &summary);
 
     if (rc < 0 && rc != JOBQ_ENOTFOUND) /* only the summary of a done job may remain */
-        jobq__cli_fail(p->cli);
-    if (jobq_info_number(job, JOBQ_INFO_STATE) != JOBQ_DELAYED)
-        p->waiting.name = NULL;
+        jobq__cli_fail(cli);
+    return summary;
+}
+
+static const jobq_step_info *find_waiting(const jobq_info *job, const jobq_step_summary *summary)
+{
+    const bool is_delayed = jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DELAYED;
+
+    return is_delayed && summary->waiting ? &summary->waiting->info : NULL;
 }
 
 /* Returns -1 if the step has not ended. */
@@ -55,35 +45,31 @@ static int64_t duration_ms(const jobq_step_info *info)
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
-static void put_step(const jobq_step_info *info, void *user_data)
+void jobq__steps_json(jobq__cli *cli, const jobq_info *job, const jobq_step_summary *summary)
 {
-    printer *p = user_data;
-    jobq__json *j = p->cli->json;
-
-    jobq__json_open(j, NULL, '{');
-    jobq_step_fields(info, "value_error", JOBQ__JSON_FIELDS(j));
-    jobq__json_seconds(j, "duration", duration_ms(info));
-    jobq__json_close(j, '}');
-    note_waiting(p, info);
-}
-
-void jobq__steps_json(jobq__cli *cli, const jobq_info *job)
-{
-    printer p = {.cli = cli};
+    static const jobq_step_summary no_steps;
+    const jobq_step_info *waiting;
     jobq__json *j = cli->json;
 
+    if (!summary)
+        summary = &no_steps;
     jobq__json_open(j, "steps", '[');
-    visit_steps(&p, job, put_step);
+    for (size_t i = 0; i < summary->count; i++) {
+        jobq__json_open(j, NULL, '{');
+        jobq_step_entry_fields(&summary->steps[i], JOBQ__JSON_FIELDS(j));
+        jobq__json_close(j, '}');
+    }
     jobq__json_close(j, ']');
-    if (!p.waiting.name) {
+    jobq_step_summary_fields(summary, JOBQ__JSON_FIELDS(j));
+    if (!(waiting = find_waiting(job, summary))) {
         jobq__json_null(j, "waiting_for");
         return;
     }
     jobq__json_open(j, "waiting_for", '{');
-    jobq__json_string(j, "name", p.waiting.name);
-    jobq__json_string(j, "kind", jobq_step_kind_name(p.waiting.kind));
-    jobq__json_time(j, "due_at", p.waiting.due_at_ms);
-    jobq__json_string(j, "flow_id", p.waiting.flow_id);
+    jobq__json_string(j, "name", waiting->signals ? waiting->signals : waiting->name);
+    jobq__json_string(j, "kind", jobq_step_kind_name(waiting->kind));
+    jobq__json_time(j, "due_at", waiting->due_at_ms);
+    jobq__json_string(j, "flow_id", waiting->flow_id);
     jobq__json_close(j, '}');
 }
 
@@ -108,37 +94,40 @@ static const char *format_result(jobq__cli *cli, const jobq_step_info *info)
     shown = jobq__utf8_truncate(json, n, MAX_VALUE_BYTES);
     text = jobq__cli_format(
         cli, "%s%s%s",
-        step->state == JOBQ_STEP_RUNNING && info->kind == JOBQ_STEP_KIND_FUNCTION ? "cursor " : "",
+        step->state == JOBQ_STEP_RUNNING && info->kind != JOBQ_STEP_KIND_SIGNAL ? "cursor " : "",
         jobq__cli_sanitize_n(cli, json, shown), shown < n ? "..." : "");
     jobq_text_free(json);
     return text;
 }
 
-static void add_row(const jobq_step_info *info, void *user_data)
+void jobq__steps_print_table(jobq__cli *cli, const jobq_step_summary *summary)
 {
-    printer *p = user_data;
-    jobq__cli *cli = p->cli;
-    const char *name = jobq__cli_sanitize(cli, info->name);
+    jobq__table table;
 
-    if (p->count++ == 0)
-        jobq__table_begin(&p->table, cli, "STEP", "KIND", "STATE", "STARTED", ">DURATION", "RESULT",
-                          (char *)NULL);
-    jobq__table_add(&p->table, info->occurrence ? jobq__cli_format(cli, "%s #%lld", name,
-                                                                   (long long)info->occurrence + 1)
-                                                : name);
-    jobq__table_add(&p->table, jobq_step_kind_name(info->kind));
-    jobq__table_add(&p->table, info->kind == JOBQ_STEP_KIND_SIGNAL
-                                   ? "unused"
-                                   : jobq_step_state_name(info->step.state));
-    jobq__table_add(&p->table, jobq__cli_time(cli, info->started_at_ms));
-    jobq__table_add(&p->table, jobq__cli_duration(cli, duration_ms(info)));
-    jobq__table_add(&p->table, format_result(cli, info));
-    note_waiting(p, info);
+    if (!summary || summary->count == 0)
+        return;
+    puts("steps");
+    jobq__table_begin(&table, cli, "STEP", "KIND", "STATUS", "KEY", "STARTED", ">DURATION",
+                      "RESULT", (char *)NULL);
+    for (size_t i = 0; i < summary->count; i++) {
+        const jobq_step_entry *step = &summary->steps[i];
+        const jobq_step_info *info = &step->info;
+
+        jobq__table_add(&table, jobq__cli_sanitize(cli, step->title));
+        jobq__table_add(&table, jobq_step_kind_name(info->kind));
+        jobq__table_add(&table, jobq__cli_format(cli, "%s%s", step->status,
+                                                 info->has_pending_undo ? ", undo pending" : ""));
+        jobq__table_add(&table, info->key);
+        jobq__table_add(&table, jobq__cli_time(cli, info->started_at_ms));
+        jobq__table_add(&table, jobq__cli_duration(cli, duration_ms(info)));
+        jobq__table_add(&table, format_result(cli, info));
+    }
+    jobq__table_end(&table);
 }
 
 static void print_waiting(jobq__cli *cli, const jobq_step_info *info)
 {
-    const char *name = jobq__cli_sanitize(cli, info->name);
+    const char *name = jobq__cli_sanitize(cli, info->signals ? info->signals : info->name);
     const char *due = jobq__cli_time(cli, info->due_at_ms);
 
     if (info->kind == JOBQ_STEP_KIND_CALL)
@@ -150,15 +139,68 @@ static void print_waiting(jobq__cli *cli, const jobq_step_info *info)
                due);
 }
 
-void jobq__steps_print(jobq__cli *cli, const jobq_info *job)
+static void print_running(jobq__cli *cli, const jobq_step_summary *summary)
 {
-    printer p = {.cli = cli};
+    const jobq_step_entry *step = summary->running;
+    const char *since = jobq__cli_time(cli, summary->running_since_ms);
 
-    visit_steps(&p, job, add_row);
-    if (p.waiting.name)
-        print_waiting(cli, &p.waiting);
-    if (p.count == 0)
+    if (step)
+        printf("running    the %s \"%s\" since %s\n",
+               step->info.kind == JOBQ_STEP_KIND_UNDO ? "undo of" : "step",
+               jobq__cli_sanitize(cli, step->title), since);
+    else
+        printf("running    no step is reported; the last one was stored at %s\n", since);
+}
+
+static void print_undo_state(jobq__cli *cli, const jobq_step_summary *summary, jobq__style style,
+                             const char *text)
+{
+    const bool color = cli->terminal.color_out;
+    size_t i;
+
+    printf("undo       %s%s", jobq__terminal_style(color, style), text);
+    for (i = 0; summary->pending_titles[i]; i++)
+        printf("%s\"%s\"", i ? ", " : "; these steps may still be in effect: ",
+               jobq__cli_sanitize(cli, summary->pending_titles[i]));
+    if (summary->pending_undos > i)
+        printf(" and %zu more", summary->pending_undos - i);
+    puts(jobq__terminal_style(color, JOBQ__STYLE_OFF));
+}
+
+static void print_remedy(jobq__cli *cli, const jobq_info *job, const char *command,
+                         const char *effect)
+{
+    printf("           `%s %s %s` %s\n", cli->program, command,
+           jobq__cli_sanitize(cli, id_of(cli, job)), effect);
+}
+
+static void print_undo(jobq__cli *cli, const jobq_info *job, const jobq_step_summary *summary)
+{
+    if (summary->undo_state == JOBQ_UNDO_STATE_UNDOING) {
+        print_undo_state(cli, summary, JOBQ__STYLE_BOLD, "the job is being undone");
+    } else if (summary->undo_state == JOBQ_UNDO_STATE_UNDONE) {
+        print_undo_state(cli, summary, JOBQ__STYLE_BOLD, "the job was undone");
+        print_remedy(cli, job, "retry", "begins again, with new keys for the undone steps");
+    } else if (summary->undo_state == JOBQ_UNDO_STATE_FAILED) {
+        print_undo_state(cli, summary, JOBQ__STYLE_RED, "an undo failed");
+        print_remedy(cli, job, "retry", "continues the undoing");
+    } else if (summary->pending_undos > 0 && jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DEAD) {
+        print_undo_state(cli, summary, JOBQ__STYLE_RED, "the job has not been undone");
+        print_remedy(cli, job, "retry", "continues the job");
+        print_remedy(cli, job, "cancel", "undoes it");
+    }
+}
+
+void jobq__steps_print_status(jobq__cli *cli, const jobq_info *job,
+                              const jobq_step_summary *summary)
+{
+    const jobq_step_info *waiting;
+
+    if (!summary)
         return;
-    puts("steps");
-    jobq__table_end(&p.table);
+    print_undo(cli, job, summary);
+    if (summary->running_since_ms > 0)
+        print_running(cli, summary);
+    if ((waiting = find_waiting(job, summary)))
+        print_waiting(cli, waiting);
 }

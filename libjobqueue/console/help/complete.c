@@ -19,7 +19,7 @@ static const struct {
                       {"reason",
                        "attempts_exhausted timed_out crashed deadline_passed expired undecodable "
                        "unknown_name unsupported_version failed_by_handler not_retryable cancelled "
-                       "released_too_often"},
+                       "released_too_often undo_failed"},
                       {"output", "auto jobs summary json quiet"}};
 
 /* Returns the values, separated by spaces, or NULL. */

@@ -372,9 +372,11 @@ final class Queue implements QueueInterface
     /**
      * Returns the job's stored steps in the order in which they began, and its unused signals. The job is waiting for the
      * step whose state is "suspended". value is a result or cursor, and dueAt is the end of a sleep or timeout.
+     * kind is function, sleep, wait, call, commit, undo (named after its step) or signal. key is the idempotency key of
+     * a function or undo. hasPendingUndo says that the step's undo would run if the job gave up or were cancelled.
      *
      * @throws NotFound
-     * @phpstan-return list<array{name: string, occurrence: int, kind: string, state: string, value: mixed, errorClass: ?string, errorMessage: ?string, startedAt: ?\DateTimeImmutable, endedAt: ?\DateTimeImmutable, dueAt: ?\DateTimeImmutable, flowId: ?string}>
+     * @phpstan-return list<array{name: string, occurrence: int, kind: string, state: string, value: mixed, errorClass: ?string, errorMessage: ?string, startedAt: ?\DateTimeImmutable, endedAt: ?\DateTimeImmutable, dueAt: ?\DateTimeImmutable, flowId: ?string, key: ?string, hasPendingUndo: bool}>
      * @implementation-alias jobqueue_administer
      */
     public function steps(string $id): array {}

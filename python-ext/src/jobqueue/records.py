@@ -135,8 +135,8 @@ class StepInfo:
 
     name: str
     occurrence: int  # how many steps of this name precede it
-    kind: str  # function, sleep, wait, call or signal
-    state: str  # running, done, failed, timed_out or suspended
+    kind: str  # function, sleep, wait, call, commit, undo (named after its step) or signal
+    state: str  # as it was stored: running, done, failed, timed_out or suspended
     value: Any  # in its stored form: the result, the last checkpoint or a call's list of results
     error_class: str | None  # for a call, the reason why a child job is dead
     error_message: str | None
@@ -144,6 +144,8 @@ class StepInfo:
     ended_at: datetime | None
     due_at: datetime | None  # when a sleep ends or a wait times out
     flow_id: str | None  # the flow whose members are a call's child jobs
+    key: str | None  # the idempotency key of a function or undo
+    has_pending_undo: bool  # its undo would run if the job gave up or were cancelled
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Works out what a job's steps and undos are doing now. A step's record does not tell that, because
+ * it stays as it is when the job dies or is undone, and a running step may have none.
+ */
+#include <jobqueue/sys/step_summary.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/steps/list.h"
+#include "util/alloc.h"
+#include "util/error.h"
+#include "util/str.h"
+
+typedef struct {
+    jobq_step_summary summary; /* must be first */
+    jobq__step_list list;
+    jobq_workers *workers;
+} owned_summary;
+
+/* Returns NULL if out of memory. */
+static const char *make_title(jobq__step_list *list, const char *name, int64_t occurrence)
+{
+    char title[JOBQ__STEP_NAME_MAX + 24];
+
+    if (occurrence == 0)
+        return name;
+    jobq__format(title, sizeof(title), "%s #%llu", name, (unsigned long long)occurrence + 1);
+    return jobq__arena_slice(&list->batch.arena, title, strlen(title) + 1).p;
+}
+
+/* ---- undos ----------------------------------------------------------------------------------- */
+
+static jobq_undo_state undo_state_of(const jobq__step_list *list)
+{
+    const jobq_record *job = list->batch.first;
+    const jobq__undos *undos = &list->undos;
+
+    if (job->state == JOBQ_DONE)
+        return JOBQ_UNDO_STATE_NONE;
+    if (!undos->is_requested)
+        return undos->pending > 0 ? JOBQ_UNDO_STATE_PENDING : JOBQ_UNDO_STATE_NONE;
+    if (job->state != JOBQ_DEAD)
+        return jobq__undos_are_in_progress(undos, job->fence - job->counters.deliveries)
+                   ? JOBQ_UNDO_STATE_UNDOING
+                   : JOBQ_UNDO_STATE_NONE;
+    if (undos->pending > 0)
+        return JOBQ_UNDO_STATE_FAILED;
+    return undos->done > 0 ? JOBQ_UNDO_STATE_UNDONE : JOBQ_UNDO_STATE_NONE;
+}
+
+static int compare_newest_first(const void *left, const void *right)
+{
+    const jobq__stored_step *a = left, *b = right;
+
+    return (a->record.position < b->record.position) - (a->record.position > b->record.position);
+}
+
+/* An undo stays pending when a retry discards its step, so the listed steps may not have all. */
+static int add_pending_undos(jobq_step_summary *summary, jobq__step_list *list)
+{
+    const jobq__undos *undos = &list->undos;
+    jobq__stored_step *pending =
+        jobq_batch_alloc(&list->batch, (undos->pending + 1) * sizeof(*pending));
+    size_t count = 0;
+
+    if (!pending)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < undos->item_count; i++)
+        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_UNDO, &pending[count]) &&
+            jobq__undo_is_pending(undos, &pending[count].record))
+            count++;
+    qsort(pending, count, sizeof(*pending), compare_newest_first);
+    for (size_t i = 0; i < count && i < JOBQ_MAX_PENDING_TITLES; i++)
+        if (!(summary->pending_titles[i] =
+                  make_title(list, pending[i].name, pending[i].occurrence)))
+            return jobq__error_nomem();
+    summary->pending_undos = undos->pending;
+    return 0;
+}
+
+/* A retry must not discard a call that has an undo (orchestration/steps/discard.h). */
+static void add_allowed_retries(jobq_step_summary *summary, const jobq__undos *undos)
+{
+    for (size_t i = summary->count; i-- > 0;) {
+        const jobq_step_info *info = &summary->steps[i].info;
+
+        if (info->flow_id &&
+            jobq__step_attachment_find(undos->items, undos->item_count, JOBQ__KEY_UNDO, info->name,
+                                       info->occurrence)
+                .p) {
+            summary->steps[i].can_retry_from = info->step.state != JOBQ_STEP_DONE;
+            return;
+        }
+        summary->steps[i].can_retry_from = info->kind != JOBQ_STEP_KIND_SIGNAL;
+    }
+    summary->can_retry_fresh = true;
+}
+
+/* ---- the step that the worker reports -------------------------------------------------------- */
+
+static jobq_running_step find_report(const jobq_workers *workers, const jobq_record *job)
+{
+    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
+        const jobq_worker_info *worker = jobq_workers_get(workers, i);
+
+        for (size_t k = 0; k < worker->job_count; k++)
+            if (jobq__slice_equal(job->id, jobq__slice_text(worker->jobs[k].id)) &&
+                jobq__slice_equal(job->reserved_by, jobq__slice_text(worker->id)))
+                return worker->jobs[k].step;
+    }
+    return (jobq_running_step){0};
+}
+
+/* The step may have been stored since the worker's last heartbeat. */
+static void add_reported_step(owned_summary *owned)
+{
+    const jobq__undos *undos = &owned->list.undos;
+    const jobq_running_step step = find_report(owned->workers, owned->list.batch.first);
+    jobq_step_info info = {.name = step.name,
+                           .occurrence = step.occurrence,
+                           .kind = JOBQ_STEP_KIND_FUNCTION,
+                           .step.state = JOBQ_STEP_RUNNING,
+                           .started_at_ms = step.started_at_ms};
+
+    if (!step.name || strlen(step.name) > JOBQ__STEP_NAME_MAX ||
+        jobq__step_attachment_find(undos->items, undos->item_count, JOBQ__KEY_STEP, step.name,
+                                   step.occurrence)
+            .p)
+        return;
+    jobq__step_list_add_undo_and_key(&owned->list, &info);
+    owned->summary.steps[owned->summary.count++].info = info;
+}
+
+/* ---- the status of each step ----------------------------------------------------------------- */
+
+/* Whether the job is in this step, which has no outcome, or will return to it. */
+static bool is_current(const jobq__step_list *list, const jobq_step_info *info)
+{
+    const jobq_record *job = list->batch.first;
+
+    if (job->state == JOBQ_DEAD || job->state == JOBQ_DONE)
+        return false;
+    if (!list->undos.is_requested || info->kind == JOBQ_STEP_KIND_UNDO)
+        return true;
+    /* The run during which the job was cancelled may still be in its step. */
+    return job->state == JOBQ_RESERVED && job->fence == list->undos.request.fence;
+}
+
+static const char *status_of(const jobq__step_list *list, const jobq_step_info *info)
+{
+    const bool is_reserved = list->batch.first->state == JOBQ_RESERVED;
+
+    if (info->kind == JOBQ_STEP_KIND_SIGNAL)
+        return "unused";
+    if (info->step.state != JOBQ_STEP_RUNNING && info->step.state != JOBQ_STEP_SUSPENDED)
+        return jobq_step_state_name(info->step.state);
+    if (!is_current(list, info))
+        return "unfinished";
+    if (info->kind != JOBQ_STEP_KIND_FUNCTION && info->kind != JOBQ_STEP_KIND_UNDO)
+        return "waiting";
+    if (info->due_at_ms > 0)
+        return "retrying";
+    return is_reserved ? "running" : "unfinished";
+}
+
+static int describe_steps(jobq_step_summary *summary, jobq__step_list *list)
+{
+    int64_t last_stored_ms = 0;
+
+    for (jobq_step_entry *step = summary->steps; step < summary->steps + summary->count; step++) {
+        const jobq_step_info *info = &step->info;
+        const int64_t stored_ms = info->ended_at_ms ? info->ended_at_ms : info->started_at_ms;
+
+        if (!(step->title = make_title(list, info->name, info->occurrence)))
+            return jobq__error_nomem();
+        step->status = status_of(list, info);
+        if (strcmp(step->status, "running") == 0)
+            summary->running = step;
+        /* A deployment may have removed an earlier wait, so the last one counts. */
+        if (strcmp(step->status, "waiting") == 0)
+            summary->waiting = step;
+        if (info->kind != JOBQ_STEP_KIND_SIGNAL && stored_ms > last_stored_ms)
+            last_stored_ms = stored_ms;
+    }
+    if (list->batch.first->state == JOBQ_RESERVED)
+        summary->running_since_ms =
+            summary->running ? summary->running->info.started_at_ms : last_stored_ms;
+    return 0;
+}
+
+/* ---- the summary ----------------------------------------------------------------------------- */
+
+static int summarize(jobq_queue *queue, owned_summary *owned)
+{
+    jobq_step_summary *summary = &owned->summary;
+    jobq__step_list *list = &owned->list;
+    const jobq_record *job = list->batch.first;
+    int rc;
+
+    if (job->state == JOBQ_RESERVED && (rc = jobq_queue_workers(queue, &owned->workers)) < 0)
+        return rc;
+    summary->steps = jobq_batch_alloc(&list->batch, (list->count + 1) * sizeof(*summary->steps));
+    if (!summary->steps)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < list->count; i++)
+        summary->steps[summary->count++].info = list->steps[i].info;
+    add_reported_step(owned);
+    summary->undo_state = undo_state_of(list);
+    if (summary->undo_state != JOBQ_UNDO_STATE_NONE && (rc = add_pending_undos(summary, list)) < 0)
+        return rc;
+    if (job->state == JOBQ_DEAD && summary->undo_state < JOBQ_UNDO_STATE_UNDOING)
+        add_allowed_retries(summary, &list->undos);
+    return describe_steps(summary, list);
+}
+
+int jobq_queue_step_summary(jobq_queue *queue, const char *id, jobq_step_summary **summary_out)
+{
+    owned_summary *owned = jobq__zalloc(sizeof(*owned));
+    int rc;
+
+    if (!owned)
+        return jobq__error_nomem();
+    if ((rc = jobq__step_list_read(queue, id, &owned->list)) < 0 ||
+        (rc = summarize(queue, owned)) < 0) {
+        jobq_step_summary_free(&owned->summary);
+        return rc;
+    }
+    *summary_out = &owned->summary;
+    return 0;
+}
+
+void jobq_step_summary_free(jobq_step_summary *summary)
+{
+    owned_summary *owned = (owned_summary *)summary;
+
+    if (!owned)
+        return;
+    jobq_workers_free(owned->workers);
+    jobq__batch_free(&owned->list.batch);
+    jobq__free(owned);
+}
+
+int jobq_queue_undo_state(jobq_queue *queue, const char *id, jobq_undo_state *state_out)
+{
+    jobq__step_list list;
+    const int rc = jobq__step_list_read(queue, id, &list);
+
+    *state_out = rc < 0 ? JOBQ_UNDO_STATE_NONE : undo_state_of(&list);
+    jobq__batch_free(&list.batch);
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}

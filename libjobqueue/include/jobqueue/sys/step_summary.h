@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * What a job's steps and undos are doing now, as the console and the dashboard show it.
+ */
+#ifndef JOBQUEUE_SYS_STEP_SUMMARY_H
+#define JOBQUEUE_SYS_STEP_SUMMARY_H
+
+#include <jobqueue/steps.h>
+#include <jobqueue/sys/fields.h>
+
+JOBQ_BEGIN_DECLS
+
+/* From UNDOING on, the job has given up or was cancelled. */
+typedef enum {
+    JOBQ_UNDO_STATE_NONE,
+    JOBQ_UNDO_STATE_PENDING, /* the job would be undone if it gave up or were cancelled */
+    JOBQ_UNDO_STATE_UNDOING,
+    JOBQ_UNDO_STATE_UNDONE, /* the job is dead, and a retry begins again */
+    JOBQ_UNDO_STATE_FAILED  /* the job is dead, and a retry continues its undos */
+} jobq_undo_state;
+
+typedef struct {
+    jobq_step_info info;
+    const char *title; /* such as "send" or "send #2" */
+    /* "running", "retrying", "waiting", "done", "failed", "timed_out", "unused" (a signal), or
+     * "unfinished" if the job has left the step without an outcome. */
+    const char *status;
+    bool can_retry_from; /* the job is dead, and its undos allow a retry from this step */
+} jobq_step_entry;
+
+#define JOBQ_MAX_PENDING_TITLES 10
+
+/* It owns everything that it points to. */
+typedef struct {
+    /* Those of jobq_queue_steps, followed by a running step that only the job's worker reports. */
+    jobq_step_entry *steps;
+    size_t count;
+    const jobq_step_entry *running, *waiting; /* the last of each, or NULL */
+    /* When `running` started, or else when the last step was stored. It is 0 unless the job is
+     * reserved and has steps. */
+    int64_t running_since_ms;
+    jobq_undo_state undo_state;
+    size_t pending_undos;
+    const char *pending_titles[JOBQ_MAX_PENDING_TITLES + 1]; /* newest first; ends with NULL */
+    bool can_retry_fresh; /* the job is dead and was not undone, and its undos allow that */
+} jobq_step_summary;
+
+/* Reads the job's steps and, if it is reserved, the workers. Returns 0, JOBQ_ENOTFOUND or a store
+ * error. Free *summary_out with jobq_step_summary_free, which accepts NULL. @since 0.1 */
+JOBQ_API int jobq_queue_step_summary(jobq_queue *queue, const char *id,
+                                     jobq_step_summary **summary_out);
+JOBQ_API void jobq_step_summary_free(jobq_step_summary *summary);
+/* Reads only the summary's `undo_state`, which is NONE if there is no such job. Returns 0 or a
+ * store error. @since 0.1 */
+JOBQ_API int jobq_queue_undo_state(jobq_queue *queue, const char *id, jobq_undo_state *state_out);
+
+/* Visits the fields of jobq_step_fields, `status` and `duration`. @since 0.1 */
+JOBQ_API void jobq_step_entry_fields(const jobq_step_entry *step,
+                                     const jobq_field_visitor *visitor);
+/* Visits `running` and `undo`. @since 0.1 */
+JOBQ_API void jobq_step_summary_fields(const jobq_step_summary *summary,
+                                       const jobq_field_visitor *visitor);
+
+JOBQ_END_DECLS
+#endif
