@@ -125,6 +125,7 @@ test("a job shows its steps, takes a signal and can be retried fresh", async ({ 
     await ui.confirm("Send signal");
     await expect(ui.card("Steps")).toContainText("<b>other</b>Unused");
     await ui.expectAccessible("a job with steps");
+    await ui.step("label").click();
     await ui.link("View child jobs").click();
     await expect(ui.heading()).toHaveText("print");
     await ui.open("jobs?signal=rejected");
@@ -135,9 +136,10 @@ test("a job shows its steps, takes a signal and can be retried fresh", async ({ 
 
     site.run(["cancel", id]);
     await ui.open(`jobs/${id}`);
-    const children = () => ui.link("View child jobs").getAttribute("href");
+    await ui.step("label").click();
+    const children = () => ui.main.getByText("View child jobs").getAttribute("href");
     const firstChildren = await children();
-    await ui.button("Retry from here").nth(1).click();
+    await ui.button("Retry from here").click();
     await ui.confirm("Retry");
     await expect.poll(children).not.toBe(firstChildren);
     await ui.expectLoaded(waiting);

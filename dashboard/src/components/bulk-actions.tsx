@@ -11,10 +11,22 @@ import { Notice } from "./states";
 
 /** Maps each verb to its route, its past tense and its effect. */
 const ACTIONS = {
-    Retry: ["retry", "Retried", "The jobs will be enqueued again."],
+    Retry: [
+        "retry",
+        "Retried",
+        "The jobs will be enqueued again. An undone job begins again, and a failed undo is retried.",
+    ],
     Run: ["retry", "Enqueued", "The jobs become due now. Limits and pauses still apply."],
-    Cancel: ["cancel", "Cancelled", "Their failure hooks will run. You can retry them later."],
-    Stop: ["cancel", "Stopping", "The jobs will be killed, and their failure hooks will run."],
+    Cancel: [
+        "cancel",
+        "Cancelled",
+        "Their pending undos and failure hooks will run. You can retry them later.",
+    ],
+    Stop: [
+        "cancel",
+        "Stopping",
+        "The jobs will be killed, and their pending undos and failure hooks will run.",
+    ],
     Delete: ["delete", "Deleted", "This is permanent. Running jobs must be stopped first."],
 } as const;
 

@@ -62,6 +62,7 @@ export function explainState(job: JobSummary): ComponentChildren {
                 )
             );
         case "dead":
+            if (job.reason === "undo_failed") return <StateBadge state={job.reason} />;
             return job.reason && label(job.reason);
         default:
             return null;

@@ -1,27 +1,35 @@
-// A job's steps and unused signals, what it is waiting for, and the dialog that sends a signal.
+// A job's steps on a time axis, what it runs or waits for, and the dialog that sends a signal.
+import { ChevronRight } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { post } from "../lib/api";
-import { duration, number } from "../lib/format";
-import { flowLink } from "../lib/router";
+import { absolute, duration, number } from "../lib/format";
+import { flowLink, route } from "../lib/router";
+import { timeScale, type Span, type TimeScale } from "../lib/time-scale";
 import type { Job, Step, StepList } from "../lib/types";
 import { path } from "../lib/url";
 import { DialogButton } from "./action";
-import { StateBadge, toneOf } from "./badge";
+import { Badge, StateBadge, toneOf } from "./badge";
 import { Json } from "./code";
 import { Dialog } from "./dialog";
 import { InputField } from "./form";
 import { errorText } from "./job-table";
 import { Card } from "./page";
 import { Pager } from "./table";
-import { Time } from "./time";
+import { Time, useNow } from "./time";
+import { TimeAxis, TimeBar } from "./time-axis";
 
 type Waiting = NonNullable<StepList["waiting_for"]>;
+type Running = NonNullable<StepList["running"]>;
+
+export const STEPS_PER_PAGE = 50;
 
 const KINDS = {
     function: "Step",
     sleep: "Sleep",
     wait: "Wait for a signal",
     call: "Call",
+    commit: "Point of no return",
+    undo: "Undo",
     signal: "Signal",
 };
 
@@ -43,12 +51,40 @@ export function explainWaiting({ name, kind, signals, due_at }: Waiting): Compon
     );
 }
 
-/** A job that was cancelled or killed keeps the states of its steps, which then no longer apply. */
-function stateOf(step: Step, job: Job): string {
-    if (step.kind === "signal") return "unused";
-    if (step.state === "suspended") return job.state === "delayed" ? "waiting" : "unfinished";
-    return step.state === "running" && job.state !== "reserved" ? "unfinished" : step.state;
+export function explainRunning({ step, is_undo, since }: Running): ComponentChildren {
+    if (step === null) {
+        return (
+            <>
+                The job is running, and stored its last step <Time at={since} />. Its worker has not
+                reported a later one.
+            </>
+        );
+    }
+    return (
+        <>
+            Running the {is_undo ? "undo of" : "step"} <strong>{step}</strong>, which started{" "}
+            <Time at={since} />.
+        </>
+    );
 }
+
+function titleOf({ name, occurrence, kind }: Step): string {
+    const title = occurrence > 0 ? `${name} #${occurrence + 1}` : name;
+    return kind === "undo" ? `Undo ${title}` : title;
+}
+
+const isInProgress = ({ status }: Step) => ["running", "waiting", "retrying"].includes(status);
+
+/** The end of an unfinished step is not known, so its span has no length. */
+function spanOf(step: Step, now: number): Span | null {
+    if (!step.started_at) return null;
+    const start = Date.parse(step.started_at);
+    const end = isInProgress(step) ? now : Date.parse(step.ended_at ?? step.started_at);
+    const isBusy = ["function", "undo"].includes(step.kind) && step.status !== "retrying";
+    return { start, end: Math.max(start, end), isBusy };
+}
+
+const lengthOf = ({ start, end }: Span) => (end > start ? duration((end - start) / 1000) : "<1 ms");
 
 function RetryDialog({ step, job, title }: { step: Step; job: Job; title: string }) {
     async function retry() {
@@ -58,59 +94,142 @@ function RetryDialog({ step, job, title }: { step: Step; job: Job; title: string
     return (
         <Dialog title={`Retry from ${title}?`} submitLabel="Retry" destructive onSubmit={retry}>
             <p>
-                This step and those after it will run again. Earlier steps will not, even if a later
-                one has undone them, as a refund undoes a charge.
+                This step and those after it will run again, with the same idempotency keys. Earlier
+                steps will not, and nothing will be undone.
             </p>
         </Dialog>
     );
 }
 
-function StepEntry({ step, job }: { step: Step; job: Job }) {
-    const state = stateOf(step, job);
-    const title = step.occurrence > 0 ? `${step.name} #${step.occurrence + 1}` : step.name;
-    const error = errorText(step.error_class, step.error_message);
+type StepProps = { step: Step; job: Job };
+
+function StepDetails({ step, job }: StepProps) {
+    const title = titleOf(step);
     return (
-        <li class={`tone-${toneOf(state)}`}>
+        <div class="step-details">
+            <p class="muted">
+                {KINDS[step.kind]}
+                {step.started_at && ` · ${absolute(step.started_at)}`}
+                {step.status === "retrying" && [" · next try ", <Time at={step.due_at} />]}
+                {step.key && [" · idempotency key ", <code>{step.key}</code>]}
+                {step.state === "running" && step.value !== null && " · last checkpoint:"}
+            </p>
+            {step.value_error && <p class="muted">{step.value_error}</p>}
+            {step.value !== null && <Json label={`Value of ${title}`} value={step.value} />}
             <div class="row">
-                <h3>{title}</h3>
-                <StateBadge state={state} />
-                {step.started_at && <Time at={step.started_at} />}
-                {job.state === "dead" && step.kind !== "signal" && (
+                {step.flow_id && (
+                    <a class="button" href={flowLink(step.flow_id)}>
+                        View child jobs
+                    </a>
+                )}
+                {step.can_retry_from && (
                     <DialogButton
                         label="Retry from here"
                         dialog={<RetryDialog step={step} job={job} title={title} />}
                     />
                 )}
             </div>
-            <p class="muted">
-                {KINDS[step.kind]}
-                {step.kind !== "signal" &&
-                    step.duration !== null &&
-                    ` · ${duration(step.duration)}`}
-                {step.state === "running" && step.value !== null && " · last checkpoint:"}
-                {step.flow_id && (
-                    <>
-                        {" · "}
-                        <a href={flowLink(step.flow_id)}>View child jobs</a>
-                    </>
-                )}
-            </p>
-            {error && <p class="job-error">{error}</p>}
-            {step.value_error && <p class="muted">{step.value_error}</p>}
-            {step.value !== null && <Json label={`Value of ${title}`} value={step.value} />}
+        </div>
+    );
+}
+
+interface EntryProps extends StepProps {
+    scale: TimeScale;
+    span: Span | null;
+    /** The job is neither dead nor being undone. */
+    isHealthy: boolean;
+}
+
+function StepEntry({ step, job, scale, span, isHealthy }: EntryProps) {
+    const error = errorText(step.error_class, step.error_message);
+    const hasLength = step.kind !== "signal" && step.status !== "unfinished";
+    const tone = step.kind === "undo" && step.status === "done" ? "info" : toneOf(step.status);
+    return (
+        <li class={`tone-${tone}`}>
+            <details>
+                <summary class="step-row">
+                    <ChevronRight />
+                    <span class="row">
+                        <strong>{titleOf(step)}</strong>
+                        <StateBadge state={step.status} />
+                        {step.has_pending_undo && (
+                            <Badge tone={isHealthy ? "neutral" : "warning"}>
+                                {isHealthy ? "Can be undone" : "Undo pending"}
+                            </Badge>
+                        )}
+                    </span>
+                    <span class="step-duration">{hasLength && span && lengthOf(span)}</span>
+                    <TimeBar scale={scale} span={span} />
+                </summary>
+                <StepDetails step={step} job={job} />
+            </details>
+            {error && <p class="step-details job-error danger">{error}</p>}
         </li>
     );
 }
 
+/** The time since the last stored step of a running job whose current step is not known. */
+function unreportedSpan({ running, next }: StepList, now: number): Span | null {
+    if (!running || running.step !== null || next) return null;
+    const start = Date.parse(running.since);
+    return { start, end: Math.max(start, now), isBusy: false };
+}
+
+function StepsPager({ list: { steps, next, total } }: { list: StepList }) {
+    const first = Number(route.value.query.after ?? 0);
+    return (
+        <Pager
+            previous={first > STEPS_PER_PAGE ? String(first - STEPS_PER_PAGE) : null}
+            next={next}
+            last={next && String(total - 1 - ((total - 1) % STEPS_PER_PAGE))}
+        >
+            {steps.length > 0 &&
+                steps.length < total &&
+                `${number(first + 1)}–${number(first + steps.length)} of ${number(total)}`}
+        </Pager>
+    );
+}
+
+/** The axis covers the steps of the current page. */
 export function StepsCard({ list, job }: { list: StepList; job: Job }) {
+    const now = useNow();
+    const spans = list.steps.map((step) => spanOf(step, now));
+    const unreported = unreportedSpan(list, now);
+    const scale = timeScale([...spans, unreported].filter((span) => span !== null));
     return (
         <Card title="Steps" aside={<span class="muted">{number(list.total)}</span>}>
-            <ol class="card-body timeline steps" aria-label="Steps">
-                {list.steps.map((step, index) => (
-                    <StepEntry key={index} step={step} job={job} />
-                ))}
-            </ol>
-            <Pager next={list.next} />
+            <div class="card-body steps">
+                <div class="step-row">
+                    <TimeAxis scale={scale} />
+                </div>
+                <ol aria-label="Steps">
+                    {list.steps.map((step, index) => (
+                        <StepEntry
+                            key={`${step.kind} ${step.occurrence} ${step.name}`}
+                            step={step}
+                            job={job}
+
+                            scale={scale}
+                            isHealthy={job.state !== "dead" && list.undo?.state !== "undoing"}
+                            span={spans[index] ?? null}
+                        />
+                    ))}
+                    {unreported && (
+                        <li class="step-row tone-accent">
+                            <span class="row muted">Since the last stored step</span>
+                            <span class="step-duration">{lengthOf(unreported)}</span>
+                            <TimeBar scale={scale} span={unreported} />
+                        </li>
+                    )}
+                </ol>
+                {scale.start > 0 && (
+                    <p class="muted">
+                        The axis starts at {absolute(new Date(scale.start).toISOString())}.
+                        {scale.breaks.length > 0 && " Hatched periods are shortened."}
+                    </p>
+                )}
+            </div>
+            <StepsPager list={list} />
         </Card>
     );
 }

@@ -1,5 +1,5 @@
 // Tables and their pagination.
-import { ChevronRight, ChevronsLeft } from "lucide-preact";
+import { ChevronLeft, ChevronRight, ChevronsLeft, ChevronsRight } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { number } from "../lib/format";
 import { linkWith, route } from "../lib/router";
@@ -74,11 +74,14 @@ interface PagerProps {
     /** The cursor of the next page, which becomes the URL's `after` parameter. */
     next: string | null;
     nextLabel?: string;
+    /** The cursors of those pages, if the list can compute them. */
+    previous?: string | null;
+    last?: string | null;
     /** A summary of the current page. */
     children?: ComponentChildren;
 }
 
-export function Pager({ next, nextLabel = "Next page", children }: PagerProps) {
+export function Pager({ next, nextLabel = "Next page", previous, last, children }: PagerProps) {
     const isFirst = !route.value.query.after;
     if (isFirst && !next && !children) return null;
     return (
@@ -91,10 +94,22 @@ export function Pager({ next, nextLabel = "Next page", children }: PagerProps) {
                         First page
                     </a>
                 )}
+                {previous && (
+                    <a class="button" href={linkWith({ after: previous })}>
+                        <ChevronLeft />
+                        Previous page
+                    </a>
+                )}
                 {next && (
                     <a class="button" href={linkWith({ after: next })}>
                         {nextLabel}
                         <ChevronRight />
+                    </a>
+                )}
+                {last && (
+                    <a class="button" href={linkWith({ after: last })}>
+                        Last page
+                        <ChevronsRight />
                     </a>
                 )}
             </div>

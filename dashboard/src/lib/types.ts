@@ -36,5 +36,6 @@ export type ScheduleRun = Schemas["ScheduleRun"];
 export type State = Schemas["State"];
 export type Step = Schemas["Step"];
 export type StepList = Schemas["StepList"];
+export type Undo = NonNullable<StepList["undo"]>;
 export type Worker = Schemas["Worker"];
 export type WorkerList = Schemas["WorkerList"];

@@ -1,5 +1,6 @@
 // Dead jobs, grouped by name and error.
 import { CircleCheck } from "lucide-preact";
+import { StateBadge } from "../components/badge";
 import { BulkButton } from "../components/bulk-actions";
 import { Filters, Tabs, useQueueFilter } from "../components/form";
 import { PauseButton } from "../components/limits";
@@ -17,6 +18,7 @@ const INTERVAL_MS = 10_000;
 const MAX_GROUPS_SHOWN = 200;
 const TABS = [
     { value: "", label: "Failed" },
+    { value: "undo_failed", label: "Undo failed" },
     { value: "cancelled", label: "Cancelled" },
 ];
 
@@ -59,7 +61,13 @@ const COLUMNS: Column<DeadGroup>[] = [
         kind: "text",
         cell: (group) => (
             <>
-                {group.error_class || label(group.reason ?? "unknown")}
+                {group.reason === "undo_failed" ? (
+                    <>
+                        <StateBadge state={group.reason} /> {group.error_class}
+                    </>
+                ) : (
+                    group.error_class || label(group.reason ?? "unknown")
+                )}
                 <div class="detail">{group.error_message}</div>
             </>
         ),
@@ -94,7 +102,12 @@ function Groups({ scan }: { scan: DeadGroups }) {
                 rows={groups.slice(0, MAX_GROUPS_SHOWN)}
                 rowKey={(group) => group.key}
                 empty={
-                    <Empty icon={CircleCheck} title={`No ${jobNoun()}s`}>
+                    <Empty
+                        icon={CircleCheck}
+                        title={
+                            query.reason === "undo_failed" ? "No failed undos" : `No ${jobNoun()}s`
+                        }
+                    >
                         {!query.reason &&
                             "A job appears here when it has failed and will not be retried."}
                     </Empty>

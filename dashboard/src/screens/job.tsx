@@ -1,5 +1,15 @@
 // One job: its steps, attempts, payload, result and properties.
-import { Ban, EyeOff, OctagonX, Play, RefreshCcw, RotateCcw, Send, Trash2 } from "lucide-preact";
+import {
+    Ban,
+    EyeOff,
+    OctagonX,
+    Play,
+    RefreshCcw,
+    RotateCcw,
+    Send,
+    Trash2,
+    Undo2,
+} from "lucide-preact";
 import { useMemo } from "preact/hooks";
 import { ActionButton, DialogButton } from "../components/action";
 import { ArgumentList } from "../components/arguments";
@@ -12,23 +22,56 @@ import { PauseButton } from "../components/limits";
 import { Card, PageHeader, Properties } from "../components/page";
 import { FlowProgress } from "../components/progress";
 import { Empty, Loaded, Notice } from "../components/states";
-import { explainWaiting, SignalDialog, StepsCard } from "../components/steps";
+import {
+    explainRunning,
+    explainWaiting,
+    SignalDialog,
+    STEPS_PER_PAGE,
+    StepsCard,
+} from "../components/steps";
 import { Tags } from "../components/tags";
 import { Time } from "../components/time";
 import { Timeline } from "../components/timeline";
+import {
+    BeginAgainDialog,
+    PendingSteps,
+    UndoDialog,
+    UndoNotice,
+    WILL_BE_UNDONE,
+} from "../components/undo";
 import { post, serverInfo } from "../lib/api";
 import { plural } from "../lib/format";
 import { phpProperties } from "../lib/php";
 import { usePoll } from "../lib/poll";
 import { flowLink, jobLink, link, navigate, queueLink, route } from "../lib/router";
-import type { Cancelled, Job, StepList } from "../lib/types";
+import type { Cancelled, Job, StepList, Undo } from "../lib/types";
 import { path } from "../lib/url";
 
-function DeleteDialog({ job }: { job: Job }) {
+type DialogProps = { job: Job; undo?: Undo | null };
+
+function DeleteDialog({ job, undo }: DialogProps) {
     async function remove() {
         await post(path`jobs/${job.id}/delete`);
         navigate(link("jobs", { state: shownState(job) }));
         return "Deleted the job.";
+    }
+    if (undo?.pending) {
+        return (
+            <Dialog
+                title="This job cannot be deleted"
+                submitLabel="Delete job"
+                dismissLabel="Keep job"
+                destructive
+                disabled
+                onSubmit={remove}
+            >
+                <p>
+                    These steps may still be in effect: <PendingSteps undo={undo} />. Deleting the
+                    job would not undo them, so it must finish or be undone first. To delete it
+                    anyway, use <code>jobqueue forget --without-undo</code>.
+                </p>
+            </Dialog>
+        );
     }
     return (
         <Dialog title="Delete this job?" submitLabel="Delete job" destructive onSubmit={remove}>
@@ -42,7 +85,8 @@ function DeleteDialog({ job }: { job: Job }) {
 
 function CancelDialog({ job }: { job: Job }) {
     async function cancel() {
-        const { pending } = await post<Cancelled>(path`jobs/${job.id}/cancel`);
+        const { pending, undoing } = await post<Cancelled>(path`jobs/${job.id}/cancel`);
+        if (undoing) return WILL_BE_UNDONE;
         return pending ? "Asked the running job to stop." : "Cancelled the job.";
     }
     return (
@@ -61,7 +105,7 @@ function CancelDialog({ job }: { job: Job }) {
     );
 }
 
-function StopDialog({ job }: { job: Job }) {
+function StopDialog({ job, undo }: DialogProps) {
     const stop = () =>
         post(path`jobs/${job.id}/cancel`, { hard: true }).then(() => "Stopping the job.");
     return (
@@ -71,6 +115,11 @@ function StopDialog({ job }: { job: Job }) {
                 continues, and kept as cancelled. An inline worker or a framework's own worker, such
                 as queue:work, cannot kill it.
             </p>
+            {!!undo?.pending && (
+                <p>
+                    A worker will then undo <PendingSteps undo={undo} />.
+                </p>
+            )}
         </Dialog>
     );
 }
@@ -89,7 +138,8 @@ function FreshRetryDialog({ job }: { job: Job }) {
         >
             <p>
                 The steps and signals of <strong>{job.display_name}</strong> will be discarded.
-                Steps that have finished will run again.
+                Steps that have finished will run again, with the same idempotency keys. Nothing
+                will be undone.
             </p>
         </Dialog>
     );
@@ -98,53 +148,100 @@ function FreshRetryDialog({ job }: { job: Job }) {
 /** `steps` is undefined if the job has none. */
 type JobProps = { job: Job; steps?: StepList };
 
-function Actions({ job, steps }: JobProps) {
-    async function retry() {
-        await post(path`jobs/${job.id}/retry`);
-        return job.state === "dead" ? "Retried the job." : "The job is due now.";
-    }
+const retryJob = (job: Job, message: string) => () =>
+    post(path`jobs/${job.id}/retry`).then(() => message);
 
-    if (job.state === "done") return null;
-    if (job.state !== "dead") {
+function LiveActions({ job, steps }: JobProps) {
+    const undo = steps?.undo;
+    const runNow = job.state === "delayed" && !steps?.waiting_for && (
+        <ActionButton label="Run now" icon={Play} run={retryJob(job, "The job is due now.")} />
+    );
+    const stopNow = job.state === "reserved" && (
+        <DialogButton
+            label="Stop now"
+            icon={OctagonX}
+            variant="caution"
+            dialog={<StopDialog job={job} undo={undo} />}
+        />
+    );
+    // A step that ignores the cancellation can be stopped, but an undo cannot.
+    if (undo?.state === "undoing")
         return (
             <>
-                {job.state === "delayed" && !steps?.waiting_for && (
-                    <ActionButton label="Run now" icon={Play} run={retry} />
-                )}
-                <DialogButton
-                    label="Send signal"
-                    icon={Send}
-                    dialog={<SignalDialog job={job} waiting={steps?.waiting_for} />}
-                />
-                <DialogButton
-                    label="Cancel job"
-                    icon={Ban}
-                    variant="caution"
-                    dialog={<CancelDialog job={job} />}
-                />
-                {job.state === "reserved" && (
-                    <DialogButton
-                        label="Stop now"
-                        icon={OctagonX}
-                        variant="caution"
-                        dialog={<StopDialog job={job} />}
-                    />
-                )}
+                {runNow}
+                {job.cancel_requested && stopNow}
             </>
+        );
+    return (
+        <>
+            {runNow}
+            <DialogButton
+                label="Send signal"
+                icon={Send}
+                dialog={<SignalDialog job={job} waiting={steps?.waiting_for} />}
+            />
+            <DialogButton
+                label={undo ? "Cancel and undo" : "Cancel job"}
+                icon={Ban}
+                variant="caution"
+                dialog={undo ? <UndoDialog job={job} undo={undo} /> : <CancelDialog job={job} />}
+            />
+            {stopNow}
+        </>
+    );
+}
+
+function DeadActions({ job, steps }: JobProps) {
+    const undo = steps?.undo;
+    if (undo?.state === "failed") {
+        return (
+            <ActionButton
+                label="Continue undoing"
+                icon={Undo2}
+                variant="primary"
+                run={retryJob(job, WILL_BE_UNDONE)}
+            />
+        );
+    }
+    if (undo?.state === "undone") {
+        return (
+            <DialogButton
+                label="Begin again"
+                icon={RefreshCcw}
+                dialog={<BeginAgainDialog job={job} />}
+            />
         );
     }
     return (
         <>
-            <ActionButton label="Retry" icon={RotateCcw} variant="primary" run={retry} />
-            {steps && (
+            <ActionButton
+                label="Retry"
+                icon={RotateCcw}
+                variant="primary"
+                run={retryJob(job, "Retried the job.")}
+            />
+            {steps?.can_retry_fresh && (
                 <DialogButton
                     label="Retry fresh"
                     icon={RefreshCcw}
                     dialog={<FreshRetryDialog job={job} />}
                 />
             )}
+            {undo && (
+                <DialogButton
+                    label="Undo"
+                    icon={Undo2}
+                    variant="caution"
+                    dialog={<UndoDialog job={job} undo={undo} />}
+                />
+            )}
         </>
     );
+}
+
+function Actions(props: JobProps) {
+    if (props.job.state === "done") return null;
+    return props.job.state === "dead" ? <DeadActions {...props} /> : <LiveActions {...props} />;
 }
 
 type ValueProps = { title: string; value: unknown; error: string | null };
@@ -262,18 +359,21 @@ function shownOptions({ name, display_name, options }: Job) {
 function Body({ job, steps }: JobProps) {
     return (
         <>
-            {job.cancel_requested && (
+            {steps?.undo && <UndoNotice job={job} undo={steps.undo} />}
+            {job.cancel_requested && steps?.undo?.state !== "undoing" && (
                 <Notice tone="warning">This job has been asked to stop.</Notice>
             )}
             {job.state === "delayed" && steps?.waiting_for && (
                 <Notice tone="info">{explainWaiting(steps.waiting_for)}</Notice>
             )}
+            {steps?.running && <Notice tone="info">{explainRunning(steps.running)}</Notice>}
             {job.state === "dead" && job.last_error && (
                 <Card title="Error" padded>
                     <JobError {...job.last_error} />
                 </Card>
             )}
             <UserData job={job} />
+            {!!steps?.total && <StepsCard list={steps} job={job} />}
             <div class="with-aside">
                 <div class="stack">
                     {job.progress && (
@@ -281,7 +381,6 @@ function Body({ job, steps }: JobProps) {
                             <JobProgress progress={job.progress} />
                         </Card>
                     )}
-                    {steps && <StepsCard list={steps} job={job} />}
                     <Card title="Timeline">
                         <Timeline job={job} />
                     </Card>
@@ -310,10 +409,10 @@ export function JobScreen({ id }: { id: string }) {
     const job = resource.data;
     const list = usePoll<StepList>(
         path`jobs/${id}/steps`,
-        { after: route.value.query.after },
+        { after: route.value.query.after, limit: STEPS_PER_PAGE },
         2000,
     );
-    const steps = list.data?.total ? list.data : undefined;
+    const steps = list.data?.total || list.data?.undo ? list.data : undefined;
     return (
         <>
             <PageHeader
@@ -325,13 +424,14 @@ export function JobScreen({ id }: { id: string }) {
                 }}
                 badge={job && <StateBadge state={shownState(job)} />}
             >
-                {job && <Actions job={job} steps={steps} />}
+                {/* What an action does depends on the undos, so it waits for the steps. */}
+                {job && (list.data || list.error) && <Actions job={job} steps={steps} />}
                 {job && job.state !== "reserved" && (
                     <DialogButton
                         label="Delete"
                         icon={Trash2}
                         variant="caution"
-                        dialog={<DeleteDialog job={job} />}
+                        dialog={<DeleteDialog job={job} undo={steps?.undo} />}
                     />
                 )}
             </PageHeader>

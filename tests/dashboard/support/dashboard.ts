@@ -32,6 +32,8 @@ export class Dashboard {
     button = (name: string, scope = this.main) => scope.getByRole("button", { name, exact: true });
     row = (text: string) => this.main.getByRole("row").filter({ hasText: text });
     card = (name: string) => this.main.getByRole("region", { name, exact: true });
+    step = (title: string) =>
+        this.card("Steps").locator("summary", { has: this.page.getByText(title, { exact: true }) });
     section = (name: string) =>
         this.link(name, this.page.getByRole("navigation", { name: "Main" }));
 

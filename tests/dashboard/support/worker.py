@@ -9,6 +9,9 @@
     allocate   use this many MiB for a second
     crash      kill the process
     steps      run a step and a child job, and return the value of the signal "approved"
+    items      run this many steps, and then one that lasts until the job is cancelled
+    order      run two steps with undos, and then "wait", "give up" or hit a "bug"; one undo fails
+               until the file named by `unless` exists
     result     return this value
 """
 import logging
@@ -22,6 +25,34 @@ from jobqueue import Job, Queue, Worker
 
 def call_service(message):
     raise ConnectionError(message)
+
+
+def hold(job):
+    while not job.is_cancelled() and not job.is_stopping():
+        time.sleep(0.1)
+
+
+def export(job, payload):
+    for _ in range(payload["items"]):
+        job.step("item", lambda: None)
+    job.step("upload", lambda: hold(job))
+
+
+def place_order(job, payload):
+    def work():
+        time.sleep(0.02)
+
+    def release():
+        if not os.path.exists(payload.get("unless", "/")):
+            call_service("the warehouse is down")
+
+    job.step("reserve", work, undo=release)
+    job.step("charge", work, undo=work)
+    if payload["order"] == "bug":
+        raise KeyError("address")
+    if payload["order"] == "wait":
+        job.wait_for("approved")
+    job.step("ship", lambda: call_service("no such address"))
 
 
 def handle(job: Job, payload):
@@ -38,6 +69,10 @@ def handle(job: Job, payload):
         job.step("charge", lambda: {"charge": 2**63 - 1})
         job.call("label", "print", {"result": "label.pdf"})
         return job.wait_for("approved")
+    if "items" in payload:
+        return export(job, payload)
+    if "order" in payload:
+        return place_order(job, payload)
     if "fail" in payload and not os.path.exists(payload.get("unless", "")):
         call_service(payload["fail"])
     if "crash" in payload:
@@ -46,8 +81,7 @@ def handle(job: Job, payload):
         time.sleep(1)
     if "hold" in payload:
         job.progress(40, payload["hold"])
-        while not job.is_cancelled() and not job.is_stopping():
-            time.sleep(0.1)
+        hold(job)
     return payload.get("result")
 
 

@@ -1,0 +1,37 @@
+// The labels of a time axis, and a bar on it. Screen readers get the same times as text instead.
+import { duration } from "../lib/format";
+import type { Span, TimeScale } from "../lib/time-scale";
+
+const TICKS = [0, 0.25, 0.5, 0.75, 1];
+
+const extent = (from: number, to: number) => ({
+    left: `${from * 100}%`,
+    width: `${(to - from) * 100}%`,
+});
+
+export function TimeAxis({ scale }: { scale: TimeScale }) {
+    const labels = TICKS.map(scale.elapsedAt).map((ms) => ms !== null && duration(ms / 1000));
+    return (
+        <div class="time-axis" aria-hidden="true">
+            {labels.map((text, index) => (
+                <span>{text !== labels[index + 1] && text}</span>
+            ))}
+        </div>
+    );
+}
+
+export function TimeBar({ scale, span }: { scale: TimeScale; span: Span | null }) {
+    return (
+        <span class="time-track" aria-hidden="true">
+            {scale.breaks.map(({ from, to }) => (
+                <span class="time-break" style={extent(from, to)} />
+            ))}
+            {span && (
+                <span
+                    class={`time-bar ${span.isBusy ? "" : "idle"}`}
+                    style={extent(scale.position(span.start), scale.position(span.end))}
+                />
+            )}
+        </span>
+    );
+}

@@ -1,0 +1,120 @@
+// A job's steps on the time axis, and what its page says and offers about undos.
+import { expect, test, type Dashboard } from "./support/dashboard";
+
+const DAY_MS = 86_400_000;
+
+const barOf = async (ui: Dashboard, title: string) =>
+    (await ui.step(title).locator(".time-bar").boundingBox())!;
+
+test("short steps remain visible next to a wait of a day", async ({ ui, site, page }) => {
+    const [id] = site.push({ name: "order", payload: { order: "wait" } });
+    site.startWorker("default");
+    await site.expectState(id, "delayed");
+    await page.route("**/steps?*", async (route) => {
+        const json = await (await route.fetch()).json();
+        const start = Date.now() - DAY_MS - 60_000;
+        for (const [index, step] of json.steps.entries()) {
+            step.started_at = new Date(start + index * 22);
+            step.ended_at &&= new Date(start + index * 22 + 20);
+        }
+        await route.fulfill({ json });
+    });
+    await ui.open(`jobs/${id}`);
+    await expect(ui.step("approved")).toContainText("Waiting1 d");
+    await expect(ui.card("Steps")).toContainText("Hatched periods are shortened");
+
+    for (const [colorScheme, width] of [
+        ["light", 1360],
+        ["dark", 375],
+    ] as const) {
+        await page.emulateMedia({ colorScheme });
+        await page.setViewportSize({ width, height: 900 });
+        await expect(page.locator("html")).toHaveAttribute("data-theme", colorScheme);
+        let end = 0;
+        for (const title of ["reserve", "charge", "approved"]) {
+            const bar = await barOf(ui, title);
+            expect(bar.width, title).toBeGreaterThan(50);
+            expect(bar.x, title).toBeGreaterThan(end);
+            end = bar.x + bar.width;
+        }
+        await ui.expectAccessible(`steps, ${colorScheme} theme`);
+        await ui.expectNoSidewaysScrolling(`steps, ${width} pixels`);
+    }
+    await ui.step("charge").press("Enter");
+    await expect(ui.main.getByText(/idempotency key [0-9a-f-]{36}/).nth(1)).toBeVisible();
+    await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+test("the running step is shown after thousands of others", async ({ ui, site }) => {
+    // With one try, the step would store its start. This way, only the worker can report it.
+    const [id] = site.push({ name: "export", tries: 3, payload: { items: 2010 } });
+    site.startWorker("default");
+    await ui.open(`jobs/${id}`);
+    await ui.expectLoaded("Running the step upload");
+    await ui.link("Last page").click();
+    await expect(ui.step("upload")).toContainText("Running");
+    await ui.link("Previous page").click();
+    await ui.expectLoaded("1,951–2,000 of 2,011");
+});
+
+test("a cancelled job is undone, and can only begin again", async ({ ui, site }) => {
+    const [id] = site.push({ name: "order", payload: { order: "wait" } });
+    site.startWorker("default");
+    await site.expectState(id, "delayed");
+    await site.stopProcesses();
+    await ui.open(`jobs/${id}`);
+    await ui.button("Cancel and undo").click();
+    await expect(ui.dialog).toContainText("will undo charge, reserve");
+    await ui.confirm("Undo job");
+    await ui.expectLoaded("This job is being undone");
+    await expect(ui.step("approved")).toContainText("Unfinished");
+
+    site.startWorker("default");
+    await ui.expectLoaded("This job was undone");
+    await ui.step("charge").click();
+    await expect(ui.main.getByRole("button", { name: /Retry/ })).toHaveCount(0);
+    await ui.button("Begin again").click();
+    await ui.confirm("Begin again");
+    await ui.expectLoaded("Waiting for the signal approved");
+    await expect(ui.step("Undo charge")).toHaveCount(0);
+});
+
+test("a dead job with pending undos can be undone, but not deleted", async ({ ui, site }) => {
+    const [id] = site.push({ name: "order", payload: { order: "bug" } });
+    site.startWorker("default");
+    await ui.open(`jobs/${id}`);
+    await ui.expectLoaded(
+        "has not been undone. These steps may still be in effect: charge, reserve",
+    );
+    await ui.button("Delete").click();
+    await expect(ui.button("Delete job", ui.dialog)).toBeDisabled();
+    await ui.confirm("Keep job");
+    await ui.button("Undo").click();
+    await ui.confirm("Undo job");
+    await ui.expectLoaded("This job was undone");
+});
+
+test("a failed undo stands out, and the undoing can be continued", async ({ ui, site }) => {
+    const [id] = site.push({
+        name: "order",
+        payload: { order: "give up", unless: site.repairFile },
+    });
+    site.startWorker("default");
+    await site.expectState(id, "dead");
+    await ui.open("dead");
+    await ui.link("Undo failed").click();
+    await expect(ui.row("order")).toContainText("Undo failed");
+    await ui.button("Delete all").click();
+    await expect(ui.dialog).toContainText(/1 matching job will be skipped: .*undo/);
+    await ui.confirm("Cancel");
+
+    await ui.open(`jobs/${id}`);
+    await ui.expectLoaded("An undo failed. These steps may still be in effect: reserve.");
+    await ui.step("charge").click();
+    await expect(ui.main.getByRole("button", { name: /Retry/ })).toHaveCount(0);
+    await ui.expectAccessible("a job whose undo failed");
+    site.repair();
+    await ui.button("Continue undoing").click();
+    await ui.expectLoaded("This job was undone");
+    await expect(ui.step("Undo reserve")).toContainText("Done");
+});
