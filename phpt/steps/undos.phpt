@@ -59,7 +59,7 @@ not_retryable: the signal "approved" did not arrive in time
 caught JobQueue\ChildFailed
 undo all: {"b":2}
 refund: ["Visa",true,true]
-not_retryable: step "all": child job %s failed (attempts_exhausted): zero
+not_retryable: step "all": child job %s failed (attempts_exhausted): RuntimeException: zero
 -- fail
 undo ship: null
 refund: ["Visa",true,true]
