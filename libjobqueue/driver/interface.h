@@ -184,6 +184,7 @@ typedef struct {
     bool skip_locked;   /* treat a job that another transaction has locked as not found */
     bool only_waiting;  /* record no request for a reserved job */
     bool only_reserved; /* treat a waiting job as not found */
+    bool skip_with_attachments; /* treat a job that has attachments as not found */
     /* With only_reserved: remove the job's request, even if it was made in an earlier delivery. */
     bool withdraws;
     uint8_t reason;

@@ -27,6 +27,7 @@ int jobq__cancel_prepare(const jobq_record *record, int64_t keep_dead_ms, jobq__
                                      .died_at_ms = jobq__clock_wall_ms()};
 
     c->id = jobq__arena_slice(arena, record->id.p, record->id.n);
+    c->skip_with_attachments = !record->has_attachments; /* it may have pending undos by now */
     c->reason = JOBQ__REASON_CANCELLED;
     c->keep_ms = jobq__retry_keep_cancelled_ms(record, keep_dead_ms);
     c->failure_hook = jobq__failure_hook_build(arena, &dead_job);
@@ -101,8 +102,11 @@ static int cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params c, in
 int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
                      int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
-    return cancel(store, queue, (jobq_cancel_params){.id = id, .hard = hard}, keep_dead_ms,
-                  job_out);
+    const jobq_cancel_params c = {.id = id, .hard = hard};
+    const int rc = cancel(store, queue, c, keep_dead_ms, job_out);
+
+    /* The job may have stored its first step since it was read. */
+    return rc == JOBQ_ENOTFOUND ? cancel(store, queue, c, keep_dead_ms, job_out) : rc;
 }
 
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,

@@ -1542,6 +1542,7 @@ static const struct CMUnitTest common_tests[] = {
     cmocka_unit_test(test_retention_of_cancelled_job),
     cmocka_unit_test(test_cancel_running_job),
     cmocka_unit_test(test_cancel_only_reserved_leaves_waiting_jobs),
+    cmocka_unit_test(test_cancel_can_skip_jobs_with_attachments),
     cmocka_unit_test(test_cancel_request_can_be_withdrawn),
     cmocka_unit_test(test_cancel_request_survives_redelivery),
     cmocka_unit_test(test_clear),

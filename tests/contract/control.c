@@ -316,6 +316,24 @@ void test_cancel_only_reserved_leaves_waiting_jobs(void **state)
     assert_int_equal(find_job("a")->cancel, JOBQ_CANCEL_SOFT);
 }
 
+void test_cancel_can_skip_jobs_with_attachments(void **state)
+{
+    const jobq_kv write = {TEXT("key"), TEXT("value")};
+    jobq_attachments call = {
+        .queue = TEXT("q"), .id = TEXT("a"), .writes = &write, .write_count = 1, .out = &got};
+    jobq_cancel_params jobs[] = {{.id = TEXT("a"), .reason = 1, .skip_with_attachments = true},
+                                 {.id = TEXT("b"), .reason = 1, .skip_with_attachments = true}};
+
+    (void)state;
+    push_job("a", "q");
+    push_job("b", "q");
+    assert_ok(jobq__store_attachments(store, &call));
+    assert_ok(jobq__store_cancel_many(store, jobs, 2));
+    assert_int_equal(jobs[0].result, JOBQ_ENOTFOUND);
+    assert_int_equal(jobs[1].result, 0);
+    assert_int_equal(reserve_one("w", "q", "a")->cancel, JOBQ_CANCEL_NONE);
+}
+
 /* Makes and withdraws a request for the reserved job "a". */
 static void request_and_withdraw(bool in_next_delivery)
 {

@@ -17,6 +17,7 @@ void test_cancel_many_jobs(void **state);
 void test_retention_of_cancelled_job(void **state);
 void test_cancel_running_job(void **state);
 void test_cancel_only_reserved_leaves_waiting_jobs(void **state);
+void test_cancel_can_skip_jobs_with_attachments(void **state);
 void test_cancel_request_can_be_withdrawn(void **state);
 void test_cancel_request_survives_redelivery(void **state);
 void test_clear(void **state);

@@ -205,6 +205,10 @@ static int add_to_batch(removal *r, const jobq_record *job)
     for (size_t i = 0; i < b->count; i++) /* a job that moves can be listed twice */
         if (strcmp(b->ids[i], job->id.p) == 0)
             return 0;
+    /* The cancellations of one call share their conditions. */
+    if (b->count > 0 && r->cancels &&
+        b->cancellations->skip_with_attachments == job->has_attachments && (rc = flush(r)) < 0)
+        return rc;
     if (!(b->ids[b->count] = jobq__arena_copy(&b->arena, job->id.p, job->id.n)))
         return jobq__error_nomem();
     if (r->cancels && !r->run->action->dry_run) {

@@ -42,7 +42,15 @@ int jobq__mysql_control(void *handle, jobq_control *control)
 
 /* The columns of SQL_UNFINISHED_JOBS_LOCK. The unique key is NULL unless the job has a successor (a
  * job that waits for that key). */
-enum { JOB_INDEX, JOB_SEQ, JOB_STATE, JOB_HISTORY, JOB_KEY, JOB_JOURNAL_COLUMNS };
+enum {
+    JOB_INDEX,
+    JOB_SEQ,
+    JOB_STATE,
+    JOB_HISTORY,
+    JOB_KEY,
+    JOB_HAS_ATTACHMENTS,
+    JOB_JOURNAL_COLUMNS
+};
 /* The bounds of one statement. For each job, the server searches its list of histories. */
 enum { MAX_HISTORIES = 64, MAX_HISTORY_BYTES = 256 << 10 };
 
@@ -104,7 +112,8 @@ static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, loc
 
         if (i >= call->count || call->jobs[i].result != JOBQ_ENOTFOUND)
             return jobq__mysql_missing_result_error();
-        if (!is_reserved && call->jobs->only_reserved)
+        if ((!is_reserved && call->jobs->only_reserved) ||
+            (call->jobs->skip_with_attachments && rows->integer(rows, JOB_HAS_ATTACHMENTS)))
             continue;
         call->jobs[i].result = is_reserved ? JOBQ_EEXISTS : 0;
         if (is_reserved)

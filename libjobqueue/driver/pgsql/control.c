@@ -41,6 +41,7 @@ int jobq__pgsql_cancel(void *store, jobq_cancel_params *jobs, size_t count)
     jobq__pgsql_add_bool(&args, jobs->skip_locked);
     jobq__pgsql_add_bool(&args, jobs->only_reserved);
     jobq__pgsql_add_bool(&args, jobs->withdraws);
+    jobq__pgsql_add_bool(&args, jobs->skip_with_attachments);
     rc = jobq__pgsql_call(store, SQL_CANCEL, &args, PG_REPORT_UNKNOWN, &rows);
     if (rc < 0)
         return rc;

@@ -84,7 +84,7 @@ static void add_cancel_script(rds_store *store, const void *context, jobq_slice 
     const jobq_cancel_params *jobs = context;
     const int request = jobs->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
     rds_conn *conn = &store->conn;
-    size_t argc = 6;
+    size_t argc = 7;
 
     for (size_t i = 0; i < count; i++)
         argc += 3 + (has_storable_hook(store, &jobs[positions[i]], queue) ? RDS_ITEM_ARGS : 0);
@@ -95,6 +95,7 @@ static void add_cancel_script(rds_store *store, const void *context, jobq_slice 
     jobq__redis_add_int(conn, jobs->deletes);
     jobq__redis_add_int(conn, jobs->only_reserved);
     jobq__redis_add_int(conn, jobs->withdraws);
+    jobq__redis_add_int(conn, jobs->skip_with_attachments);
     for (size_t i = 0; i < count; i++) {
         const jobq_cancel_params *job = &jobs[positions[i]];
         const bool has_hook = has_storable_hook(store, job, queue);

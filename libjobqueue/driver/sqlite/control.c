@@ -66,12 +66,13 @@ static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params,
 
 static int cancel(sqlite_store *store, jobq_cancel_params *params)
 {
-    enum { SEQ, IS_RESERVED, COLUMNS };
+    enum { SEQ, IS_RESERVED, HAS_ATTACHMENTS, COLUMNS };
     const int request = params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
     int64_t job[COLUMNS];
     int rc = jobq__sqlite_select(store, SQL_FIND_LIVE_JOB, ARGS(STRING(params->id)), job, COLUMNS);
 
-    if (rc > 0 && params->only_reserved && !job[IS_RESERVED])
+    if (rc > 0 && ((params->only_reserved && !job[IS_RESERVED]) ||
+                   (params->skip_with_attachments && job[HAS_ATTACHMENTS])))
         rc = 0;
     params->result = rc > 0 ? 0 : JOBQ_ENOTFOUND;
     if (rc <= 0)

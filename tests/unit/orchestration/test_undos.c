@@ -368,6 +368,35 @@ static void test_cancellation_by_filter_counts_the_job_once(void **state)
     assert_dead("BA", "cancelled");
 }
 
+static int cancel_after_a_run(void *store, jobq_cancel_params *jobs, size_t n)
+{
+    if (!*trace)
+        run_ready_jobs();
+    return real->cancel(store, jobs, n);
+}
+
+static void test_job_that_runs_its_first_steps_during_the_cancellation_is_undone(void **state)
+{
+    static jobq_driver wrapper;
+
+    (void)state;
+    wrapper = *real;
+    wrapper.cancel = cancel_after_a_run;
+    queue->store->driver = &wrapper;
+    handler = "abw";
+    for (int by_filter = 0; by_filter < 2; by_filter++) {
+        trace[0] = '\0';
+        push(queue, "saga", NULL, NULL, id);
+        if (by_filter)
+            assert_ok(
+                jobq_queue_apply(queue, NULL, &(jobq_action){JOBQ_ACTION_CANCEL, .all = true}));
+        else
+            cancel();
+        work();
+        assert_dead("BA", "cancelled");
+    }
+}
+
 /* ---- child jobs ------------------------------------------------------------------------------ */
 
 static void test_undo_of_a_call_runs_if_the_child_has_succeeded(void **state)
@@ -461,6 +490,7 @@ int main(void)
         TEST(test_job_that_is_cancelled_while_it_runs_keeps_the_backoff_of_its_undos),
         TEST(test_cancellation_ends_the_backoff_of_a_step),
         TEST(test_cancellation_by_filter_counts_the_job_once),
+        TEST(test_job_that_runs_its_first_steps_during_the_cancellation_is_undone),
         TEST(test_undo_of_a_call_runs_if_the_child_has_succeeded),
         TEST(test_failed_child_undoes_itself_before_its_parent),
         TEST(test_cancelled_parent_waits_for_the_undos_of_its_child),

@@ -9,7 +9,8 @@
 --   ARGV[4]    1 to delete waiting jobs instead of making them dead
 --   ARGV[5]    1 to treat waiting jobs as not found
 --   ARGV[6]    1 to remove the requests of reserved jobs instead
---   ARGV[7..]  for each job:
+--   ARGV[7]    1 to treat jobs with attachments as not found
+--   ARGV[8..]  for each job:
 --                - its id
 --                - its retention as a dead job in milliseconds (0: unlimited)
 --                - 1 if a push item (includes/push_item.lua) follows, otherwise 0
@@ -34,6 +35,7 @@
 local queue, request, reason = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2])
 local history_entry, deletes = ARGV[3], ARGV[4] == '1'
 local only_reserved, withdraws = ARGV[5] == '1', ARGV[6] == '1'
+local skip_with_attachments = ARGV[7] == '1' and key_exists(queue .. ':attached')
 local must_notify = has_waiters(queue)
 
 -- A target has a job's `id`, `location`, `retention_ms` and optional `failure_hook_arg`.
@@ -115,14 +117,16 @@ local function cancel_entry(target)
     return mark_dead(target, priority, meta, job, admission)
 end
 
-local results, arg = {}, 7
+local results, arg = {}, 8
 while ARGV[arg] do
     local target = {
         id = ARGV[arg], location = locate(queue, ARGV[arg]), retention_ms = tonumber(ARGV[arg + 1]),
         failure_hook_arg = ARGV[arg + 2] == '1' and arg + 3,
     }
     local cancel = target.location == IN_RECORDS and cancel_record or cancel_entry
-    results[#results + 1] = target.location and cancel(target) or JOBQ_ENOTFOUND
+    local is_skipped = skip_with_attachments and
+        call('HGET', attachments_key(queue, target.id), AWAITED_FIELD)
+    results[#results + 1] = not is_skipped and target.location and cancel(target) or JOBQ_ENOTFOUND
     arg = arg + 3 + (target.failure_hook_arg and RDS_ITEM_ARGS or 0)
 end
 return results

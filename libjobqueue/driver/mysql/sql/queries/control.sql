@@ -32,7 +32,7 @@ DELETE FROM jobqueue_pause WHERE queue = :queue;
 -- name: unfinished_jobs_lock
 -- params: ids
 SELECT FIELD(id, :ids) - 1, seq, state_or_worker, history, IF(has_successor, unique_key, NULL),
-    {journal_columns}
+    has_attachments, {journal_columns}
 FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids) AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD})
 FOR UPDATE;

@@ -86,14 +86,15 @@ END $$;
 CREATE OR REPLACE FUNCTION @.cancel(
     ids text[], request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[],
     hook_strings bytea[], keeps_ms bigint[], deletes boolean, skip_locked boolean,
-    only_reserved boolean, withdraws boolean
+    only_reserved boolean, withdraws boolean, skip_with_attachments boolean
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     -- A worker that is acknowledging a job waits for this lock and then sees the request.
     seqs bigint[] := ARRAY(SELECT CASE WHEN skip_locked
         THEN (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE}
-            FOR NO KEY UPDATE SKIP LOCKED)
-        ELSE (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE} FOR NO KEY UPDATE)
+            AND NOT (skip_with_attachments AND j.has_attachments) FOR NO KEY UPDATE SKIP LOCKED)
+        ELSE (SELECT j.seq FROM @.job j WHERE j.id = u.id AND j.state = {LIVE}
+            AND NOT (skip_with_attachments AND j.has_attachments) FOR NO KEY UPDATE)
         END FROM unnest(ids) u(id));
     jobs record;
     part record;

@@ -49,9 +49,9 @@ SELECT * FROM @.set_control(:action, :queue, :ttl);
 
 -- name: cancel
 -- params: ids, request, reason, history_entry, hook_numbers, hook_strings, keeps_ms, deletes
--- params: skip_locked, only_reserved, withdraws
+-- params: skip_locked, only_reserved, withdraws, skip_with_attachments
 SELECT * FROM @.cancel(:ids, :request, :reason, :history_entry, :hook_numbers, :hook_strings,
-    :keeps_ms, :deletes, :skip_locked, :only_reserved, :withdraws);
+    :keeps_ms, :deletes, :skip_locked, :only_reserved, :withdraws, :skip_with_attachments);
 
 -- name: clear
 -- params: queue, limit

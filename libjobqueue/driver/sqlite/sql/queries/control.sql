@@ -33,7 +33,7 @@ DELETE FROM jobqueue_pause WHERE queue = ifnull(:queue_name, '');
 
 -- name: find_live_job
 -- params: id
-SELECT j.seq, r.seq IS NOT NULL AS is_reserved
+SELECT j.seq, r.seq IS NOT NULL AS is_reserved, j.has_attachments
 FROM jobqueue_job j
 LEFT JOIN jobqueue_reserved r ON r.seq = j.seq
 WHERE j.id = :id AND j.state = {LIVE};
