@@ -244,6 +244,8 @@ void php_jobq_queues_disconnect(void);
 void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload);
 /* Updates the integer properties, some of which a step resets. */
 void php_jobq_job_read_counters(php_jobq_job *job);
+/* Gives up with the recorded error. If undos are pending, listeners then see a suspension. */
+void php_jobq_give_up(jobq_job *job, jobq_outcome outcome);
 /* Throws JobUndone or UndoFailed if jobq_job_check_undos says that the job must fail. */
 void php_jobq_check_undos(jobq_job *job);
 /* Decrements job->boundaries, and stops the unwinding if a step of this job has started it. */

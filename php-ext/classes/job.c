@@ -278,13 +278,15 @@ ZEND_METHOD(JobQueue_Job, fail)
         Z_PARAM_BOOL(undo)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_undecided(ZEND_THIS);
-    if (job && !exception) {
+    if (job && exception) {
+        php_jobq_record_exception(job->job, exception);
+    } else if (job) {
         php_jobq_record_error(job->job, NULL, ZSTR_VAL(reason), ZSTR_LEN(reason));
     }
     if (job && undo) {
-        jobq_job_give_up(job->job);
+        php_jobq_give_up(job->job, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     }
-    set_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, PHP_JOBQ_NO_DELAY, exception);
+    set_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, PHP_JOBQ_NO_DELAY, NULL);
 }
 
 ZEND_METHOD(JobQueue_Job, delete)

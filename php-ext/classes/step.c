@@ -620,6 +620,12 @@ ZEND_METHOD(JobQueue_Job, suspendToUndo)
     RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
 }
 
+void php_jobq_give_up(jobq_job *job, jobq_outcome outcome)
+{
+    jobq_job_give_up(job);
+    jobq_job_suspend_to_undo(job, outcome); /* after an error, the undos run all the same */
+}
+
 void php_jobq_check_undos(jobq_job *job)
 {
     zend_class_entry *ce = php_jobq_ce_job_undone;

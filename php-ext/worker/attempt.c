@@ -107,7 +107,7 @@ static void handle_exception(php_jobq_attempt *a)
     }
     php_jobq_record_exception(a->job, EG(exception));
     if (instanceof_function(EG(exception)->ce, php_jobq_ce_step_exception)) {
-        jobq_job_give_up(a->job);
+        php_jobq_give_up(a->job, JOBQ_OUTCOME_NOT_RETRYABLE);
     }
     classify_exception(a, EG(exception));
     zend_clear_exception();

@@ -99,6 +99,11 @@ typedef struct {
 static inline jobq_outcome jobq__outcome_to_report(jobq_outcome outcome,
                                                    const jobq__disposition *disposition)
 {
+    /* The failure or cancellation is reported once, by the run that ends the job. */
+    if (disposition->begins_undos &&
+        (outcome == JOBQ_OUTCOME_NOT_RETRYABLE || outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER ||
+         outcome == JOBQ_OUTCOME_STOPPED))
+        return JOBQ_OUTCOME_SUSPENDED;
     if (disposition->cause == JOBQ__CAUSE_OUTCOME)
         return outcome;
     return disposition->cause == JOBQ__CAUSE_TIMEOUT ? JOBQ_OUTCOME_TIMED_OUT

@@ -134,8 +134,9 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
         out->history = copy_to_arena(arena, scratch);
     } else if (is_step_backoff(ended, disposition)) {
         out->awaits = false; /* a plain delay, which an operator can end */
-    } else if (out->op != JOBQ_OP_DEAD && ended->outcome != JOBQ_OUTCOME_FAILED) {
-        return; /* only FAILED stores its error without having been an attempt */
+    } else if (out->op != JOBQ_OP_DEAD && ended->outcome != JOBQ_OUTCOME_FAILED &&
+               !disposition->begins_undos) {
+        return; /* only these store their error without having been an attempt */
     }
     if (ended->error.n > 0 && ended->class_only) {
         jobq__job_error_write(scratch, &error);

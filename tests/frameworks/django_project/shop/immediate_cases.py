@@ -151,4 +151,4 @@ class UndoTest(TestCase):
             result.refresh()
         self.assertEqual(notes(), [*self.UNDONE, "FAILED builtins.ValueError"])
         self.assertEqual(result.status, "FAILED")
-        self.assertEqual([error.exception_class for error in result.errors], [ValueError] * 2)
+        self.assertEqual([error.exception_class for error in result.errors], [ValueError])
