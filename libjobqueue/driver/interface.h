@@ -469,6 +469,8 @@ typedef struct {
     bool only_plain;       /* leave out the jobs that are journaled or have attachments */
     const jobq_slice *ids; /* distinct */
     size_t count;          /* at most max_batch */
+    /* Unless NULL, one per id: a job with a higher fence has run since, and is not found. */
+    const int64_t *fences;
     /* Output, one per id: 0, or the first of these that applies:
      *   JOBQ_ENOTFOUND  there is no such job in `states`
      *   JOBQ_EPENDING   see only_plain
@@ -482,6 +484,8 @@ typedef struct {
 typedef struct {
     jobq_slice queue;
     size_t limit;
+    /* Leave the jobs that have attachments. If the queue has one, any other job may be left too. */
+    bool keeps_attached;
     /* Output: */
     size_t cleared;
     bool more;

@@ -661,6 +661,7 @@ int jobq__store_update_jobs(jobq__store *store, jobq_update_params *m)
         if (m->action != JOBQ_UPDATE_DELETE)
             part.states = JOBQ_STATE_BIT(m->action == JOBQ_UPDATE_RETRY ? JOBQ_DEAD : JOBQ_DELAYED);
         part.ids += done;
+        part.fences = m->fences ? m->fences + done : NULL;
         part.results += done;
         part.count = m->count - done < max ? m->count - done : max;
         rc = check_write(store, store->driver->update_jobs(store->handle, &part));

@@ -514,6 +514,24 @@ static void test_attachments_are_deleted_by_clear_and_cancel(void **state)
     }
 }
 
+static void test_attachments_can_keep_a_job_from_being_cleared(void **state)
+{
+    jobq_clear_params clear = {.queue = TEXT("q"), .limit = 10, .keeps_attached = true};
+
+    (void)state;
+    push_job("plain", "q");
+    assert_ok(jobq__store_clear(store, &clear));
+    assert_int_equal(clear.cleared, 1);
+    suspend(start_with_attachment(), "signal");
+    push_job("ready", "q");
+    push_grouped("blocked", "g");
+    assert_int_equal(put(unfenced("ready"), "k", "v"), 0);
+    assert_int_equal(put(unfenced("blocked"), "k", "v"), 0);
+    assert_ok(jobq__store_clear(store, &clear));
+    assert_true(clear.cleared == 0 && !clear.more);
+    expect_consistent();
+}
+
 static void test_attachments_are_deleted_with_a_dead_job(void **state)
 {
     (void)state;
@@ -1017,6 +1035,7 @@ const struct CMUnitTest attachment_tests[] = {
     cmocka_unit_test(test_attachments_are_deleted_from_a_tombstone),
     cmocka_unit_test(test_attachments_are_deleted_by_the_done_statement),
     cmocka_unit_test(test_attachments_are_deleted_by_clear_and_cancel),
+    cmocka_unit_test(test_attachments_can_keep_a_job_from_being_cleared),
     cmocka_unit_test(test_attachments_are_deleted_with_a_dead_job),
     cmocka_unit_test(test_attachments_are_deleted_after_the_retention),
     cmocka_unit_test(test_owner_with_attachments_is_not_replaced),

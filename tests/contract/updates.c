@@ -283,6 +283,24 @@ static void test_update_between_pages_skips_no_job(void **state)
     }
 }
 
+static void test_update_leaves_a_job_that_has_run_since_it_was_read(void **state)
+{
+    static const int ops[] = {JOBQ_OP_REQUEUE, JOBQ_OP_RETRY, JOBQ_OP_DEAD};
+    jobq_update_params guarded = deletion;
+    int64_t fences[2] = {0};
+
+    (void)state;
+    guarded.fences = fences;
+    for (size_t i = 0; i < sizeof(ops) / sizeof(ops[0]); i++) {
+        push_job("a", "q");
+        fences[1] = find_job("a")->fence;
+        assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), ops[i]), 0);
+        assert_int_equal(update(guarded, "a"), JOBQ_ENOTFOUND);
+        fences[1] = find_job("a")->fence;
+        assert_int_equal(update(guarded, "a"), 0);
+    }
+}
+
 const struct CMUnitTest update_tests[] = {
     cmocka_unit_test(test_update_deletes_only_in_the_given_states),
     cmocka_unit_test(test_update_deletes_a_reserved_job_only_after_its_return),
@@ -295,5 +313,6 @@ const struct CMUnitTest update_tests[] = {
     cmocka_unit_test(test_update_run_now_refuses_jobs_that_wait_for_more_than_time),
     cmocka_unit_test(test_update_run_now_wakes_a_waiting_worker),
     cmocka_unit_test(test_update_between_pages_skips_no_job),
+    cmocka_unit_test(test_update_leaves_a_job_that_has_run_since_it_was_read),
     {0},
 };

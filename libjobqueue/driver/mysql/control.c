@@ -207,6 +207,7 @@ int jobq__mysql_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
 
 typedef struct {
     jobq_slice queue;
+    bool keeps_attached;
     size_t limit, count, key_count;
     int64_t seqs[MYSQL_MAX_BATCH];
     jobq_slice keys[MYSQL_MAX_BATCH]; /* the unique keys that have a successor */
@@ -217,8 +218,9 @@ static int lock_waiting_jobs(mysql_store *store, clear_call *call, int state)
     enum { SEQ, KEY, JOURNAL_COLUMNS };
     const mysql_arg limit = int_arg((int64_t)(call->limit - call->count));
     jobq__sql_rows *rows;
-    const int rc = jobq__mysql_select(store, SQL_WAITING_JOBS_LOCK,
-                                      ARGS(bytes_arg(call->queue), int_arg(state), limit), &rows);
+    const int rc = jobq__mysql_select(
+        store, SQL_WAITING_JOBS_LOCK,
+        ARGS(bytes_arg(call->queue), int_arg(state), limit, int_arg(call->keeps_attached)), &rows);
 
     while (rc == 0 && call->count < call->limit && rows->next(rows)) {
         mysql_journal_job job;
@@ -255,6 +257,7 @@ static int clear(mysql_store *store, void *context)
 int jobq__mysql_clear(void *handle, jobq_clear_params *params)
 {
     clear_call call = {.queue = params->queue,
+                       .keeps_attached = params->keeps_attached,
                        .limit = params->limit < MYSQL_MAX_BATCH ? params->limit : MYSQL_MAX_BATCH};
     const int rc =
         jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, clear, &call);

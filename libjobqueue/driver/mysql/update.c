@@ -9,7 +9,7 @@
 
 /* The columns of SQL_JOBS_TO_UPDATE_GET. The key is NULL unless the job has a successor (a job that
  * waits for that unique key). */
-enum { INDEX, RESULT, SEQ, STATE, KEEP_UNTIL, HAS_ATTACHMENTS, KEY, JOURNAL_COLUMNS };
+enum { INDEX, RESULT, SEQ, STATE, KEEP_UNTIL, HAS_ATTACHMENTS, FENCE, KEY, JOURNAL_COLUMNS };
 
 /* The jobs that one statement deletes or wakes. */
 typedef struct {
@@ -94,6 +94,13 @@ static int use_capacity(mysql_store *store, const jobq_update_params *params, my
     return jobq__mysql_run(store, SQL_CANCELLED_JOBS_USE_CAPACITY, ARGS(seqs));
 }
 
+static int read_result(const jobq_update_params *params, const jobq__sql_rows *row, size_t i)
+{
+    if (params->fences && row->integer(row, FENCE) > params->fences[i])
+        return JOBQ_ENOTFOUND;
+    return (int)row->integer(row, RESULT);
+}
+
 static int update_jobs(mysql_store *store, void *context)
 {
     const jobq_update_params *params = context;
@@ -121,7 +128,7 @@ static int update_jobs(mysql_store *store, void *context)
 
         if (i >= params->count)
             return jobq__mysql_missing_result_error();
-        params->results[i] = (int)rows->integer(rows, RESULT);
+        params->results[i] = read_result(params, rows, i);
         if (params->results[i] == 0 && !params->dry_run)
             rc = params->action == JOBQ_UPDATE_RETRY
                      ? retry_job(store, rows, params->fresh, &params->results[i])

@@ -59,6 +59,7 @@ int jobq__pgsql_clear(void *store, jobq_clear_params *params)
 
     jobq__pgsql_add_text(&args, params->queue);
     jobq__pgsql_add_int(&args, (int64_t)params->limit);
+    jobq__pgsql_add_bool(&args, params->keeps_attached);
     rc = jobq__pgsql_call_integers(store, SQL_CLEAR, &args, PG_REPORT_UNKNOWN, &cleared, 1);
     if (rc < 0)
         return rc;

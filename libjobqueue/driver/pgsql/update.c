@@ -17,6 +17,9 @@ int jobq__pgsql_update_jobs(void *store, jobq_update_params *params)
     jobq__pgsql_add_bool(&args, params->only_plain);
     jobq__pgsql_add_bool(&args, params->dry_run);
     jobq__pgsql_add_bool(&args, params->fresh);
+    jobq__pgsql_add_array(&args, PG_INT8, params->count);
+    for (size_t i = 0; i < params->count; i++)
+        jobq__pgsql_append_int(&args, params->fences ? params->fences[i] : INT64_MAX);
     rc = jobq__pgsql_call(store, SQL_UPDATE_JOBS, &args,
                           params->dry_run ? PG_SAFE_TO_RETRY : PG_REPORT_UNKNOWN, &rows);
     if (rc < 0)

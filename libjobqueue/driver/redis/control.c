@@ -181,9 +181,10 @@ int jobq__redis_clear(void *handle, jobq_clear_params *params)
 
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_CLEAR, &params->queue, 1, /* argc */ 1);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CLEAR, &params->queue, 1, /* argc */ 2);
     jobq__redis_add_int(&store->conn,
                         (int64_t)(params->limit < RDS_BATCH ? params->limit : RDS_BATCH));
+    jobq__redis_add_int(&store->conn, params->keeps_attached);
     rc = jobq__redis_call_array(store, &iter, RDS_NOT_IDEMPOTENT);
     if (rc < 0)
         return rc;

@@ -102,7 +102,8 @@ int jobq__sqlite_cancel(void *store, jobq_cancel_params *jobs, size_t count)
 
 static int clear(sqlite_store *store, jobq_clear_params *params)
 {
-    int64_t queue, seq;
+    enum { SEQ, HAS_ATTACHMENTS, COLUMNS };
+    int64_t queue, job[COLUMNS];
     int rc = jobq__sqlite_queue_id(store, params->queue, /* create */ false, &queue);
 
     params->cleared = 0;
@@ -110,10 +111,12 @@ static int clear(sqlite_store *store, jobq_clear_params *params)
     if (rc < 0 || queue == 0)
         return rc;
     for (; rc == 0 && params->cleared < params->limit; params->cleared++) {
-        rc = jobq__sqlite_select(store, SQL_FIRST_WAITING_JOB, ARGS(INTEGER(queue)), &seq, 1);
+        rc = jobq__sqlite_select(store, SQL_FIRST_WAITING_JOB, ARGS(INTEGER(queue)), job, COLUMNS);
         if (rc <= 0)
             return rc;
-        rc = jobq__sqlite_delete_waiting_job(store, seq);
+        if (params->keeps_attached && job[HAS_ATTACHMENTS])
+            return 0;
+        rc = jobq__sqlite_delete_waiting_job(store, job[SEQ]);
     }
     params->more = rc == 0;
     return rc;

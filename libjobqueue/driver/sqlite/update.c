@@ -27,7 +27,8 @@ static int update_job(sqlite_store *store, const jobq_update_params *params, siz
     const int rc =
         jobq__sqlite_select(store, SQL_FIND_JOB_TO_UPDATE,
                             ARGS(STRING(params->ids[i]), INTEGER(now_ms), INTEGER(params->action),
-                                 INTEGER(params->states), INTEGER(params->only_plain)),
+                                 INTEGER(params->states), INTEGER(params->only_plain),
+                                 INTEGER(params->fences ? params->fences[i] : INT64_MAX)),
                             job, COLUMNS);
 
     params->results[i] = rc > 0 ? (int)job[RESULT] : JOBQ_ENOTFOUND;

@@ -6,6 +6,7 @@
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  maximum number of jobs
+--   ARGV[2]  1 to delete nothing if a job of the queue has attachments
 --
 -- Returns the number of jobs deleted, and 1 if more may remain.
 
@@ -23,6 +24,10 @@
 local MAX_BYTES, PAGE_SIZE = 16777216, 50
 local queue, limit = KEYS[1], tonumber(ARGV[1])
 local deleted, bytes_deleted, must_notify = 0, 0, has_waiters(queue)
+
+if ARGV[2] == '1' and key_exists(queue .. ':attached') then
+    return {0, 0}
+end
 
 local function limit_reached()
     return deleted >= limit or bytes_deleted > MAX_BYTES

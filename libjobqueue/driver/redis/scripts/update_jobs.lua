@@ -8,7 +8,8 @@
 --   ARGV[3]    1 to leave out the jobs that are journaled or have attachments
 --   ARGV[4]    1 for a dry run
 --   ARGV[5]    1 if a retry deletes the attachments
---   ARGV[6..]  job ids
+--   ARGV[6]    the number of jobs
+--   ARGV[7..]  their ids, and then optionally the highest fence that each may have
 --
 -- Returns one result per id: 0 or an error code.
 
@@ -25,7 +26,7 @@
 
 local queue, action, states, now = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2]), current_time()
 local only_plain, dry_run, is_fresh = ARGV[3] == '1', ARGV[4] == '1', ARGV[5] == '1'
-local ids = {unpack(ARGV, 6)}
+local ids, fences = {unpack(ARGV, 7, 6 + ARGV[6])}, {unpack(ARGV, 7 + ARGV[6])}
 local acquired_keys = {} -- lets a dry run detect conflicts between the given jobs
 
 local function without_lane_suffix(job, id)
@@ -86,6 +87,15 @@ local function read_ready(location)
     end
 end
 
+local function fence_of(found)
+    if not found.location then
+        return decode_meta(found.meta).fence
+    end
+    local priority, entry_id = split_location(found.location)
+    local _, delivery_count = read_pending(queue .. ':p' .. priority, entry_id)
+    return decode_meta(found.meta, entry_id, delivery_count).fence
+end
+
 local records = call('HMGET', queue .. ':jobs', unpack(ids))
 local locations = call('HMGET', queue .. ':ids', unpack(ids))
 local attached = call('HMGET', queue .. ':attached', unpack(ids))
@@ -96,7 +106,8 @@ for i, id in ipairs(ids) do
     if found and found.is_corrupt and read_dead_record(queue, id) then
         found.state = JOBQ_DEAD
     end
-    if not found or not has_flag(states, 2 ^ reported_state(found, now)) then
+    if not found or not has_flag(states, 2 ^ reported_state(found, now)) or
+        (fences[i] and fence_of(found) > tonumber(fences[i])) then
         results[i] = JOBQ_ENOTFOUND
     elseif only_plain and (attached[i] or is_journaled(found.job)) then
         results[i] = JOBQ_EPENDING

@@ -54,10 +54,10 @@ UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET cancel = 0 WHERE seq IN (:seqs);
 
 -- name: waiting_jobs_lock
 -- Locked rows are skipped, because another transaction is reserving or changing them.
--- params: queue, state, limit
+-- params: queue, state, limit, keeps_attached
 SELECT seq, IF(has_successor, unique_key, NULL), {journal_columns}
 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-WHERE state_or_worker = :state AND queue = :queue
+WHERE state_or_worker = :state AND queue = :queue AND NOT (:keeps_attached AND has_attachments)
 ORDER BY block_key, `rank`, available_at, seq LIMIT :limit
 FOR UPDATE SKIP LOCKED;
 
@@ -77,7 +77,7 @@ SELECT FIELD(id, :ids) - 1, CASE
         WHEN state_or_worker <> {STATE_DELAYED} AND {key_has_owner(j)} THEN {EEXISTS}
         WHEN state_or_worker = {STATE_DELAYED} AND awaited IS NOT NULL THEN {EINVAL}
         ELSE 0 END,
-    seq, state_or_worker, keep_until, has_attachments,
+    seq, state_or_worker, keep_until, has_attachments, fence,
     IF(has_successor AND key_state = {KEY_OWNER}, unique_key, NULL), {journal_columns}
 FROM jobqueue_job j FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs) AND state_or_worker < {FIRST_WORKER} AND :states & (1 << {unreserved_state})

@@ -143,8 +143,8 @@ BEGIN
 END $$;
 
 -- Deletes up to max_jobs waiting jobs, skipping locked ones, and returns their number.
-CREATE OR REPLACE FUNCTION @.clear(queue_name text, max_jobs bigint) RETURNS bigint
-LANGUAGE plpgsql {ENTRY_POINT} AS $$
+CREATE OR REPLACE FUNCTION @.clear(queue_name text, max_jobs bigint, keeps_attached boolean)
+RETURNS bigint LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     source record;
     seqs bigint[];
@@ -162,12 +162,13 @@ BEGIN
                     -- could take the sort order from the primary key and read the jobs of all
                     -- queues instead of using the index delayed_queue.
                     WHERE e.queue BETWEEN $1 AND $1 AND EXISTS (
-                        SELECT FROM @.job j WHERE j.seq = e.seq FOR UPDATE SKIP LOCKED)
+                        SELECT FROM @.job j WHERE j.seq = e.seq AND NOT ($3 AND j.has_attachments)
+                        FOR UPDATE SKIP LOCKED)
                     ORDER BY queue, %2$s, seq LIMIT $2 FOR UPDATE SKIP LOCKED))
                 RETURNING seq)
             SELECT array_agg(seq) FROM deleted
         $query$, source.table_name, source.sort_key)
-        INTO seqs USING queue_name, max_jobs - cardinality(cleared);
+        INTO seqs USING queue_name, max_jobs - cardinality(cleared), keeps_attached;
         cleared := cleared || seqs;
     END LOOP;
     PERFORM @.discard_jobs(queue_name, cleared, {JOB_EVENT_CLEARED});

@@ -68,7 +68,8 @@ END $$;
 
 -- Executes a jobq_update_params, and returns one result per id.
 CREATE OR REPLACE FUNCTION @.update_jobs(
-    ids text[], action bigint, states bigint, only_plain boolean, dry_run boolean, fresh boolean
+    ids text[], action bigint, states bigint, only_plain boolean, dry_run boolean, fresh boolean,
+    fences bigint[]
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     -- An application's transaction can lock a reserved job for long, so those are not waited for.
@@ -93,7 +94,7 @@ BEGIN
             ELSE 0 END AS result
         FROM unnest(seqs) WITH ORDINALITY u(seq, i),
             LATERAL (SELECT * FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
-        WHERE states & (1 << {unreserved_state}) <> 0
+        WHERE states & (1 << {unreserved_state}) <> 0 AND coalesce(j.fence, 0) <= fences[u.i]
     LOOP
         results[job.i] := job.result;
         CONTINUE WHEN job.result <> 0 OR dry_run;

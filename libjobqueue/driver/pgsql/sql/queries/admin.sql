@@ -40,8 +40,8 @@ SELECT * FROM @.list_queues();
 SELECT * FROM @.deferred_queues();
 
 -- name: update_jobs
--- params: ids, action, states, only_plain, dry_run, fresh
-SELECT * FROM @.update_jobs(:ids, :action, :states, :only_plain, :dry_run, :fresh);
+-- params: ids, action, states, only_plain, dry_run, fresh, fences
+SELECT * FROM @.update_jobs(:ids, :action, :states, :only_plain, :dry_run, :fresh, :fences);
 
 -- name: set_control
 -- params: action, queue, ttl
@@ -54,8 +54,8 @@ SELECT * FROM @.cancel(:ids, :request, :reason, :history_entry, :hook_numbers, :
     :keeps_ms, :deletes, :skip_locked, :only_reserved, :withdraws, :skip_with_attachments);
 
 -- name: clear
--- params: queue, limit
-SELECT @.clear(:queue, :limit);
+-- params: queue, limit, keeps_attached
+SELECT @.clear(:queue, :limit, :keeps_attached);
 
 -- name: get_capacity
 -- params: queue

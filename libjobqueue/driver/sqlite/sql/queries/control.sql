@@ -57,7 +57,7 @@ WHERE seq = :seq;
 
 -- name: first_waiting_job
 -- params: queue
-SELECT j.seq
+SELECT j.seq, j.has_attachments
 FROM (
     SELECT seq FROM jobqueue_ready WHERE queue = :queue
     UNION ALL SELECT seq FROM jobqueue_rescued WHERE queue = :queue

@@ -5,7 +5,7 @@
 
 -- name: find_job_to_update
 -- The last column is the job's result (jobq_update_params).
--- params: id, now, action, states, only_plain
+-- params: id, now, action, states, only_plain, fence
 SELECT seq, state, CASE
     WHEN :only_plain AND (journaled OR has_attachments) THEN {EPENDING}
     WHEN :action = {UPDATE_DELETE} THEN 0
@@ -15,7 +15,7 @@ SELECT seq, state, CASE
     WHEN state = {LIVE} AND awaited IS NOT NULL THEN {EINVAL}
     ELSE 0 END
 FROM jobqueue_job j
-WHERE id = :id AND :states & (1 << {unreserved_state})
+WHERE id = :id AND :states & (1 << {unreserved_state}) AND CAST(fence AS INTEGER) <= :fence
     AND NOT EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.seq = j.seq);
 
 -- name: retry_dead_job
