@@ -49,7 +49,7 @@ typedef struct {
     bool has_filter;  /* an option other than --state has set a member of `filter` */
     bool has_min_age; /* --older-than or --hours was given, perhaps as 0 */
     bool json, quiet, no_color, help, all, dry_run, man, raw, hard, force, reload;
-    bool remove, fresh;
+    bool remove, fresh, without_undo;
     jobq_selector selector;
     bool pause_schedule, resume_schedule, run_schedule;
     int64_t next_runs; /* 0: not given */

@@ -144,7 +144,8 @@ static const jobq__command commands[] = {
             "finished job or flow. No failure hooks run. The alias queue:flush implies --all. "
             "--state=any with --tag, --arg, --group or --search erases a person's jobs: it also "
             "deletes their child jobs and results, and runs no callback.",
-        .options = ACTION_OPTIONS | JOBQ__OPTS_HOURS | JOBQ__OPTS_APPLICATION,
+        .options =
+            ACTION_OPTIONS | JOBQ__OPTS_HOURS | JOBQ__OPTS_APPLICATION | JOBQ__OPTS_WITHOUT_UNDO,
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = action_exit_codes,
@@ -157,9 +158,10 @@ static const jobq__command commands[] = {
         .summary = "delete old dead jobs and expired completed jobs",
         .details = "Use --older-than or --hours to set how long dead jobs are kept. This command "
                    "is intended to run from cron.",
-        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_DRY_RUN | JOBQ__OPTS_HOURS,
+        .options =
+            JOBQ__OPTS_FILTER | JOBQ__OPTS_DRY_RUN | JOBQ__OPTS_HOURS | JOBQ__OPTS_WITHOUT_UNDO,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .exit_codes = "0 success, 1 no dead job was old enough",
+        .exit_codes = "0 success, 1 no dead job was old enough, or jobs were skipped",
         .run = jobq__cmd_prune,
     },
     {
@@ -194,11 +196,11 @@ static const jobq__command commands[] = {
         .summary = "delete the waiting jobs of queues, after confirmation",
         .details = "Ready, delayed and blocked jobs are deleted permanently. "
                    "Running and dead jobs are kept.",
-        .options = JOBQ__OPTS_FORCE,
+        .options = JOBQ__OPTS_FORCE | JOBQ__OPTS_WITHOUT_UNDO,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .min_args = 1,
         .max_args = -1,
-        .exit_codes = "0 success, 1 not confirmed",
+        .exit_codes = "0 success, 1 not confirmed, or jobs were skipped",
         .run = jobq__cmd_clear,
     },
     {

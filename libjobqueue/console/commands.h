@@ -35,7 +35,8 @@ enum {
     JOBQ__OPTS_SERVE = 1 << 23,
     JOBQ__OPTS_WORKERS = 1 << 24, /* --queue and --name, which select workers */
     JOBQ__OPTS_FRESH = 1 << 25,
-    JOBQ__OPTS_APPLICATION = 1 << 26 /* --app or --bootstrap, outside `work` */
+    JOBQ__OPTS_APPLICATION = 1 << 26, /* --app or --bootstrap, outside `work` */
+    JOBQ__OPTS_WITHOUT_UNDO = 1 << 27
 };
 
 typedef struct jobq__command {

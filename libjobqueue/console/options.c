@@ -179,6 +179,8 @@ static const cli_option options[] = {
      JOBQ__OPTS_FRESH, FIELD(fresh), set_flag},
     {"step", "NAME", "run this step of one job again, and the steps after it", JOBQ__OPTS_FRESH,
      FIELD(step), set_string},
+    {"without-undo", NULL, "also delete jobs with pending undos, which then never run",
+     JOBQ__OPTS_WITHOUT_UNDO, FIELD(without_undo), set_flag},
     {"all", NULL, "apply to all queues", JOBQ__OPTS_ALL_QUEUES, FIELD(all), set_flag},
     {"name", "NAME", "only jobs with this name", JOBQ__OPTS_SELECTOR, FIELD(selector.job),
      set_filter},

@@ -96,8 +96,8 @@ typedef struct jobq_record {
     /* Set only by list without keys_only and, except for goes_first, by find: */
     uint8_t unique_role; /* JOBQ_UNIQUE_* */
     bool goes_first;     /* the job is blocked, and ahead of the rest of its group */
-    /* May also be true if all of them were deleted. Also set by exchange, at least if the job had
-     * attachments when its previous delivery ended. */
+    /* May also be true if all of them were deleted. Also set with keys_only, and by exchange at
+     * least if the job had attachments when its previous delivery ended. */
     bool has_attachments;
     jobq_slice awaited; /* see jobq_attachments */
     /* Used only by restore: */

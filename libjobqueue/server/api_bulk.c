@@ -22,6 +22,7 @@ static int apply(jobq__request *request, jobq_action_kind kind)
         jobq__request_bool(request, "all", &action.all) < 0 ||
         jobq__request_bool(request, "dry_run", &action.dry_run) < 0 ||
         jobq__request_bool(request, "hard", &action.hard) < 0 ||
+        jobq__request_bool(request, "without_undo", &action.without_undo) < 0 ||
         jobq__request_int(request, "until", 1, INT64_MAX, &action.until_ms) < 0)
         return JOBQ_EINVAL;
     rc = jobq_queue_apply(request->queue, &filter, &action);
@@ -52,6 +53,6 @@ static int delete_jobs(jobq__request *request)
 const jobq__route jobq__api_bulk_routes[] = {
     {"POST", "/api/bulk/cancel", .handle = cancel_jobs, .parameters = PARAMETERS ", hard"},
     {"POST", "/api/bulk/retry", .handle = retry_jobs, .parameters = PARAMETERS},
-    {"POST", "/api/bulk/delete", .handle = delete_jobs, .parameters = PARAMETERS},
+    {"POST", "/api/bulk/delete", .handle = delete_jobs, .parameters = PARAMETERS ", without_undo"},
     {0},
 };

@@ -259,13 +259,17 @@ static int update_job(jobq__request *request, bool retries, unsigned retry_flags
     const char *id = request->segment, *step = jobq__request_string(request, "step");
     const int state = find_state(request);
     int result = 0;
+    const jobq_filter any_state = {.size = sizeof(any_state), .state = "any"};
+    jobq_action deletion = {
+        .kind = JOBQ_ACTION_DELETE, .ids = &id, .id_count = 1, .results = &result};
     int64_t rc;
 
     if (state < 0)
         return state;
+    if (jobq__request_bool(request, "without_undo", &deletion.without_undo) < 0)
+        return JOBQ_EINVAL;
     if (!retries)
-        rc = jobq_queue_delete_ids(request->queue, &id, 1, JOBQ_STATE_BIT(state),
-                                   /* dry_run */ false, &result);
+        rc = jobq_queue_apply(request->queue, &any_state, &deletion);
     else if (state == JOBQ_DELAYED && !step && !retry_flags)
         rc = jobq_queue_run_now(request->queue, &id, 1, /* dry_run */ false, &result);
     else
@@ -318,7 +322,7 @@ const jobq__route jobq__api_job_routes[] = {
     {"GET", "/api/newest", .handle = jobq__api_list_newest},
     {"GET", "/api/jobs/{id}", .handle = get_job},
     {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .parameters = "fresh, step"},
-    {"POST", "/api/jobs/{id}/delete", .handle = delete_job},
+    {"POST", "/api/jobs/{id}/delete", .handle = delete_job, .parameters = "without_undo"},
     {"POST", "/api/jobs/{id}/cancel", .handle = cancel_job, .parameters = "hard"},
     {0},
 };

@@ -3,6 +3,7 @@
  * The handlers for one queue, whose name is the request's segment.
  */
 #include <jobqueue/control.h>
+#include <jobqueue/filter.h>
 #include <jobqueue/limits.h>
 #include <jobqueue/sys/array.h>
 
@@ -103,28 +104,22 @@ static int resume_queue(jobq__request *request)
     return jobq__api_reply_ok(request, rc);
 }
 
-typedef struct {
-    int64_t deadline_ms, deleted;
-} clear_progress;
-
-static int stop_at_deadline(void *user_data, int64_t deleted)
+static int stop_at_deadline(void *deadline_ms, int64_t deleted)
 {
-    clear_progress *progress = user_data;
-
-    progress->deleted = deleted;
-    return deleted > 0 && jobq__api_is_past(progress->deadline_ms);
+    return deleted > 0 && jobq__api_is_past(*(const int64_t *)deadline_ms);
 }
 
 static int clear_queue(jobq__request *request)
 {
     const char *name = request->segment;
-    clear_progress progress = {.deadline_ms = jobq__api_deadline()};
-    const int64_t rc =
-        jobq_queue_clear(request->queue, name, strlen(name), stop_at_deadline, &progress);
+    int64_t deadline_ms = jobq__api_deadline();
+    jobq_action action = {.progress = stop_at_deadline, .user_data = &deadline_ms};
+    int rc = jobq__request_bool(request, "without_undo", &action.without_undo);
 
+    rc = rc < 0 ? rc : jobq_queue_clear_with(request->queue, name, strlen(name), &action);
     if (rc < 0 && rc != JOBQ_ECALLBACK)
-        return (int)rc;
-    jobq__json_int(request->json, "deleted", rc < 0 ? progress.deleted : rc);
+        return rc;
+    jobq__json_int(request->json, "deleted", action.affected);
     jobq__json_bool(request->json, "complete", rc >= 0);
     return 0;
 }
@@ -174,7 +169,7 @@ const jobq__route jobq__api_queue_routes[] = {
      .parameters = "group, job, tag, arg, ttl"},
     {"POST", "/api/queues/{name}/resume", .handle = resume_queue,
      .parameters = "group, job, tag, arg, all"},
-    {"POST", "/api/queues/{name}/clear", .handle = clear_queue},
+    {"POST", "/api/queues/{name}/clear", .handle = clear_queue, .parameters = "without_undo"},
     {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .parameters = "value"},
     {"POST", "/api/queues/{name}/limit", .handle = set_limit,
      .parameters = "group, job, tag, arg, concurrency, rate, per, weight, ordered"},

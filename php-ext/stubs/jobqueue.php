@@ -1450,16 +1450,19 @@ final class Queue implements QueueInterface
      * selects dead and cancelled jobs, and an id any finished job or flow. The state "any" with $tag, $arg, $group or $search
      * erases a person's jobs: it also deletes their child jobs and their results in flows, and runs no callback.
      *
+     * @param bool $withoutUndo also delete jobs with pending undos, which then never run
      * @throws ActionIncomplete if something has to stay, such as a running job, after the others were deleted
      * @phpstan-param non-empty-list<string>|string|null $ids
      */
-    public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false): int {}
+    public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $withoutUndo = false): int {}
 
     /**
      * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan
      * seconds. Returns the number of dead jobs deleted. $dryRun only counts them.
+     * @param bool $withoutUndo also delete jobs with pending undos, which then never run
+     * @throws ActionIncomplete if jobs with pending undos remain
      */
-    public function prune(bool $dryRun = false, \DateInterval|int|float|null $olderThan = null): int {}
+    public function prune(bool $dryRun = false, \DateInterval|int|float|null $olderThan = null, bool $withoutUndo = false): int {}
 
     /**
      * Cancels a job. A waiting job becomes dead with the reason "cancelled". For a running job,
@@ -1494,9 +1497,10 @@ final class Queue implements QueueInterface
 
     /**
      * Deletes all ready, delayed and blocked jobs of the queue and returns their number.
-     * @throws ActionIncomplete if jobs that a worker has reserved but may not have started remain after five seconds
+     * @param bool $withoutUndo also delete jobs with pending undos, which then never run
+     * @throws ActionIncomplete if jobs remain that have pending undos, or that a worker has reserved for five seconds but may not have started
      */
-    public function clear(string $queue): int {}
+    public function clear(string $queue, bool $withoutUndo = false): int {}
 
     /**
      * Limits the queue to $n jobs, including dead ones; 0 removes the limit. The limit is saved in

@@ -92,7 +92,7 @@ def test_a_mistyped_filter_does_not_widen_a_change(server, queue):
         ("/api/bulk/delete?state=dead&queu=mail", "accepts queue, state, name, tag"),
         ("/api/bulk/retry?state=dead&dryrun=1", 'unknown parameter "dryrun"'),
         ("/api/bulk/delete?state=dead&queue=", '"queue" is empty'),
-        ("/api/queues/x/clear?state=delayed", "accepts none"),
+        ("/api/queues/x/clear?state=delayed", "accepts without_undo"),
     ]:
         reply = server.request("POST", path)
         assert reply.error == (400, "invalid_argument"), path

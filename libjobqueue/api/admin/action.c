@@ -6,6 +6,7 @@
 #include <jobqueue/steps.h>
 #include <string.h>
 
+#include "api/admin/delete.h"
 #include "api/admin/erase.h"
 #include "api/admin/remove.h"
 #include "api/admin/retry.h"
@@ -95,9 +96,7 @@ static int apply_to_ids(jobq_queue *queue, jobq_action *a, unsigned states)
     int64_t count;
 
     if (a->kind == JOBQ_ACTION_DELETE)
-        count =
-            jobq_queue_delete_ids(queue, a->ids, a->id_count,
-                                  states & ~(unsigned)JOBQ__ONLY_RESERVED, a->dry_run, a->results);
+        count = jobq__delete_ids(queue, a, states & ~(unsigned)JOBQ__ONLY_RESERVED);
     else if (a->step)
         count = jobq_queue_retry_from_step(queue, a->ids, a->id_count, a->step, flags, a->results);
     else

@@ -2,9 +2,8 @@
  *
  * Deletes the waiting jobs of a queue. An interrupted call can safely be repeated.
  */
-#include "api/admin/clear.h"
-
 #include <jobqueue/control.h>
+#include <jobqueue/filter.h>
 #include <string.h>
 
 #include "api/admin/action_run.h"
@@ -18,7 +17,8 @@ enum { CLEAR_PAGE = 500 };
 
 static int clear_pages(jobq_queue *queue, jobq_slice name, jobq_action *action)
 {
-    jobq_clear_params page = {.queue = name, .limit = CLEAR_PAGE, .more = true};
+    jobq_clear_params page = {
+        .queue = name, .limit = CLEAR_PAGE, .keeps_attached = !action->without_undo, .more = true};
     int rc = jobq__deferred_apply(queue->store, name);
 
     rc = jobq__count_if_failed(queue,
@@ -32,13 +32,24 @@ static int clear_pages(jobq_queue *queue, jobq_slice name, jobq_action *action)
     return rc;
 }
 
+static int report_total(void *user_data, int64_t affected)
+{
+    const jobq_action *action = user_data;
+
+    return action->progress ? action->progress(action->user_data, action->affected + affected) : 0;
+}
+
 /* The store's `clear` leaves the jobs that are locked, or reserved although they have not started.
- * A deletion by filter waits for those. */
+ * A deletion by filter waits for those. It also examines the jobs that may have pending undos. */
 static int delete_remaining(jobq_queue *queue, jobq_slice name, jobq_action *action)
 {
     char text[JOBQ__QUEUE_SIZE];
     const jobq_filter filter = {.size = sizeof(filter), .queue = text, .state = "waiting"};
-    jobq_action rest = {.kind = JOBQ_ACTION_DELETE, .until_ms = action->until_ms};
+    jobq_action rest = {.kind = JOBQ_ACTION_DELETE,
+                        .until_ms = action->until_ms,
+                        .without_undo = action->without_undo,
+                        .progress = report_total,
+                        .user_data = action};
     int rc;
 
     jobq__format(text, sizeof(text), "%.*s", (int)name.n, (const char *)name.p);
@@ -49,7 +60,7 @@ static int delete_remaining(jobq_queue *queue, jobq_slice name, jobq_action *act
     return rc == JOBQ_EINCOMPLETE ? 0 : rc;
 }
 
-int jobq__clear(jobq_queue *queue, const char *name, size_t n, jobq_action *action)
+int jobq_queue_clear_with(jobq_queue *queue, const char *name, size_t n, jobq_action *action)
 {
     const jobq_slice slice = jobq__slice(name, n);
     int rc;
@@ -72,7 +83,7 @@ int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
                          int (*progress)(void *user_data, int64_t done), void *user_data)
 {
     jobq_action action = {.progress = progress, .user_data = user_data};
-    const int rc = jobq__clear(queue, name, n, &action);
+    const int rc = jobq_queue_clear_with(queue, name, n, &action);
 
     return rc < 0 ? rc : action.affected;
 }

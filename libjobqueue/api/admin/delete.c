@@ -4,7 +4,7 @@
  * repeated.
  *
  * One store call changes all plain jobs. Members of flows and jobs with steps are then examined one
- * by one, and changed by a second call.
+ * by one, and changed by a second call, unless they have pending undos or have run in between.
  */
 #include "api/admin/delete.h"
 
@@ -17,7 +17,9 @@
 #include "driver/queue_tag.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
+#include "orchestration/steps/undos.h"
 #include "util/error.h"
+#include "util/str.h"
 
 /* The results that a target has besides those of the store. */
 enum { IS_DUPLICATE = 1, IS_FLOW = 2 };
@@ -27,6 +29,7 @@ typedef struct {
     int result;       /* JOBQ_EPENDING until the job has been handled */
     jobq_slice queue; /* set if its coordinator has to learn about the deletion */
     bool may_be_done; /* it was not found in another state, so it may have a summary */
+    int64_t fence;    /* when it was examined */
 } target;
 
 typedef struct {
@@ -35,6 +38,8 @@ typedef struct {
     target *targets, **sorted; /* in the caller's order, and sorted by id without duplicates */
     size_t count, distinct;
     jobq_slice *ids; /* the array of update.ids */
+    int64_t *fences; /* likewise */
+    bool without_undo;
     jobq_batch memory;
 } deletion;
 
@@ -57,7 +62,8 @@ static int add_targets(deletion *bulk, const char *const *ids, size_t n)
     bulk->sorted = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(target *));
     bulk->update.ids = bulk->ids = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(jobq_slice));
     bulk->update.results = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(int));
-    if (!bulk->targets || !bulk->sorted || !bulk->ids || !bulk->update.results)
+    bulk->fences = jobq_batch_alloc(&bulk->memory, (n + 1) * sizeof(int64_t));
+    if (!bulk->targets || !bulk->fences || !bulk->sorted || !bulk->ids || !bulk->update.results)
         return jobq__error_nomem();
     for (; bulk->count < n; bulk->count++) {
         target *t = bulk->sorted[bulk->count] = &bulk->targets[bulk->count];
@@ -81,9 +87,13 @@ static int update_pending(const deletion *bulk, unsigned states, bool only_plain
 
     update.states = states;
     update.only_plain = only_plain;
+    if (!only_plain && !bulk->without_undo && states != JOBQ__ONLY_DONE)
+        update.fences = bulk->fences;
     for (size_t i = 0; i < bulk->count; i++)
-        if (bulk->targets[i].result == JOBQ_EPENDING)
+        if (bulk->targets[i].result == JOBQ_EPENDING) {
+            bulk->fences[update.count] = bulk->targets[i].fence;
             bulk->ids[update.count++] = bulk->targets[i].id;
+        }
     rc = jobq__store_update_jobs(bulk->queue->store, &update);
     for (size_t i = 0; i < bulk->count && rc == 0; i++)
         if (bulk->targets[i].result == JOBQ_EPENDING)
@@ -93,17 +103,31 @@ static int update_pending(const deletion *bulk, unsigned states, bool only_plain
 
 /* The links to child jobs are deleted with their parent, so the children are withdrawn first. A
  * parent that starts in between reopens them. */
-static int prepare_deletion(deletion *bulk, target *t)
+static void withdraw_children(deletion *bulk, target *t, const jobq_record *record)
+{
+    const jobq__cancelled_job job = jobq__cancelled_job_of(record);
+
+    if (jobq__calls_withdraw(bulk->queue->store, &job, t->id, /* hard */ false) || job.is_journaled)
+        t->queue = jobq_batch_copy(&bulk->memory, job.queue, strlen(job.queue));
+}
+
+static int prepare_deletion(deletion *bulk, target *t, unsigned states)
 {
     jobq_batch found = {0};
+    jobq__undos undos = {0};
     int rc = jobq__store_find(bulk->queue->store, jobq__slice(NULL, 0), t->id, &found);
+    const jobq_record *job = rc == 0 ? found.first : NULL;
 
-    if (rc == 0 && found.first) {
-        const jobq__cancelled_job job = jobq__cancelled_job_of(found.first);
-
-        if (jobq__calls_withdraw(bulk->queue->store, &job, t->id, /* hard */ false) ||
-            job.is_journaled)
-            t->queue = jobq_batch_copy(&bulk->memory, job.queue, strlen(job.queue));
+    if (job && job->state != JOBQ_DONE && !bulk->without_undo)
+        rc = jobq__undos_read(bulk->queue->store, job, &found, &undos);
+    if (!job || job->state == JOBQ_RESERVED || !(states & JOBQ_STATE_BIT(job->state))) {
+        t->result = JOBQ_ENOTFOUND;
+    } else if (undos.pending > 0) {
+        t->result = JOBQ_EINCOMPLETE;
+    } else if (rc == 0) {
+        t->fence = job->fence;
+        if (!bulk->update.dry_run)
+            withdraw_children(bulk, t, job);
     }
     jobq__batch_free(&found);
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
@@ -123,11 +147,11 @@ static void catch_up_queues(const deletion *bulk)
 
 static int delete_jobs(deletion *bulk, unsigned states)
 {
-    int rc = update_pending(bulk, states, /* only_plain */ !bulk->update.dry_run);
+    int rc = update_pending(bulk, states, /* only_plain */ true);
 
     for (target *t = bulk->targets; t < bulk->targets + bulk->count && rc == 0; t++)
         if (t->result == JOBQ_EPENDING)
-            rc = prepare_deletion(bulk, t);
+            rc = prepare_deletion(bulk, t, states);
     if (rc == 0 && (rc = update_pending(bulk, states, /* only_plain */ false)) == 0)
         catch_up_queues(bulk);
     return rc;
@@ -213,6 +237,58 @@ static int delete_done(deletion *bulk)
     return rc;
 }
 
+/* ---- flows ----------------------------------------------------------------------------------- */
+
+typedef struct {
+    const deletion *bulk;
+    char kept_id[JOBQ_ID_SIZE]; /* a member with pending undos, or "" */
+} flow_deletion;
+
+static int delete_members(void *context, jobq_update_params *page)
+{
+    flow_deletion *flow = context;
+    deletion members = {.queue = flow->bulk->queue,
+                        .update = flow->bulk->update,
+                        .without_undo = flow->bulk->without_undo};
+    const char **ids = jobq_batch_alloc(&members.memory, (page->count + 1) * sizeof(*ids));
+    int rc = ids ? 0 : JOBQ_ENOMEM;
+
+    for (size_t i = 0; i < page->count && rc == 0; i++)
+        if (!(ids[i] = jobq__arena_copy(&members.memory.arena, page->ids[i].p, page->ids[i].n)))
+            rc = JOBQ_ENOMEM;
+    rc = rc < 0 ? jobq__error_nomem() : add_targets(&members, ids, page->count);
+    rc = rc < 0 ? rc : delete_jobs(&members, page->states);
+    for (size_t i = 0; i < members.count && rc == 0; i++) {
+        page->results[i] = members.targets[i].result;
+        if (page->results[i] == JOBQ_EINCOMPLETE)
+            jobq__format(flow->kept_id, sizeof(flow->kept_id), "%s", ids[i]);
+    }
+    jobq__batch_free(&members.memory);
+    return rc;
+}
+
+/* Returns the number of affected jobs or an error code. */
+static int64_t delete_flow(const deletion *bulk, target *t)
+{
+    flow_deletion flow = {.bulk = bulk};
+    const int64_t affected =
+        jobq__flow_update(bulk->queue, t->id, bulk->update, delete_members, &flow);
+
+    if (*flow.kept_id)
+        t->result = JOBQ_EINCOMPLETE;
+    return affected;
+}
+
+void jobq__find_undeletable_member(jobq_queue *queue, const char *flow, char id_out[JOBQ_ID_SIZE])
+{
+    const deletion bulk = {.queue = queue,
+                           .update = {JOBQ_UPDATE_DELETE, JOBQ__ONLY_DEAD, .dry_run = true}};
+    flow_deletion search = {.bulk = &bulk};
+
+    jobq__flow_update(queue, jobq__slice_text(flow), bulk.update, delete_members, &search);
+    jobq__format(id_out, JOBQ_ID_SIZE, "%s", *search.kept_id ? search.kept_id : flow);
+}
+
 /* ---- results --------------------------------------------------------------------------------- */
 
 /* Also deletes the flows. Returns the number of affected jobs or an error code. */
@@ -221,10 +297,8 @@ static int64_t collect_results(const deletion *bulk, int *results)
     int64_t total = 0;
 
     for (size_t i = 0; i < bulk->count; i++) {
-        const target *t = &bulk->targets[i];
-        const int64_t affected =
-            t->result == IS_FLOW ? jobq__flow_update(bulk->queue, t->id, bulk->update, NULL, NULL)
-                                 : t->result == 0;
+        target *t = &bulk->targets[i];
+        const int64_t affected = t->result == IS_FLOW ? delete_flow(bulk, t) : t->result == 0;
 
         if (affected < 0)
             return affected;
@@ -248,24 +322,39 @@ static int64_t finish(deletion *bulk, int rc, int *results)
     return total;
 }
 
-int64_t jobq__delete_stored(jobq_queue *queue, const char *const *ids, size_t n, unsigned states)
+static int begin(deletion *bulk, jobq_queue *queue, const jobq_action *action, unsigned states)
 {
-    deletion bulk = {.queue = queue, .update = {JOBQ_UPDATE_DELETE, .states = states}};
-    const int rc = add_targets(&bulk, ids, n);
-
-    return finish(&bulk, rc < 0 ? rc : delete_jobs(&bulk, states), NULL);
+    *bulk = (deletion){.queue = queue,
+                       .update = {JOBQ_UPDATE_DELETE, states, .dry_run = action->dry_run},
+                       .without_undo = action->without_undo};
+    return add_targets(bulk, action->ids, action->id_count);
 }
 
-int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids, size_t n, unsigned states,
-                              bool dry_run, int *results)
+int64_t jobq__delete_stored(jobq_queue *queue, const jobq_action *action, unsigned states)
 {
-    deletion bulk = {.queue = queue, .update = {JOBQ_UPDATE_DELETE, states, .dry_run = dry_run}};
-    int rc = add_targets(&bulk, ids, n);
+    deletion bulk;
+    const int rc = begin(&bulk, queue, action, states);
+
+    return finish(&bulk, rc < 0 ? rc : delete_jobs(&bulk, states), action->results);
+}
+
+int64_t jobq__delete_ids(jobq_queue *queue, const jobq_action *action, unsigned states)
+{
+    deletion bulk;
+    int rc = begin(&bulk, queue, action, states);
 
     if (rc == 0 && states != JOBQ__ONLY_DEAD)
         rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
     rc = rc < 0 ? rc : delete_jobs(&bulk, states & ~(unsigned)JOBQ__ONLY_DONE);
     if (rc == 0 && states & JOBQ__ONLY_DONE)
         rc = delete_done(&bulk);
-    return finish(&bulk, rc, results);
+    return finish(&bulk, rc, action->results);
+}
+
+int64_t jobq_queue_delete_ids(jobq_queue *queue, const char *const *ids, size_t n, unsigned states,
+                              bool dry_run, int *results)
+{
+    const jobq_action action = {.ids = ids, .id_count = n, .results = results, .dry_run = dry_run};
+
+    return jobq__delete_ids(queue, &action, states);
 }

@@ -4,7 +4,8 @@
  *
  * 1. It finds the matching jobs and tells their flows (erase_flows.h). That comes first, so that no
  *    flow takes a deletion for a failure, and so that an interrupted erasure can be repeated.
- *    It also finds those that must stay because of other people's jobs (erase_related.h).
+ *    It also finds those that must stay because of other people's jobs (erase_related.h) or
+ *    pending undos (erase_undos.h).
  * 2. It deletes these jobs and the derived ones, as any deletion does (remove.h), and their hooks.
  * 3. It deletes the flows that had no other members.
  */
@@ -15,6 +16,7 @@
 
 #include "api/admin/erase_flows.h"
 #include "api/admin/erase_related.h"
+#include "api/admin/erase_undos.h"
 #include "api/admin/external_records.h"
 #include "api/admin/list.h"
 #include "api/admin/remove.h"
@@ -63,7 +65,8 @@ static int find_jobs(jobq__erasure *e)
     jobq__id_set_sort(&e->in_flows);
     for (size_t i = 0; i < e->in_flows.count;
          i++) /* the others are counted when they are deleted */
-        e->run->action->affected += !jobq__id_set_has(&e->matched, e->in_flows.ids[i]);
+        e->run->action->affected += !jobq__id_set_has(&e->matched, e->in_flows.ids[i]) &&
+                                    !jobq__erasure_keeps_job(e, e->in_flows.ids[i]);
     return rc;
 }
 
@@ -208,7 +211,7 @@ static int prepare(jobq__erasure *e)
     int rc;
 
     catch_up_queues(e);
-    if ((rc = jobq__erasure_search_flows(e)) < 0)
+    if ((rc = jobq__erasure_find_undos(e)) < 0 || (rc = jobq__erasure_search_flows(e)) < 0)
         return rc;
     if (e->in_flows.count > 0)
         catch_up_queues(e);

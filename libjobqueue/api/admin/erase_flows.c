@@ -4,6 +4,7 @@
  */
 #include "api/admin/erase_flows.h"
 
+#include "api/admin/erase_undos.h"
 #include "core/job/info.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/flows/format.h"
@@ -46,9 +47,12 @@ int jobq__erasure_add_member(jobq__erasure *e, const jobq_info *job)
 {
     const char *flow = jobq_info_text(job, JOBQ_INFO_FLOW_ID, NULL);
     const int64_t index = flow ? jobq__member_index(jobq__slice_text(flow), job->record->id) : -1;
+    const int stays = jobq__erasure_keep_for_undos(e, job);
     erased_member *m;
 
-    if (index < 0 || e->run->action->dry_run)
+    if (stays < 0)
+        return stays;
+    if (stays || index < 0 || e->run->action->dry_run)
         return 0;
     if (!(m = jobq__arena_alloc(&e->arena, sizeof(*m))))
         return jobq__error_nomem();

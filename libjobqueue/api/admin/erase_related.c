@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "api/admin/delete.h"
 #include "api/admin/external_records.h"
 #include "core/client/message.h"
 #include "core/job/info.h"
@@ -313,6 +314,9 @@ static void report(jobq__action_run *run, jobq__id_set *jobs, const char *reason
 
 void jobq__erasure_report_related(jobq__erasure *e)
 {
+    report(e->run, &e->kept[JOBQ__KEPT_HAS_UNDOS], JOBQ__PENDING_UNDOS_TEXT);
+    report(e->run, &e->kept[JOBQ__KEPT_NEEDED_BY_UNDOS],
+           "their parents and child jobs stay until then");
     report(e->run, &e->kept[JOBQ__KEPT_NEEDS_ERASER],
            *e->eraser_problem
                ? e->eraser_problem

@@ -32,6 +32,7 @@ void jobq__erasure_reset_round(jobq__erasure *e)
     jobq__arena_free(&e->arena);
     e->members = NULL;
     e->flows = NULL;
+    e->with_undos = NULL;
 }
 
 void jobq__erasure_free(jobq__erasure *e)

@@ -15,6 +15,8 @@ typedef enum {
     JOBQ__KEPT_EMBEDS_OTHERS,
     JOBQ__KEPT_EMBEDS_MATCH,
     JOBQ__KEPT_SHARES_CHORD,
+    JOBQ__KEPT_HAS_UNDOS,
+    JOBQ__KEPT_NEEDED_BY_UNDOS,
     JOBQ__KEPT_REASONS
 } jobq__kept_reason;
 
@@ -37,6 +39,7 @@ typedef struct {
     jobq__id_set changed_flows; /* those that have an erased member */
     struct jobq__erased_member *members;
     struct jobq__examined_flow *flows;
+    struct jobq__job_with_undos *with_undos;
     jobq__arena arena;
 } jobq__erasure;
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/admin/delete.h"
 #include "api/admin/list.h"
 #include "api/admin/retry.h"
 #include "util/error.h"
@@ -120,6 +121,18 @@ static void explain_not_found(jobq_queue *queue, char *message, const failure_gr
     jobq_info_free(job);
 }
 
+static void explain_pending_undos(jobq_queue *queue, char *message, const failure_group *group)
+{
+    const char *id = group->first;
+    char member[JOBQ_ID_SIZE];
+
+    if (id && jobq_id_is_flow(id, strlen(id))) {
+        jobq__find_undeletable_member(queue, id, member);
+        id = member;
+    }
+    append_clause(message, group, JOBQ__PENDING_UNDOS_TEXT " (job \"%s\")", id);
+}
+
 int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
                              const int *results)
 {
@@ -127,8 +140,10 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
     const failure_group expired = group_by_code(ids, n, results, JOBQ_ELIMIT);
     const failure_group conflicts = group_by_code(ids, n, results, JOBQ_EEXISTS);
     const failure_group refused = group_by_code(ids, n, results, JOBQ_EINVAL);
+    const failure_group kept = group_by_code(ids, n, results, JOBQ_EINCOMPLETE);
     char message[MESSAGE_SIZE] = "", owner[JOBQ_ID_SIZE] = "";
 
+    explain_pending_undos(queue, message, &kept);
     if (refused.first) {
         char reason[JOBQ_SKIP_REASON_SIZE];
 
@@ -145,6 +160,8 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
                   expired.first);
     append_clause(message, &conflicts, "job \"%s\" skipped: its unique key is in use by %s%s%s",
                   conflicts.first, *owner ? "job \"" : "another job", owner, *owner ? "\"" : "");
+    if (kept.first)
+        return jobq__error_set(JOBQ_EINCOMPLETE, "%s", message);
     if (refused.first || unknown.first || expired.first)
         return jobq__error_set(refused.first ? JOBQ_EINVAL : JOBQ_ENOTFOUND, "%s", message);
     return conflicts.first

@@ -7,6 +7,7 @@
 
 #include <jobqueue/filter.h>
 
+#include "api/admin/action_run.h"
 #include "api/admin/list.h"
 #include "api/flows/flows.h"
 #include "core/job/failure_hook.h"
@@ -111,10 +112,10 @@ int jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, jobq_action *
     rc = dry_run ? 0 : purge_expired(queue);
     if (rc == 0 && deletion)
         rc = jobq_queue_apply(queue, filter, deletion);
-    if (rc < 0 || dry_run)
+    if ((rc < 0 && rc != JOBQ_EINCOMPLETE) || dry_run)
         return rc;
     rc = jobq__count_if_failed(queue, prune_hook_jobs(queue->store, filter ? filter->queue : NULL));
     if (rc == 0)
         jobq__error_clear();
-    return rc;
+    return rc == 0 && deletion ? jobq__action_result(deletion) : rc;
 }

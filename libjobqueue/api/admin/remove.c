@@ -55,9 +55,10 @@ enum { PHASE_PASSES, PHASE_LATE_MEMBERS, PHASE_DONE_JOBS };
 /* The matching jobs of the current pass. */
 typedef struct {
     int64_t changed;
-    int64_t held;    /* also those that were listed as waiting, but locked or reserved by then */
-    int64_t awaited; /* held, but no failure if they stay so (see visit_reserved) */
-    int64_t running; /* selected, but not changed because they are running */
+    int64_t held;       /* also those that were listed as waiting, but locked or reserved by then */
+    int64_t awaited;    /* held, but no failure if they stay so (see visit_reserved) */
+    int64_t running;    /* selected, but not changed because they are running */
+    int64_t with_undos; /* not deleted because they have pending undos */
 } pass_counts;
 
 typedef struct {
@@ -75,6 +76,7 @@ typedef struct {
     job_batch batch;
     jobq_workers *workers; /* read once per pass, when first needed */
     char running_id[JOBQ_ID_SIZE], held_id[JOBQ_ID_SIZE]; /* examples from this pass, or "" */
+    char with_undos_id[JOBQ_ID_SIZE];                     /* likewise */
     int64_t clock_ms; /* the monotonic time up to which waited_ms and empty_ms count */
 
     /* The deleted done jobs whose summaries remain, as an array of strings. */
@@ -99,7 +101,7 @@ static void catch_up_flows(jobq__store *store, jobq__buf *queues)
     jobq__buf_reset(queues);
 }
 
-/* This and the next function return the number of affected jobs or an error code. */
+/* This and the next two functions return the number of affected jobs or an error code. */
 static int64_t cancel_batch(removal *r)
 {
     job_batch *b = &r->batch;
@@ -120,16 +122,34 @@ static int64_t cancel_batch(removal *r)
     return affected;
 }
 
+static int64_t delete_jobs(removal *r, const char *const *ids, size_t n, unsigned states)
+{
+    int results[JOBQ__ACTION_BATCH];
+    const jobq_action deletion = {.ids = ids,
+                                  .id_count = n,
+                                  .results = results,
+                                  .without_undo = r->run->action->without_undo};
+    const int64_t affected = jobq__delete_stored(r->run->queue, &deletion, states);
+    int64_t deletable = (int64_t)n;
+
+    if (affected < 0)
+        return affected;
+    for (size_t i = 0; i < n; i++)
+        if (results[i] == JOBQ_EINCOMPLETE) {
+            deletable--;
+            r->found.with_undos++;
+            jobq__format(r->with_undos_id, JOBQ_ID_SIZE, "%s", ids[i]);
+        }
+    r->found.held += deletable - affected;
+    return affected;
+}
+
 static int64_t delete_batch(removal *r)
 {
     const unsigned states =
         r->phase == PHASE_DONE_JOBS ? JOBQ__ONLY_DONE : JOBQ__ANY_WAITING | JOBQ__ONLY_DEAD;
-    const int64_t affected = jobq__delete_stored(r->run->queue, r->batch.ids, r->batch.count,
-                                                 states & r->run->selection.states);
 
-    if (affected >= 0)
-        r->found.held += (int64_t)r->batch.count - affected;
-    return affected;
+    return delete_jobs(r, r->batch.ids, r->batch.count, states & r->run->selection.states);
 }
 
 static int flush(removal *r)
@@ -306,15 +326,31 @@ static int delete_and_notify(removal *r, const jobq_info *job)
 {
     const char *id = job->record->id.p;
     const unsigned states = job->record->state == JOBQ_DEAD ? JOBQ__ONLY_DEAD : JOBQ__ANY_WAITING;
-    const int64_t deleted = jobq__delete_stored(r->run->queue, &id, 1, states);
+    const int64_t deleted = delete_jobs(r, &id, 1, states);
 
-    if (deleted <= 0) {
-        r->found.held++;
+    if (deleted <= 0)
         return (int)deleted;
-    }
     r->found.changed++;
     jobq__eraser_notify(r->run, job);
     return jobq__action_count(r->run, deleted);
+}
+
+static int preview_deletion(removal *r, const jobq_record *job)
+{
+    jobq_batch attachments = {0};
+    jobq__undos undos = {0};
+    int rc = 0;
+
+    if (job->state != JOBQ_DONE && !r->run->action->without_undo)
+        rc = jobq__undos_read(r->run->queue->store, job, &attachments, &undos);
+    jobq__batch_free(&attachments);
+    if (rc < 0)
+        return jobq__count_if_failed(r->run->queue, rc);
+    if (undos.pending == 0)
+        return add_to_batch(r, job);
+    r->found.with_undos++;
+    copy_id(r->with_undos_id, job);
+    return 0;
 }
 
 static int visit_job(void *context, const jobq_info *job)
@@ -330,6 +366,8 @@ static int visit_job(void *context, const jobq_info *job)
     }
     if (job->record->state == JOBQ_RESERVED)
         return visit_reserved(r, job->record);
+    if (!r->cancels && r->run->action->dry_run)
+        return preview_deletion(r, job->record);
     if (r->run->is_erasure && jobq__eraser_needs_notice(r->run, job))
         return delete_and_notify(r, job);
     return add_to_batch(r, job->record);
@@ -343,7 +381,7 @@ static void skip(removal *r, int64_t count, const char *reason)
 }
 
 /* `id` is empty if an earlier call has seen the jobs. */
-static void skip_reserved(removal *r, int64_t count, const char *id, const char *reason)
+static void skip_named(removal *r, int64_t count, const char *id, const char *reason)
 {
     char named[JOBQ_SKIP_REASON_SIZE];
 
@@ -352,11 +390,17 @@ static void skip_reserved(removal *r, int64_t count, const char *id, const char 
     skip(r, count, *id ? named : reason);
 }
 
+static void skip_jobs_with_undos(removal *r)
+{
+    skip_named(r, r->found.with_undos, r->with_undos_id, JOBQ__PENDING_UNDOS_TEXT);
+    r->found.with_undos = 0;
+}
+
 static void skip_undeletable(removal *r)
 {
-    skip_reserved(
-        r, r->found.running, r->running_id,
-        "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
+    skip_jobs_with_undos(r);
+    skip_named(r, r->found.running, r->running_id,
+               "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
 }
 
 static void add_elapsed_time(removal *r)
@@ -399,7 +443,7 @@ static int needs_another_pass(removal *r)
 static void reset_pass(removal *r)
 {
     r->found = (pass_counts){0};
-    r->running_id[0] = r->held_id[0] = '\0';
+    r->running_id[0] = r->held_id[0] = r->with_undos_id[0] = '\0';
     jobq_workers_free(r->workers);
     r->workers = NULL;
 }
@@ -415,6 +459,8 @@ static int run_passes(removal *r)
     for (;;) {
         rc = scan_states(r, states, visit_job);
         add_elapsed_time(r);
+        if (!(states & UNFINISHED)) /* no later pass will see these jobs again */
+            skip_jobs_with_undos(r);
         if (rc != 0 || !(states & UNFINISHED))
             return rc;
         if ((rc = needs_another_pass(r)) <= 0)
@@ -424,7 +470,7 @@ static int run_passes(removal *r)
             return 1;
     }
     skip_undeletable(r);
-    skip_reserved(
+    skip_named(
         r, r->found.held, r->held_id,
         "jobs are reserved by a worker that has not reported their start, or locked by a "
         "transaction; if the worker has died, repeat this when another one has rescued them");
@@ -536,6 +582,8 @@ static int continue_removal(removal *r)
     if (r->run->action->dry_run) {
         if ((rc = scan_states(r, states, visit_job)) == 0)
             skip_undeletable(r);
+        else
+            skip_jobs_with_undos(r);
         return rc;
     }
     r->run->selection.includes_late_members = concerns_future_members(r);
@@ -551,9 +599,10 @@ static int continue_removal(removal *r)
 
 static int continue_at_cursor(removal *r)
 {
-    int64_t *const position[] = {&r->phase,      &r->passes,        &r->empty_passes,
-                                 &r->empty_ms,   &r->waited_ms,     &r->found.changed,
-                                 &r->found.held, &r->found.awaited, &r->found.running};
+    int64_t *const position[] = {&r->phase,           &r->passes,        &r->empty_passes,
+                                 &r->empty_ms,        &r->waited_ms,     &r->found.changed,
+                                 &r->found.held,      &r->found.awaited, &r->found.running,
+                                 &r->found.with_undos};
     int rc = jobq__action_restore(r->run, position, JOBQ_ARRAY_LENGTH(position), r->cursor);
 
     rc = rc < 0 ? rc : continue_removal(r);

@@ -110,6 +110,7 @@ typedef struct {
     char last_id[JOBQ__MEMBER_ID_SIZE]; /* the last job of the previous page, or "" */
     bool skips_members;                 /* only callbacks can be retried in a stopped flow */
     int64_t affected;
+    bool has_pending_undos; /* a job was not deleted for that reason */
 } dead_walk;
 
 /* Returns 1 if another page follows, 0 or an error code. */
@@ -145,8 +146,10 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
                            : jobq__store_update_jobs(walk->store, &update);
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < update.count; i++)
+    for (size_t i = 0; i < update.count; i++) {
         walk->affected += results[i] == 0;
+        walk->has_pending_undos |= results[i] == JOBQ_EINCOMPLETE;
+    }
     return range.more;
 }
 
@@ -206,7 +209,7 @@ static int delete_flow(dead_walk *walk, const jobq_flow_status *status)
 {
     int rc = 0;
 
-    if (status->finished_at_ms == 0 || status->kind == JOBQ_FLOW_UNKNOWN)
+    if (status->finished_at_ms == 0 || status->kind == JOBQ_FLOW_UNKNOWN || walk->has_pending_undos)
         return 0;
     if (!walk->update.dry_run &&
         (rc = jobq__txn_run(walk->store, walk->home, expire_flow, &walk->id)) == 0)

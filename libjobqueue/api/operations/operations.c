@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "api/admin/cancelled_batches.h"
-#include "api/admin/clear.h"
 #include "api/admin/external_records.h"
 #include "api/admin/fields.h"
 #include "api/admin/restarts.h"
@@ -30,6 +29,7 @@ typedef struct {
     jobq_argument queue, name, id, ids, group, reason, state, key, after, options, step;
     jobq_argument limit, count, minutes, capacity, older_than, duration, label;
     jobq_argument tag, arg, search, newer_than, all, dry_run, fresh, hard, arguments, origin;
+    jobq_argument without_undo;
 } call;
 
 /* Expands to the two arguments, pointer and length, in which the public API takes a name. */
@@ -327,9 +327,9 @@ static int is_paused(call *c)
 
 static int clear_queue(call *c)
 {
-    jobq_action action = {0};
+    jobq_action action = {.without_undo = c->without_undo.integer};
 
-    return reply_action(c, &action, jobq__clear(c->handle, TEXT(c->queue), &action));
+    return reply_action(c, &action, jobq_queue_clear_with(c->handle, TEXT(c->queue), &action));
 }
 
 static int set_capacity(call *c)
@@ -452,6 +452,7 @@ static jobq_action make_action(const call *c, jobq_action_kind kind)
                          .all = c->all.integer || c->older_than.is_set,
                          .dry_run = c->dry_run.integer,
                          .fresh = c->fresh.integer,
+                         .without_undo = c->without_undo.integer,
                          .hard = c->hard.integer};
 }
 
@@ -501,6 +502,8 @@ static int apply(call *c, jobq_action_kind kind)
     action.results = jobq__zalloc((action.id_count + 1) * sizeof(int));
     rc = action.results ? jobq_queue_apply(c->handle, &filter, &action) : jobq__error_nomem();
     rc = check_completion(c, &action, rc);
+    for (size_t i = 0; rc == JOBQ_EINCOMPLETE && i < action.id_count; i++)
+        action.skipped += action.results[i] < 0;
     jobq__free(action.results);
     return reply_action(c, &action, rc);
 }
@@ -529,7 +532,7 @@ static int prune(call *c)
 
     if (c->older_than.is_set || !deletion.dry_run)
         rc = jobq_queue_prune(c->handle, &filter, c->older_than.is_set ? &deletion : NULL);
-    return reply_count(c, rc < 0 ? rc : deletion.affected);
+    return reply_action(c, &deletion, rc);
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
@@ -726,7 +729,7 @@ static const jobq_operation operations[] = {
     {"resume", resume_queue, ONE, {ANY_QUEUE, SELECTOR}},
     {"pauses", list_pauses, ONE, {ANY_QUEUE}},
     {"is_paused", is_paused, ONE, {QUEUE}},
-    {"clear", clear_queue, ONE, {QUEUE}},
+    {"clear", clear_queue, ONE, {QUEUE, FLAG(without_undo)}},
     {"set_capacity", set_capacity, ONE, {QUEUE, PARAMETER(capacity, "n", EXACT_INT, false, 0)}},
 
     {"find", find_job, ONE, {ID}},
@@ -740,14 +743,14 @@ static const jobq_operation operations[] = {
       PAGE}},
     {"cancel_all", cancel_jobs, ONE, {ACTION, FLAG(hard)}},
     {"retry", retry_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(fresh), NULLABLE(step, STRING)}},
-    {"forget", delete_jobs, ONE, {NULLABLE(ids, IDS), ACTION}},
+    {"forget", delete_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(without_undo)}},
     {"refuse_batch_retries", refuse_batch_retries, ONE,
      {REQUIRED(id, STRING), NULLABLE(reason, STRING)}},
     {"note_external_records", note_external_records, ONE,
      {REQUIRED(name, STRING), NULLABLE(reason, STRING)}},
     {"format_origin", format_origin, ONE,
      {REQUIRED(id, STRING), REQUIRED(arguments, STRING), NULLABLE(origin, STRING)}},
-    {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION)}},
+    {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION), FLAG(without_undo)}},
 
     {"limit", set_limit, ONE, {QUEUE, SELECTOR, REQUIRED(options, OPTIONS)}},
     {"remove_limit", remove_limit, ONE, {QUEUE, SELECTOR}},

@@ -127,6 +127,7 @@ static int run_action(jobq__cli *cli, const verb *v)
                           .all = parsed->all || parsed->has_filter,
                           .dry_run = parsed->dry_run,
                           .fresh = parsed->fresh,
+                          .without_undo = parsed->without_undo,
                           .hard = parsed->hard};
     unknown_ids unknown = {0};
     int code = jobq__cli_open(cli);

@@ -208,11 +208,15 @@ int jobq__cmd_signal(jobq__cli *cli)
 
 /* ---- clear ----------------------------------------------------------------------------------- */
 
-static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
+static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared, int *incomplete_code)
 {
     const char *label = jobq__cli_sanitize(cli, queue);
     jobq__progress progress;
-    int64_t stats[JOBQ_STATS], waiting, done;
+    jobq_action action = {.without_undo = cli->parsed.without_undo,
+                          .progress = jobq__progress_show,
+                          .user_data = &progress};
+    int64_t stats[JOBQ_STATS], waiting;
+    int rc;
 
     if (jobq_queue_stats(cli->queue, queue, strlen(queue), stats) < 0)
         return jobq__cli_fail(cli);
@@ -224,13 +228,17 @@ static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
         return JOBQ__EXIT_FAILED;
     }
     progress = jobq__cli_progress(cli, "clearing", waiting);
-    done = jobq_queue_clear(cli->queue, queue, strlen(queue), jobq__progress_show, &progress);
+    rc = jobq_queue_clear_with(cli->queue, queue, strlen(queue), &action);
     jobq__progress_end(&progress);
-    if (done < 0)
+    if (rc == JOBQ_EINCOMPLETE) { /* the other queues are still cleared */
+        *incomplete_code = jobq__cli_fail(cli);
+        return 0;
+    }
+    if (rc < 0)
         return jobq__cli_fail(cli);
-    *cleared += done;
+    *cleared += action.affected;
     if (jobq__cli_prints_text(cli))
-        printf("%s: %lld removed\n", label, (long long)done);
+        printf("%s: %lld removed\n", label, (long long)action.affected);
     return 0;
 }
 
@@ -238,6 +246,7 @@ int jobq__cmd_clear(jobq__cli *cli)
 {
     jobq__arg_list queues = {0};
     int64_t cleared = 0;
+    int incomplete_code = 0;
     int code = jobq__cli_split_arguments(cli, &queues);
 
     if (code == 0)
@@ -245,7 +254,8 @@ int jobq__cmd_clear(jobq__cli *cli)
     if (code == 0)
         code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)
-        code = clear_one(cli, queues.items[i], &cleared);
+        code = clear_one(cli, queues.items[i], &cleared, &incomplete_code);
+    code = code ? code : incomplete_code;
     if (code == 0)
         jobq__json_int(cli->json, "cleared", cleared);
     return code;

@@ -62,7 +62,7 @@ JOBQ_API int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool
 /* Deletes all ready, delayed and blocked jobs of a queue, page by page. Running and dead jobs are
  * kept. Also deletes the unreadable timers and messages that the queue has set aside. `progress` is
  * as in jobq_action. Returns the number of deleted jobs or an error code, which is JOBQ_EINCOMPLETE
- * if jobs remain (see jobq_queue_apply). @since 0.1 */
+ * if jobs remain, such as those with pending undos (see jobq_queue_apply). @since 0.1 */
 JOBQ_API int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
                                   int (*progress)(void *user_data, int64_t done), void *user_data);
 

@@ -111,10 +111,11 @@ typedef struct {
     int *results;
     const char *step; /* with one id: see jobq_queue_retry_from_step */
 
-    bool all;     /* allows an empty filter */
-    bool dry_run; /* only count the jobs */
-    bool fresh;   /* see JOBQ_RETRY_FRESH */
-    bool hard;    /* see jobq_queue_cancel */
+    bool all;          /* allows an empty filter */
+    bool dry_run;      /* only count the jobs */
+    bool fresh;        /* see JOBQ_RETRY_FRESH */
+    bool hard;         /* see jobq_queue_cancel */
+    bool without_undo; /* a deletion does not skip the jobs that have pending undos (steps.h) */
     /* Jobs that were pushed after this time on the store's clock are left alone, or those that died
      * after it if only dead jobs are selected. 0 is replaced with the current time. */
     int64_t until_ms;
@@ -147,6 +148,11 @@ typedef struct {
  * Returns 0, JOBQ_EINVAL before any change, JOBQ_EINCOMPLETE if `skipped` is not 0 and this is no
  * dry run, or another error code. @since 0.1 */
 JOBQ_API int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *action);
+
+/* Like jobq_queue_clear, but uses `progress` and `without_undo` of `action`, and sets its output
+ * members. Returns 0 or an error code. @since 0.1 */
+JOBQ_API int jobq_queue_clear_with(jobq_queue *queue, const char *name, size_t n,
+                                   jobq_action *action);
 
 /* Deletes the finished jobs whose retention has expired, applies `deletion` unless it is NULL, and
  * then deletes the pending failure hooks (`failed` callbacks) of deleted jobs. A dry run changes

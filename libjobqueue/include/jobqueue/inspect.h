@@ -202,6 +202,9 @@ JOBQ_API int64_t jobq_queue_retry_dead_ids(jobq_queue *queue, const char *const 
  * failure hooks. The result for any other job, and for a reserved one, is JOBQ_ENOTFOUND. The rest
  * is as in jobq_queue_retry_dead_ids.
  *
+ * A job with pending undos (steps.h) is left unchanged. Its result, and that of its flow, is
+ * JOBQ_EINCOMPLETE. jobq_queue_apply can delete it.
+ *
  * JOBQ_DONE includes the summaries of jobq_queue_recent, and finished flows. Such a flow is deleted
  * as soon as it has no dead jobs or pending callbacks, and counts as at least one job.
  * @since 0.1 */
@@ -218,7 +221,8 @@ JOBQ_API int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, s
  *
  * Returns 0 if all ids succeeded. Returns JOBQ_EEXISTS if all failures are unique key conflicts;
  * the error's subject is then the owner of the first key, or "" if unknown. Otherwise returns
- * JOBQ_EINVAL if that is one of the results, or else JOBQ_ENOTFOUND. @since 0.1 */
+ * JOBQ_EINCOMPLETE or JOBQ_EINVAL if that is one of the results, or else JOBQ_ENOTFOUND.
+ * @since 0.1 */
 JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
                                       const int *results);
 

@@ -131,12 +131,12 @@ class AdminMethods(_core.Queue):
         """Lists the pauses of some jobs, as dicts of queue, group, job, tag, arg and until."""
         return self._administer("pauses", queue)
 
-    def clear(self, queue: str) -> int:
+    def clear(self, queue: str, *, without_undo: bool = False) -> int:
         """Deletes the ready, delayed and blocked jobs of a queue and returns their number.
 
-        It treats reserved jobs as cancel_all() does.
+        It treats reserved jobs as cancel_all() does, and pending undos as forget() does.
         """
-        return self._administer("clear", queue)
+        return self._administer("clear", queue, without_undo)
 
     def set_capacity(self, queue: str, n: int) -> None:
         """Limits the queue to n waiting, running and dead jobs in total; 0 removes the limit.
@@ -272,6 +272,7 @@ class AdminMethods(_core.Queue):
         state: State | str | None = None,
         all: bool = False,
         dry_run: bool = False,
+        without_undo: bool = False,
         **filter: Unpack[Filter],
     ) -> int:
         """Deletes jobs without running failure hooks. Arguments and result are as in retry().
@@ -279,17 +280,27 @@ class AdminMethods(_core.Queue):
         Without a state, a filter selects dead and cancelled jobs, and an id any finished job or
         flow. The state "any" with tag, arg, group or search erases a person's jobs: it also deletes
         their child jobs and their results in flows, and runs no callback. If something has to stay,
-        such as a running job, deletes the rest and raises ActionIncomplete.
+        such as a running job, deletes the rest and raises ActionIncomplete. A job with pending
+        undos stays unless `without_undo` is set, in which case they never run.
         """
         ids = [ids] if isinstance(ids, str) else ids
-        return self._administer("forget", ids, queue, state, *_values(filter), all, dry_run)
+        return self._administer(
+            "forget", ids, queue, state, *_values(filter), all, dry_run, without_undo
+        )
 
-    def prune(self, dry_run: bool = False, older_than: Seconds | None = None) -> int:
+    def prune(
+        self,
+        dry_run: bool = False,
+        older_than: Seconds | None = None,
+        *,
+        without_undo: bool = False,
+    ) -> int:
         """Deletes finished jobs whose retention has expired, and dead jobs older than older_than.
 
         older_than is in seconds. Returns the number of dead jobs deleted. dry_run only counts them.
+        It treats pending undos as forget() does.
         """
-        return self._administer("prune", dry_run, older_than)
+        return self._administer("prune", dry_run, older_than, without_undo)
 
     # ---- limits ------------------------------------------------------------------------------
 

@@ -71,11 +71,13 @@ trait InteractsWithJobs
         $this->jobTransactions = str_starts_with($dsn, 'memory:') ? new MemoryTransactions($queue) : null;
         Queue::replaceAll($queue, $this->runPendingJobs(...), $this->jobTransactions);
         $queue->migrate(); // A transaction of the test would block it later.
-        array_map($queue->clear(...), $queue->queues());
+        foreach ($queue->queues() as $name) {
+            $queue->clear($name, withoutUndo: true);
+        }
         while ($callback = $queue->reserve($queue->queues())) {
             $callback->done(); // of a flow whose members were just cleared
         }
-        $queue->forget(all: true);
+        $queue->forget(all: true, withoutUndo: true);
 
         return $queue->on('job.pushed', function (Event $event): void {
             $this->pushedJobs[] = $this->findPushedJob($event);

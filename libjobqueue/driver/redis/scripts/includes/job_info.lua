@@ -58,7 +58,7 @@ local function role_for_key(source, id, job)
 end
 
 local function read_awaited(source, id)
-    return optional(not source.keys_only and queue_has_attachments(source.queue) and
+    return optional(queue_has_attachments(source.queue) and
         call('HGET', attachments_key(source.queue, id), AWAITED_FIELD))
 end
 

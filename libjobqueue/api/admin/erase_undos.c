@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds the jobs that an erasure must keep because of pending undos (see erase_undos.h).
+ */
+#include "api/admin/erase_undos.h"
+
+#include <string.h>
+
+#include "core/job/info.h"
+#include "orchestration/flows/format.h"
+#include "orchestration/steps/undos.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { MAX_DEPTH = 1000 }; /* reused ids can form a cycle of parents */
+
+typedef struct jobq__job_with_undos {
+    struct jobq__job_with_undos *next;
+    char id[JOBQ_ID_SIZE], root[JOBQ_ID_SIZE];
+} job_with_undos;
+
+/* Returns 0, JOBQ_ENOTFOUND if the job has no parent, or another error code. */
+static int read_parent_id(jobq__store *store, const jobq_info *job, char id_out[JOBQ_ID_SIZE])
+{
+    jobq__flow_summary summary;
+    jobq__txn txn;
+    int rc = JOBQ_ENOTFOUND;
+
+    if (!jobq_info_text(job, JOBQ_INFO_FLOW_ID, NULL))
+        return rc;
+    jobq__txn_init(&txn, store, job->header.flow.home);
+    if (jobq__flow_summary_get(&txn, job->header.flow.id, &summary) && summary.parent.p) {
+        jobq__format(id_out, JOBQ_ID_SIZE, "%.*s", (int)summary.parent.n,
+                     (const char *)summary.parent.p);
+        rc = 0;
+    }
+    rc = txn.error ? txn.error : rc;
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+static int find_root(const jobq__erasure *e, const jobq_info *job, char id_out[JOBQ_ID_SIZE])
+{
+    int rc;
+
+    jobq__format(id_out, JOBQ_ID_SIZE, "%.*s", (int)job->record->id.n,
+                 (const char *)job->record->id.p);
+    rc = read_parent_id(e->store, job, id_out);
+    for (int depth = 0; rc == 0 && depth < MAX_DEPTH; depth++) {
+        jobq_info *parent = NULL;
+
+        rc = jobq_queue_find(e->run->queue, id_out, strlen(id_out), &parent);
+        rc = rc < 0 ? rc : read_parent_id(e->store, parent, id_out);
+        jobq_info_free(parent);
+    }
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}
+
+static int note_undos(void *context, const jobq_info *job)
+{
+    jobq__erasure *e = context;
+    jobq_batch attachments = {0};
+    jobq__undos undos;
+    job_with_undos *found;
+    const int rc = jobq__undos_read(e->store, job->record, &attachments, &undos);
+
+    jobq__batch_free(&attachments);
+    if (rc < 0 || undos.pending == 0)
+        return rc;
+    if (!(found = jobq__arena_alloc(&e->arena, sizeof(*found))))
+        return jobq__error_nomem();
+    jobq__format(found->id, sizeof(found->id), "%s", (const char *)job->record->id.p);
+    found->next = e->with_undos;
+    e->with_undos = found;
+    return find_root(e, job, found->root);
+}
+
+int jobq__erasure_find_undos(jobq__erasure *e)
+{
+    const jobq__selection all = {.states = JOBQ_ANY_STATE & ~(unsigned)JOBQ__ONLY_DONE};
+    char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
+
+    if (e->run->action->without_undo)
+        return 0;
+    return jobq__action_scan(e->run, &all, /* has_budget */ false, cursor, note_undos, e);
+}
+
+int jobq__erasure_keep_for_undos(jobq__erasure *e, const jobq_info *job)
+{
+    jobq__id_set *with_undos = &e->kept[JOBQ__KEPT_HAS_UNDOS];
+    char root[JOBQ_ID_SIZE] = "";
+    bool must_stay = false;
+    int rc = e->with_undos ? find_root(e, job, root) : 0;
+
+    for (const job_with_undos *other = e->with_undos; other && rc == 0; other = other->next)
+        if (strcmp(other->root, root) == 0) {
+            must_stay = true;
+            if (!jobq__id_set_has(with_undos, jobq__slice_text(other->id)))
+                rc = jobq__id_set_add(with_undos, jobq__slice_text(other->id));
+        }
+    if (rc == 0 && must_stay && !jobq__id_set_has(with_undos, job->record->id))
+        rc = jobq__id_set_add(&e->kept[JOBQ__KEPT_NEEDED_BY_UNDOS], job->record->id);
+    return rc < 0 ? rc : must_stay;
+}
