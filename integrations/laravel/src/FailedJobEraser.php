@@ -49,9 +49,13 @@ final class FailedJobEraser
                 continue;
             }
             if ($matches || isset($erased[self::jobIdOf($row)])) {
-                $count++;
-                if (!$dryRun) {
-                    $failer->forget($id);
+                try {
+                    if (!$dryRun) {
+                        $failer->forget($id);
+                    }
+                    $count++;
+                } catch (ActionIncomplete) {
+                    // The row stays with its dead job, whose pending undos the erasure has reported.
                 }
             }
         }

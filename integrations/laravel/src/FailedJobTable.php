@@ -7,10 +7,13 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
+use Illuminate\Support\Arr;
+use JobQueue\ActionIncomplete;
 
 /**
  * Laravel's failed-job driver `database-uuids`. A failed job is both a row in failed_jobs and a dead job, which has its
  * history and steps. Deleting the row deletes the dead job, and a retried job deletes its row before it runs.
+ * A job with pending undos keeps both, and the deletion throws ActionIncomplete.
  *
  * @internal
  */
@@ -26,12 +29,12 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     public function forget($id, ...$arguments)
     {
         $row = $this->find($id);
-        $isDeleted = parent::forget($id, ...$arguments);
-        if ($row && $isDeleted && ($deadId = self::deadIdOf($row))) {
-            $this->forgetDead($row->connection, [$deadId]);
+        $deadId = $row ? self::deadIdOf($row) : null;
+        if ($deadId && ($refusals = $this->forgetDead($row->connection, [$deadId]))) {
+            throw reset($refusals);
         }
 
-        return $isDeleted;
+        return parent::forget($id, ...$arguments);
     }
 
     /** Leaves the job in the store. */
@@ -50,7 +53,7 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
         return $this->deleteWithDeadJobs(fn() => parent::prune($before, ...$arguments));
     }
 
-    /** Returns the result of $deleteRows. */
+    /** Returns the result of $deleteRows. It cannot spare rows, so those of refused jobs are inserted again. */
     private function deleteWithDeadJobs(\Closure $deleteRows): mixed
     {
         $linked = [];
@@ -60,23 +63,56 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
                 $linked[$row->connection][$row->uuid] = $deadId;
             }
         }
+        $copies = $this->rowsWithPendingUndos($linked);
         $result = $deleteRows();
         $remaining = $linked ? array_flip($this->ids()) : [];
+        foreach (array_diff_key($copies, $remaining) as $copy) {
+            $this->getTable()->insert(Arr::except((array) $copy, 'id'));
+        }
+        $refusals = [];
         foreach ($linked as $connection => $deadIds) {
-            $this->forgetDead((string) $connection, array_diff_key($deadIds, $remaining));
+            $refusals += $this->forgetDead((string) $connection, array_diff_key($deadIds, $remaining));
         }
 
-        return $result;
+        return $refusals ? throw reset($refusals) : $result;
     }
 
-    /** A store that is down is reported, but does not fail the deletion of rows. */
-    private function forgetDead(string $connection, array $ids): void
+    /**
+     * @param array<array<string>> $linked the ids of dead jobs, by connection and by the uuid of their row
+     * @return array<object> by uuid
+     */
+    private function rowsWithPendingUndos(array $linked): array
     {
-        rescue(function () use ($connection, $ids): void {
-            foreach ($ids as $id) {
-                Queue::of($this->app, $connection)?->forgetDead($id);
+        $rows = [];
+        foreach ($linked as $connection => $deadIds) {
+            foreach (array_keys($this->forgetDead((string) $connection, $deadIds, dryRun: true)) as $uuid) {
+                $rows[$uuid] = $this->getTable()->where('uuid', $uuid)->first();
             }
-        });
+        }
+
+        return array_filter($rows);
+    }
+
+    /**
+     * A store that is down is reported, but does not fail the deletion of rows.
+     *
+     * @return array<ActionIncomplete> for the jobs that have pending undos, with the keys of $ids
+     */
+    private function forgetDead(string $connection, array $ids, bool $dryRun = false): array
+    {
+        $refusals = [];
+        $forgetEach = function () use ($connection, $ids, $dryRun, &$refusals): void {
+            foreach ($ids as $key => $id) {
+                try {
+                    Queue::of($this->app, $connection)?->forgetDead($id, $dryRun);
+                } catch (ActionIncomplete $e) {
+                    $refusals[$key] = $e;
+                }
+            }
+        };
+        rescue($forgetEach, report: !$dryRun);
+
+        return $refusals;
     }
 
     private static function deadIdOf(object $row): ?string

@@ -10,6 +10,7 @@ use Illuminate\Database\ConnectionResolver;
 use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
 use Illuminate\Support\Facades\Date;
 use Illuminate\Support\LazyCollection;
+use JobQueue\ActionIncomplete;
 use JobQueue\JobInfo;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\State;
@@ -134,27 +135,34 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
 
     public function flush($hours = null, $queue = null, ...$arguments)
     {
+        if ($this->hasTable()) {
+            parent::flush($hours, $queue, ...$arguments);
+        }
         $this->deleteDead($hours ? $hours * 3600 : null, $queue);
-        $this->hasTable() && parent::flush($hours, $queue, ...$arguments);
     }
 
     public function prune(\DateTimeInterface $before, ...$arguments)
     {
-        return $this->deleteDead(max(0, Date::now()->getTimestamp() - $before->getTimestamp()), null) +
-            ($this->hasTable() ? parent::prune($before, ...$arguments) : 0);
+        return ($this->hasTable() ? parent::prune($before, ...$arguments) : 0) +
+            $this->deleteDead(max(0, Date::now()->getTimestamp() - $before->getTimestamp()), null);
     }
 
     /** Deletes by filter, so that a job that is retried and fails again meanwhile keeps its new record. */
     private function deleteDead(int|float|null $olderThan, ?string $queue): int
     {
         $deleted = 0;
+        $refusal = null;
         foreach (Queue::all($this->app) as $driver) {
             foreach ($driver->deadJobs($queue, $olderThan, 'any')->pluck('name')->unique(strict: true) as $name) {
-                $deleted += $driver->native()->forget(queue: $queue, name: $name, olderThan: $olderThan);
+                try {
+                    $deleted += $driver->native()->forget(queue: $queue, name: $name, olderThan: $olderThan);
+                } catch (ActionIncomplete $e) {
+                    $refusal ??= $e; // A job with pending undos must not keep the others from being deleted.
+                }
             }
         }
 
-        return $deleted;
+        return $refusal ? throw $refusal : $deleted;
     }
 
     /** Connections that share a store yield the same jobs. */

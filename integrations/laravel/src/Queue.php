@@ -368,11 +368,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
     }
 
-    /** @internal Deletes a dead or cancelled job. Returns false if there is none. */
-    public function forgetDead(string $id): bool
+    /**
+     * @internal Deletes a dead or cancelled job. Returns false if there is none.
+     * @throws \JobQueue\ActionIncomplete it has pending undos
+     */
+    public function forgetDead(string $id, bool $dryRun = false): bool
     {
         try {
-            return (bool) $this->native()->forget($id, state: State::Dead);
+            return (bool) $this->native()->forget($id, state: State::Dead, dryRun: $dryRun);
         } catch (NotFound) {
             return false;
         }

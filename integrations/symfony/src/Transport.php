@@ -400,10 +400,22 @@ final class Transport implements
                 $stamp->job?->flowId !== null => self::finishChild($stamp, $stamp->job, $envelope),
                 $stamp->job !== null => $stamp->job->delete(self::causeOf($stamp->error)),
                 $stamp->dead => $this->store->forget($stamp->id),
-                // Cancelling first also stops a job that a worker has taken meanwhile.
-                default => $this->store->cancel($stamp->id) && $this->store->forget($stamp->id),
+                default => $this->removeWaiting($stamp->id),
             },
         );
+    }
+
+    private function removeWaiting(string $id): void
+    {
+        try {
+            // Throws for a job with pending undos, which the cancellation would undo instead of removing it.
+            $this->store->forget($id, state: 'waiting', dryRun: true);
+        } catch (NotFound) {
+            // A worker may have taken the job meanwhile, which is why it is cancelled first.
+        }
+        if ($this->store->cancel($id)) {
+            $this->store->forget($id);
+        }
     }
 
     /** @internal Returns the first result of a handler that is not null. */

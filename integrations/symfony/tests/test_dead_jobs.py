@@ -46,6 +46,12 @@ def test_the_failure_transport_lists_the_dead_job(app):
     assert app.failed_ids() == []
 
 
+def test_a_message_with_pending_undos_is_not_removed(app):
+    [id] = fail(app, f"$this->book('a'); {FAIL}")
+    assert "pending undos" in app.console("messenger:failed:remove", "--force", id).output(status=1)
+    assert app.failed_ids() == [id]
+
+
 @pytest.mark.parametrize("where", ["store", "command"])
 def test_a_retried_message_runs_once(app, where):
     ids = fail(app, FAIL_ONCE)
