@@ -353,6 +353,15 @@ static int preview_deletion(removal *r, const jobq_record *job)
     return 0;
 }
 
+/* An earlier cancellation may have failed after storing its request. */
+static int repeat_wake_up(removal *r, const jobq_record *job)
+{
+    const bool may_wait = job->state == JOBQ_DELAYED && !r->run->action->dry_run;
+    const int rc = may_wait ? cancel_by_undoing(r, job) : 0;
+
+    return rc < 0 ? rc : 0;
+}
+
 static int visit_job(void *context, const jobq_info *job)
 {
     removal *r = context;
@@ -361,8 +370,10 @@ static int visit_job(void *context, const jobq_info *job)
     if (r->cancels && !(r->run->action->hard && job->record->cancel == JOBQ_CANCEL_SOFT)) {
         const int rc = jobq__job_is_being_undone(r->run->queue->store, job->record);
 
-        if (rc != 0)
-            return rc < 0 ? jobq__count_if_failed(r->run->queue, rc) : 0;
+        if (rc < 0)
+            return jobq__count_if_failed(r->run->queue, rc);
+        if (rc > 0)
+            return repeat_wake_up(r, job->record);
     }
     if (job->record->state == JOBQ_RESERVED)
         return visit_reserved(r, job->record);

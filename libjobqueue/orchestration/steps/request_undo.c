@@ -13,11 +13,12 @@
 
 /* ---- cancellations --------------------------------------------------------------------------- */
 
+/* Without the fence, a job that has been undone since it was read would begin again. */
 static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_run)
 {
     int result = 0;
-    jobq_update_params update = {JOBQ_UPDATE_RETRY, .dry_run = dry_run, .ids = &job->id, .count = 1,
-                                 .results = &result};
+    jobq_update_params update = {JOBQ_UPDATE_RETRY, .dry_run = dry_run,    .ids = &job->id,
+                                 .count = 1,        .fences = &job->fence, .results = &result};
     const int rc = jobq__store_update_jobs(store, &update);
 
     if (rc < 0 || result == 0 || result == JOBQ_ENOTFOUND) /* someone else has retried it */
@@ -59,6 +60,8 @@ static int make_job_notice(jobq__store *store, const jobq_attachments *call, boo
     job = call->out->first;
     if (rc < 0 || !job)
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
+    if (job->state == JOBQ_DEAD) /* it has just died */
+        return jobq__cancel_by_undoing(store, job, hard, call->no_wait);
     return job->state == JOBQ_DELAYED ? end_delay(store, job, *call) : 0;
 }
 
@@ -163,6 +166,19 @@ static void keep_as_dead(const jobq__undos *undos, jobq__undo_review *review,
     disposition->keep_tombstone = false;
 }
 
+/* The store would call the dead job cancelled even if its owner has not noticed the request. */
+static int notice_cancellation(jobq__store *store, const jobq__undo_review *review,
+                               jobq__disposition *disposition)
+{
+    jobq_batch found = {0};
+    const int rc = jobq__store_find(store, review->queue, review->id, &found);
+
+    if (rc == 0 && found.first && found.first->cancel)
+        disposition->reason = JOBQ__REASON_CANCELLED;
+    jobq__batch_free(&found);
+    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+}
+
 int jobq__undos_review(jobq__store *store, jobq__undo_review *review,
                        jobq__disposition *disposition)
 {
@@ -178,9 +194,11 @@ int jobq__undos_review(jobq__store *store, jobq__undo_review *review,
     /* After a lost lease there are no items, and the store will reject the settlement. */
     const jobq__undos undos = jobq__undos_of(call.items, rc < 0 ? 0 : call.item_count);
 
+    if (undos.pending > 0 && !must_undo(&undos, review->cause, disposition))
+        rc = notice_cancellation(store, review, disposition);
     if (undos.pending > 0 && must_undo(&undos, review->cause, disposition))
         rc = continue_with_undos(store, &call, review, disposition);
-    else if (undos.pending > 0)
+    else if (undos.pending > 0 && rc == 0)
         keep_as_dead(&undos, review, disposition);
     jobq__batch_free(&batch);
     return rc;

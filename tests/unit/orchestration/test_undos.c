@@ -25,13 +25,19 @@ static jobq_queue *queue;
 static char id[JOBQ_ID_SIZE], trace[256], keys[LETTERS][JOBQ_STEP_KEY_SIZE];
 static const char *handler, *child_handler, *failing;
 static void (*during_function)(char letter);
+static void (*after_next_read)(void);
 static const jobq_driver *real;
 static int writes, lost_write; /* the reply to that write is lost; 0 = none */
 
 static int attachments(void *store, jobq_attachments *call)
 {
     const int rc = real->attachments(store, call);
+    void (*interference)(void) = call->read ? after_next_read : NULL;
 
+    if (interference) {
+        after_next_read = NULL;
+        interference();
+    }
     return call->write_count > 0 && ++writes == lost_write ? jobq__error_nomem() : rc;
 }
 
@@ -397,6 +403,75 @@ static void test_job_that_runs_its_first_steps_during_the_cancellation_is_undone
     }
 }
 
+static void cancel_in_n(char letter)
+{
+    if (letter == 'n')
+        cancel();
+}
+
+static void test_job_that_dies_before_it_notices_its_cancellation_is_undone(void **state)
+{
+    (void)state;
+    during_function = cancel_in_n;
+    start("na!", "");
+    assert_dead("naA", "cancelled");
+}
+
+static void signal_and_work(void)
+{
+    assert_ok(jobq_queue_signal(queue, id, "w", (jobq_step_value){0}, NULL));
+    work();
+}
+
+static void test_job_that_dies_while_it_is_being_cancelled_is_undone(void **state)
+{
+    (void)state;
+    start("aw!", "");
+    after_next_read = signal_and_work;
+    cancel();
+    work();
+    assert_dead("A", "cancelled");
+}
+
+static void test_undo_that_becomes_pending_during_the_cancellation_runs(void **state)
+{
+    (void)state;
+    start("waw", "");
+    after_next_read = signal_and_work;
+    assert_ok(jobq_queue_cancel(queue, id, strlen(id), false));
+    work();
+    assert_dead("A", "cancelled");
+}
+
+static void cancel_and_work(void)
+{
+    cancel();
+    work();
+}
+
+static void test_slower_of_two_cancellations_does_not_make_the_job_begin_again(void **state)
+{
+    (void)state;
+    start("a!", "");
+    after_next_read = cancel_and_work;
+    cancel_and_work();
+    assert_dead("", "cancelled");
+}
+
+static void test_cancellation_by_filter_can_be_repeated_after_an_error(void **state)
+{
+    const jobq_action action = {.kind = JOBQ_ACTION_CANCEL, .all = true};
+    jobq_action first = action, second = action;
+
+    (void)state;
+    start("aw", "");
+    lost_write = writes + 1;
+    assert_int_equal(jobq_queue_apply(queue, NULL, &first), JOBQ_ENOMEM);
+    assert_ok(jobq_queue_apply(queue, NULL, &second));
+    work();
+    assert_dead("A", "cancelled");
+}
+
 /* ---- child jobs ------------------------------------------------------------------------------ */
 
 static void test_undo_of_a_call_runs_if_the_child_has_succeeded(void **state)
@@ -491,6 +566,11 @@ int main(void)
         TEST(test_cancellation_ends_the_backoff_of_a_step),
         TEST(test_cancellation_by_filter_counts_the_job_once),
         TEST(test_job_that_runs_its_first_steps_during_the_cancellation_is_undone),
+        TEST(test_job_that_dies_before_it_notices_its_cancellation_is_undone),
+        TEST(test_job_that_dies_while_it_is_being_cancelled_is_undone),
+        TEST(test_undo_that_becomes_pending_during_the_cancellation_runs),
+        TEST(test_slower_of_two_cancellations_does_not_make_the_job_begin_again),
+        TEST(test_cancellation_by_filter_can_be_repeated_after_an_error),
         TEST(test_undo_of_a_call_runs_if_the_child_has_succeeded),
         TEST(test_failed_child_undoes_itself_before_its_parent),
         TEST(test_cancelled_parent_waits_for_the_undos_of_its_child),
