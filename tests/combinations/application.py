@@ -9,9 +9,9 @@ import signal
 import sys
 import time
 
-from jobqueue import ChildFailed, Queue, Suspended, Worker
+from jobqueue import ChildFailed, Queue, Step, Suspended, Worker
 from ledger import Ledger
-from workload import ALL_NAMES, FAILS_ON_TIMEOUT, HOUR, SHORT_LIVED, message
+from workload import ALL_NAMES, FAILS_ON_TIMEOUT, HOUR, SHORT_LIVED, has_undos, message
 
 HANDLER_OPTIONS = {SHORT_LIVED: {"keep_dead": 1}, FAILS_ON_TIMEOUT: {"fail_on_timeout": True}}
 
@@ -46,9 +46,8 @@ class Application:
     def record_start(self, job, spec):
         """Returns the key of the run, for record_end()."""
         run, tick = os.urandom(8).hex(), job.context.get("scheduled_at")
-        self.ledger.write(
-            "start", token=spec["token"], id=job.id, run=run, pool=self.pool, tick=tick, spec=spec
-        )
+        fields = dict(token=spec["token"], id=job.id, run=run, pool=self.pool, tick=tick, spec=spec)
+        self.ledger.write("start", **fields, is_undoing=has_undos(spec) and job.is_undoing())
         return run
 
     def record_end(self, run, outcome):
@@ -99,23 +98,49 @@ class Application:
             job.add_members(map(message, spec["adds"]))
         return spec["token"]
 
+    def request(self, event, faults, **fields):
+        """Sends a request to the service of checks/undos.py."""
+        number = self.ledger.count(f"{fields['token']}.{fields['name']}.{event}")
+        fault = faults[number] if number < len(faults) else ""
+        if not fault.endswith("before"):
+            self.ledger.write(event, **fields)
+        if fault.startswith("crash") and self.pool:
+            os.kill(os.getpid(), signal.SIGKILL)
+        if fault:
+            raise PlannedFailure(fault)
+
     def run_step(self, job, token, name, step):
+        fields = {"id": job.id, "token": token, "name": name}
+
+        def apply(running: Step):
+            self.request("applied", step["faults"], key=running.key, **fields)
+            return name
+
+        def revert(running: Step):
+            children = list(running.result.values()) if step["kind"] == "call" else []
+            self.request("reverted", step["undo"], key=running.key, children=children, **fields)
+
         def function():
             if self.ledger.count(f"{token}.{name}") < step["failures"]:
                 raise PlannedFailure(name)
             self.ledger.write("step", token=token, name=name)
             return name
 
+        undo = revert if "undo" in step else None
         if step["kind"] == "function":
-            got, expected = job.step(name, function), name
+            got, expected = job.step(name, apply if undo else function, undo=undo), name
+        elif step["kind"] == "commit":
+            self.ledger.write("committing", **fields)
+            got, expected = job.commit(), None
         elif step["kind"] == "sleep":
             got, expected = job.sleep(name, 0.1), None
         elif step["kind"] == "wait":
             got, expected = job.wait_for("go"), "go"
         else:
             expected = [child["token"] for child in step["children"]]
+            children = [message({**child, "parent_id": job.id}) for child in step["children"]]
             try:
-                got = job.call_all(name, [message(child) for child in step["children"]])
+                got = job.call_all(name, children, undo=undo)
             except ChildFailed:
                 if step["catches"]:
                     return

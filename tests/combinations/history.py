@@ -18,12 +18,18 @@ class Run:
     spec: dict
     pool: str | None  # None in the operator's process
     tick: str | None
+    is_undoing: bool
     started: float
     ended: float  # equal to `started` if the process was killed
     outcome: str = "killed"
     # The ledger proves that the job was fetched, and admitted, for this run after these times.
     fetched_after: float = 0
     admitted_after: float = 0
+
+    @property
+    def may_poll_children(self):
+        """A parent that is being undone checks on a timer whether its child jobs have ended."""
+        return self.is_undoing and any(step["kind"] == "call" for step in self.spec["steps"])
 
 
 @dataclass(eq=False)
@@ -89,7 +95,9 @@ class History:
     def collect_runs(self):
         runs = {}
         for start in self.events["start"]:
-            fields = {key: start[key] for key in ("id", "token", "spec", "pool", "tick")}
+            fields = {
+                key: start[key] for key in ("id", "token", "spec", "pool", "tick", "is_undoing")
+            }
             runs[start["run"]] = Run(**fields, started=start["at"], ended=start["at"])
         for end in self.events["end"]:
             runs[end["run"]].ended, runs[end["run"]].outcome = end["at"], end["outcome"]
@@ -174,7 +182,7 @@ class History:
 
     def may_be_unsettled(self, run):
         """Whether a kill or a hard cancellation may have discarded the outcome (rules O2, I2)."""
-        hard = [op for op in self.ops("cancel", "cancel_all") if op["arguments"]["hard"]]
+        hard = [op for op in self.events["op"] if op["arguments"].get("hard")]
         return run.pool in self.killed_at or any(
             self.may_have(["cancel"], run.token, op["began"], op["at"]) for op in hard
         )

@@ -135,8 +135,12 @@ def compare(first, other):
     """
     runs = zip(first.ledger.read("start"), other.ledger.read("start"))
     a, b = next(((a, b) for a, b in runs if a["token"] != b["token"]), (None, None))
-    timers_start = first_timed_action(History(first.ledger.read(), is_live=False))
+    history = History(first.ledger.read(), is_live=False)
+    timers_start = first_timed_action(history)
+    polls_start = next((run.started for run in history.runs if run.may_poll_children), math.inf)
     for index, (x, y) in enumerate(zip(first.trace, other.trace)):
+        if polls_start < x["at"]:
+            return
         if a and a["at"] < x["at"]:
             break
         if have_fetched_different_jobs(x, y):

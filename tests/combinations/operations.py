@@ -10,7 +10,7 @@ from functools import partial
 
 from history import is_erasure
 from jobqueue import ActionIncomplete, DuplicateJob, NotFound, QueueError, QueueFull
-from workload import matches, message
+from workload import has_undos, matches, message
 
 PAGE = 200
 
@@ -89,6 +89,25 @@ class Operator:
         pushed = spec["name"], options.get("group"), options.get("priority", job.priority)
         if stored != pushed:
             self.ledger.report("stored_fields", f"{token_of(job)} has {stored}, not {pushed}")
+
+    def pending_undos(self, job):
+        """Includes the steps that are not listed, because a retry may have discarded them (S20)."""
+        if not job.payload or not has_undos(job.payload):
+            return []
+        steps, unlisted = [], set()
+        try:
+            steps = self.queue.steps(job.id)
+            self.queue.forget(job.id, state="any", dry_run=True)
+        except NotFound:
+            pass
+        except ActionIncomplete as refusal:
+            if "undo" in str(refusal):
+                names = (f"step{index}" for index in range(len(job.payload["steps"])))
+                unlisted = set(names) - {step.name for step in steps}
+        return sorted(unlisted | {step.name for step in steps if step.has_pending_undo})
+
+    def describe_with_undos(self, job):
+        return {**describe(job), "pending_undos": self.pending_undos(job)}
 
     def record_waiting_jobs(self, event="waiting"):
         began = time.monotonic()
@@ -250,15 +269,16 @@ class Operator:
         listed, before, error = time.monotonic(), jobs(), None
         flows = {job.payload["flow"] for job in before if verb == "retry" and "flow" in job.payload}
         flows = {token: self.queue.find_flow(self.flows[token]).state for token in flows}
+        selected = list(map(self.describe_with_undos, before))
         began = time.monotonic()
         try:
             count = int(call())
         except (ActionIncomplete, DuplicateJob, NotFound, ValueError) as failure:
             count, error = getattr(failure, "affected", None), failure
-        returned, selected = time.monotonic(), []
-        for job in before:
-            after = self.queue.find(job.id)
-            selected.append({**describe(job), "after": after and describe(after)})
+        returned = time.monotonic()
+        for job in selected:
+            after = self.queue.find(job["id"])
+            job["after"] = after and self.describe_with_undos(after)
         request = dict(verb=verb, filter=filter, state=state)
         named_flow = next((token for token, id in self.flows.items() if id in str(error)), None)
         reply = dict(count=count, error=error and repr(error), named_flow=named_flow)
@@ -295,6 +315,18 @@ class Operator:
     def do_retry(self, pick, fresh):
         job = pick_from(self.jobs("dead"), pick)
         return self.act_on_job("retry", job, lambda: self.queue.retry(job.id, fresh=fresh))
+
+    def do_cancel_saga(self, pick, hard):
+        """Cancels a job with pending undos, which may be dead (rule S19)."""
+        jobs = self.jobs("waiting", "reserved", "dead")
+        job = pick_from(list(filter(self.pending_undos, jobs)), pick)
+        return self.act_on_job("cancel", job, lambda: self.queue.cancel(job.id, hard))
+
+    def do_retry_saga(self, pick, how):
+        """`how` is "plain", "fresh" or the name of a step."""
+        job = pick_from([job for job in self.jobs("dead") if has_undos(job.payload)], pick)
+        options = {"plain": {}, "fresh": {"fresh": True}}.get(how, {"step": how})
+        return self.act_on_job("retry", job, lambda: self.queue.retry(job.id, **options))
 
     def do_retry_all(self, filter, reason):
         call = partial(self.queue.retry, reason=reason, all=not filter, **filter)

@@ -56,6 +56,10 @@ CAPACITY = "capacity", {"queue": "a", "n": 1}
 CANCEL = "cancel", {"pick": 0, "hard": False}
 RETRY_ALL = "retry_all", {"filter": {}, "reason": None}
 CALL = {"kind": "call", "children": [job("y", does={"parent": "x"}, delay=HOUR)], "catches": False}
+UNDOABLE, WAIT = {"kind": "function", "faults": [], "undo": []}, {"kind": "wait"}
+UNDOABLE_CALL = {**CALL, "children": [job("y", does={"parent": "x"})], "undo": []}
+SAGA = push("x", does={"steps": [UNDOABLE, UNDOABLE_CALL, WAIT]})
+FAULTY = {**UNDOABLE, "faults": ["raise after"], "undo": ["raise before"]}
 
 SCENARIOS = {
     "plain": [push("x"), work()],
@@ -119,6 +123,12 @@ SCENARIOS = {
         *(work(), COPY, RETRY_ALL, COPY),
     ],
     "chain": [chain()],
+    "cancel_saga": [SAGA, work(), CANCEL, COPY],
+    "delete_saga": [SAGA, work(), ("forget", {"pick": 0})],
+    "failed_undo": [push("x", does={"steps": [UNDOABLE, FAULTY]}), work(), COPY],
+    "failed_undo_of_call": [
+        push("x", does={"steps": [{**UNDOABLE_CALL, "undo": ["raise before"] * 2}], **FAILS})
+    ],
     "steps": [push("x", does={"steps": [{"kind": "function", "failures": 0}], **FAILS})],
 }
 
@@ -138,6 +148,14 @@ def cancel_retried_jobs(queue, count):
 
 def add_deliveries(queue, jobs, counter=itertools.count()):
     return [dataclasses.replace(job, deliveries=next(counter)) for job in jobs]
+
+
+def show_as_cancelled(queue, jobs):
+    return [dataclasses.replace(job, reason=job.reason and "cancelled") for job in jobs]
+
+
+def hide_undos(queue, steps):
+    return [dataclasses.replace(step, has_pending_undo=False) for step in steps]
 
 
 def push_again_under_one_id(queue, /, *arguments, **options):
@@ -188,6 +206,10 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("flow_order", "chain", replacing("chain", Queue.batch)),
     ("flow_end", "chain", overriding("chain", then=None)),
     ("steps_run_once", "steps", overriding("retry", "reason", fresh=True)),
+    ("everything_or_nothing", "delete_saga", overriding("forget", without_undo=True)),
+    ("cancelled_job_is_undone", "cancel_saga", ignoring("cancel", True)),
+    ("giving_up_undoes", "failed_undo", following("jobs", show_as_cancelled)),
+    ("calls_are_undone", "failed_undo_of_call", following("steps", hide_undos)),
     ("leftovers", "chain", ignoring("forget", 0)),
 ]
 

@@ -10,7 +10,7 @@ import stores
 from application import Application
 from jobqueue import NotFound, Queue, QueueError
 from ledger import Ledger
-from operations import Operator, describe, token_of, waits_for_signal
+from operations import Operator, token_of, waits_for_signal
 from workload import KEYS, QUEUES, SCHEDULES
 
 
@@ -185,7 +185,7 @@ class Trial(Operator):
             return self.is_drained()
 
         self.wait_for("all jobs, flows and failure hooks to end", poll)
-        self.ledger.write("dead", jobs=list(map(describe, self.jobs("dead"))))
+        self.ledger.write("dead", jobs=list(map(self.describe_with_undos, self.jobs("dead"))))
 
     def finish(self):
         for name in SCHEDULES:
@@ -214,7 +214,7 @@ class Trial(Operator):
         for limit in self.queue.limits():
             subject = {"name": limit["job"]} | {key: limit[key] for key in ("group", "tag", "arg")}
             self.queue.remove_limit(limit["queue"], **subject)
-        self.queue.forget(state="any", all=True)
+        self.queue.forget(state="any", all=True, without_undo=True)
         for flow in self.all_flows():
             self.queue.forget(flow.id)
         for queue in QUEUES:

@@ -15,8 +15,9 @@ A *spec* describes a job, and is also its payload. It has the first three of the
     release_for  the delay of a release
     revisions    how many runs with the outcome "revise" have replaced this payload
     hangs        every run lasts until its timeout
-    steps        functions, sleeps, waits, and calls with the specs of their `children`
-    parent       the token of the job that calls it
+    steps        functions, sleeps, waits, commits, and calls with the specs of their `children`;
+                 `faults` and `undo` say how the first tries of a step and of its undo fail
+    parent       the token of the job that calls it, which adds its `parent_id`
     flow, after  the tokens of its flow and of the members that it depends on
     adds         the specs of the members that it adds to its flow
     repeats      a schedule pushes it, so several jobs have this token
@@ -40,7 +41,7 @@ HOUR = 3600
 # The chance that a seed uses each feature. Without some features, the others meet more often.
 COMMON_FEATURES = """priority delay groups ordered tags unique idempotent expiry failures crashes
     timeouts throttle keep_dead keep_done steps calls flows schedules transactions limits rates
-    pauses cancel bulk_cancel retry delete restart arguments""".split()
+    pauses cancel bulk_cancel retry delete restart arguments undos""".split()
 RARE_FEATURES = {"kill": 0.15, "clear": 0.3, "capacity": 0.3, "copy": 0.5}
 FEATURES = dict.fromkeys(COMMON_FEATURES, 0.75) | RARE_FEATURES
 # These need child processes, or their result depends on the time.
@@ -80,6 +81,10 @@ def matches(spec, filter):
 def group_of(spec):
     """Returns the queue and the group, which may be None."""
     return spec["options"]["queue"], spec["options"].get("group")
+
+
+def has_undos(spec):
+    return any("undo" in step for step in spec.get("steps", ()))
 
 
 def is_ordered(spec):
@@ -149,8 +154,11 @@ class Workload:
             outcomes += ["crash"] if self.maybe("crashes", 0.5) else []
             outcomes += ["throttle"] if "throttle" in self.features else []
             spec["plan"] = self.random.choices(outcomes, k=self.one_of(1, 1, 2, 3))
-        if self.maybe("steps", 0.15):
+        if self.maybe("undos", 0.2):
+            spec["steps"] = [self.saga_step(spec, depth) for _ in range(self.one_of(2, 3, 4))]
+        elif self.maybe("steps", 0.15):
             spec["steps"] = [self.step(spec, depth) for _ in range(self.one_of(1, 2, 3))]
+        if "steps" in spec:
             if not self.is_live:
                 options["backoff"] = 0  # no operation ends the wait for a step's retry
             inherit_tags(spec, [])
@@ -164,6 +172,22 @@ class Workload:
         kind = self.one_of("function", "function", "wait", "sleep" if self.is_live else "function")
         failures = self.one_of(1, 2) if self.maybe("failures", 0.5) else 0
         return {"kind": kind, "failures": failures}
+
+    def faults(self):
+        """Returns how tries fail, and whether that is before or after their effect."""
+        kinds = ["raise", "raise", "crash"] if "crashes" in self.features else ["raise"]
+        count = self.one_of(1, 1, 2) if self.maybe("failures", 0.3) else 0
+        return [f"{self.one_of(*kinds)} {self.one_of('before', 'after')}" for _ in range(count)]
+
+    def saga_step(self, parent, depth):
+        if self.chance(0.1):
+            return {"kind": "commit"}
+        if self.chance(0.55):
+            return {"kind": "function", "faults": self.faults(), "undo": self.faults()}
+        step = self.step(parent, depth)
+        if step["kind"] == "call" and self.chance(0.7):
+            step["undo"] = self.faults()
+        return step
 
     def single(self):
         """Returns a spec that may have the options that a member of a flow cannot have."""
@@ -303,6 +327,8 @@ class Workload:
                 filtered(state=("waiting", "retrying", "any"), hard=hard),
             ),
             ("retry", "retry", 3, pick(fresh=(False, False, False, False, True))),
+            ("cancel_saga", "undos", 3, pick(hard=hard)),
+            ("retry_saga", "undos", 3, pick(how=("plain", "fresh", "step0", "step1"))),
             ("retry_all", "retry", 2, filtered(reason=(None, "any"))),
             ("run_now", "retry", 1, filtered()),
             ("forget", "delete", 2, pick()),

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Cancelling, retrying and deleting do what they report."""
-from history import WAITING, is_erasure, was_revived
-from workload import SHORT_LIVED, matches
+from history import WAITING, find_specs, is_erasure, was_revived
+from workload import SHORT_LIVED, has_undos, matches
 
 
 def summarize(action):
@@ -20,13 +20,26 @@ def targets(action):
         "retry": ("dead",),
         "delete": (*WAITING, "reserved", "dead"),
     }
-    return [job for job in action["jobs"] if job["state"] in states[action["verb"]]]
+    undoes_dead_job = action["verb"] == "cancel" and action["filter"] is None  # rule S19
+    return [
+        job
+        for job in action["jobs"]
+        if job["state"] in states[action["verb"]] or undoes_dead_job and job["pending_undos"]
+    ]
+
+
+def is_left_to_undo(action, job):
+    """No listing shows that cancellation. check_cancelled_job_is_undone() judges its result."""
+    pending = job["pending_undos"] or (job["after"] or {}).get("pending_undos")
+    return action["verb"] == "cancel" and bool(pending)
 
 
 def has_changed(action, job):
     after = job["after"]
-    if action["verb"] == "retry":
+    if action["verb"] == "retry" or (action["verb"], job["state"]) == ("cancel", "dead"):
         return was_revived(job)
+    if is_left_to_undo(action, job):
+        return True
     if action["verb"] == "cancel":
         return not after or after["state"] in ("dead", "done") or bool(after["cancel"])
     return not after
@@ -66,11 +79,19 @@ def check_action_is_complete(history):
             yield has_changed(action, job), f"{summarize(action)} missed {job}"
 
 
+def is_in_saga(history, spec):
+    """Whether the job is connected by calls to one that has undos (rule F10)."""
+    return any(map(has_undos, find_specs(history.lineage(spec["token"])[-1])))
+
+
 def may_be_refused(history, action, job):
     """Whether a rule lets the action skip the job (rules B6, F4, S12, S16, V6)."""
     spec = history.specs[job["token"]]
-    if action["verb"] != "retry":
-        return action["verb"] == "delete" and job["state"] == "reserved"
+    if action["verb"] == "cancel":
+        return job["state"] == "dead" and "unique" in spec["options"]
+    if action["verb"] == "delete":
+        is_kept = job["pending_undos"] or is_erasure(action) and is_in_saga(history, spec)
+        return job["state"] == "reserved" or is_kept
     has_key = "unique" in spec["options"] or spec.get("repeats")
     is_cancelled = action["flows"].get(spec.get("flow")) == "cancelled"
     return has_key or is_cancelled or "parent" in spec or "steps" in spec
@@ -101,6 +122,7 @@ def names_what_an_erasure_left(history, action):
         "followed a deleted job": history.may_have_erased_member(action["named_flow"] or ""),
         "the schedule": any(spec.get("repeats") for spec in selected),
         "its steps have": any("parent" in spec for spec in selected),
+        "undo": any(is_in_saga(history, spec) for spec in selected),
         "running jobs": any("steps" in spec or "flow" in spec for spec in erased),
     }
     return any(is_possible and text in action["error"] for text, is_possible in causes.items())
@@ -135,6 +157,7 @@ def check_counts(history):
             for job in changed
             if is_independent(history.specs[job["token"]])
             and not job["cancel"]
+            and not is_left_to_undo(action, job)  # it may have been cancelled before
             and not may_have_left_state(history, action, job)
         ]
         text = f"{summarize(action)} changed {[job['token'] for job in changed]}"
@@ -190,6 +213,8 @@ def check_stays_removed(history):
             # A retried parent revives its child jobs when it runs.
             since = 0 if "parent" in history.specs[token] else action["at"]
             holds = not later or after and history.may_have(["retry"], token, since, later.started)
+            if not holds and after and after["pending_undos"]:  # rules S19, S21
+                holds = later.is_undoing
             yield holds, f"{token} after {summarize(action)}"
 
 

@@ -5,9 +5,15 @@ from collections import Counter
 
 
 def fresh_retries(history):
-    """Returns the tokens of the jobs that were retried without their steps."""
-    retries = [op for op in history.ops("retry") if op["result"]]
-    return {op["result"][0] for op in retries if op["arguments"]["fresh"]}
+    """Returns the tokens of the jobs that were retried without their steps (rules S16, S20)."""
+    retries = [op for op in history.ops("retry") if op["arguments"]["fresh"]]
+    retries += [op for op in history.ops("retry_saga") if op["arguments"]["how"] != "plain"]
+    undone = {
+        run.token
+        for run in history.runs
+        if run.is_undoing and history.may_have(["retry"], run.token)
+    }
+    return undone | {op["result"][0] for op in retries if op["result"]}
 
 
 def check_steps_run_once(history):
@@ -47,7 +53,7 @@ def check_flow_order(history):
             for token in run.spec["after"]:
                 yield history.completions(token, run.started), f"{run.token} before {token}"
             is_in_time = run.fetched_after < cancelled_at.get(flow, math.inf)
-            yield is_in_time, f"{run.token} in the cancelled flow {flow}"
+            yield is_in_time or run.is_undoing, f"{run.token} in the cancelled flow {flow}"
 
 
 def check_flow_end(history):

@@ -57,9 +57,12 @@ def is_due(history, job, at):
     spec = history.specs[job["token"]]
     if "parent" in spec and history.may_have(["retry"], job["token"], before=at):
         return False  # rule S12: it may be postponed until its parent continues the call
+    runs = [run for run in history.runs_by_id[job["id"]] if run.started < at]
+    if runs and runs[-1].may_poll_children:
+        return False
     if job["state"] != "delayed":
         return True
-    has_run = any(run.started < at for run in history.runs_by_id[job["id"]]) or job["attempt"] > 1
+    has_run = bool(runs) or job["attempt"] > 1
     return not (has_run or spec["options"].get("delay") or "unique" in spec["options"])
 
 

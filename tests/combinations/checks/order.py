@@ -20,9 +20,11 @@ def plain_pushes(history):
 def joined_at(history, push, before):
     """Returns when the job last joined the back of its group, or None if that is unknown."""
     joined = push["began"]
-    for action in history.actions("retry", after=push["at"], before=before):
+    for action in history.actions("retry", "cancel", after=push["at"], before=before):
         if any(job["id"] == push["id"] and was_revived(job) for job in action["jobs"]):
             joined = action["began"]
+        elif action["verb"] == "cancel" and action["filter"] is not None:
+            continue  # only a cancellation by id revives a job (rule S19)
         elif history.hooks[push["id"]] and history.may_select(action, push["token"]):
             joined = None  # it may have died between the listing and the retry
     return joined
@@ -50,7 +52,8 @@ def due_times(history):
         spec = history.specs[token]
         since = None if spec["options"].get("delay") else push["at"]
         for run in history.runs_by_token[token]:
-            if since and not history.may_have(["retry"], token, since, run.started):
+            reviving = ["retry", "cancel"] if run.is_undoing else ["retry"]  # rule S19
+            if since and not history.may_have(reviving, token, since, run.started):
                 if not is_ordered(spec) and not spec.get("hangs"):
                     due[run] = since, number
             is_retried = run.outcome in ("raise", "revise") and not spec["options"]["backoff"]
@@ -145,7 +148,8 @@ def check_priority(history):
         # Until its turn comes, one ready job starts for each job that is admitted.
         admitted = [run for run in runs if may_need_admission(history, run)]
         ready = [run for run in less_urgent if run not in admitted]
-        admissions = len(admitted) + count_revocations(history, ready)
+        all_ready = [run for run in runs if run not in admitted]
+        admissions = len(admitted) + count_revocations(history, all_ready)
         yield judge_overtakers(history, waiting, ready[admissions:])
 
 
