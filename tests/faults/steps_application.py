@@ -340,8 +340,10 @@ class StepsFleet(Fleet):
         assert ended[1] == 0
 
 
-def main(dsn: str, directory: Path, faults: int, servers: list[str]) -> None:
-    application = StepsApplication(dsn, directory)
+def main(application_class: type[StepsApplication]) -> None:
+    dsn, directory, faults, servers = sys.argv[1], Path(sys.argv[2]), int(sys.argv[3]), sys.argv[5:]
+    random.seed(int(sys.argv[4]))
+    application = application_class(dsn, directory)
     join(fork(application.configure))
     producer, fleet = fork(application.produce), StepsFleet(application)
     try:
@@ -364,5 +366,4 @@ def main(dsn: str, directory: Path, faults: int, servers: list[str]) -> None:
 
 
 if __name__ == "__main__":
-    random.seed(int(sys.argv[4]))
-    main(sys.argv[1], Path(sys.argv[2]), int(sys.argv[3]), sys.argv[5:])
+    main(StepsApplication)

@@ -103,7 +103,7 @@ run_chaos() {
     env JOBQ_SRCDIR="$ROOT" JOBQUEUE_BIN="$BUILD/.libs/jobqueue" LD_LIBRARY_PATH="$(library_path)" \
         JOBQUEUE_CHAOS_SECONDS="$seconds" JOBQUEUE_CHAOS_WORKERS="${JOBQUEUE_CHAOS_WORKERS:-20}" "$BUILD/tests/integration/test_chaos" || return
     export JOBQUEUE_TEST_STEP_FAULTS=${JOBQUEUE_TEST_STEP_FAULTS:-$((4 * seconds))}
-    python_exec -B -m pytest -qs --tb=short -p no:cacheprovider -p tests.selection tests/faults/test_steps.py tests/faults/broken_drivers.py
+    python_exec -B -m pytest -qs --tb=short -p no:cacheprovider -p tests.selection tests/faults/{test_steps,test_saga_faults,broken_drivers}.py
 }
 
 # run_fuzz [SECONDS [TARGET...]]
