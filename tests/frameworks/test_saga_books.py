@@ -6,30 +6,30 @@ import sys
 from test_django import HERE, project  # noqa: F401 (a fixture)
 
 sys.path.append(str(HERE.parent / "saga"))
-from saga_cases import Shop  # noqa: E402
+from saga_shop import Shop, python_handler  # noqa: E402
 
 
 class DjangoShop(Shop):
+    handler = python_handler(child="check_order, order")
+
     def __init__(self, site):
         self.site = site
 
     def push(self, orders):
-        self.site.run(f"for order in {orders}: orders.place_order.enqueue(order)")
+        script = f"for order in {orders}: print(orders.place_order.enqueue(order).id)"
+        return self.site.run(script).split()
 
-    def start_worker(self):
-        return self.site.start("jobqueue", "work", "--processes=1")
+    def start_worker(self, *options):
+        return self.site.start("jobqueue", "work", *options)
 
-    def retry_all(self):
-        self.site.manage("jobqueue", "retry", "--all", code=1)  # it skips the compensated orders
-
-    def undo_cancelled(self):
-        self.site.run("orders.undo_cancelled()")
+    def retry(self, ids):
+        self.site.manage("jobqueue", "retry", *ids)
 
     def rows(self):
         return json.loads(self.site.run("print(json.dumps(notes()))"))
 
 
 def test_saga_leaves_correct_books(project, tmp_path):  # noqa: F811
-    # A step cancels its job through another connection, which its own transaction must not block.
+    # A transaction that hangs must not lock the store.
     dsn = project.options["DSN"] = f"sqlite:{tmp_path}/queue.db"
-    DjangoShop(project).check(dsn, "default", tmp_path)
+    DjangoShop(project).check(dsn, tmp_path)

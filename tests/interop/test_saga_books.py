@@ -14,12 +14,13 @@ from jobqueue import Queue
 
 SAGA = Path(__file__).resolve().parents[1] / "saga"
 sys.path.append(str(SAGA))
-from saga_cases import Shop  # noqa: E402
+from saga_shop import Shop, php_handler, python_handler  # noqa: E402
 
 
 class PlainShop(Shop):
-    def __init__(self, program, dsn, books):
-        self.command, self.dsn, self.books = [*program, dsn, books], dsn, books
+    def __init__(self, program, handler, dsn, books):
+        self.program, self.handler, self.dsn, self.books = program, handler, dsn, books
+        self.query("PRAGMA journal_mode = WAL")
         self.query("CREATE TABLE entries (id INTEGER PRIMARY KEY, text TEXT)")
 
     def query(self, sql):
@@ -28,18 +29,14 @@ class PlainShop(Shop):
 
     def push(self, orders):
         with Queue(self.dsn) as queue:
-            for order in orders:
-                queue.push("order.place", order)
+            return [queue.push("order.place", order) for order in orders]
 
-    def start_worker(self):
-        return subprocess.Popen([*self.command, "work"])
+    def start_worker(self, *options):
+        files = f"--dsn={self.dsn}", f"--books={self.books}"
+        return subprocess.Popen([*self.program, *files, *options])
 
-    def retry_all(self):
-        command = [os.environ["JOBQUEUE_BIN"], "retry", "--all", f"--dsn={self.dsn}"]
-        assert subprocess.call(command) == 1  # it skips the compensated orders
-
-    def undo_cancelled(self):
-        subprocess.check_call([*self.command, "undo"])
+    def retry(self, ids):
+        subprocess.check_call([os.environ["JOBQUEUE_BIN"], "retry", f"--dsn={self.dsn}", *ids])
 
     def rows(self):
         return self.query("SELECT text FROM entries ORDER BY id")
@@ -52,10 +49,11 @@ def dsn(request, tmp_path):
 
 def test_saga_leaves_correct_books_with_pdo(dsn, tmp_path):
     php = [os.environ["TEST_PHP_EXECUTABLE"], f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"]
-    shop = PlainShop([*php, SAGA / "pdo_shop.php"], dsn, tmp_path / "books.db")
-    shop.check(dsn, "default", tmp_path)
+    shop = PlainShop([*php, SAGA / "pdo_shop.php"], php_handler(), dsn, tmp_path / "books.db")
+    shop.check(dsn, tmp_path)
 
 
 def test_saga_leaves_correct_books_with_sqlalchemy(dsn, tmp_path):
-    shop = PlainShop([sys.executable, SAGA / "sqlalchemy_shop.py"], dsn, tmp_path / "books.db")
-    shop.check(dsn, "default", tmp_path)
+    program = [sys.executable, SAGA / "sqlalchemy_shop.py"]
+    shop = PlainShop(program, python_handler(), dsn, tmp_path / "books.db")
+    shop.check(dsn, tmp_path)

@@ -1,13 +1,14 @@
 <?php
 
 // SPDX-License-Identifier: MIT
-// Usage: pdo_shop.php DSN BOOKS (work | undo)
-use JobQueue\{Job, Queue, Worker};
+// Usage: pdo_shop.php --dsn=DSN --books=FILE --processes=N [--timeout=SECONDS]
+use JobQueue\{Job, JobInfo, Queue, Worker};
 
 require __DIR__ . '/saga.php';
 
-[, $dsn, $books, $command] = $argv;
-$worker = new Worker(($queue = new Queue($dsn)), processes: 1);
+['dsn' => $dsn, 'books' => $books] = $options = getopt('', ['dsn:', 'books:', 'processes:', 'timeout:']);
+unset($options['dsn'], $options['books']);
+$worker = new Worker(new Queue($dsn), ...array_map(intval(...), $options));
 
 // The rollback is left to the worker.
 $book = function (string $row, Closure $fault) use ($worker, $books): void {
@@ -19,5 +20,10 @@ $book = function (string $row, Closure $fault) use ($worker, $books): void {
     $pdo->commit();
 };
 
-$worker->handle('order.place', fn(Job $job, array $order) => (new Saga($job, $job, $order, $book))->placeOrder());
-$command === 'work' ? $worker->run() : Saga::undoCancelled($queue, 'order.place', $book);
+$worker->handle(
+    'order.place',
+    fn(Job $job, array $order) => (new Saga($job, $book))->placeOrder($job, $order),
+    failed: fn(JobInfo $info, ?Throwable $error) => Saga::reportFailure($info->payload, $error),
+);
+$worker->handle('order.check', fn(Job $job, array $order) => (new Saga($job, $book))->checkOrder($order));
+$worker->run();

@@ -3,73 +3,97 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-use JobQueue\{Job, Queue, StepFailed};
+use JobQueue\Job;
 
-/** The saga for the orders of saga_cases.py. $book($row, $fault) is the application's transaction. */
+/** Connects the guide's saga to a PHP application and to saga_shop.py, for one run of a job. */
 final class Saga
 {
-    /** @param object $steps has the framework's step() and waitFor() */
-    public function __construct(private object $steps, private Job $job, private array $order, private Closure $book) {}
+    public static self $current;
 
-    public function placeOrder(): void
+    /** @param Closure $book takes a row to add, and a function to call before it commits */
+    public function __construct(private Job $job, private Closure $book) {}
+
+    /** @param object $steps has the framework's step() and related methods */
+    public function placeOrder(object $steps, array $order): void
     {
-        $undo = [];
-        try {
-            $this->runStep('reserve');
-            $undo[] = 'release';
-            $this->runStep('charge');
-            $undo[] = 'refund';
-            $this->order['waits'] && $this->steps->waitFor('approved');
-            $this->runStep('ship');
-        } catch (StepFailed $failure) {
-            foreach (array_reverse($undo) as $action) {
-                $this->runStep($action);
-            }
-            throw $failure;
+        $fault = self::send($order, 'run', '')['kind'];
+        if ($fault === 'bug') {
+            throw new RuntimeException('a bug');
         }
+        self::$current = $this;
+        require_once $order['handler'];
+        placeOrder($fault === 'no-approval' ? new ShortWait($steps) : $steps, $order);
     }
 
-    public static function undoCancelled(Queue $queue, string $name, Closure $book): void
+    public function checkOrder(array $order): void
     {
-        foreach ($queue->dead(name: $name, reason: 'cancelled') as $job) {
-            $steps = array_filter($queue->steps($job->id), fn($step) => $step['state'] === 'done');
-            $done = array_column($steps, null, 'name');
-            foreach (['charge' => 'refund', 'reserve' => 'release'] as $step => $action) {
-                if (isset($done[$step]) && !isset($done[$action]) && !isset($done['ship'])) {
-                    $book("{$done[$step]['value']} $action", fn() => null);
-                }
-            }
-            $queue->forget($job->id);
-        }
+        $this->shop('check', $order, 'no-key');
     }
 
-    private function runStep(string $action): void
+    public function shop(string $action, array $order, string $key): void
     {
-        $earlierStarts = substr_count(file_get_contents($this->order['starts']), $action);
-        $fault = $this->order['faults'][$action][$earlierStarts] ?? '';
-        $function = function () use ($action, $fault): string {
-            file_put_contents($this->order['starts'], "$action\n", FILE_APPEND);
-            ($this->book)("{$this->order['name']} $action", fn() => $this->inject($fault));
-
-            return $this->order['name'];
+        $fault = self::send($order, $action, $key);
+        $reach = function (string $point) use ($fault, $action, $order): void {
+            if ($point !== $fault['when']) {
+                return;
+            }
+            if ($fault['cancel']) {
+                self::send($order, 'cancel', $fault['cancel']);
+            }
+            $this->inject($fault['kind'], $action);
         };
-        // Only a try that hangs has a short timeout, so that a slow machine fails no other.
-        $timeout = $fault === 'hang' ? 0.25 : null;
-        $this->steps->step($action, $function, tries: $this->order['tries'], backoff: 0, timeout: $timeout);
+        $reach('before');
+        ($this->book)("{$order['id']} $action $key", fn() => $reach('inside'));
+        $reach('after');
     }
 
-    private function inject(string $fault): void
+    public static function reportFailure(array $order, ?Throwable $error): void
     {
-        if (str_contains($fault, 'cancel')) {
-            (new Queue($this->order['dsn']))->cancel($this->job->id);
-            while (!$this->job->isCancelled()) {
-                usleep(20_000);
-            }
+        self::send($order, 'failed', $error?->getMessage() ?? '');
+    }
+
+    private function inject(string $fault, string $action): void
+    {
+        if ($fault === 'throw') {
+            throw new RuntimeException("cannot $action");
         }
-        str_contains($fault, 'throw') && throw new RuntimeException('refused');
-        str_contains($fault, 'crash') && posix_kill(getmypid(), SIGKILL);
-        while ($fault === 'hang') {
-            sleep(1);
+        if ($fault === 'crash') {
+            posix_kill(getmypid(), SIGKILL);
+        }
+        if ($fault === 'slow') {
+            usleep(1_500_000); // long enough for a cancellation to arrive (rule L3)
+        }
+        while ($fault === 'hang' || ($fault === 'await-cancel' && !$this->job->isCancelled())) {
+            usleep(50_000);
         }
     }
+
+    private static function send(array $order, string $action, string $detail): array
+    {
+        $connection = stream_socket_client("tcp://127.0.0.1:{$order['port']}");
+        fwrite($connection, json_encode([$order['id'], $action, $detail]) . "\n");
+
+        return json_decode(stream_get_contents($connection), true);
+    }
+}
+
+/** Steps for which a day's wait takes 86 ms. */
+final class ShortWait
+{
+    public function __construct(private object $steps) {}
+
+    public function __call(string $method, array $arguments): mixed
+    {
+        return $this->steps->$method(...$arguments);
+    }
+
+    public function waitFor(string $name, int $timeout): mixed
+    {
+        return $this->steps->waitFor($name, timeout: $timeout / 1e6);
+    }
+}
+
+function shop(string $action, array $order, string $key): void
+{
+    Saga::$current->shop($action, $order, $key);
 }

@@ -1,62 +1,75 @@
 # SPDX-License-Identifier: MIT
-"""The saga for the orders of saga_cases.py. book(row, fault) is the application's transaction."""
+"""Connects the guide's saga to a Python application and to saga_shop.py."""
+import json
 import os
 import signal
+import socket
 import time
 from pathlib import Path
 
-from jobqueue import Queue, StepFailed
+
+class Saga:
+    """One run of a job. book(row, fault) adds a row, and calls fault() before it commits."""
+
+    def __init__(self, job, book):
+        self.job, self.book = job, book
+
+    def place_order(self, order, **names):
+        """Runs the guide's handler, with `names` among its globals."""
+        fault = _send(order, "run", "")["kind"]
+        if fault == "bug":
+            raise RuntimeError("a bug")
+        names["shop"] = self.shop
+        exec(Path(order["handler"]).read_text(), names)
+        names["place_order"](ShortWait(self.job) if fault == "no-approval" else self.job, order)
+
+    def check_order(self, order):
+        self.shop("check", order, "no-key")
+
+    def shop(self, action, order, key):
+        fault = _send(order, action, key)
+
+        def reach(point):
+            if point != fault["when"]:
+                return
+            if fault["cancel"]:
+                _send(order, "cancel", fault["cancel"])
+            self._inject(fault["kind"], action)
+
+        reach("before")
+        self.book(f"{order['id']} {action} {key}", lambda: reach("inside"))
+        reach("after")
+
+    def _inject(self, fault, action):
+        if fault == "throw":
+            raise RuntimeError(f"cannot {action}")
+        if fault == "crash":
+            os.kill(os.getpid(), signal.SIGKILL)
+        if fault == "slow":
+            time.sleep(1.5)  # long enough for a cancellation to arrive (rule L3)
+        while fault == "hang" or (fault == "await-cancel" and not self.job.is_cancelled()):
+            time.sleep(0.05)
 
 
-def place_order(job, order, book):
-    undo = []
-    try:
-        run_step(job, order, book, "reserve")
-        undo.append("release")
-        run_step(job, order, book, "charge")
-        undo.append("refund")
-        if order["waits"]:
-            job.wait_for("approved")
-        run_step(job, order, book, "ship")
-    except StepFailed:
-        for action in reversed(undo):
-            run_step(job, order, book, action)
-        raise
+class ShortWait:
+    """A job for which a day's wait takes 86 ms."""
+
+    def __init__(self, job):
+        self.job = job
+
+    def __getattr__(self, name):
+        return getattr(self.job, name)
+
+    def wait_for(self, name, timeout):
+        return self.job.wait_for(name, timeout=timeout / 1e6)
 
 
-def undo_cancelled(queue, name, book):
-    for job in queue.dead(name=name, reason="cancelled"):
-        done = {step.name: step.value for step in queue.steps(job.id) if step.state == "done"}
-        for step, action in ("charge", "refund"), ("reserve", "release"):
-            if step in done and action not in done and "ship" not in done:
-                book(f"{done[step]} {action}", lambda: None)
-        queue.forget(job.id)
+def report_failure(order, error):
+    _send(order, "failed", str(error))
 
 
-def run_step(job, order, book, action):
-    earlier_starts = Path(order["starts"]).read_text().split().count(action)
-    fault = next(iter(order["faults"].get(action, [])[earlier_starts:]), "")
-
-    def function():
-        with open(order["starts"], "a") as starts:
-            print(action, file=starts)
-        book(f"{order['name']} {action}", lambda: inject(job, order, fault))
-        return order["name"]
-
-    # Only a try that hangs has a short timeout, so that a slow machine fails no other.
-    timeout = 0.25 if fault == "hang" else None
-    job.using(tries=order["tries"], backoff=0, timeout=timeout).step(action, function)
-
-
-def inject(job, order, fault):
-    if "cancel" in fault:
-        with Queue(order["dsn"]) as queue:
-            queue.cancel(job.id)
-        while not job.is_cancelled():
-            time.sleep(0.02)
-    if "throw" in fault:
-        raise RuntimeError("refused")
-    if "crash" in fault:
-        os.kill(os.getpid(), signal.SIGKILL)
-    while fault == "hang":
-        time.sleep(1)
+def _send(order, action, detail):
+    with socket.create_connection(("127.0.0.1", order["port"])) as connection:
+        connection.sendall(json.dumps([order["id"], action, detail]).encode() + b"\n")
+        with connection.makefile() as reply:
+            return json.load(reply)

@@ -9,7 +9,7 @@ from application import DRIVER, POOL
 
 ROOT = Path(__file__).resolve().parents[3]
 sys.path += [str(ROOT / "tests/saga"), str(ROOT / "python-ext/tests")]
-from saga_cases import PHP_SAGA, Shop  # noqa: E402
+from saga_shop import PHP_SAGA, REDELIVERY_SECONDS, Shop, php_handler  # noqa: E402
 from stores import fresh_store  # noqa: E402
 
 
@@ -19,26 +19,27 @@ def dsn(store, tmp_path):
 
 
 class LaravelShop(Shop):
+    handler = php_handler(child=r"new Fixtures\CheckOrder($order)")
+    reports_cancel_of_dead_job = False
+
     def __init__(self, app):
         self.app = app
+        self.is_pool = self.reports_cancel_without_undos = app.worker == POOL
+        app.query("PRAGMA journal_mode = WAL")
         app.on_boot(f"require_once '{PHP_SAGA}';")
 
     def push(self, orders):
-        decoded = f"json_decode('{json.dumps(orders)}', true)"
-        self.app.php(rf"array_map(Fixtures\PlaceOrder::dispatch(...), {decoded});")
+        return self.app.php(
+            rf"""foreach (json_decode('{json.dumps(orders)}', true) as $order) {{
+                echo Queue::push(new Fixtures\PlaceOrder($order)), ' ';
+            }}"""
+        ).split()
 
-    def start_worker(self):
-        return self.app.start_worker()
+    def start_worker(self, *options):
+        return self.app.start_worker(*options)
 
-    def retry_all(self):
-        self.app.start("queue:retry", "all").output(1)  # it skips the compensated orders
-
-    def undo_cancelled(self):
-        self.app.php(
-            r"""use Fixtures\PlaceOrder;
-            $queue = Queue::connection()->native();
-            Saga::undoCancelled($queue, 'laravel:' . PlaceOrder::class, PlaceOrder::book(...));"""
-        )
+    def retry(self, ids):
+        self.app.artisan("queue:retry", *ids)
 
     def rows(self):
         return self.app.entries()
@@ -56,5 +57,6 @@ class LaravelShop(Shop):
 def test_saga_leaves_correct_books(make_app, worker, dsn, failed_jobs, tmp_path):
     with make_app(worker) as app:
         app.configure({"queue.connections.tested.dsn": dsn, "queue.failed.driver": failed_jobs})
-        app.redeliver_soon()
-        LaravelShop(app).check(dsn, app.queue, tmp_path)
+        if worker == DRIVER:
+            app.configure({"queue.connections.tested.retry_after": REDELIVERY_SECONDS})
+        LaravelShop(app).check(dsn, tmp_path)

@@ -9,7 +9,7 @@ from symfony_app import POOL, TRANSPORT
 
 ROOT = Path(__file__).resolve().parents[3]
 sys.path += [str(ROOT / "tests/saga"), str(ROOT / "python-ext/tests")]
-from saga_cases import PHP_SAGA, Shop  # noqa: E402
+from saga_shop import PHP_SAGA, REDELIVERY_SECONDS, Shop, php_handler  # noqa: E402
 from stores import fresh_store  # noqa: E402
 
 
@@ -19,30 +19,46 @@ def dsn(store, tmp_path):
 
 
 class SymfonyShop(Shop):
-    PRELUDE = rf"require_once '{PHP_SAGA}'; $book = (new App\Books($this->entities))->book(...);"
+    ON_BOOT = f"require_once '{PHP_SAGA}'"
+    handler = php_handler(child=r"new App\CheckOrder($order)")
+    tries = 4
+    reports_cancel_without_undos = reports_cancel_of_dead_job = False
 
     def __init__(self, app):
-        self.app = app
-        app.run("$this->db->executeStatement('CREATE TABLE entries (id TEXT, label TEXT)')")
+        self.app, self.order_of = app, {}
+        self.is_pool = self.has_timeouts = app.worker == POOL
+        for sql in "PRAGMA journal_mode = WAL", "CREATE TABLE entries (id TEXT, label TEXT)":
+            app.run(f"$this->db->executeStatement('{sql}')")
 
     def push(self, orders):
-        handlers = (
-            f"""{self.PRELUDE} $order = json_decode('{json.dumps(order)}', true);
-            (new Saga($this->steps, $this->steps->job(), $order, $book))->placeOrder()"""
-            for order in orders
+        ids = self.app.run(
+            rf"""return array_map(
+                fn ($order) => $this->bus->dispatch(new App\PlaceOrder($order))
+                    ->last(Stamp\TransportMessageIdStamp::class)->getId(),
+                json_decode('{json.dumps(orders)}', true))"""
         )
-        self.app.send(*handlers)
+        self.order_of = {id: order["id"] for id, order in zip(ids, orders, strict=True)}
+        return ids
 
-    def start_worker(self):
-        return self.app.work("async")
+    def start_worker(self, *options):
+        return self.app.work("plain", *options, on_boot=self.ON_BOOT)
 
-    def retry_all(self):
-        command = self.app.console("messenger:failed:retry", "--force", *self.app.failed_ids())
-        command.output(1)  # it skips the compensated orders
-
-    def undo_cancelled(self):
-        queue = "$this->transports->get('async')->store"
-        self.app.run(f"{self.PRELUDE} Saga::undoCancelled({queue}, 'symfony:' . Run::class, $book)")
+    def retry(self, ids):
+        """A failure transport of another kind has its own ids, and gets no cancelled messages."""
+        listed = self.app.run(
+            r"""foreach ($this->transports->get('failed')->all() as $envelope) {
+                if ($envelope->getMessage() instanceof App\PlaceOrder) {
+                    $id = $envelope->last(Stamp\TransportMessageIdStamp::class)->getId();
+                    $ids[$envelope->getMessage()->order['id']] = (string) $id;
+                }
+            }
+            return $ids"""
+        )
+        cancelled = [id for id in ids if self.order_of[id].startswith("cancel-")]
+        for id in cancelled:
+            self.app.run(f"$this->transports->get('plain')->store->retry('{id}')")
+        ids = [listed[self.order_of[id]] for id in ids if id not in cancelled]
+        self.app.console("messenger:failed:retry", "--force", *ids, on_boot=self.ON_BOOT).output()
 
     def rows(self):
         sql = "SELECT label FROM entries ORDER BY rowid"
@@ -61,7 +77,8 @@ class SymfonyShop(Shop):
 def test_saga_leaves_correct_books(make_app, worker, dsn, shows_dead_jobs, tmp_path):
     with make_app(worker) as app:
         app.store = dsn
-        app.configure(redeliver_timeout=3)
+        app.configure(redeliver_timeout=30 if worker == POOL else REDELIVERY_SECONDS)
+        app.env["TEST_PLAIN_DSN"] = app.env["TEST_DSN"] + "plain"
         if not shows_dead_jobs:
             app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
-        SymfonyShop(app).check(dsn, "async", tmp_path, can_hang=worker == POOL)
+        SymfonyShop(app).check(dsn, tmp_path)

@@ -4,8 +4,9 @@ import sys
 from pathlib import Path
 
 from django.db import transaction
+from django.dispatch import receiver
 
-from .api import default_task_backend, task
+from .api import TaskResultStatus, signals, task
 from .models import Note
 
 sys.path.append(str(Path(__file__).resolve().parents[3] / "saga"))
@@ -20,8 +21,16 @@ def book(row, fault):
 
 @task(takes_context=True)
 def place_order(context, order):
-    saga.place_order(context.job, order, book)
+    saga.Saga(context.job, book).place_order(order, check_order=check_order)
 
 
-def undo_cancelled():
-    saga.undo_cancelled(default_task_backend.queue, place_order.module_path, book)
+@task(takes_context=True)
+def check_order(context, order):
+    saga.Saga(context.job, book).check_order(order)
+
+
+@receiver(signals.task_finished)
+def report_failure(task_result, **kwargs):
+    if task_result.task.func is place_order.func and task_result.status == TaskResultStatus.FAILED:
+        errors = task_result.errors
+        saga.report_failure(task_result.args[0], errors[-1].traceback if errors else "")

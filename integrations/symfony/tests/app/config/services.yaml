@@ -5,7 +5,7 @@ parameters:
 services:
     App\:
         resource: ../src/
-        exclude: ../src/{Kernel,Run,Batched,Entry,Misbehaving,Sync}.php
+        exclude: ../src/{Kernel,Run,Batched,Entry,Misbehaving,Sync,PlaceOrder,CheckOrder}.php
         autowire: true
         autoconfigure: true
 
@@ -61,3 +61,5 @@ framework:
             App\Sync: async
             App\Batched: async
             App\Misbehaving: async
+            App\PlaceOrder: plain
+            App\CheckOrder: plain
