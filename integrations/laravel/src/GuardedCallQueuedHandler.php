@@ -12,6 +12,7 @@ use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Contracts\Queue\ShouldBeUniqueUntilProcessing;
 use Illuminate\Database\Eloquent\ModelNotFoundException;
 use Illuminate\Queue\CallQueuedHandler;
+use Illuminate\Queue\InteractsWithQueue;
 use JobQueue\Arguments;
 
 /**
@@ -110,15 +111,23 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         $result = JobOptions::inheriting(
             $this->inheritanceOfBatchJobs($command),
             fn() => $pipeline
-                ? $pipeline->run(
-                    fn($command) => $this->dispatcher->dispatchNow($command, $this->resolveHandler($job, $command)),
-                )
+                ? $pipeline->run($this->dispatchWithoutMiddleware(...))
                 : parent::dispatchThroughMiddleware($job, $command, ...$arguments),
         );
         $job->checkTransactions();
         $job->checkUndos();
 
         return $result;
+    }
+
+    private function dispatchWithoutMiddleware(object $command): mixed
+    {
+        $handler = $this->dispatcher->getCommandHandler($command) ?: null;
+        if ($handler && in_array(InteractsWithQueue::class, class_uses_recursive($handler), true)) {
+            $handler->setJob($this->job);
+        }
+
+        return $this->dispatcher->dispatchNow($command, $handler);
     }
 
     /** Returns what the jobs inherit that this one adds to a batch. See JobOptions::inheriting(). */
