@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels jobs. A waiting job becomes dead, and a running job is asked to stop. A job with pending undos is undone first.
+ * Cancels jobs. A waiting job becomes dead, and a running job is asked to stop. A job with pending
+ * undos is undone first.
  */
 #include "orchestration/cancel.h"
 

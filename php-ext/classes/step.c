@@ -763,7 +763,8 @@ static zend_class_entry *job_class_of(zval *item)
     return item && Z_TYPE_P(item) == IS_OBJECT ? Z_OBJCE_P(item) : NULL;
 }
 
-/* Adds the outcome of each child to `results` under its key in `items`, or throws ChildFailed. For an undo, it leaves out the children that have not succeeded. */
+/* Adds the outcome of each child to `results` under its key in `items`, or throws ChildFailed. For
+ * an undo, it leaves out the children that have not succeeded. */
 static void collect_outcomes(const php_jobq_job *job, const char *name, HashTable *items,
                              const jobq_step *child, bool for_undo, zval *results)
 {

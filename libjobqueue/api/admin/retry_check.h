@@ -26,7 +26,8 @@ typedef struct {
     /* Output of a successful check. If not "", the job runs only if this ancestor is retried too,
      * which depends on whether its unique key is free by then. */
     char keyed_ancestor[JOBQ_ID_SIZE];
-    /* Output: the fresh retry of the last job must leave the attachments that describe its undos. */
+    /* Output: the fresh retry of the last job must leave the attachments that describe its
+     * undos. */
     bool keeps_undos;
 } jobq__retry_checker;
 

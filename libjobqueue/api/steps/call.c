@@ -11,8 +11,7 @@
 #include <string.h>
 
 #include "api/steps/children.h"
-#include "api/steps/steps.h"
-#include "api/steps/undo.h"
+#include "api/steps/function.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
 #include "orchestration/steps/request_undo.h"
@@ -472,37 +471,16 @@ static int start_undo(open_call *c, const jobq_conf *options, jobq_step *step_ou
     return rc;
 }
 
-/* ---- the public function --------------------------------------------------------------------- */
+/* ---- the step -------------------------------------------------------------------------------- */
 
-static int check_call(const jobq_call *call, const jobq_step *children_out)
+int jobq__call_continue(jobq_job *job, jobq__begun_step *begun, const jobq_call *call,
+                        jobq_step *step_out, jobq_step *children_out)
 {
-    if (call->timeout_ms < -1 || call->timeout_ms > JOBQ__TEN_YEARS_MS)
-        return jobq__error_invalid("within", "within must be 0 to 315619200 seconds, got %lld ms",
-                                   (long long)call->timeout_ms);
-    if (call->count > JOBQ__CALL_MAX_CHILDREN)
-        return jobq__error_set(JOBQ_ELIMIT,
-                               "a call can have at most %d child jobs, got %zu; make several calls",
-                               JOBQ__CALL_MAX_CHILDREN, call->count);
-    for (size_t i = 0; i < call->count; i++)
-        if (!call->messages || !call->messages[i] || !children_out)
-            return jobq__error_set(JOBQ_EINVAL, "the messages and children_out must not be NULL");
-    return 0;
-}
-
-int jobq_job_call(jobq_job *job, const char *name, const jobq_call *call, jobq_step *step_out,
-                  jobq_step *children_out)
-{
-    open_call c = {.job = job, .children = {.parent = job, .outcomes = children_out}};
+    open_call c = {
+        .job = job, .step = begun, .children = {.parent = job, .outcomes = children_out}};
     const jobq_step *failed;
     int rc;
 
-    if (!call)
-        return jobq__error_set(JOBQ_EINVAL, "call must not be NULL");
-    if ((rc = check_call(call, children_out)) < 0 ||
-        (rc = jobq__step_begin(job, name, JOBQ_STEP_KIND_CALL, call->has_undo, &c.step, step_out)) <
-            0 ||
-        !c.step)
-        return rc;
     c.children.messages = call->messages;
     c.children.count = call->count;
     c.keys_hash = jobq__hash32(call->keys, call->keys_size);
@@ -515,8 +493,7 @@ int jobq_job_call(jobq_job *job, const char *name, const jobq_call *call, jobq_s
     if (rc < 0 || (rc = advance(&c, step_out)) < 0 || jobq_job_is_suspended(job))
         return rc;
     failed = find_child(&c, JOBQ_STEP_FAILED);
-    *step_out = jobq__step_of_record(&c.step->record);
-    step_out->handle = c.step->handle;
+    jobq__step_show(c.step, step_out);
     step_out->child_id = failed ? failed->child_id : NULL;
     return 0;
 }

@@ -1,346 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
- * The steps that a handler can take without child jobs: functions, sleeps and waits for a signal.
+ * The steps that a handler can take: functions, commits, calls, sleeps and waits for a signal.
  */
-#include "api/steps/steps.h"
-
+#include <jobqueue/steps.h>
 #include <string.h>
 
-#include "api/steps/undo.h"
-#include "core/job/backoff.h"
+#include "api/steps/begin.h"
+#include "api/steps/call.h"
+#include "api/steps/function.h"
+#include "orchestration/flows/parent.h"
 #include "util/error.h"
-#include "util/rng.h"
-#include "util/str.h"
 
-/* ---- functions ------------------------------------------------------------------------------- */
-
-static bool is_undo(const jobq__begun_step *begun)
-{
-    return begun->record.kind == JOBQ_STEP_KIND_UNDO;
-}
-
-/* Returns NULL with the error set to JOBQ_EINVAL if the step is not running. */
-static jobq__begun_step *find_running(const jobq_job *job, const jobq_step *step)
-{
-    jobq__begun_step *begun = step ? jobq__steps_find(job, step->handle) : NULL;
-
-    jobq__error_clear();
-    if (begun && (begun->record.kind == JOBQ_STEP_KIND_FUNCTION || is_undo(begun)) &&
-        begun->record.state == JOBQ_STEP_RUNNING)
-        return begun;
-    jobq__error_invalid("step", "the step is not running: it has ended, or never began");
-    return NULL;
-}
-
-static void show_record(const jobq__begun_step *begun, jobq_step *step_out)
-{
-    *step_out = jobq__step_of_record(&begun->record);
-    step_out->handle = begun->handle;
-}
-
-/* A failure is stored together with the last checkpoint, so the run needs a copy of it. */
-static int keep_checkpoint(jobq_job *job, jobq__begun_step *begun, jobq__step_record *record)
-{
-    if (record->value.body) {
-        if (record->value.n > begun->cursor_capacity) {
-            char *cursor = jobq__arena_alloc(&job->arena, record->value.n * 2);
-
-            if (!cursor)
-                return jobq__error_nomem();
-            begun->cursor = cursor;
-            begun->cursor_capacity = record->value.n * 2;
-        }
-        record->value.body = memcpy(begun->cursor, record->value.body, record->value.n);
-    }
-    begun->record = *record;
-    return 0;
-}
-
-static void forget_failures(jobq__step_record *record)
-{
-    record->failures = record->crashes = record->due_at_ms = record->failed_in_fence = 0;
-    record->error_class = record->error_message = NULL;
-}
-
-int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cursor)
-{
-    jobq__begun_step *begun = find_running(job, step);
-    jobq__step_record record;
-    jobq__step_write write = {.record = &record};
-    int rc;
-
-    if (!begun)
-        return JOBQ_EINVAL;
-    record = begun->record;
-    /* Otherwise a function that fails after repeating its checkpoint would be retried forever. */
-    write.is_repetition = jobq__slice_equal(jobq__slice(cursor.body, cursor.n),
-                                            jobq__slice(record.value.body, record.value.n));
-    if (!write.is_repetition)
-        forget_failures(&record);
-    record.value = cursor;
-    if ((rc = jobq__step_check_value("step", begun->name, cursor, jobq__job_max_result(job))) < 0 ||
-        (rc = jobq__steps_write(job, begun, &write)) < 0 ||
-        (rc = keep_checkpoint(job, begun, &record)) < 0)
-        return rc;
-    step->failures = record.failures;
-    if (jobq__steps_suspend_if_stopping(job, step))
-        /* The function may catch the suspension, and must not store a partial result then. */
-        begun->record.state = JOBQ_STEP_SUSPENDED;
-    return 0;
-}
-
-/* Returns true, and updates *step, if a checkpoint of the step has suspended the job. */
-static bool was_suspended(const jobq_job *job, jobq_step *step)
-{
-    const jobq__begun_step *begun = step ? jobq__steps_find(job, step->handle) : NULL;
-
-    if (!begun || begun->record.state != JOBQ_STEP_SUSPENDED)
-        return false;
-    jobq__error_clear();
-    step->state = JOBQ_STEP_SUSPENDED;
-    return true;
-}
-
-/* `reason` says why there is no result, or is NULL. */
-static int store_result(jobq_job *job, jobq_step *step, jobq_step_value result, const char *reason)
-{
-    jobq__begun_step *begun;
-    jobq__step_record record;
-    int rc;
-
-    if (was_suspended(job, step))
-        return 0;
-    if (!(begun = find_running(job, step)))
-        return JOBQ_EINVAL;
-    record = begun->record;
-    forget_failures(&record);
-    record.state = JOBQ_STEP_DONE;
-    if (is_undo(begun)) {
-        record.value = (jobq_step_value){0};
-        record.done_in_fence = job->fence;
-    } else {
-        record.value = result;
-        record.error_class = reason ? "result_lost" : NULL;
-        record.error_message = reason;
-    }
-    record.ended_at_ms = jobq__steps_now(job);
-    rc = jobq__step_check_value("step", begun->name, record.value, jobq__job_max_result(job));
-    if (rc < 0 || (rc = jobq__steps_write(job, begun, &(jobq__step_write){.record = &record})) < 0)
-        return rc;
-    jobq__steps_set_running(job, begun, false);
-    show_record(begun, step);
-    if (is_undo(begun))
-        jobq__undo_end_run(job, begun, step);
-    return 0;
-}
-
-int jobq_job_step_done(jobq_job *job, jobq_step *step, jobq_step_value result)
-{
-    return store_result(job, step, result, NULL);
-}
-
-int jobq_job_step_done_without_result(jobq_job *job, jobq_step *step, const char *reason)
-{
-    char text[JOBQ__HISTORY_MESSAGE_MAX + 1];
-
-    jobq__job_error_sanitize(text, sizeof(text) - 1, jobq__slice_text(reason ? reason : ""));
-    return store_result(job, step, (jobq_step_value){0}, text);
-}
-
-/* Returns the backoff after that many failures, or -1 if the step is not retried. */
-static int64_t retry_delay(const jobq_job *job, const jobq__policy *policy, int64_t failures)
-{
-    const int64_t delay_ms = jobq__backoff_add_jitter(jobq__backoff_ms(&policy->backoff, failures),
-                                                      policy->jitter, jobq__rng_unit());
-    const bool is_late =
-        policy->retry_until_at_ms && jobq__steps_now(job) + delay_ms >= policy->retry_until_at_ms;
-
-    return is_late || (policy->tries > 0 && failures >= policy->tries) ? -1 : delay_ms;
-}
-
-static jobq__job_error copy_error(jobq_job *job, const char *name, const jobq_step_failure *failure)
-{
-    const char *location = failure->where ? failure->where : "";
-    char where[JOBQ__JOB_ERROR_WHERE_MAX];
-
-    jobq__format(where, sizeof(where), "%sstep \"%s\"%s%s", job->undo_run ? "undo of " : "", name,
-                 *location ? " at " : "", location);
-    return jobq__job_error_copy(
-        job, &job->arena,
-        (jobq__job_error){jobq__slice_text(failure->error_class ? failure->error_class : ""),
-                          jobq__slice_text(failure->message ? failure->message : ""),
-                          jobq__slice_text(where),
-                          jobq__slice_text(failure->trace ? failure->trace : "")});
-}
-
-static bool forbids_retry(const jobq__policy *policy, const jobq_step_failure *failure)
-{
-    return failure->is_final || (policy->fail_on_timeout && failure->error_class &&
-                                 strcmp(failure->error_class, "timed_out") == 0);
-}
-
-static void add_failure(const jobq_job *job, jobq__step_record *record, jobq__job_error error,
-                        bool is_final)
-{
-    record->error_class = error.class_name.p;
-    record->error_message = job->policy.error_class_only ? "" : error.message.p;
-    record->error_where = error.where.p;
-    record->error_trace = job->policy.error_class_only ? "" : error.trace.p;
-    record->failed_in_fence = job->fence;
-    record->failures++;
-    if (is_final) {
-        record->state = JOBQ_STEP_FAILED;
-        record->ended_at_ms = jobq__steps_now(job);
-    }
-}
-
-/* A final failure ends the run too, so that compensation does not see what the function left. */
-static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step_failure *failure,
-                         jobq_step *step_out)
-{
-    const jobq__job_error error = copy_error(job, begun->name, failure);
-    const jobq__policy policy = jobq__steps_policy(job, failure->options);
-    jobq__step_record record = begun->record;
-    const int64_t delay_ms =
-        forbids_retry(&policy, failure) ? -1 : retry_delay(job, &policy, record.failures + 1);
-    jobq__step_write write = {.record = &record, .is_repetition = delay_ms >= 0};
-    int rc;
-
-    add_failure(job, &record, error, /* is_final */ delay_ms < 0);
-    record.is_started = false;
-    record.error_code = failure->code;
-    if (delay_ms >= 0) {
-        record.due_at_ms = jobq__steps_now(job) + delay_ms;
-        write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
-    }
-    if ((rc = jobq__steps_write(job, begun, &write)) < 0)
-        return rc;
-    if (!job->suspended)
-        job->suspension_error = error;
-    if (delay_ms >= 0)
-        begun->record.state = JOBQ_STEP_SUSPENDED;
-    jobq__steps_suspend(job, delay_ms < 0 ? record.ended_at_ms : record.due_at_ms, step_out);
-    jobq__steps_set_running(job, begun, false);
-    show_record(begun, step_out);
-    if (is_undo(begun) && delay_ms < 0)
-        jobq__undo_end_run(job, begun, step_out);
-    return 0;
-}
-
-int jobq_job_step_failed(jobq_job *job, jobq_step *step, const jobq_step_failure *failure)
-{
-    jobq__begun_step *begun;
-    int rc;
-
-    if (!failure)
-        return jobq__error_set(JOBQ_EINVAL, "failure must not be NULL");
-    if (was_suspended(job, step))
-        return 0;
-    if (!(begun = find_running(job, step)))
-        return JOBQ_EINVAL;
-    rc = jobq__step_check_value("step", begun->name, failure->code, JOBQ__STEPS_MAX_BYTES);
-    return rc < 0 ? rc : store_failure(job, begun, failure, step);
-}
-
-/* Describes the end of the previous run from the job's history. A worker that died may have left
- * no entry there. The strings are in job->scratch. */
-static jobq_step_failure read_interruption(jobq_job *job)
-{
-    jobq_step_failure failure = {.error_class = "crashed", .message = JOBQ__LOST_TEXT};
-    const jobq_record *found = jobq__job_find_record(job);
-    jobq__history_entry entry;
-
-    for (size_t i = 0; found && i < found->history_count; i++)
-        if (jobq__history_entry_read(found->history[i], &job->scratch.arena, &entry) &&
-            entry.outcome.p && strcmp(entry.outcome.p, "released") != 0)
-            failure = (jobq_step_failure){
-                .error_class = entry.outcome.p, .message = entry.message.p, .trace = entry.trace.p};
-    if (strcmp(failure.error_class, "lease_lost") == 0) /* the whole worker died */
-        failure.error_class = "crashed";
-    return failure;
-}
-
-/* Counts the try that an earlier run could not finish. Its backoff has already passed. */
-static void add_interruption(jobq_job *job, jobq__begun_step *begun, jobq__policy policy)
-{
-    const jobq_step_failure failure = read_interruption(job);
-    jobq__step_record *record = &begun->record;
-
-    record->crashes += strcmp(failure.error_class, "crashed") == 0;
-    record->error_code = failure.code;
-    policy.backoff = (jobq__backoff){.count = 1};
-    add_failure(
-        job, record, copy_error(job, begun->name, &failure),
-        retry_delay(job, &policy, record->failures + 1) < 0 || forbids_retry(&policy, &failure) ||
-            (policy.tries == 0 && policy.max_crashes > 0 && record->crashes >= policy.max_crashes));
-}
-
-/* Stores the start of a try, unless it is a first try whose interruption would end neither the step
- * nor the job, and which no undo must know of. A later run can infer that one, and a successful
- * step then costs a single write. */
-static int start_function(jobq_job *job, jobq__begun_step *begun, const jobq__policy *policy,
-                          bool has_undo)
-{
-    const bool stores_every_start = has_undo || policy->tries == 1;
-    const bool was_interrupted =
-        (begun->is_stored || !stores_every_start) && jobq__steps_was_interrupted(job, begun);
-    jobq__step_write write = {.record = &begun->record, .is_repetition = !was_interrupted};
-    int rc = 0;
-
-    begun->record.is_started = true;
-    begun->record.due_at_ms = 0;
-    if (was_interrupted)
-        add_interruption(job, begun, *policy);
-    if (was_interrupted || begun->is_stored || stores_every_start ||
-        jobq__retry_must_record_start(&job->policy, &job->counters))
-        rc = jobq__steps_write(job, begun, &write);
-    if (rc < 0 || begun->record.state != JOBQ_STEP_RUNNING)
-        return rc;
-    begun->where = copy_error(job, begun->name, &(jobq_step_failure){0}).where.p;
-    begun->timeout_ms = policy->timeout_ms;
-    begun->backoff_ms = retry_delay(job, policy, begun->record.failures + 1);
-    jobq__steps_set_running(job, begun, true);
-    return 0;
-}
-
-int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
-                     jobq_step *step_out)
-{
-    const jobq__step_record step = begun->record;
-    const jobq__policy policy = jobq__steps_policy(job, options);
-    int rc;
-
-    if (jobq__steps_suspend_if_stopping(job, step_out))
-        return 0;
-    rc = jobq__steps_begin_undo(job, begun);
-    if (rc == 0 && begun->record.state == JOBQ_STEP_RUNNING)
-        rc = start_function(job, begun, &policy, /* has_undo */ false);
-    if (rc < 0)
-        return rc;
-    show_record(begun, step_out);
-    step_out->state = JOBQ_STEP_UNDO;
-    if (step.kind == JOBQ_STEP_KIND_FUNCTION && step.state == JOBQ_STEP_DONE)
-        step_out->result = step.value;
-    if (begun->record.state != JOBQ_STEP_RUNNING)
-        jobq__undo_end_run(job, begun, step_out);
-    return 0;
-}
+/* ---- functions and commits ------------------------------------------------------------------- */
 
 static int begin_function(jobq_job *job, const char *name, const jobq_conf *options, bool has_undo,
                           jobq_step *step_out)
 {
     jobq__begun_step *begun;
-    jobq__policy policy;
     int rc = jobq__step_begin(job, name, JOBQ_STEP_KIND_FUNCTION, has_undo, &begun, step_out);
 
     if (rc == 0 && step_out->state == JOBQ_STEP_UNDO)
         return jobq__undo_start(job, begun, options, step_out);
     if (rc < 0 || step_out->state != JOBQ_STEP_RUNNING)
         return rc;
-    policy = jobq__steps_policy(job, options);
-    if ((rc = start_function(job, begun, &policy, has_undo)) == 0)
-        show_record(begun, step_out);
-    return rc;
+    return jobq__function_start(job, begun, options, has_undo, step_out);
 }
 
 int jobq_job_step_begin(jobq_job *job, const char *name, const jobq_conf *options,
@@ -355,17 +38,21 @@ int jobq_job_step_begin_with_undo(jobq_job *job, const char *name, const jobq_co
     return begin_function(job, name, options, /* has_undo */ true, step_out);
 }
 
-int jobq_job_step_key(const jobq_job *job, const jobq_step *step, char key_out[JOBQ_STEP_KEY_SIZE])
+int jobq_job_commit(jobq_job *job, jobq_step *step_out)
 {
-    const jobq__begun_step *begun = find_running(job, step);
-    jobq__step_key key;
+    jobq__begun_step *begun;
+    jobq__step_record record;
+    int rc = jobq__step_begin(job, JOBQ__COMMIT_NAME, JOBQ_STEP_KIND_COMMIT, /* has_undo */ false,
+                              &begun, step_out);
 
-    if (!begun)
-        return JOBQ_EINVAL;
-    jobq__step_key_make(&key, JOBQ__KEY_GENERATION, begun->name, begun->occurrence);
-    jobq__step_idempotency_key(job->id, job->enqueued_at_ms, begun->name, begun->occurrence,
-                               jobq__steps_get(job, jobq__slice(key.bytes, key.n)), key_out);
-    return 0;
+    if (rc < 0 || step_out->state != JOBQ_STEP_RUNNING)
+        return rc;
+    record = begun->record;
+    record.state = JOBQ_STEP_DONE;
+    record.ended_at_ms = record.started_at_ms;
+    if ((rc = jobq__steps_write(job, begun, &(jobq__step_write){.record = &record})) == 0)
+        step_out->state = JOBQ_STEP_DONE;
+    return rc;
 }
 
 void jobq_job_steps_set_concurrent(jobq_job *job)
@@ -380,6 +67,37 @@ void jobq_job_step_caught(jobq_job *job, const jobq_step *step)
 
     if (begun)
         begun->is_caught = true;
+}
+
+/* ---- calls ----------------------------------------------------------------------------------- */
+
+static int check_call(const jobq_call *call, const jobq_step *children_out)
+{
+    if (call->timeout_ms < -1 || call->timeout_ms > JOBQ__TEN_YEARS_MS)
+        return jobq__error_invalid("within", "within must be 0 to 315619200 seconds, got %lld ms",
+                                   (long long)call->timeout_ms);
+    if (call->count > JOBQ__CALL_MAX_CHILDREN)
+        return jobq__error_set(JOBQ_ELIMIT,
+                               "a call can have at most %d child jobs, got %zu; make several calls",
+                               JOBQ__CALL_MAX_CHILDREN, call->count);
+    for (size_t i = 0; i < call->count; i++)
+        if (!call->messages || !call->messages[i] || !children_out)
+            return jobq__error_set(JOBQ_EINVAL, "the messages and children_out must not be NULL");
+    return 0;
+}
+
+int jobq_job_call(jobq_job *job, const char *name, const jobq_call *call, jobq_step *step_out,
+                  jobq_step *children_out)
+{
+    jobq__begun_step *begun;
+    int rc;
+
+    if (!call)
+        return jobq__error_set(JOBQ_EINVAL, "call must not be NULL");
+    if ((rc = check_call(call, children_out)) < 0)
+        return rc;
+    rc = jobq__step_begin(job, name, JOBQ_STEP_KIND_CALL, call->has_undo, &begun, step_out);
+    return rc < 0 || !begun ? rc : jobq__call_continue(job, begun, call, step_out, children_out);
 }
 
 /* ---- sleeps and waits ------------------------------------------------------------------------ */
@@ -398,7 +116,8 @@ int jobq_job_reject_concurrent_wait(jobq_job *job, const char *name)
     if (!job->undo_run) /* there, an undo has suspended the job */
         jobq__job_force_failure(
             job, JOBQ_OUTCOME_NOT_RETRYABLE, JOBQ__REASON_NONE,
-            copy_error(job, name, &(jobq_step_failure){.message = jobq_error_message(&error)}));
+            jobq__step_error_copy(job, name,
+                                  &(jobq_step_failure){.message = jobq_error_message(&error)}));
     return jobq__error_restore(&error);
 }
 
@@ -570,7 +289,7 @@ int jobq_job_wait_for_any(jobq_job *job, const char *const *names, size_t count,
     if ((!begun->is_stored || begun->record.state == JOBQ_STEP_SUSPENDED) &&
         (rc = continue_wait(job, begun, &wait, timeout_ms)) < 0)
         return rc;
-    show_record(begun, step_out);
+    jobq__step_show(begun, step_out);
     if (step_out->state == JOBQ_STEP_DONE)
         return find_taken_name(begun, &wait, index_out ? index_out : &index);
     if (step_out->state == JOBQ_STEP_SUSPENDED)

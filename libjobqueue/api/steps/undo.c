@@ -1,25 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * The runs that undo a job (doc/internals/steps.md). Each replays the stored steps up to the newest
- * one whose undo is pending, runs that undo in the step's place, and ends.
+ * Finds out whether a run undoes its job, and how such a job ends (doc/internals/steps.md).
  */
 #include "api/steps/undo.h"
 
-#include <string.h>
-
-#include "api/steps/call.h"
 #include "orchestration/steps/discard.h"
 #include "orchestration/steps/request_undo.h"
 #include "util/error.h"
 #include "util/str.h"
-
-enum { MIN_CHILD_WAIT_MS = 100, MAX_CHILD_WAIT_MS = 60000 };
-
-struct jobq__undo_run {
-    jobq__undos undos;        /* as they were when the run began */
-    bool is_prepared;         /* see prepare_run */
-    const char *skipped_step; /* the first step that was SKIPPED, or NULL */
-};
 
 /* ---- reading the steps ----------------------------------------------------------------------- */
 
@@ -48,7 +36,7 @@ static int read_request(jobq_job *job)
     return 0;
 }
 
-static int load(jobq_job *job)
+int jobq__undo_load(jobq_job *job)
 {
     int rc;
 
@@ -69,13 +57,13 @@ static int load_if_stored(jobq_job *job)
     jobq__error_clear();
     if (!job || !job->ops || (!job->steps && (job->settled || !job->policy.has_attachments)))
         return 0;
-    rc = load(job);
+    rc = jobq__undo_load(job);
     return rc < 0 ? rc : 1;
 }
 
 /* ---- ending the job -------------------------------------------------------------------------- */
 
-static void end_undone(jobq_job *job)
+void jobq__undo_finish(jobq_job *job)
 {
     const jobq__undo_request *request = &job->undo_run->undos.request;
     jobq__job_error error = {0};
@@ -105,7 +93,7 @@ static void end_undo_failed(jobq_job *job, jobq__job_error error)
     jobq__job_force_failure(job, JOBQ_OUTCOME_NOT_RETRYABLE, JOBQ__REASON_UNDO_FAILED, error);
 }
 
-static void refuse_undo(jobq_job *job, const char *cause)
+void jobq__undo_refuse(jobq_job *job, const char *cause)
 {
     end_undo_failed(job, (jobq__job_error){.message = jobq__slice_text(cause)});
 }
@@ -120,130 +108,11 @@ void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *
                                                jobq__slice_text(record->error_where),
                                                jobq__slice_text(record->error_trace)});
     else if (job->undo_run->undos.pending == 1)
-        end_undone(job);
+        jobq__undo_finish(job);
     jobq__steps_suspend(job, jobq__steps_now(job), step_out);
 }
 
-/* ---- replaying ------------------------------------------------------------------------------- */
-
-/* A child job that is still running could have its effect after the undos. The interval between
- * checks grows with the time that the job has waited. */
-static int stop_child_jobs(jobq_job *job)
-{
-    const jobq__undos *undos = &job->undo_run->undos;
-    const int64_t interval_ms = (jobq__steps_now(job) - undos->request.at_ms) / 4;
-    const int64_t wait_ms =
-        MIN_CHILD_WAIT_MS + (interval_ms < MAX_CHILD_WAIT_MS ? interval_ms : MAX_CHILD_WAIT_MS);
-    const char *failed_id = NULL;
-    char cause[JOBQ__UNDO_MESSAGE_SIZE];
-    jobq__stored_step step;
-    int rc = 0;
-
-    for (size_t i = 0; i < undos->item_count && rc == 0 && !job->suspended && !failed_id; i++)
-        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_STEP, &step) && step.record.flow_id &&
-            step.record.state != JOBQ_STEP_DONE && step.record.position > undos->commit_position)
-            rc = jobq__call_stop(job, &step, wait_ms, &failed_id);
-    if (failed_id) {
-        jobq__format(cause, sizeof(cause),
-                     "an undo of the child job %s has failed; retry this job to continue both",
-                     failed_id);
-        refuse_undo(job, cause);
-    }
-    return rc;
-}
-
-/* Precedes the first step, and may end the run. */
-static int prepare_run(jobq_job *job)
-{
-    struct jobq__undo_run *run = job->undo_run;
-    int rc = 0;
-
-    if (run->undos.pending == 0) /* the end of the previous run was lost */
-        end_undone(job);
-    else if (!run->undos.has_begun)
-        rc = stop_child_jobs(job);
-    run->is_prepared = rc == 0;
-    return rc;
-}
-
-static int replay(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
-                  jobq__begun_step **begun_out, jobq_step *step_out)
-{
-    struct jobq__undo_run *run = job->undo_run;
-    jobq__begun_step *step;
-    bool is_next;
-    int rc = run->is_prepared ? 0 : prepare_run(job);
-
-    if (rc < 0 || job->suspended || (rc = jobq__steps_replay(job, name, kind, &step)) < 0)
-        return rc;
-    is_next =
-        step->occurrence == run->undos.next.occurrence && strcmp(name, run->undos.next.name) == 0;
-    if (is_next && !has_undo) {
-        refuse_undo(job, "the handler no longer gives it an undo; restore that, and retry the job");
-    } else if (is_next || jobq__step_has_ended(&step->record, jobq__steps_now(job))) {
-        *begun_out = step;
-        *step_out = jobq__step_of_record(&step->record);
-        step_out->handle = step->handle;
-        if (is_next)
-            step_out->state = JOBQ_STEP_UNDO;
-    } else {
-        step_out->state = JOBQ_STEP_SKIPPED;
-        run->skipped_step = run->skipped_step ? run->skipped_step : step->name;
-    }
-    return 0;
-}
-
-static int check_job(const jobq_job *job)
-{
-    if (!job)
-        return jobq__error_set(JOBQ_EINVAL, "job must not be NULL");
-    if (!job->ops)
-        return jobq__error_set(JOBQ_EINVAL, "a job that is attached to an event cannot run steps");
-    if (jobq__queue_is_internal(job->queue))
-        return jobq__error_set(JOBQ_EINVAL, "a failure hook cannot run steps; push a job instead");
-    return jobq__job_check_open(job, JOBQ_ELEASE);
-}
-
-int jobq__step_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
-                     jobq__begun_step **begun_out, jobq_step *step_out)
-{
-    int rc;
-
-    jobq__error_clear();
-    *begun_out = NULL;
-    if (!step_out)
-        return jobq__error_set(JOBQ_EINVAL, "step_out must not be NULL");
-    if ((rc = check_job(job)) < 0 || (rc = jobq__step_check_name("step", name)) < 0)
-        return rc;
-    *step_out = (jobq_step){.state = JOBQ_STEP_SUSPENDED, .handle = SIZE_MAX};
-    if (job->suspended || job->must_fail)
-        return 0;
-    if ((rc = jobq__job_check_uninterrupted(job)) < 0 || (rc = load(job)) < 0)
-        return rc;
-    if (job->undo_run)
-        return replay(job, name, kind, has_undo, begun_out, step_out);
-    job->cause.began_step = true;
-    return jobq__steps_begin(job, name, kind, has_undo, begun_out, step_out);
-}
-
 /* ---- the public functions -------------------------------------------------------------------- */
-
-int jobq_job_commit(jobq_job *job, jobq_step *step_out)
-{
-    jobq__begun_step *begun;
-    jobq__step_record record;
-    int rc = jobq__step_begin(job, JOBQ__COMMIT_NAME, JOBQ_STEP_KIND_COMMIT, /* has_undo */ false,
-                              &begun, step_out);
-
-    if (rc < 0 || step_out->state != JOBQ_STEP_RUNNING)
-        return rc;
-    record = begun->record;
-    record.state = JOBQ_STEP_DONE;
-    record.ended_at_ms = record.started_at_ms;
-    if ((rc = jobq__steps_write(job, begun, &(jobq__step_write){.record = &record})) == 0)
-        step_out->state = JOBQ_STEP_DONE;
-    return rc;
-}
 
 void jobq_job_give_up(jobq_job *job)
 {
@@ -292,12 +161,12 @@ static int fail_if_unfinished(jobq_job *job)
                      "the handler first reached step \"%s\", which has no stored outcome; leave "
                      "that step out while the job is being undone, and retry the job",
                      run->skipped_step);
-        refuse_undo(job, message);
+        jobq__undo_refuse(job, message);
     } else if (undos.pending > 0) {
         jobq__undos_explain_return(&undos, message, sizeof(message));
         end_with_message(job, run ? JOBQ__REASON_UNDO_FAILED : JOBQ__REASON_NOT_RETRYABLE, message);
     } else if (run) {
-        end_undone(job);
+        jobq__undo_finish(job);
     }
     return 0;
 }

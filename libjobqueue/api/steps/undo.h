@@ -1,20 +1,26 @@
 /* SPDX-License-Identifier: MIT
  *
- * Begins the steps of a run, which either continues its job or undoes it.
+ * The beginning and the end of a run that undoes its job.
  */
 #ifndef JOBQ_API_STEPS_UNDO_H
 #define JOBQ_API_STEPS_UNDO_H
 
 #include "orchestration/steps/store.h"
 
-/* Begins the next occurrence of a step. Clears the last error and checks the job, name and kind.
- *
- * If *step_out is SUSPENDED or SKIPPED because the step must not continue, *begun_out is NULL. If
- * it is UNDO, *begun_out still has the step's own record, and the caller must start the undo.
- * Otherwise it shows the record. Returns 0 or an error code. */
-int jobq__step_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
-                     jobq__begun_step **begun_out, jobq_step *step_out);
+struct jobq__undo_run {
+    jobq__undos undos;        /* as they were when the run began */
+    bool is_prepared;         /* the child jobs have been dealt with */
+    const char *skipped_step; /* the first step that was SKIPPED, or NULL */
+};
+
+/* Reads the job's steps, once. Sets job->undo_run if the job is being undone, and discards the
+ * steps if it was undone and has been retried since. Returns 0 or an error code. */
+int jobq__undo_load(jobq_job *job);
 /* Ends the run after an undo has succeeded or failed for good, and the job if nothing follows. */
 void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *step_out);
+/* Ends a job that has no undo left, with the error for which it gave up. */
+void jobq__undo_finish(jobq_job *job);
+/* Ends the job as undo_failed. `cause` says why the next undo cannot run. */
+void jobq__undo_refuse(jobq_job *job, const char *cause);
 
 #endif

@@ -124,10 +124,10 @@ typedef struct {
 } jobq_call;
 
 /* Pushes child jobs once, and waits until all have ended. *step_out is SUSPENDED, DONE, or FAILED
- * with the error of the first child job that failed. Unless it is SUSPENDED or SKIPPED, children_out[i] is the
- * outcome of the i-th child job. After the timeout, the unfinished child jobs are cancelled and
- * fail with "call_timed_out". Returns JOBQ_EINVAL if an earlier run had another count or keys.
- * @since 0.1 */
+ * with the error of the first child job that failed. Unless it is SUSPENDED or SKIPPED,
+ * children_out[i] is the outcome of the i-th child job. After the timeout, the unfinished child
+ * jobs are cancelled and fail with "call_timed_out". Returns JOBQ_EINVAL if an earlier run had
+ * another count or keys. @since 0.1 */
 JOBQ_API int jobq_job_call(jobq_job *job, const char *name, const jobq_call *call,
                            jobq_step *step_out, jobq_step *children_out);
 /* Reports that the sleep, wait or call `name` is concurrent with the one that suspended the job.
@@ -155,8 +155,8 @@ JOBQ_API int jobq_job_commit(jobq_job *job, jobq_step *step_out);
  * first. Makes no store call. @since 0.1 */
 JOBQ_API void jobq_job_give_up(jobq_job *job);
 /* The same for a framework that must not report the failure before the undos have run. If some are
- * pending, this suspends the job, keeps the error of jobq_job_set_error as the cause, and returns 1.
- * Otherwise, and if the job is being undone already, it returns 0 or an error code. `outcome`
+ * pending, this suspends the job, keeps the error of jobq_job_set_error as the cause, and returns
+ * 1. Otherwise, and if the job is being undone already, it returns 0 or an error code. `outcome`
  * sets the reason: JOBQ_OUTCOME_FAILED_BY_HANDLER or JOBQ_OUTCOME_NOT_RETRYABLE. @since 0.1 */
 JOBQ_API int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome);
 /* Returns 1 if this run only serves to undo the job, 0 or an error code. @since 0.1 */

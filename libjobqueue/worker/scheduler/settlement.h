@@ -30,7 +30,8 @@ void jobq__settlements_free(jobq__scheduler *scheduler);
 bool jobq__settlement_is_due(const jobq__scheduler *scheduler, const jobq__inflight *inflight);
 /* Call after an exchange. `resent`: the postponed settlements were due when it was prepared. */
 void jobq__settlement_schedule_resend(jobq__scheduler *scheduler, bool resent);
-/* The strings in `out` are valid until the exchange is complete. Returns false if it has to wait for a later exchange. */
+/* The strings in `out` are valid until the exchange is complete. Returns false if it has to wait
+ * for a later exchange. */
 bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflight,
                               jobq_settlement *out);
 /* Handles the job's `status`. Frees the entry unless the settlement must be repeated. */

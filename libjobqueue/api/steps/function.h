@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Starts the function or undo of a step that has begun.
+ */
+#ifndef JOBQ_API_STEPS_FUNCTION_H
+#define JOBQ_API_STEPS_FUNCTION_H
+
+#include "orchestration/steps/store.h"
+
+/* Starts a try of a RUNNING step. *step_out is FAILED if an interruption has used the last one.
+ * Returns 0 or an error code. */
+int jobq__function_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
+                         bool has_undo, jobq_step *step_out);
+/* Starts a try of the undo of a step for which jobq__step_begin has reported UNDO. *step_out is
+ * UNDO, or SUSPENDED if no try is left or the worker is stopping. Returns 0 or an error code. */
+int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
+                     jobq_step *step_out);
+/* Sets the public form of the step's record, with its handle. */
+void jobq__step_show(const jobq__begun_step *begun, jobq_step *step_out);
+/* Returns a copy of the failure in the job's arena, whose location names the step. */
+jobq__job_error jobq__step_error_copy(jobq_job *job, const char *name,
+                                      const jobq_step_failure *failure);
+
+#endif
