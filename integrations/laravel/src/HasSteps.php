@@ -137,7 +137,7 @@ trait HasSteps
      * @param mixed $payload only for a named job
      * @param \DateTimeInterface|\DateInterval|int|float|null $within when to cancel the child and fail the call, as in
      *     sleep()
-     * @param callable|null $undo as in step(), but it runs only if the child has succeeded
+     * @param callable|null $undo as in step(), but it runs only if the child has succeeded or committed
      * @param mixed $options push options of a named job, which must include `queue`
      * @throws ChildFailed which fails the job without a retry, unless it is caught
      */

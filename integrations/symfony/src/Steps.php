@@ -184,7 +184,7 @@ final class Steps
      *
      * @param object $message a message or an envelope that is routed to one jobqueue transport of the same store
      * @param int|float|null $within seconds after which the child is cancelled and the call fails; null is no limit
-     * @param (callable(): mixed)|(callable(Step): mixed)|null $undo as in step(), but only if the child has succeeded
+     * @param (callable(): mixed)|(callable(Step): mixed)|null $undo as in step(), if the child succeeded or committed
      * @throws ChildFailed unless it is caught, it fails the message without a retry
      */
     public function call(string $name, object $message, int|float|null $within = null, ?callable $undo = null): mixed

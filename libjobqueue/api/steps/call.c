@@ -453,18 +453,44 @@ static int read_last_outcomes(open_call *c)
     return report.p ? read_report(c, report) : 0;
 }
 
+/* Returns 1, 0 or a store error. */
+static int has_committed(jobq__store *store, const char *id)
+{
+    jobq__undos undos = {.commit_position = -1};
+    jobq_batch found = {0};
+    int rc = jobq__store_find(store, jobq__slice(NULL, 0), jobq__slice_text(id), &found);
+
+    if (rc == 0 && found.first)
+        rc = jobq__undos_read(store, found.first, &found, &undos);
+    jobq__batch_free(&found);
+    return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : undos.commit_position >= 0;
+}
+
+/* The effects of a child job also stay if only its result was lost, or if it failed after a commit.
+ * For the undo, it has succeeded without a result. */
+static int add_successes_without_result(open_call *c, jobq__store *store)
+{
+    int rc = 0;
+
+    for (size_t i = 0; rc >= 0 && i < c->children.count; i++) {
+        jobq_step *child = &c->children.outcomes[i];
+        const bool is_lost = child->error_class && strcmp(child->error_class, "result_lost") == 0;
+
+        if (child->state != JOBQ_STEP_DONE &&
+            (is_lost || (rc = has_committed(store, child->child_id)) > 0))
+            *child = (jobq_step){.state = JOBQ_STEP_DONE, .child_id = child->child_id};
+    }
+    return rc;
+}
+
 /* A child job that has not succeeded has undone its own steps. */
 static int start_undo(open_call *c, const jobq_conf *options, jobq_step *step_out)
 {
     const jobq__step_record *record = &c->step->record;
-    int rc = record->flow_id && record->state != JOBQ_STEP_DONE ? read_last_outcomes(c) : 0;
+    int rc = 0;
 
-    for (size_t i = 0; i < c->children.count; i++) {
-        jobq_step *child = &c->children.outcomes[i];
-
-        if (child->error_class && strcmp(child->error_class, "result_lost") == 0)
-            *child = (jobq_step){.state = JOBQ_STEP_DONE, .child_id = child->child_id};
-    }
+    if (record->flow_id && record->state != JOBQ_STEP_DONE && (rc = read_last_outcomes(c)) == 0)
+        rc = with_store(c, add_successes_without_result);
     rc = rc < 0 ? rc : jobq__undo_start(c->job, c->step, options, step_out);
     if (rc == 0 && step_out->state == JOBQ_STEP_UNDO && !find_child(c, JOBQ_STEP_DONE))
         return jobq_job_step_done(c->job, step_out, (jobq_step_value){0});

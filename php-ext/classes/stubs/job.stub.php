@@ -290,7 +290,7 @@ final class Job
      *
      * @param string|object $job the child job's name, or an object of a class with #[AsJob]
      * @param \DateInterval|int|float|null $within seconds after which the child job is cancelled and ChildFailed is thrown; null is no limit
-     * @param callable|null $undo as in step(), but it runs only if the child job has succeeded
+     * @param callable|null $undo as in step(), but it runs only if the child job has succeeded or committed
      * @phpstan-param (callable(): mixed)|(callable(Step): mixed)|null $undo
      * @param mixed $options push options by name
      * @throws ChildFailed

@@ -560,7 +560,7 @@ def _child_results(messages: dict[Any, Any], children: list[_Outcome]) -> dict[A
     """Returns the results of the child jobs that succeeded."""
     results = {}
     for (key, message), child in zip(messages.items(), children, strict=True):
-        if child.state == "done" and isinstance(message, TaskMessage):
+        if child.state == "done" and child.has_value and isinstance(message, TaskMessage):
             results[key] = message.task._arguments.decode_result(child.value)
         elif child.state == "done":
             results[key] = child.value

@@ -482,6 +482,14 @@ static void test_undo_of_a_call_runs_if_the_child_has_succeeded(void **state)
     assert_dead("aennKA", "not_retryable");
 }
 
+static void test_undo_of_a_call_runs_if_the_child_has_failed_after_its_commit(void **state)
+{
+    (void)state;
+    child_handler = "e.n";
+    start("ak", "n");
+    assert_dead("aenKA", "not_retryable");
+}
+
 static void test_failed_child_undoes_itself_before_its_parent(void **state)
 {
     (void)state;
@@ -572,6 +580,7 @@ int main(void)
         TEST(test_slower_of_two_cancellations_does_not_make_the_job_begin_again),
         TEST(test_cancellation_by_filter_can_be_repeated_after_an_error),
         TEST(test_undo_of_a_call_runs_if_the_child_has_succeeded),
+        TEST(test_undo_of_a_call_runs_if_the_child_has_failed_after_its_commit),
         TEST(test_failed_child_undoes_itself_before_its_parent),
         TEST(test_cancelled_parent_waits_for_the_undos_of_its_child),
         TEST(test_child_that_completes_after_the_cancellation_is_undone),
