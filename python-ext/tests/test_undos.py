@@ -10,7 +10,16 @@ from uuid import UUID
 
 import pytest
 
-from jobqueue import JobUndone, Queue, State, Step, StepError, Suspended, UndoFailed
+from jobqueue import (
+    ActionIncomplete,
+    JobUndone,
+    Queue,
+    State,
+    Step,
+    StepError,
+    Suspended,
+    UndoFailed,
+)
 from test_steps import CHARGE, Charge, price, start, task_group, tester, throw  # noqa: F401
 
 
@@ -259,3 +268,58 @@ def test_every_kind_of_worker_undoes_jobs(program, processes, concurrency):
     for n, cause in enumerate(["ZeroDivisionError", "", "jobqueue.SignalTimedOut"]):
         assert [what for job, what in run.records() if job == n] == ["b", "a", cause], run.err
     assert len(run.queue.dead()) == 3
+
+
+@pytest.mark.parametrize("has_fallback", [False, True])
+def test_caught_failure_undoes_its_own_step_before_the_job_goes_on(tester, has_fallback):
+    calls = []
+
+    def saga(job):
+        job.step("reserve", int, undo=lambda: calls.append("release"))
+        try:
+            job.step("card", throw, OSError("no reply"), undo=lambda: calls.append("refund"))
+        except StepError:
+            if has_fallback:
+                job.step("invoice", calls.append, "invoice")
+
+    start(tester, saga, tries=1)
+    tester.run_pending()
+    assert calls == ["refund"] + ["invoice"] * has_fallback
+
+
+def test_failed_undo_of_a_caught_failure_stops_the_job_until_it_is_retried(tester):
+    calls, replies = [], []
+
+    def saga(job):
+        with suppress(StepError):
+            job.step("card", throw, OSError("no reply"), undo=lambda: calls.append(replies.pop()))
+        job.step("invoice", calls.append, "invoice")
+
+    handle = start(tester, saga, tries=1)
+    pytest.raises(UndoFailed, tester.run_pending)
+    assert (handle.info().reason, calls) == ("undo_failed", [])
+    pytest.raises(ValueError, tester.queue.retry, handle, fresh=True).match("not finished")
+    replies.append("refund")
+    tester.queue.retry(handle)
+    tester.run_pending()
+    assert calls == ["refund", "invoice"]
+
+
+@pytest.mark.parametrize("options", [{"fresh": True}, {"step": "card"}])
+def test_caught_failure_that_was_undone_runs_again_with_a_new_key(tester, options):
+    charged, refunded = [], []
+
+    def charge(step: Step) -> None:
+        charged.append(step.key)
+        raise OSError("no reply")
+
+    def saga(job):
+        with suppress(StepError):
+            job.step("card", charge, undo=lambda step: refunded.append(step.key))
+        job.step("invoice", throw, OSError("refused"))
+
+    handle = start(tester, saga, tries=1)
+    tester.run_pending(raise_errors=False)
+    tester.queue.retry(handle, **options)
+    tester.run_pending(raise_errors=False)
+    assert charged == refunded and len(set(charged)) == 2

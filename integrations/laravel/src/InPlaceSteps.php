@@ -54,16 +54,21 @@ final class InPlaceSteps
     {
         $step = new Step($name);
         try {
-            return $result = $function($step);
+            $result = $function($step);
         } catch (\Throwable $e) {
             report($e);
+            // A failed step is undone whether or not the job catches the failure.
+            if ($undo) {
+                $this->runUndo($undo, new Step($name, key: $step->key));
+            }
 
             throw new StepFailed($name, $e);
-        } finally {
-            if ($undo) {
-                $this->undos[] = [$undo, new Step($name, key: $step->key, result: $result ?? null)];
-            }
         }
+        if ($undo) {
+            $this->undos[] = [$undo, new Step($name, key: $step->key, result: $result)];
+        }
+
+        return $result;
     }
 
     public function commit(): void
@@ -108,14 +113,23 @@ final class InPlaceSteps
     /** A failure is only reported, because an exception would keep Laravel from failing the job. */
     private function undo(): void
     {
-        foreach (array_reverse($this->undos) as [$undo, $step]) {
-            try {
-                $undo($step);
-            } catch (\Throwable $e) {
-                report(new UndoFailed("Cannot undo step [$step->name]: {$e->getMessage()}", previous: $e));
-
-                return;
+        try {
+            foreach (array_reverse($this->undos) as [$undo, $step]) {
+                $this->runUndo($undo, $step);
             }
+        } catch (UndoFailed $e) {
+            report($e);
+        }
+    }
+
+    private function runUndo(\Closure $undo, Step $step): void
+    {
+        try {
+            $undo($step);
+        } catch (\Throwable $e) {
+            $this->undos = [];
+
+            throw new UndoFailed("Cannot undo step [$step->name]: {$e->getMessage()}", previous: $e);
         }
     }
 }

@@ -237,3 +237,13 @@ def test_cancelled_batch_fails_a_begun_job_and_drops_a_new_one(app, commit, expe
     assert story(app) == expected and app.php("echo Queue::size();") == "0"
     [error] = app.query("SELECT exception FROM failed_jobs")
     assert "SkipIfBatchCancelled skipped the job" in error
+
+
+@pytest.mark.parametrize("fallback, expected", [("", ""), ("$job->book('d');", " +d")])
+def test_caught_failure_undoes_its_own_step(app, fallback, expected):
+    body = rf"try {{ {GIVING_UP['step'][0]}; }} catch (JobQueue\StepException) {{ {fallback} }}"
+    app.php(f"$job = {saga(body)};\ndispatch_sync($job);")
+    app.php(f"$job = {saga(body)};\nBus::chain([$job, job('next')])->dispatch();")
+    app.work()
+    assert story(app) == " ".join([f"+a +b +c -c{expected}"] * 2)
+    assert app.notes().count("next 1") == 1

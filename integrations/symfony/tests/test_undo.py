@@ -140,3 +140,11 @@ def test_undos_get_keys_results_and_retries(app):
     app.work("async")
     wait_until(lambda: len(app.events("Failed")) == 2)
     assert app.notes() == [{"good": {"n": 1}}, {"n": 1}, True]
+
+
+@pytest.mark.parametrize("fallback, expected", [("", ""), ("$this->book('d');", " +d")])
+def test_caught_failure_undoes_its_own_step(app, fallback, expected):
+    step = GIVING_UP["step"][0]
+    app.send(rf"{BOOK} try {{ {step}; }} catch (\JobQueue\StepException) {{ {fallback} }}")
+    assert work(app) == f"+a +b +c -c{expected}"
+    assert len(app.events("Handled")) == 1

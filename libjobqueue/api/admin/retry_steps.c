@@ -183,7 +183,7 @@ static int discard(jobq__store *store, const jobq_attachments *stored, const cha
     jobq__stored_step from = {0};
     int rc;
 
-    if (undos.is_requested && undos.pending > 0)
+    if ((undos.is_requested && undos.pending > 0) || undos.has_unfinished)
         return refuse(job, how, "its undos have not finished; a plain retry continues them");
     if (title && undos.done > 0)
         return refuse(job, how, "it was undone, so it can only begin again; use a plain retry");

@@ -156,14 +156,14 @@ static int64_t retry_delay(const jobq_job *job, const jobq__policy *policy, int6
     return is_late || (policy->tries > 0 && failures >= policy->tries) ? -1 : delay_ms;
 }
 
-jobq__job_error jobq__step_error_copy(jobq_job *job, const char *name,
+jobq__job_error jobq__step_error_copy(jobq_job *job, const jobq__begun_step *begun,
                                       const jobq_step_failure *failure)
 {
     const char *location = failure->where ? failure->where : "";
     char where[JOBQ__JOB_ERROR_WHERE_MAX];
 
-    jobq__format(where, sizeof(where), "%sstep \"%s\"%s%s", job->undo_run ? "undo of " : "", name,
-                 *location ? " at " : "", location);
+    jobq__format(where, sizeof(where), "%sstep \"%s\"%s%s", is_undo(begun) ? "undo of " : "",
+                 begun->name, *location ? " at " : "", location);
     return jobq__job_error_copy(
         job, &job->arena,
         (jobq__job_error){jobq__slice_text(failure->error_class ? failure->error_class : ""),
@@ -197,8 +197,8 @@ static void add_failure(const jobq_job *job, jobq__step_record *record, jobq__jo
 static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step_failure *failure,
                          jobq_step *step_out)
 {
-    const jobq__job_error error = jobq__step_error_copy(job, begun->name, failure);
-    const jobq__policy policy = jobq__steps_policy(job, failure->options);
+    const jobq__job_error error = jobq__step_error_copy(job, begun, failure);
+    const jobq__policy policy = jobq__steps_policy(job, failure->options, is_undo(begun));
     jobq__step_record record = begun->record;
     const int64_t delay_ms =
         forbids_retry(&policy, failure) ? -1 : retry_delay(job, &policy, record.failures + 1);
@@ -269,7 +269,7 @@ static void add_interruption(jobq_job *job, jobq__begun_step *begun, jobq__polic
     record->error_code = failure.code;
     policy.backoff = (jobq__backoff){.count = 1};
     add_failure(
-        job, record, jobq__step_error_copy(job, begun->name, &failure),
+        job, record, jobq__step_error_copy(job, begun, &failure),
         retry_delay(job, &policy, record->failures + 1) < 0 || forbids_retry(&policy, &failure) ||
             (policy.tries == 0 && policy.max_crashes > 0 && record->crashes >= policy.max_crashes));
 }
@@ -295,7 +295,7 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
         rc = jobq__steps_write(job, begun, &write);
     if (rc < 0 || begun->record.state != JOBQ_STEP_RUNNING)
         return rc;
-    begun->where = jobq__step_error_copy(job, begun->name, &(jobq_step_failure){0}).where.p;
+    begun->where = jobq__step_error_copy(job, begun, &(jobq_step_failure){0}).where.p;
     begun->timeout_ms = policy->timeout_ms;
     begun->backoff_ms = retry_delay(job, policy, begun->record.failures + 1);
     jobq__steps_set_running(job, begun, true);
@@ -305,7 +305,7 @@ static int start_try(jobq_job *job, jobq__begun_step *begun, const jobq__policy 
 int jobq__function_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *options,
                          bool has_undo, jobq_step *step_out)
 {
-    const jobq__policy policy = jobq__steps_policy(job, options);
+    const jobq__policy policy = jobq__steps_policy(job, options, /* is_undo */ false);
     const int rc = start_try(job, begun, &policy, has_undo);
 
     if (rc == 0)
@@ -317,7 +317,7 @@ int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *op
                      jobq_step *step_out)
 {
     const jobq__step_record step = begun->record;
-    const jobq__policy policy = jobq__steps_policy(job, options);
+    const jobq__policy policy = jobq__steps_policy(job, options, /* is_undo */ true);
     int rc;
 
     if (jobq__steps_suspend_if_stopping(job, step_out))

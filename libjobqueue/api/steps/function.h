@@ -18,7 +18,7 @@ int jobq__undo_start(jobq_job *job, jobq__begun_step *begun, const jobq_conf *op
 /* Sets the public form of the step's record, with its handle. */
 void jobq__step_show(const jobq__begun_step *begun, jobq_step *step_out);
 /* Returns a copy of the failure in the job's arena, whose location names the step. */
-jobq__job_error jobq__step_error_copy(jobq_job *job, const char *name,
+jobq__job_error jobq__step_error_copy(jobq_job *job, const jobq__begun_step *begun,
                                       const jobq_step_failure *failure);
 
 #endif

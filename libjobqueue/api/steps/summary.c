@@ -38,6 +38,8 @@ static jobq_undo_state undo_state_of(const jobq__step_list *list)
 
     if (job->state == JOBQ_DONE)
         return JOBQ_UNDO_STATE_NONE;
+    if (job->state == JOBQ_DEAD && undos->has_unfinished)
+        return JOBQ_UNDO_STATE_FAILED;
     if (!undos->is_requested)
         return undos->pending > 0 ? JOBQ_UNDO_STATE_PENDING : JOBQ_UNDO_STATE_NONE;
     if (job->state != JOBQ_DEAD)

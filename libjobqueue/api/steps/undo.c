@@ -81,13 +81,15 @@ static void end_with_message(jobq_job *job, uint8_t reason, const char *message)
                             (jobq__job_error){.message = jobq__slice_text(message)});
 }
 
-/* The error's message says why the next undo cannot succeed. */
-static void end_undo_failed(jobq_job *job, jobq__job_error error)
+/* The error's message says why the undo of that step cannot succeed. */
+static void end_undo_failed(jobq_job *job, const char *name, int64_t occurrence,
+                            jobq__job_error error)
 {
-    char message[JOBQ__JOB_ERROR_MESSAGE_MAX];
+    char message[JOBQ__JOB_ERROR_MESSAGE_MAX], number[24] = "";
 
-    jobq__format(message, sizeof(message), "cannot undo step \"%s\": %s",
-                 job->undo_run->undos.next.name,
+    if (occurrence > 0)
+        jobq__format(number, sizeof(number), " #%llu", (unsigned long long)occurrence + 1);
+    jobq__format(message, sizeof(message), "cannot undo step \"%s%s\": %s", name, number,
                  error.message.p ? (const char *)error.message.p : "");
     error.message = jobq__slice_text(message);
     jobq__job_force_failure(job, JOBQ_OUTCOME_NOT_RETRYABLE, JOBQ__REASON_UNDO_FAILED, error);
@@ -95,7 +97,10 @@ static void end_undo_failed(jobq_job *job, jobq__job_error error)
 
 void jobq__undo_refuse(jobq_job *job, const char *cause)
 {
-    end_undo_failed(job, (jobq__job_error){.message = jobq__slice_text(cause)});
+    const jobq__stored_step *next = &job->undo_run->undos.next;
+
+    end_undo_failed(job, next->name, next->occurrence,
+                    (jobq__job_error){.message = jobq__slice_text(cause)});
 }
 
 void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *step_out)
@@ -103,11 +108,12 @@ void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *
     const jobq__step_record *record = &undo->record;
 
     if (record->state != JOBQ_STEP_DONE)
-        end_undo_failed(job, (jobq__job_error){jobq__slice_text(record->error_class),
-                                               jobq__slice_text(record->error_message),
-                                               jobq__slice_text(record->error_where),
-                                               jobq__slice_text(record->error_trace)});
-    else if (job->undo_run->undos.pending == 1)
+        end_undo_failed(job, undo->name, undo->occurrence,
+                        (jobq__job_error){jobq__slice_text(record->error_class),
+                                          jobq__slice_text(record->error_message),
+                                          jobq__slice_text(record->error_where),
+                                          jobq__slice_text(record->error_trace)});
+    else if (job->undo_run && job->undo_run->undos.pending == 1)
         jobq__undo_finish(job);
     jobq__steps_suspend(job, jobq__steps_now(job), step_out);
 }
@@ -180,12 +186,13 @@ int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
 {
     int rc = load_if_stored(job);
 
-    if (rc <= 0 || job->cause.began_step)
-        return rc < 0 ? rc : 0;
-    if (!job->suspended && !job->must_fail && !job->settled && (rc = fail_if_unfinished(job)) < 0)
+    if (rc <= 0)
         return rc;
-    if (job->forced_reason == JOBQ__REASON_NONE)
-        return 0;
+    if (!job->suspended && !job->must_fail && !job->settled)
+        rc =
+            job->cause.began_step ? jobq__steps_undo_caught_failures(job) : fail_if_unfinished(job);
+    if (rc < 0 || job->forced_reason == JOBQ__REASON_NONE)
+        return rc < 0 ? rc : 0;
     job->suspended = false;
     *end_out = (jobq_undo_end){.is_undone =
                                    job->undo_run && job->forced_reason != JOBQ__REASON_UNDO_FAILED,

@@ -13,7 +13,8 @@
  *
  * A step can have an undo, which is pending from the step's start. If the job gives up or is
  * cancelled, each further run replays the stored steps up to the newest one whose undo is pending,
- * and runs that undo in the step's place. After the last one, the job is dead.
+ * and runs that undo in the step's place. After the last one, the job is dead. If the handler goes
+ * on after the failure of a function, the next run undoes only that step, and the job continues.
  *
  * The functions that take a job return 0, JOBQ_ELEASE if the lease is lost or the handler was
  * interrupted, JOBQ_ELIMIT if a value or the job's steps are too large, JOBQ_EPAYLOAD, JOBQ_EINVAL
@@ -40,12 +41,11 @@ typedef enum {
     JOBQ_STEP_FAILED,    /* see `error_class` and `error_message`; `value` is the error's code */
     JOBQ_STEP_TIMED_OUT, /* no signal arrived in time */
     JOBQ_STEP_SUSPENDED, /* the job waits; the handler should return */
-    /* The next two occur only while the job is being undone. */
     /* Run the step's undo, and report its checkpoints and its end as those of a RUNNING step. That
      * end makes the step SUSPENDED, and the undo's result is ignored. */
     JOBQ_STEP_UNDO,
-    /* The step has no outcome to replay, and must not run. The handler should return, unless a
-     * concurrent branch can still reach the step whose undo is next. */
+    /* The job is being undone, and the step has no outcome to replay. The handler should return,
+     * unless a concurrent branch can still reach the step whose undo is next. */
     JOBQ_STEP_SKIPPED
 } jobq_step_state;
 
@@ -173,8 +173,9 @@ typedef struct {
 /* Call this when the handler has returned, or a step has ended its run. Returns 1 if the job must
  * fail: its last undo has run, an undo has failed for good or was not reached, or the handler has
  * skipped all steps although undos are pending. The job then no longer counts as suspended, and
- * becomes dead with that error however it is settled. Otherwise returns 0 or an error code. It may
- * be repeated, and makes no store call for a job without steps. @since 0.1 */
+ * becomes dead with that error however it is settled. Otherwise returns 0 or an error code; the job
+ * is then suspended if a caught failure is still to be undone. It may be repeated, and makes no
+ * store call for a job without steps. @since 0.1 */
 JOBQ_API int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out);
 
 /* ---- outside a handler ----------------------------------------------------------------------- */

@@ -49,6 +49,22 @@ static void add_record(write_list *list, char letter, const jobq__stored_step *s
     add_write(list, letter, step, &encoded);
 }
 
+/* Gives an undone step a new idempotency key, and lets it have a pending undo again. */
+static void renew_key(write_list *list, const jobq__stored_step *step,
+                      const jobq__step_record *undo)
+{
+    jobq__buf generation = {0};
+    jobq__step_key key;
+    jobq_slice copy;
+
+    jobq__encode_int(&generation, undo->done_in_fence);
+    add_write(list, JOBQ__KEY_GENERATION, step, &generation);
+    jobq__step_key_make(&key, JOBQ__KEY_UNDO, step->name, step->occurrence);
+    copy = jobq__arena_slice(list->arena, key.bytes, key.n);
+    list->is_out_of_memory |= !copy.p;
+    add_deletion(list, copy);
+}
+
 static char letter_of(jobq_kv item)
 {
     return *(const char *)item.key.p;
@@ -79,16 +95,10 @@ int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
     for (size_t i = 0; undos->done > 0 && i < undos->item_count; i++)
         if (is_obsolete(undos, undos->items[i]))
             add_deletion(&list, undos->items[i].key);
-    for (size_t i = 0; i < undos->item_count; i++) {
-        jobq__buf generation = {0};
-
-        if (!jobq__stored_step_read(undos->items[i], JOBQ__KEY_UNDO, &undo) ||
-            undo.record.state != JOBQ_STEP_DONE)
-            continue;
-        jobq__encode_int(&generation, undo.record.done_in_fence);
-        add_write(&list, JOBQ__KEY_GENERATION, &undo, &generation);
-        add_deletion(&list, undo.key);
-    }
+    for (size_t i = 0; i < undos->item_count; i++)
+        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_UNDO, &undo) &&
+            undo.record.state == JOBQ_STEP_DONE)
+            renew_key(&list, &undo, &undo.record);
     add_deletion(&list, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY));
     return list.is_out_of_memory ? jobq__error_nomem() : 0;
 }
@@ -114,6 +124,13 @@ static bool read_other_record(const jobq__undos *undos, char letter, const jobq_
     return stored.p && jobq__step_record_decode(stored, out);
 }
 
+static bool was_undone_alone(const jobq__undos *undos, const jobq__stored_step *step,
+                             jobq__step_record *undo_out)
+{
+    return read_other_record(undos, JOBQ__KEY_UNDO, step, undo_out) &&
+           undo_out->is_for_caught_failure && undo_out->state == JOBQ_STEP_DONE;
+}
+
 /* While undos are pending, a replay must be able to reach them even if the step does not succeed
  * again, so its record is kept under another key. */
 static int discard_step(write_list *list, const jobq__stored_step *step)
@@ -127,6 +144,8 @@ static int discard_step(write_list *list, const jobq__stored_step *step)
         return jobq__error_set(JOBQ_EINVAL,
                                "step \"%s\" has not been undone, and would push new child jobs",
                                step->name);
+    if (was_undone_alone(list->undos, step, &other))
+        renew_key(list, step, &other);
     if (list->undos->pending > 0 &&
         !(read_other_record(list->undos, JOBQ__KEY_DISCARDED, step, &other) &&
           jobq__step_got_further(&other, &step->record)))
@@ -135,10 +154,13 @@ static int discard_step(write_list *list, const jobq__stored_step *step)
     return 0;
 }
 
-/* A step that has not succeeded keeps its checkpoint or child jobs. */
+/* A step that has neither succeeded nor been undone keeps its checkpoint or child jobs. */
 static int repeat_step(write_list *list, jobq__stored_step step, int64_t fence)
 {
-    if (step.record.state == JOBQ_STEP_DONE || step.record.kind == JOBQ_STEP_KIND_SLEEP)
+    jobq__step_record undo;
+
+    if (step.record.state == JOBQ_STEP_DONE || step.record.kind == JOBQ_STEP_KIND_SLEEP ||
+        was_undone_alone(list->undos, &step, &undo))
         return discard_step(list, &step);
     if (jobq__step_has_failed(&step.record))
         step.record.failed_in_fence = fence;

@@ -96,8 +96,10 @@ void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
         jobq__encode_text(out, record->error_trace);
         encode_value(out, record->error_code);
     }
-    if (record->kind == JOBQ_STEP_KIND_UNDO)
+    if (record->kind == JOBQ_STEP_KIND_UNDO) {
         jobq__encode_int(out, record->done_in_fence);
+        jobq__buf_addc(out, (char)record->is_for_caught_failure);
+    }
     jobq__record_seal(out, start);
 }
 
@@ -135,8 +137,10 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
         out->error_trace = jobq__decode_text(&in);
         out->error_code = decode_value(&in);
     }
-    if (kind == JOBQ_STEP_KIND_UNDO)
+    if (kind == JOBQ_STEP_KIND_UNDO) {
         out->done_in_fence = jobq__decode_int(&in);
+        out->is_for_caught_failure = jobq__decode_byte(&in);
+    }
     return jobq__record_close(&in) == JOBQ__RECORD_READABLE;
 }
 

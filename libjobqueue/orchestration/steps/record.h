@@ -58,7 +58,8 @@ typedef struct {
     jobq_step_value error_code;
     /* The fence of the run in which the step failed or timed out; 0 once that has been handled. */
     int64_t failed_in_fence;
-    int64_t done_in_fence; /* of an undo: the fence of the run in which it succeeded, or 0 */
+    bool is_for_caught_failure; /* of an undo: it runs although the job continues */
+    int64_t done_in_fence;      /* of an undo: the fence of the run in which it succeeded, or 0 */
 } jobq__step_record;
 
 /* A record with its key. It points into the attachment. */

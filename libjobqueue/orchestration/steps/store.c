@@ -475,13 +475,13 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
 
 /* ---- running functions ----------------------------------------------------------------------- */
 
-jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options)
+jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options, bool is_undo)
 {
     jobq__policy policy = job->policy;
 
     policy.timeout_ms = job->steps->job_timeout_ms;
     jobq__policy_apply_step(&policy, options);
-    if (job->undo_run && policy.retry_until_at_ms) { /* that deadline may be why the job gave up */
+    if (is_undo && policy.retry_until_at_ms) { /* that deadline may be why the job gave up */
         policy.retry_until_at_ms = 0;
         policy.tries = policy.tries ? policy.tries : LATE_UNDO_TRIES;
     }
@@ -530,26 +530,64 @@ bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *st
 
 /* ---- failures and suspensions ---------------------------------------------------------------- */
 
-/* The step that follows a failure may compensate for it, so that failure must never be reopened. */
+static jobq_slice get_of_step(const jobq_job *job, char letter, const jobq__begun_step *step)
+{
+    jobq__step_key key;
+
+    return jobq__steps_get(job, jobq__step_key_make(&key, letter, step->name, step->occurrence));
+}
+
+/* Returns 1 for a failed function whose undo is pending, 0 or an error code. */
+static int needs_undo(jobq_job *job, const jobq__begun_step *step)
+{
+    jobq__step_record undo;
+    jobq__undos undos;
+    int rc;
+
+    if (!step->has_undo || step->record.kind != JOBQ_STEP_KIND_FUNCTION ||
+        step->record.state != JOBQ_STEP_FAILED ||
+        !jobq__step_record_decode(get_of_step(job, JOBQ__KEY_UNDO, step), &undo) ||
+        undo.state == JOBQ_STEP_DONE)
+        return 0;
+    rc = jobq__steps_undos(job, &undos);
+    return rc < 0 ? rc : jobq__undo_is_pending(&undos, &undo);
+}
+
+/* The code that follows a failure may compensate for it, so that failure must never be reopened.
+ * That code also assumes that the step had no effect, so the next run first undoes it. */
+static int mark_handled(jobq_job *job, jobq__begun_step *step)
+{
+    jobq__step_write write = {.record = &step->record, .is_repetition = true};
+    int rc;
+
+    step->record.failed_in_fence = 0;
+    if ((rc = jobq__steps_write(job, step, &write)) == 0 && (rc = needs_undo(job, step)) > 0)
+        jobq__job_suspend(job, /* delay_ms */ 0);
+    return rc < 0 ? rc : 0;
+}
+
 static int mark_failures_handled(jobq_job *job)
 {
     jobq__begun_step **link = &job->steps->failed;
+    int rc = 0;
 
-    while (*link) {
-        jobq__begun_step *step = *link;
-        jobq__step_write write = {.record = &step->record, .is_repetition = true};
-        int rc;
-
-        if (job->has_concurrent_steps && !step->is_caught) {
-            link = &step->next_failed;
-            continue;
-        }
-        step->record.failed_in_fence = 0;
-        if ((rc = jobq__steps_write(job, step, &write)) < 0)
-            return rc;
-        *link = step->next_failed;
+    while (rc == 0 && *link) {
+        if (job->has_concurrent_steps && !(*link)->is_caught)
+            link = &(*link)->next_failed;
+        else if ((rc = mark_handled(job, *link)) == 0)
+            *link = (*link)->next_failed;
     }
-    return 0;
+    return rc;
+}
+
+int jobq__steps_undo_caught_failures(jobq_job *job)
+{
+    int rc = 0;
+
+    for (jobq__begun_step *step = job->steps->failed; rc == 0 && step; step = step->next_failed)
+        if ((rc = needs_undo(job, step)) > 0)
+            rc = mark_handled(job, step);
+    return rc;
 }
 
 static void reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
@@ -643,11 +681,17 @@ static int read_record(const jobq_job *job, jobq__begun_step *step, jobq_step_ki
                                jobq_step_kind_name(kind));
 }
 
-static jobq_slice get_of_step(const jobq_job *job, char letter, const jobq__begun_step *step)
+/* Returns 1 if the undo must run now, because the step's failure was caught, 0 or an error code. */
+static int add_undo(jobq_job *job, jobq__begun_step *step)
 {
-    jobq__step_key key;
+    int rc = 0;
 
-    return jobq__steps_get(job, jobq__step_key_make(&key, letter, step->name, step->occurrence));
+    step->has_undo = true;
+    step->lacks_undo = !get_of_step(job, JOBQ__KEY_UNDO, step).p;
+    /* A deployment has added the undo to a step that had already begun. */
+    if (step->lacks_undo && step->is_stored)
+        rc = jobq__steps_write(job, step, &(jobq__step_write){0});
+    return rc < 0 || step->record.failed_in_fence ? rc : needs_undo(job, step);
 }
 
 int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
@@ -663,10 +707,7 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool
         return rc;
     reopen_if_retried(job, step);
     track_failure(job->steps, step);
-    step->lacks_undo = has_undo && !get_of_step(job, JOBQ__KEY_UNDO, step).p;
-    /* A deployment has added the undo to a step that had already begun. */
-    if (step->lacks_undo && step->is_stored &&
-        (rc = jobq__steps_write(job, step, &(jobq__step_write){0})) < 0)
+    if (has_undo && (rc = add_undo(job, step)) < 0)
         return rc;
     if (step->record.state == JOBQ_STEP_RUNNING && jobq__steps_suspend_if_stopping(job, step_out))
         return 0;
@@ -674,6 +715,8 @@ int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool
         return jobq__job_lease_lost_error(job);
     *step_out = jobq__step_of_record(&step->record);
     step_out->handle = step->handle;
+    if (rc > 0)
+        step_out->state = JOBQ_STEP_UNDO;
     *begun_out = step;
     return 0;
 }
@@ -712,6 +755,7 @@ int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step)
     if ((rc = read_record(job, step, JOBQ_STEP_KIND_UNDO)) < 0)
         return rc;
     reopen_if_retried(job, step);
+    step->record.is_for_caught_failure = !job->undo_run;
     if (step->record.started_at_ms == 0)
         step->record.started_at_ms = jobq__steps_now(job);
     return 0;

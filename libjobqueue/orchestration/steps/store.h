@@ -16,8 +16,9 @@ typedef struct jobq__begun_step {
     int64_t occurrence;
     size_t handle;
     jobq_slice key;
-    bool is_stored;  /* `record` was read from the store or saved */
-    bool lacks_undo; /* it has an undo, whose record the next write must add */
+    bool is_stored; /* `record` was read from the store or saved */
+    bool has_undo;
+    bool lacks_undo; /* the next write must add the record of that undo */
     bool is_caught;  /* see jobq_job_step_caught */
     /* If it is not stored: RUNNING, with its kind, position and start time. */
     jobq__step_record record;
@@ -33,18 +34,21 @@ int jobq__steps_load(jobq_job *job);
 /* Begins the next occurrence of a step. A new step marks the run's failures as handled.
  * If the job is suspended, now or already, *begun_out is NULL and *step_out is SUSPENDED. That
  * happens to a step that is not stored if the worker is stopping or the job is cancelled. Otherwise
- * *step_out shows the record. */
+ * *step_out shows the record, or is UNDO for a caught failure whose undo is pending. */
 int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
                       jobq__begun_step **begun_out, jobq_step *step_out);
+/* For a handler that has returned: suspends the job if it has caught the failure of a step whose
+ * undo is pending, so that the next run undoes that step. */
+int jobq__steps_undo_caught_failures(jobq_job *job);
 /* Begins the next occurrence of a step only to read its record, for a job that is being undone. */
 int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
                        jobq__begun_step **begun_out);
-/* Makes such a step stand for its undo from now on. */
+/* Makes a step stand for its undo from now on. */
 int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step);
 /* Summarizes the cache. The items are not in key order. */
 int jobq__steps_undos(jobq_job *job, jobq__undos *out);
 /* Returns the job's policy with the options of a step, which may be NULL. */
-jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options);
+jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options, bool is_undo);
 /* Tells the job's owner that the function of a step runs from now on, or has ended. */
 void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_running);
 /* Whether an earlier run may have ended inside the function of this RUNNING step. */

@@ -65,7 +65,8 @@ static int64_t find_commit_position(const jobq_kv *items, size_t count)
 
 bool jobq__undo_is_pending(const jobq__undos *undos, const jobq__step_record *undo)
 {
-    return undo->state != JOBQ_STEP_DONE && undo->position > undos->commit_position;
+    return undo->state != JOBQ_STEP_DONE &&
+           (undo->position > undos->commit_position || undo->started_at_ms > 0);
 }
 
 static void add_undo(jobq__undos *undos, jobq_kv item)
@@ -75,8 +76,11 @@ static void add_undo(jobq__undos *undos, jobq_kv item)
     /* An unreadable undo comes first, so that the job reports it. */
     if (!jobq__stored_step_read(item, JOBQ__KEY_UNDO, &undo))
         undo.record = (jobq__step_record){.position = INT64_MAX};
-    undos->has_begun |= undo.record.started_at_ms > 0;
-    undos->done += undo.record.state == JOBQ_STEP_DONE;
+    undos->has_unfinished |= undo.record.started_at_ms > 0 && undo.record.state != JOBQ_STEP_DONE;
+    if (!undo.record.is_for_caught_failure) {
+        undos->has_begun |= undo.record.started_at_ms > 0;
+        undos->done += undo.record.state == JOBQ_STEP_DONE;
+    }
     if (undo.record.done_in_fence > undos->last_fence)
         undos->last_fence = undo.record.done_in_fence;
     if (jobq__undo_is_pending(undos, &undo.record) &&

@@ -19,6 +19,8 @@ typedef struct {
     /* The undos that have neither succeeded nor been ended by a commit. */
     size_t pending;
     jobq__stored_step next; /* the newest of them */
+    bool has_unfinished;    /* one of them has started */
+    /* The next two leave out the undos of caught failures. */
     size_t done;
     bool has_begun;    /* an undo has started */
     bool is_requested; /* with `pending`, the job is being undone; with only `done`, it was */

@@ -253,7 +253,8 @@ final class Job
 
     /**
      * For frameworks: call this when the handler has returned or was suspended. After an exception the job no longer
-     * counts as suspended, and becomes dead however it is settled.
+     * counts as suspended, and becomes dead however it is settled. It can also suspend the job, to undo a step whose
+     * failure the handler has caught.
      *
      * @internal
      * @throws JobUndone

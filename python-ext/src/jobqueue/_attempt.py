@@ -233,7 +233,7 @@ class Attempt:
         if self.job.is_suspended():
             self._set_outcome(_core.OUTCOME_SUSPENDED)
             self.error = take_retried_error(self.job)
-            if self.error is not None and self.job.is_undoing():
+            if self.error is not None and self.job._run.has_failed_undo:
                 self._log_failure(self.error)
         elif self.job._interrupt and not self.explicit_outcome:
             self.outcome = self.job._resolve_outcome(self.outcome)
@@ -482,7 +482,9 @@ class Attempt:
         if job._outcome is not None:
             is_failed = job._outcome[0] == _core.OUTCOME_FAILED_BY_HANDLER
             return job._outcome[0] == _core.OUTCOME_DONE or (is_failed and job.is_undoing())
-        return not job._interrupt and (error is None or _is_raised_by_step(error))
+        if job._interrupt:
+            return False
+        return error is None or (_is_raised_by_step(error) and job.is_undoing())
 
     def _call_next_finished(self) -> bool:
         return all(

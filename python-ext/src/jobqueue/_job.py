@@ -67,7 +67,7 @@ class JobMethods:
         if error is not None:
             return _fail_attempt(self, "release", delay, error)
         _require_undecided(self, "release")
-        if self._kind == "reserved" and self._run is not None:
+        if self._kind == "reserved" and self._run is not None and self.is_undoing():
             self._check_undos()  # a job that cannot reach its undo must not be released forever
         self._set_outcome(_core.OUTCOME_RELEASED, delay, None)
 

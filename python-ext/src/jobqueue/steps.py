@@ -98,6 +98,7 @@ class _Run:
         self.branches = Branches(self.running)
         self.waits = 0  # the sleeps, waits and calls that have not yet returned or raised
         self.retried_error: Exception | None = None  # of a step that awaits its next try
+        self.has_failed_undo = False  # Attempt logs that error, unless it has ended the job
         self.invalid_value: str | None = None  # the message of an InvalidStepValue that was raised
         self.in_thread: Callable[[Callable[[], Any]], Awaitable[Any]]
         self.in_thread = functools.partial(_in_thread, thread)
@@ -369,7 +370,9 @@ class Step(Generic[C]):
                 raise error from error.__cause__
             if _Outcome(*fields).state == "suspended":
                 _Run.of(job).retried_error = error
-                if self._function is not self._undo:  # Attempt learns whether an undo is retried
+                if self._function is self._undo:
+                    _Run.of(job).has_failed_undo = True
+                else:
                     log_failed_attempt(job, "suspended", error)
             # After a final failure too, so that the handler compensates in a fresh run.
             return _unless_suspended(self.name, ("suspended",) if job.is_suspended() else fields)

@@ -24,16 +24,22 @@ final class InPlaceSteps
 
     public function step(string $name, \Closure $function, ?\Closure $undo): mixed
     {
-        [$step, $result] = [new Step($name), null];
+        $step = new Step($name);
         try {
-            return $result = $function($step);
+            $result = $function($step);
         } catch (\Throwable $e) {
-            throw $this->failedWith ?? new StepFailed($name, $e);
-        } finally {
+            // A failed step is undone whether or not the handler catches the failure.
             if ($undo) {
-                $this->addUndo($undo, new Step($name, key: $step->key, result: $result));
+                $this->runUndo($undo, new Step($name, key: $step->key));
             }
+
+            throw $this->failedWith ?? new StepFailed($name, $e);
         }
+        if ($undo) {
+            $this->addUndo($undo, new Step($name, key: $step->key, result: $result));
+        }
+
+        return $result;
     }
 
     public function addUndo(\Closure $undo, Step $step): void
@@ -50,11 +56,18 @@ final class InPlaceSteps
     public function undo(): void
     {
         foreach (array_reverse($this->undos) as [$undo, $step]) {
-            try {
-                $undo($step);
-            } catch (\Throwable $e) {
-                throw new UndoFailed("Cannot undo step \"$step->name\": {$e->getMessage()}", previous: $e);
-            }
+            $this->runUndo($undo, $step);
+        }
+    }
+
+    private function runUndo(\Closure $undo, Step $step): void
+    {
+        try {
+            $undo($step);
+        } catch (\Throwable $e) {
+            $this->undos = [];
+
+            throw new UndoFailed("Cannot undo step \"$step->name\": {$e->getMessage()}", previous: $e);
         }
     }
 }

@@ -113,7 +113,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
             // A handler that has returned without reaching its undo must not count as successful.
             self::checkUndos($isSuspended ? $result : $envelope, $stamp, $job);
         }
-        if (!$throttled && !$isSuspended && !$stamp->endsCancelled) {
+        if (!$throttled && !$job->isSuspended() && !$stamp->endsCancelled) {
             return $result;
         }
         $stamp->transport->suspend($stamp, $result, $throttled);

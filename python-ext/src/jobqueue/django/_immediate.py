@@ -102,6 +102,8 @@ class ImmediateJob(StepMethods):
 
     def _step_failed(self, handle: int, texts: Any, code: Any, *retries: Any) -> _Outcome:
         self._has_failed_step = True
+        if handle in self._undos:  # whether or not the task catches the failure
+            self._run_undo(*self._undos.pop(handle))
         return _Outcome("failed", handle, True, code, *(text.decode() for text in texts))
 
     def _sleep(self, name: str, seconds: Any) -> _Outcome:
@@ -119,14 +121,16 @@ class ImmediateJob(StepMethods):
         """Runs the pending undos, newest first. Raises UndoFailed at the first one that fails."""
         self._is_undoing = True
         while self._undos:
-            _, (step, begun) = self._undos.popitem()
-            try:
-                with step._running(begun) as undo:
-                    if is_awaitable(value := undo(step)):
-                        async_to_sync(await_result)(value)
-            except Exception as error:
-                self._undos.clear()
-                raise UndoFailed(f'the undo of the step "{step.name}" failed: {error}') from error
+            self._run_undo(*self._undos.popitem()[1])
+
+    def _run_undo(self, step: Step[Any], begun: _Outcome) -> None:
+        try:
+            with step._running(begun) as undo:
+                if is_awaitable(value := undo(step)):
+                    async_to_sync(await_result)(value)
+        except Exception as error:
+            self._undos.clear()
+            raise UndoFailed(f'the undo of the step "{step.name}" failed: {error}') from error
 
     def is_undoing(self) -> bool:
         return self._is_undoing
