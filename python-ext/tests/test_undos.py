@@ -323,3 +323,15 @@ def test_caught_failure_that_was_undone_runs_again_with_a_new_key(tester, option
     tester.queue.retry(handle, **options)
     tester.run_pending(raise_errors=False)
     assert charged == refunded and len(set(charged)) == 2
+
+
+def test_run_that_returns_before_a_step_with_a_pending_undo_does_not_complete(tester):
+    def saga(job):
+        job.step("reserve", int, undo=int)
+        if job.deliveries == 1:
+            job.step("charge", int, undo=int)
+            job.release(0)
+
+    handle = start(tester, saga)
+    pytest.raises(UndoFailed, tester.run_pending).match('without reaching step "charge"')
+    assert handle.info().state == State.DEAD

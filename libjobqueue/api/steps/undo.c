@@ -177,6 +177,24 @@ static int fail_if_unfinished(jobq_job *job)
     return 0;
 }
 
+/* For a handler that has returned after some steps. An earlier run may have got further. */
+static int check_completion(jobq_job *job)
+{
+    char message[JOBQ__UNDO_MESSAGE_SIZE];
+    const char *name;
+    const int rc = jobq__steps_find_unreached(job, &name);
+
+    if (rc < 0 || !name)
+        return rc < 0 ? rc : jobq__steps_undo_caught_failures(job);
+    jobq__format(message, sizeof(message),
+                 "the handler returned without reaching step \"%s\", which an earlier run began "
+                 "and which is neither committed nor undone; let the handler reach it, and "
+                 "retry or cancel the job",
+                 name);
+    end_with_message(job, JOBQ__REASON_NOT_RETRYABLE, message);
+    return 0;
+}
+
 static const char *text_of(jobq_slice text)
 {
     return text.p ? text.p : "";
@@ -189,8 +207,7 @@ int jobq_job_check_undos(jobq_job *job, jobq_undo_end *end_out)
     if (rc <= 0)
         return rc;
     if (!job->suspended && !job->must_fail && !job->settled)
-        rc =
-            job->cause.began_step ? jobq__steps_undo_caught_failures(job) : fail_if_unfinished(job);
+        rc = job->cause.began_step ? check_completion(job) : fail_if_unfinished(job);
     if (rc < 0 || job->forced_reason == JOBQ__REASON_NONE)
         return rc < 0 ? rc : 0;
     job->suspended = false;

@@ -172,7 +172,7 @@ typedef struct {
 
 /* Call this when the handler has returned, or a step has ended its run. Returns 1 if the job must
  * fail: its last undo has run, an undo has failed for good or was not reached, or the handler has
- * skipped all steps although undos are pending. The job then no longer counts as suspended, and
+ * returned before a step whose undo is pending. The job then no longer counts as suspended, and
  * becomes dead with that error however it is settled. Otherwise returns 0 or an error code; the job
  * is then suspended if a caught failure is still to be undone. It may be repeated, and makes no
  * store call for a job without steps. @since 0.1 */

@@ -35,6 +35,7 @@ struct jobq__steps {
     jobq__begun_step *running;         /* the steps whose functions are running */
     jobq_counters initial_counters;    /* the job's, before this run made progress */
     bool has_ended_step;               /* this run has stored the end of a step, or a wait */
+    bool has_undos;                    /* pending or not */
     int64_t job_timeout_ms;            /* job->policy has the timeout of the running step */
     size_t stored_steps, stored_bytes; /* without signals */
     int64_t signal_count;              /* used or not, at the last read */
@@ -94,6 +95,7 @@ static void set_stored_size(struct jobq__steps *steps, entry *item, size_t size)
 {
     const char letter = *(const char *)item->key.p;
 
+    steps->has_undos |= letter == JOBQ__KEY_UNDO;
     if (letter == JOBQ__KEY_STEP && item->stored_size == 0)
         steps->stored_steps++;
     if (letter != JOBQ__KEY_SIGNAL)
@@ -772,4 +774,24 @@ int jobq__steps_undos(jobq_job *job, jobq__undos *out)
             items[count++] = (jobq_kv){steps->table[i]->key, steps->table[i]->value};
     *out = jobq__undos_of(items, count);
     return items ? 0 : jobq__error_nomem();
+}
+
+int jobq__steps_find_unreached(jobq_job *job, const char **name_out)
+{
+    jobq__undos undos = {0};
+    jobq__stored_step undo;
+    const int rc = job->steps->has_undos ? jobq__steps_undos(job, &undos) : 0;
+
+    *name_out = NULL;
+    for (size_t i = 0; i < undos.item_count && !*name_out; i++) {
+        const entry *counters;
+
+        if (!jobq__stored_step_read(undos.items[i], JOBQ__KEY_UNDO, &undo) ||
+            !jobq__undo_is_pending(&undos, &undo.record))
+            continue;
+        counters = find_entry(job->steps, key_of_name(undo.name));
+        if (!counters || counters->occurrences <= undo.occurrence)
+            *name_out = undo.name;
+    }
+    return rc;
 }
