@@ -102,7 +102,9 @@ def undo_succeeds(undo, fault, starts, tries):
 
 def ends_before_approval(faults, state="failed", event=None, retry="plain"):
     outcome = undone(["reserve", "charge", "check", "refund", "release"], state)
-    return Case(faults, outcome, [(retry, done(LARGE_ORDER))], is_large=True, event=event)
+    has_checked = all(fault.kind == "await-cancel" for fault in faults.values())
+    again = done(STEPS if has_checked and retry != "fresh" else LARGE_ORDER)
+    return Case(faults, outcome, [(retry, again)], is_large=True, event=event)
 
 
 def fault_cases(kind, tries):
@@ -137,7 +139,7 @@ def cancellation_cases(tries, is_pool):
             case = Case({step: fault}, done(STEPS))
         yield f"cancel-{cancel}-{when}-{step}", case
     for cancel in kinds:
-        faults = {"check": Fault("await-cancel", cancel=cancel)}
+        faults = {"check": Fault(kinds[cancel], cancel=cancel)}
         yield f"cancel-{cancel}-in-child", ends_before_approval(faults, "cancelled")
         for undo, (kind, starts) in product(UNDO_OF.values(), [("slow", 1), ("throw", 2)]):
             fault = Fault(kind, cancel=cancel)

@@ -105,6 +105,15 @@ static bool has_complete_report(const jobq_attachments *stored, jobq_slice flow,
     return false;
 }
 
+/* Whether the job will continue its undos, or begin the call again with new child jobs. */
+static bool is_ended_by_undos(const jobq__undos *undos, const jobq__stored_step *call)
+{
+    const jobq_slice undo = jobq__step_attachment_find(
+        undos->items, undos->item_count, JOBQ__KEY_UNDO, call->name, call->occurrence);
+
+    return undos->is_requested && (undos->pending > 0 || undo.p);
+}
+
 int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_slice flow,
                               int64_t generation)
 {
@@ -112,12 +121,12 @@ int jobq__steps_continue_call(jobq__store *store, const jobq_record *job, jobq_s
     jobq_attachments stored = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
     jobq__stored_step step;
     int rc = jobq__store_attachments(store, &stored);
+    const jobq__undos undos = jobq__undos_of(stored.items, rc < 0 ? 0 : stored.item_count);
 
-    if (rc == 0 && jobq__undos_of(stored.items, stored.item_count).is_requested)
-        stored.item_count = 0; /* it continues its undos, or begins again with new child jobs */
     for (size_t i = 0; rc == 0 && i < stored.item_count; i++)
         if (read_step(stored.items[i], &step) && step.record.flow_id &&
-            jobq__slice_equal(flow, jobq__slice_text(step.record.flow_id)))
+            jobq__slice_equal(flow, jobq__slice_text(step.record.flow_id)) &&
+            !is_ended_by_undos(&undos, &step))
             rc = jobq__step_has_failed(&step.record)
                      ? step.record.failed_in_fence != 0
                      : step.record.state != JOBQ_STEP_DONE &&

@@ -375,7 +375,7 @@ static int undo_child(open_call *c, jobq__store *store, const jobq_record *child
         c->failed_undo_id = id;
         return 0;
     }
-    rc = jobq__cancel_by_undoing(store, child, /* hard */ false, /* no_wait */ false);
+    rc = jobq__undo_dead_child(store, child);
     c->has_active_child |= rc > 0;
     return rc;
 }

@@ -65,6 +65,15 @@ static void renew_key(write_list *list, const jobq__stored_step *step,
     add_deletion(list, copy);
 }
 
+static bool read_other_record(const jobq__undos *undos, char letter, const jobq__stored_step *step,
+                              jobq__step_record *out)
+{
+    const jobq_slice stored = jobq__step_attachment_find(undos->items, undos->item_count, letter,
+                                                         step->name, step->occurrence);
+
+    return stored.p && jobq__step_record_decode(stored, out);
+}
+
 static char letter_of(jobq_kv item)
 {
     return *(const char *)item.key.p;
@@ -72,16 +81,23 @@ static char letter_of(jobq_kv item)
 
 /* ---- beginning again ------------------------------------------------------------------------- */
 
-static bool is_obsolete(const jobq__undos *undos, jobq_kv item)
+/* New child jobs would have new keys, so a call that nothing has undone continues its old ones. */
+static void prepare_to_run_again(write_list *list, jobq_kv item)
 {
-    const char letter = letter_of(item);
+    const jobq__undos *undos = list->undos;
     jobq__stored_step step;
+    jobq__step_record undo;
+    const bool is_step = jobq__stored_step_read(item, JOBQ__KEY_STEP, &step);
 
-    if (letter == JOBQ__KEY_STEP)
-        return !jobq__stored_step_read(item, letter, &step) ||
-               step.record.position > undos->commit_position;
-    return letter == JOBQ__KEY_DISCARDED || letter == JOBQ__KEY_MARKER ||
-           letter == JOBQ__KEY_REPORT;
+    if (is_step && step.record.position <= undos->commit_position)
+        return;
+    if (is_step && step.record.flow_id && !read_other_record(undos, JOBQ__KEY_UNDO, &step, &undo)) {
+        step.record.failed_in_fence = undos->last_fence; /* reopens even a caught failure */
+        if (jobq__step_has_failed(&step.record))
+            add_record(list, JOBQ__KEY_STEP, &step);
+    } else if (letter_of(item) == JOBQ__KEY_STEP || letter_of(item) == JOBQ__KEY_DISCARDED) {
+        add_deletion(list, item.key);
+    }
 }
 
 int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
@@ -93,8 +109,7 @@ int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
     if (!allocate(&list))
         return jobq__error_nomem();
     for (size_t i = 0; undos->done > 0 && i < undos->item_count; i++)
-        if (is_obsolete(undos, undos->items[i]))
-            add_deletion(&list, undos->items[i].key);
+        prepare_to_run_again(&list, undos->items[i]);
     for (size_t i = 0; i < undos->item_count; i++)
         if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_UNDO, &undo) &&
             undo.record.state == JOBQ_STEP_DONE)
@@ -113,15 +128,6 @@ static bool follows(const jobq__step_record *step, const jobq__step_record *from
                 ? step->position > from->position
                 : step->started_at_ms > from->started_at_ms) &&
            !(step->kind == JOBQ_STEP_KIND_WAIT && step->state == JOBQ_STEP_DONE);
-}
-
-static bool read_other_record(const jobq__undos *undos, char letter, const jobq__stored_step *step,
-                              jobq__step_record *out)
-{
-    const jobq_slice stored = jobq__step_attachment_find(undos->items, undos->item_count, letter,
-                                                         step->name, step->occurrence);
-
-    return stored.p && jobq__step_record_decode(stored, out);
 }
 
 static bool was_undone_alone(const jobq__undos *undos, const jobq__stored_step *step,

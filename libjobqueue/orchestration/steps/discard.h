@@ -15,8 +15,8 @@ typedef struct {
     size_t count;
 } jobq__attachment_writes;
 
-/* For a job that begins again: discards the steps since the last commit, gives the undone ones a
- * new idempotency key, and deletes the request. */
+/* For a job that begins again: discards the steps since the last commit except calls without an
+ * undo, gives the undone ones a new idempotency key, and deletes the request. */
 int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
                                jobq__attachment_writes *out);
 /* For a retry from the step `from`, which it reopens with the job's `fence`. If `from` is NULL, for

@@ -99,6 +99,22 @@ int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool har
     return rc;
 }
 
+int jobq__undo_dead_child(jobq__store *store, const jobq_record *child)
+{
+    const uint8_t reason =
+        child->reason == JOBQ__REASON_UNDO_FAILED ? JOBQ__REASON_NOT_RETRYABLE : child->reason;
+    const jobq__undo_request request = {reason, child->error, child->died_at_ms, child->fence};
+    jobq_batch batch = {0};
+    jobq_attachments call = {.queue = child->queue, .id = child->id, .out = &batch};
+    jobq__undos undos;
+    int rc = jobq__undos_read(store, child, &batch, &undos);
+
+    if (undos.pending > 0 && (rc = jobq__undo_request_store(store, &call, &request)) == 0)
+        rc = retry_dead_job(store, child, /* dry_run */ false);
+    jobq__batch_free(&batch);
+    return rc < 0 || undos.pending == 0 ? rc : JOBQ__UNDO_REQUESTED;
+}
+
 /* ---- the end of a delivery ------------------------------------------------------------------- */
 
 static bool must_undo(const jobq__undos *undos, jobq__cause cause,

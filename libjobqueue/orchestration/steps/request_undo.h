@@ -14,6 +14,10 @@ enum { JOBQ__UNDO_NOT_NEEDED, JOBQ__UNDO_REQUESTED, JOBQ__UNDO_IN_PROGRESS };
  * `no_wait` is as in jobq_attachments. Returns JOBQ__UNDO_* or an error code. */
 int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool hard, bool no_wait);
 
+/* The same for a dead child job whose parent is being undone. It keeps its reason and error,
+ * because a retry of the parent would not continue a cancelled one (rule S12). */
+int jobq__undo_dead_child(jobq__store *store, const jobq_record *child);
+
 enum { JOBQ__UNDO_MESSAGE_SIZE = 512 };
 
 /* A delivery whose disposition has been decided, but not stored. */

@@ -7,6 +7,7 @@
 
 #include <jobqueue/sys/array.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "util/clock.h"
@@ -763,6 +764,11 @@ int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step)
     return 0;
 }
 
+static int compare_keys(const void *a, const void *b)
+{
+    return jobq__slice_compare(((const jobq_kv *)a)->key, ((const jobq_kv *)b)->key);
+}
+
 int jobq__steps_undos(jobq_job *job, jobq__undos *out)
 {
     const struct jobq__steps *steps = job->steps;
@@ -772,6 +778,8 @@ int jobq__steps_undos(jobq_job *job, jobq__undos *out)
     for (size_t i = 0; items && i < steps->table_capacity; i++)
         if (steps->table[i] && steps->table[i]->value.p)
             items[count++] = (jobq_kv){steps->table[i]->key, steps->table[i]->value};
+    if (count > 0)
+        qsort(items, count, sizeof(*items), compare_keys);
     *out = jobq__undos_of(items, count);
     return items ? 0 : jobq__error_nomem();
 }

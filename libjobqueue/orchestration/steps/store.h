@@ -47,7 +47,7 @@ int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
 int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step);
 /* Sets the name of a step with a pending undo that this run has not begun, or NULL. */
 int jobq__steps_find_unreached(jobq_job *job, const char **name_out);
-/* Summarizes the cache. The items are not in key order. */
+/* Summarizes the cache. */
 int jobq__steps_undos(jobq_job *job, jobq__undos *out);
 /* Returns the job's policy with the options of a step, which may be NULL. */
 jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options, bool is_undo);

@@ -28,7 +28,7 @@ typedef struct {
     int64_t last_fence;      /* of the request, or of the last run that completed an undo */
     int64_t commit_position; /* of the last commit, or -1 */
     bool has_records;        /* some step has had an undo, so the attachments determine its key */
-    const jobq_kv *items;    /* all attachments */
+    const jobq_kv *items;    /* all attachments, in key order */
     size_t item_count;
 } jobq__undos;
 

@@ -6,6 +6,7 @@
  *
  *     a-f  a function with an undo       n  a function without one     .  a commit
  *     k    a call with an undo           w  a wait for a signal        !  a bug
+ *     l    a call without one
  *
  * The trace has the letter of each function that starts, and the capital letter for its undo.
  */
@@ -75,10 +76,10 @@ static int run_function(jobq_job *job, char letter, jobq_step *step)
     return jobq_job_step_done(job, step, (jobq_step_value){0});
 }
 
-static int call_child(jobq_job *job, jobq_step *step)
+static int call_child(jobq_job *job, bool has_undo, jobq_step *step)
 {
     jobq_message *m = jobq_message_new();
-    const jobq_call call = {.messages = &m, .count = 1, .timeout_ms = -1, .has_undo = true};
+    const jobq_call call = {.messages = &m, .count = 1, .timeout_ms = -1, .has_undo = has_undo};
     jobq_step child;
     int rc;
 
@@ -98,8 +99,8 @@ static int run_step(jobq_job *job, char letter, jobq_step *step)
         return jobq_job_commit(job, step);
     if (letter == 'w')
         return jobq_job_wait_for_any(job, &name, 1, /* no timeout */ -1, step, NULL);
-    if (letter == 'k')
-        rc = call_child(job, step);
+    if (letter == 'k' || letter == 'l')
+        rc = call_child(job, letter == 'k', step);
     else if (letter == 'n')
         rc = jobq_job_step_begin(job, name, NULL, step);
     else
@@ -490,6 +491,20 @@ static void test_undo_of_a_call_runs_if_the_child_has_failed_after_its_commit(vo
     assert_dead("aenKA", "not_retryable");
 }
 
+static void
+test_call_that_was_not_undone_continues_its_child_when_the_job_begins_again(void **state)
+{
+    (void)state;
+    child_handler = "e!";
+    start("aln", "");
+    assert_dead("aeEA", "not_retryable");
+    child_handler = "e";
+    retry("n", NULL, 0);
+    assert_dead("aennA", "not_retryable");
+    retry("", NULL, 0);
+    assert_done("an");
+}
+
 static void test_failed_child_undoes_itself_before_its_parent(void **state)
 {
     (void)state;
@@ -581,6 +596,7 @@ int main(void)
         TEST(test_cancellation_by_filter_can_be_repeated_after_an_error),
         TEST(test_undo_of_a_call_runs_if_the_child_has_succeeded),
         TEST(test_undo_of_a_call_runs_if_the_child_has_failed_after_its_commit),
+        TEST(test_call_that_was_not_undone_continues_its_child_when_the_job_begins_again),
         TEST(test_failed_child_undoes_itself_before_its_parent),
         TEST(test_cancelled_parent_waits_for_the_undos_of_its_child),
         TEST(test_child_that_completes_after_the_cancellation_is_undone),
