@@ -91,6 +91,7 @@ typedef struct {
     bool has_result;        /* DONE: the settlement includes the result */
     jobq_counters counters; /* the updated counters */
     bool is_skipped;        /* DONE: the job is a member of a stopped flow, and did not run */
+    bool leaves_undos;      /* DEAD: the job has pending undos */
     bool begins_undos;      /* RETRY: the job has given up or was cancelled */
     jobq_slice lane;        /* BLOCK: the job's new lane; absent = unchanged */
 } jobq__disposition;

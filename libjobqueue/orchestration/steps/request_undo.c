@@ -178,6 +178,7 @@ static void keep_as_dead(const jobq__undos *undos, jobq__undo_review *review,
     if (undos->is_requested)
         disposition->reason = JOBQ__REASON_UNDO_FAILED;
     disposition->op = JOBQ_OP_DEAD;
+    disposition->leaves_undos = true;
     disposition->keep_ms = 0;
     disposition->keep_tombstone = false;
 }

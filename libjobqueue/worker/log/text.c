@@ -128,6 +128,8 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_DEAD) {
         jobq__buf_addf(line, "; the job is dead (%s)", jobq__reason_name(disposition->reason));
+        if (disposition->leaves_undos)
+            jobq__buf_adds(line, " with undos pending");
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_REQUEUE) {
         jobq__buf_adds(line, " was stopped; the attempt does not count");
