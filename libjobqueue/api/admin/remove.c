@@ -216,27 +216,34 @@ static int cancel_by_undoing(removal *r, const jobq_record *job)
     return rc < 0 ? rc : 1;
 }
 
+/* Returns 0 if the job is to be added to the batch, 1 if not, or an error code. */
+static int begin_cancellation(removal *r, const jobq_record *job)
+{
+    const job_batch *b = &r->batch;
+    int rc = 0;
+
+    /* The cancellations of one call share their conditions. */
+    if (b->count > 0 && b->cancellations->skip_with_attachments == job->has_attachments)
+        rc = flush(r);
+    rc = rc < 0 ? rc : prepare_cancellation(r, job);
+    return rc < 0 ? rc : cancel_by_undoing(r, job);
+}
+
 static int add_to_batch(removal *r, const jobq_record *job)
 {
+    const bool cancels = r->cancels && !r->run->action->dry_run;
+    /* The job could begin a step with an undo while the batch fills. */
+    const bool is_urgent = cancels && job->has_attachments && job->state != JOBQ_DELAYED;
     job_batch *b = &r->batch;
-    bool is_urgent = false;
     int rc;
 
     for (size_t i = 0; i < b->count; i++) /* a job that moves can be listed twice */
         if (strcmp(b->ids[i], job->id.p) == 0)
             return 0;
-    /* The cancellations of one call share their conditions. */
-    if (b->count > 0 && r->cancels &&
-        b->cancellations->skip_with_attachments == job->has_attachments && (rc = flush(r)) < 0)
-        return rc;
+    if (cancels && (rc = begin_cancellation(r, job)) != 0)
+        return rc < 0 ? rc : 0;
     if (!(b->ids[b->count] = jobq__arena_copy(&b->arena, job->id.p, job->id.n)))
         return jobq__error_nomem();
-    if (r->cancels && !r->run->action->dry_run) {
-        if ((rc = prepare_cancellation(r, job)) < 0 || (rc = cancel_by_undoing(r, job)) != 0)
-            return rc < 0 ? rc : 0;
-        /* The job could begin a step with an undo while the batch fills. */
-        is_urgent = job->has_attachments && job->state != JOBQ_DELAYED;
-    }
     b->bytes += job->body.n;
     return ++b->count == JOBQ__ACTION_BATCH || b->bytes >= BATCH_BYTES || is_urgent ? flush(r) : 0;
 }

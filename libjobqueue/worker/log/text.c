@@ -114,6 +114,13 @@ void jobq__text_trace(jobq__buf *line, const jobq__job_error *job_error)
     }
 }
 
+static void add_dead_reason(jobq__buf *line, const jobq__disposition *disposition)
+{
+    jobq__buf_addf(line, "; the job is dead (%s)", jobq__reason_name(disposition->reason));
+    if (disposition->leaves_undos)
+        jobq__buf_adds(line, " with undos pending");
+}
+
 static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
 {
     const jobq__disposition *disposition = end->disposition;
@@ -127,9 +134,7 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
         add_seconds(line, end->duration_ms);
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_DEAD) {
-        jobq__buf_addf(line, "; the job is dead (%s)", jobq__reason_name(disposition->reason));
-        if (disposition->leaves_undos)
-            jobq__buf_adds(line, " with undos pending");
+        add_dead_reason(line, disposition);
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_REQUEUE) {
         jobq__buf_adds(line, " was stopped; the attempt does not count");

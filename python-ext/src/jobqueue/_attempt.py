@@ -49,6 +49,7 @@ from .errors import (
 from .records import Event, JobInfo
 from .steps import (
     check_undos,
+    has_failed_undo,
     has_running_steps,
     let_running_steps_finish,
     take_retried_error,
@@ -233,7 +234,7 @@ class Attempt:
         if self.job.is_suspended():
             self._set_outcome(_core.OUTCOME_SUSPENDED)
             self.error = take_retried_error(self.job)
-            if self.error is not None and self.job._run.has_failed_undo:
+            if self.error is not None and has_failed_undo(self.job):
                 self._log_failure(self.error)
         elif self.job._interrupt and not self.explicit_outcome:
             self.outcome = self.job._resolve_outcome(self.outcome)

@@ -117,6 +117,10 @@ def take_retried_error(job: Job) -> Exception | None:
     return error
 
 
+def has_failed_undo(job: Job) -> bool:
+    return _Run.of(job).has_failed_undo
+
+
 def check_undos(job: Job) -> JobUndone | UndoFailed | None:
     """Returns the failure of a job whose undos have ended or cannot continue."""
     if (end := job._check_undos()) is None:
