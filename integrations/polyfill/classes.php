@@ -56,7 +56,7 @@ class RetryAfter extends QueueException
     }
 }
 
-final class StepFailed extends QueueException implements NotRetryable
+final class StepFailed extends StepException
 {
     public readonly string $errorClass;
     public readonly ?string $location;

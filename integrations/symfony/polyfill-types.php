@@ -253,7 +253,7 @@ final class SignalTimedOut extends StepException
 {
 }
 
-final class StepFailed extends QueueException implements NotRetryable
+final class StepFailed extends StepException
 {
     public readonly string $errorClass;
     public readonly ?string $location;
