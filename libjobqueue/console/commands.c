@@ -126,7 +126,7 @@ static const jobq__command commands[] = {
         .summary = "requeue dead jobs, or run delayed jobs now",
         .details = "A filter selects dead jobs, whose attempt counters are reset, unless it has "
                    "--state=retrying or --state=delayed. Cancelled jobs are retried only by id or "
-                   "with --reason=cancelled. A job whose undo failed continues its undos, "
+                   "with --reason=cancelled. After a failed undo the undos continue, "
                    "and an undone job begins again.",
         .options = ACTION_OPTIONS | JOBQ__OPTS_FRESH,
         .max_args = -1,
@@ -171,7 +171,7 @@ static const jobq__command commands[] = {
         .details = "Without --state, a filter selects waiting jobs. A waiting job is marked dead, "
                    "and its failure hook runs. A running job is asked to stop, and counts as "
                    "done if its handler still returns normally. Use --hard to interrupt it. "
-                   "A worker first runs the job's pending undos. To undo a dead job, give its id.",
+                   "Pending undos run first, in a worker. To undo a dead job, give its id.",
         .options = ACTION_OPTIONS | JOBQ__OPTS_HARD,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .max_args = -1,
