@@ -2,6 +2,8 @@
 A job that is undone has one failure in its events and its history
 --EXTENSIONS--
 jobqueue
+--INI--
+error_log=/dev/null
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';

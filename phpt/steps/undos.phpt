@@ -2,6 +2,8 @@
 Undos get the key and the typed result of their step, and the failure hook runs after them
 --EXTENSIONS--
 jobqueue
+--INI--
+error_log=/dev/null
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';

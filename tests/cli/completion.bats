@@ -56,7 +56,7 @@ assert_zsh_completes() {
     assert_bash_completes 'jobqueue queue:jobs q --state=rea' ready
     assert_bash_completes 'jobqueue work --output=js' json
     assert_bash_completes 'jobqueue push a --unique-scope=un' until_done until_started
-    assert_bash_completes 'jobqueue retry --reason=un' undecodable unknown_name unsupported_version
+    assert_bash_completes 'jobqueue retry --reason=un' undecodable unknown_name unsupported_version undo_failed
 }
 
 @test "zsh completes commands, options and values" {
