@@ -170,8 +170,9 @@ static const jobq__command commands[] = {
         .summary = "cancel waiting or running jobs",
         .details = "Without --state, a filter selects waiting jobs. A waiting job is marked dead, "
                    "and its failure hook runs. A running job is asked to stop, and counts as "
-                   "done if its handler still returns normally. Use --hard to interrupt it. "
-                   "Pending undos run first, in a worker. To undo a dead job, give its id.",
+                   "done if its handler still returns normally. Use --hard to interrupt "
+                   "the handler. Pending undos run first, in a worker. To undo a dead job, give "
+                   "its id.",
         .options = ACTION_OPTIONS | JOBQ__OPTS_HARD,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .max_args = -1,
