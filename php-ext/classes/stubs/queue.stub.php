@@ -336,6 +336,7 @@ final class Queue implements QueueInterface
      * erases a person's jobs: it also deletes their child jobs and their results in flows, and runs no callback.
      *
      * @param bool $withoutUndo also delete jobs with pending undos, which then never run
+     * @throws NotFound if some ids do not belong to such a job, after the others were deleted
      * @throws ActionIncomplete if something has to stay, such as a running job, after the others were deleted
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @implementation-alias jobqueue_administer
