@@ -81,4 +81,6 @@ def test_saga_leaves_correct_books(make_app, worker, dsn, shows_dead_jobs, tmp_p
         app.env["TEST_PLAIN_DSN"] = app.env["TEST_DSN"] + "plain"
         if not shows_dead_jobs:
             app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
+            # Of two workers that create Doctrine's table at the same time, one crashes.
+            app.console("messenger:setup-transports", "failed").output()
         SymfonyShop(app).check(dsn, tmp_path)
