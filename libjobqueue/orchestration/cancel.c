@@ -35,18 +35,6 @@ int jobq__cancel_prepare(const jobq_record *record, int64_t keep_dead_ms, jobq__
     return c->id.p && c->failure_hook ? 0 : jobq__error_nomem();
 }
 
-/* A job with steps may have begun one with an undo between being read and being cancelled. */
-static int undo_if_pending(jobq__store *store, jobq_slice id)
-{
-    jobq_batch found = {0};
-    int rc = jobq__store_find(store, jobq__slice(NULL, 0), id, &found);
-
-    if (rc == 0 && found.first && found.first->state == JOBQ_DEAD)
-        rc = jobq__cancel_by_undoing(store, found.first, /* hard */ false, /* no_wait */ false);
-    jobq__batch_free(&found);
-    return rc > 0 || rc == JOBQ_ENOTFOUND ? 0 : rc;
-}
-
 int jobq__cancel_prepared(jobq__store *store, jobq_cancel_params *jobs, size_t n)
 {
     const int64_t now_ms = jobq__clock_wall_ms();
@@ -62,9 +50,10 @@ int jobq__cancel_prepared(jobq__store *store, jobq_cancel_params *jobs, size_t n
         jobs[i].history = jobq__slice(history.p, history.n);
     rc = jobq__store_cancel_many(store, jobs, n);
     jobq__buf_free(&history);
+    /* A job with steps may have begun one with an undo between being read and being cancelled. */
     for (size_t i = 0; i < n && rc == 0; i++)
         if (jobs[i].result == 0 && !jobs[i].skip_with_attachments)
-            rc = undo_if_pending(store, jobs[i].id);
+            rc = jobq__undo_if_cancelled(store, jobs[i].id);
     return rc;
 }
 

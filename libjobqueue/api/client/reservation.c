@@ -264,6 +264,9 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
         }
         count_outcome(res, jobq__outcome_to_report(outcome, &disposition), &disposition);
         release_worker_record(res);
+        if (disposition.leaves_undos &&
+            jobq__undo_if_cancelled(res->queue->store, jobq__slice_text(job->id)) < 0)
+            jobq__error_clear(); /* the job is settled, and shows that its undos are pending */
         if (res->is_coordinated)
             jobq__coordinate_after_settlement(res->queue, job->queue);
         if (settlement.failure_hook)

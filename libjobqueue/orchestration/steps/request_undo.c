@@ -99,6 +99,18 @@ int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool har
     return rc;
 }
 
+int jobq__undo_if_cancelled(jobq__store *store, jobq_slice id)
+{
+    jobq_batch found = {0};
+    int rc = jobq__store_find(store, jobq__slice(NULL, 0), id, &found);
+    const jobq_record *job = rc == 0 ? found.first : NULL;
+
+    if (job && job->state == JOBQ_DEAD && job->reason == JOBQ__REASON_CANCELLED)
+        rc = jobq__cancel_by_undoing(store, job, /* hard */ false, /* no_wait */ false);
+    jobq__batch_free(&found);
+    return rc > 0 || rc == JOBQ_ENOTFOUND ? 0 : rc;
+}
+
 int jobq__undo_dead_child(jobq__store *store, const jobq_record *child)
 {
     const uint8_t reason =

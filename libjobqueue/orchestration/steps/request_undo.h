@@ -17,6 +17,9 @@ int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool har
 /* The same for a dead child job whose parent is being undone. It keeps its reason and error,
  * because a retry of the parent would not continue a cancelled one (rule S12). */
 int jobq__undo_dead_child(jobq__store *store, const jobq_record *child);
+/* Undoes a job that the store has made dead as cancelled although it has pending undos. Call it
+ * after a write that may have raced with a step or a cancel request. Returns 0 or an error code. */
+int jobq__undo_if_cancelled(jobq__store *store, jobq_slice id);
 
 enum { JOBQ__UNDO_MESSAGE_SIZE = 512 };
 

@@ -220,6 +220,16 @@ static void mark_done(jobq__scheduler *scheduler, jobq__inflight *inflight)
         (jobq__disposition){.op = JOBQ_OP_DONE, .counters = inflight->delivery->counters};
 }
 
+/* A cancel request may have arrived between the review of the undos and the settlement. */
+static void undo_if_cancelled(jobq__scheduler *scheduler, const char *id)
+{
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    if (jobq__undo_if_cancelled(scheduler->store, jobq__slice_text(id)) < 0)
+        jobq__logger_error(scheduler->logger,
+                           "cannot check whether the dead job %s must be undone: %s", id,
+                           jobq_error_message(jobq_error_last()));
+}
+
 void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->status == JOBQ_EBUSY) {
@@ -240,6 +250,8 @@ void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *infli
             inflight->ran_us = -1;
         jobq__report_settlement(scheduler, inflight);
         jobq__hooks_record_death(scheduler, inflight);
+        if (inflight->disposition.leaves_undos && inflight->status == 0)
+            undo_if_cancelled(scheduler, inflight->delivery->id);
     }
     jobq__jobs_drop(scheduler, inflight);
 }

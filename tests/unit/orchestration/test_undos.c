@@ -404,6 +404,27 @@ static void test_job_that_runs_its_first_steps_during_the_cancellation_is_undone
     }
 }
 
+static int exchange_after_a_cancellation(void *store, jobq_exchange *exchange)
+{
+    jobq_cancel_params request = {.id = jobq__slice_text(id), .only_reserved = true};
+
+    if (exchange->settle_count > 0 && exchange->settle->op == JOBQ_OP_DEAD)
+        assert_ok(real->cancel(store, &request, 1));
+    return real->exchange(store, exchange);
+}
+
+static void test_job_that_is_cancelled_just_before_it_is_settled_as_dead_is_undone(void **state)
+{
+    static jobq_driver wrapper;
+
+    (void)state;
+    wrapper = *real;
+    wrapper.exchange = exchange_after_a_cancellation;
+    queue->store->driver = &wrapper;
+    start("a!", "");
+    assert_dead("aA", "cancelled");
+}
+
 static void cancel_in_n(char letter)
 {
     if (letter == 'n')
@@ -589,6 +610,7 @@ int main(void)
         TEST(test_cancellation_ends_the_backoff_of_a_step),
         TEST(test_cancellation_by_filter_counts_the_job_once),
         TEST(test_job_that_runs_its_first_steps_during_the_cancellation_is_undone),
+        TEST(test_job_that_is_cancelled_just_before_it_is_settled_as_dead_is_undone),
         TEST(test_job_that_dies_before_it_notices_its_cancellation_is_undone),
         TEST(test_job_that_dies_while_it_is_being_cancelled_is_undone),
         TEST(test_undo_that_becomes_pending_during_the_cancellation_runs),
