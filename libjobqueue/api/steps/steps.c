@@ -8,6 +8,7 @@
 #include "api/steps/begin.h"
 #include "api/steps/call.h"
 #include "api/steps/function.h"
+#include "api/steps/undo.h"
 #include "orchestration/flows/parent.h"
 #include "util/error.h"
 
@@ -47,6 +48,10 @@ int jobq_job_commit(jobq_job *job, jobq_step *step_out)
 
     if (rc < 0 || step_out->state != JOBQ_STEP_RUNNING)
         return rc;
+    if ((rc = jobq__undo_fail_if_unreached(job, "committed")) != 0) {
+        step_out->state = JOBQ_STEP_SUSPENDED;
+        return rc < 0 ? rc : 0;
+    }
     record = begun->record;
     record.state = JOBQ_STEP_DONE;
     record.ended_at_ms = record.started_at_ms;

@@ -177,22 +177,29 @@ static int fail_if_unfinished(jobq_job *job)
     return 0;
 }
 
-/* For a handler that has returned after some steps. An earlier run may have got further. */
-static int check_completion(jobq_job *job)
+int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb)
 {
     char message[JOBQ__UNDO_MESSAGE_SIZE];
     const char *name;
     const int rc = jobq__steps_find_unreached(job, &name);
 
     if (rc < 0 || !name)
-        return rc < 0 ? rc : jobq__steps_undo_caught_failures(job);
+        return rc;
     jobq__format(message, sizeof(message),
-                 "the handler returned without reaching step \"%s\", which an earlier run began "
+                 "the handler %s without reaching step \"%s\", which an earlier run began "
                  "and which is neither committed nor undone; let the handler reach it, and "
                  "retry or cancel the job",
-                 name);
+                 verb, name);
     end_with_message(job, JOBQ__REASON_NOT_RETRYABLE, message);
-    return 0;
+    return 1;
+}
+
+/* For a handler that has returned after some steps. */
+static int check_completion(jobq_job *job)
+{
+    const int rc = jobq__undo_fail_if_unreached(job, "returned");
+
+    return rc == 0 ? jobq__steps_undo_caught_failures(job) : rc;
 }
 
 static const char *text_of(jobq_slice text)

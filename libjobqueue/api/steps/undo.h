@@ -22,5 +22,8 @@ void jobq__undo_end_run(jobq_job *job, const jobq__begun_step *undo, jobq_step *
 void jobq__undo_finish(jobq_job *job);
 /* Ends the job as undo_failed. `cause` says why the next undo cannot run. */
 void jobq__undo_refuse(jobq_job *job, const char *cause);
+/* Ends the job if this run has not reached a step whose undo is pending. `verb` says what the
+ * handler did instead. Returns 1 in that case, 0 or an error code. */
+int jobq__undo_fail_if_unreached(jobq_job *job, const char *verb);
 
 #endif

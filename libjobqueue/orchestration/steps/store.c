@@ -36,7 +36,7 @@ struct jobq__steps {
     jobq__begun_step *running;         /* the steps whose functions are running */
     jobq_counters initial_counters;    /* the job's, before this run made progress */
     bool has_ended_step;               /* this run has stored the end of a step, or a wait */
-    bool has_undos;                    /* pending or not */
+    bool may_have_unreached;           /* see jobq__steps_find_unreached */
     int64_t job_timeout_ms;            /* job->policy has the timeout of the running step */
     size_t stored_steps, stored_bytes; /* without signals */
     int64_t signal_count;              /* used or not, at the last read */
@@ -96,7 +96,6 @@ static void set_stored_size(struct jobq__steps *steps, entry *item, size_t size)
 {
     const char letter = *(const char *)item->key.p;
 
-    steps->has_undos |= letter == JOBQ__KEY_UNDO;
     if (letter == JOBQ__KEY_STEP && item->stored_size == 0)
         steps->stored_steps++;
     if (letter != JOBQ__KEY_SIGNAL)
@@ -240,6 +239,8 @@ static int read_attachments(jobq_job *job, struct jobq__steps *steps)
     for (size_t i = 0; i < call.item_count; i++)
         if (!find_entry(steps, call.items[i].key) && !remember(&job->arena, steps, call.items[i]))
             return jobq__error_nomem();
+    for (size_t i = 0; i < call.item_count && !steps->may_have_unreached; i++)
+        steps->may_have_unreached = *(const char *)call.items[i].key.p == JOBQ__KEY_UNDO;
     steps->signal_count = jobq__signal_count(call.items, call.item_count);
     job->steps = steps;
     return 0;
@@ -788,7 +789,7 @@ int jobq__steps_find_unreached(jobq_job *job, const char **name_out)
 {
     jobq__undos undos = {0};
     jobq__stored_step undo;
-    const int rc = job->steps->has_undos ? jobq__steps_undos(job, &undos) : 0;
+    const int rc = job->steps->may_have_unreached ? jobq__steps_undos(job, &undos) : 0;
 
     *name_out = NULL;
     for (size_t i = 0; i < undos.item_count && !*name_out; i++) {
@@ -801,5 +802,6 @@ int jobq__steps_find_unreached(jobq_job *job, const char **name_out)
         if (!counters || counters->occurrences <= undo.occurrence)
             *name_out = undo.name;
     }
+    job->steps->may_have_unreached = rc < 0 || *name_out;
     return rc;
 }

@@ -262,6 +262,16 @@ static void test_handler_that_skips_its_steps_does_not_complete(void **state)
     assert_dead("", "not_retryable");
 }
 
+static void test_commit_is_refused_after_a_step_with_a_pending_undo_was_renamed(void **state)
+{
+    (void)state;
+    start("aw.n", "");
+    handler = "bw.n";
+    assert_ok(jobq_queue_signal(queue, id, "w", (jobq_step_value){0}, NULL));
+    work();
+    assert_dead("b", "not_retryable");
+}
+
 static void test_new_step_does_not_run_while_the_job_is_undone(void **state)
 {
     (void)state;
@@ -601,6 +611,7 @@ int main(void)
         TEST(test_retention_spares_a_job_with_pending_undos),
         TEST(test_lost_reply_to_any_write_loses_no_undo),
         TEST(test_handler_that_skips_its_steps_does_not_complete),
+        TEST(test_commit_is_refused_after_a_step_with_a_pending_undo_was_renamed),
         TEST(test_new_step_does_not_run_while_the_job_is_undone),
         TEST(test_retry_only_continues_a_failed_undo),
         TEST(test_undone_job_begins_again_and_its_undone_steps_have_new_keys),
