@@ -7,6 +7,7 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "console/format/print.h"
 #include "util/str.h"
 
 static const char action_exit_codes[] =
@@ -20,6 +21,8 @@ enum {
 static const jobq__command commands[] = {
     {
         .name = "work",
+        .topic = JOBQ__TOPIC_WORKERS,
+        .example = "work --queue=high,default --processes=4",
         .aliases = {"listen"},
         .arguments = "[CONNECTION|DSN]",
         .summary = "start a worker and process jobs",
@@ -35,6 +38,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "push",
+        .topic = JOBQ__TOPIC_ADD,
+        .example = "push mail.send '{\"to\": 7}' --delay=900",
         .arguments = "[NAME [JSON] | -]",
         .summary = "add a job to a queue and print its id",
         .details = "JSON is the payload and defaults to null. \"push -\" reads one job per line "
@@ -49,19 +54,9 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_push,
     },
     {
-        .name = "flows",
-        .arguments = "[QUEUE]",
-        .summary = "list flows and their progress, newest first",
-        .details =
-            "A flow is listed under the queue of its first job. The commands show, jobs, wait, "
-            "cancel, retry and forget accept the id of a flow.",
-        .options = JOBQ__OPTS_PAGE,
-        .max_args = 1,
-        .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .run = jobq__cmd_flows,
-    },
-    {
         .name = "stats",
+        .topic = JOBQ__TOPIC_MONITOR,
+        .example = "stats mail --minutes=60",
         .arguments = "[QUEUE...]",
         .summary = "show job counts for each queue",
         .options = JOBQ__OPTS_MINUTES,
@@ -71,6 +66,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "jobs",
+        .topic = JOBQ__TOPIC_FIND,
+        .example = "jobs --arg customer=42 --newer-than=86400",
         .arguments = "[QUEUE|FLOW]",
         .summary = "list the jobs that match a filter, or the members of a flow",
         .details =
@@ -85,6 +82,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "show",
+        .topic = JOBQ__TOPIC_FIND,
+        .example = "show ID",
         .arguments = "ID",
         .summary = "show the details of a job or flow",
         .options = JOBQ__OPTS_RAW,
@@ -96,6 +95,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "wait",
+        .topic = JOBQ__TOPIC_FIND,
+        .example = "wait ID --timeout=30",
         .arguments = "ID",
         .summary = "wait for a job to finish and print its result as JSON",
         .details =
@@ -111,6 +112,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "dead",
+        .topic = JOBQ__TOPIC_FIND,
+        .example = "dead --queue=mail --newer-than=3600",
         .aliases = {"failed"},
         .arguments = "",
         .summary = "list dead (permanently failed) jobs, newest first",
@@ -121,7 +124,23 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_dead,
     },
     {
+        .name = "flows",
+        .topic = JOBQ__TOPIC_FIND,
+        .example = "flows imports",
+        .arguments = "[QUEUE]",
+        .summary = "list flows and their progress, newest first",
+        .details =
+            "A flow is listed under the queue of its first job. The commands show, jobs, wait, "
+            "cancel, retry and forget accept the id of a flow.",
+        .options = JOBQ__OPTS_PAGE,
+        .max_args = 1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .run = jobq__cmd_flows,
+    },
+    {
         .name = "retry",
+        .topic = JOBQ__TOPIC_CHANGE,
+        .example = "retry --name=SendInvoice --newer-than=7200",
         .arguments = "[ID...|all]",
         .summary = "requeue dead jobs, or run delayed jobs now",
         .details = "A filter selects dead jobs, whose attempt counters are reset, unless it has "
@@ -136,6 +155,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "forget",
+        .topic = JOBQ__TOPIC_CHANGE,
+        .example = "forget --name=SendInvoice --dry-run",
         .aliases = {"queue:flush"},
         .arguments = "[ID...]",
         .summary = "delete jobs that are not running",
@@ -153,6 +174,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "prune",
+        .topic = JOBQ__TOPIC_CHANGE,
+        .example = "prune --hours=168",
         .aliases = {"prune-failed"},
         .arguments = "",
         .summary = "delete old dead jobs and expired completed jobs",
@@ -166,6 +189,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "cancel",
+        .topic = JOBQ__TOPIC_CHANGE,
+        .example = "cancel --arg customer=42",
         .arguments = "[ID...]",
         .summary = "cancel waiting or running jobs",
         .details = "Without --state, a filter selects waiting jobs. A waiting job is marked dead, "
@@ -181,6 +206,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "signal",
+        .topic = JOBQ__TOPIC_CHANGE,
+        .example = "signal ID approved true",
         .arguments = "ID NAME [JSON]",
         .summary = "send a signal to a job",
         .details = "A signal may be sent before the wait. Its value is null by default.",
@@ -193,6 +220,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "clear",
+        .topic = JOBQ__TOPIC_CHANGE,
+        .example = "clear imports",
         .arguments = "QUEUE...",
         .summary = "delete the waiting jobs of queues, after confirmation",
         .details = "Ready, delayed and blocked jobs are deleted permanently. "
@@ -206,6 +235,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "capacity",
+        .topic = JOBQ__TOPIC_LIMIT,
+        .example = "capacity imports 100000",
         .arguments = "QUEUE [N]",
         .summary = "show or set the maximum number of jobs in a queue",
         .details =
@@ -219,6 +250,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "limit",
+        .topic = JOBQ__TOPIC_LIMIT,
+        .example = "limit mail --rate=100 --per=60",
         .arguments = "QUEUE [GROUP]",
         .summary = "set or remove a concurrency or rate limit",
         .details = "By default, the limit applies to the total of the queue's jobs. A GROUP that "
@@ -234,6 +267,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "limits",
+        .topic = JOBQ__TOPIC_LIMIT,
+        .example = "limits mail",
         .arguments = "[QUEUE]",
         .summary = "list limits and their current usage",
         .max_args = 1,
@@ -242,6 +277,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "schedule",
+        .topic = JOBQ__TOPIC_ADD,
+        .example = "schedule nightly report.build --cron='0 3 * * *'",
         .arguments = "[NAME [JOB [JSON]]]",
         .summary = "create, control or preview a periodic job",
         .details = "With JOB and either --cron or --every, creates or updates the schedule NAME. "
@@ -256,6 +293,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "schedules",
+        .topic = JOBQ__TOPIC_ADD,
+        .example = "schedules",
         .arguments = "[QUEUE]",
         .summary = "list periodic jobs with their last and next runs",
         .max_args = 1,
@@ -264,6 +303,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "pause",
+        .topic = JOBQ__TOPIC_LIMIT,
+        .example = "pause mail --name=SendInvoice --ttl=1800",
         .arguments = "[QUEUE...]",
         .summary = "pause queues, or one job name, tag, argument or group",
         .details = "Running jobs finish normally, and pushes are still accepted. The global pause "
@@ -275,6 +316,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "resume",
+        .topic = JOBQ__TOPIC_LIMIT,
+        .example = "resume mail --name=SendInvoice",
         .aliases = {"continue"},
         .arguments = "[QUEUE...]",
         .summary = "resume paused queues or jobs",
@@ -286,6 +329,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "restart",
+        .topic = JOBQ__TOPIC_WORKERS,
+        .example = "restart --queue=mail",
         .arguments = "",
         .summary = "ask workers to restart; running jobs finish",
         .details = "Run this after a deployment. A worker with --rolling-restart starts the new "
@@ -298,6 +343,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "workers",
+        .topic = JOBQ__TOPIC_WORKERS,
+        .example = "workers",
         .arguments = "",
         .summary = "list live workers, and their jobs at the last heartbeat",
         .if_missing = JOBQ__IF_MISSING_EMPTY,
@@ -305,6 +352,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "status",
+        .topic = JOBQ__TOPIC_WORKERS,
+        .example = "status mail",
         .arguments = "[QUEUE...]",
         .summary = "check that a worker is alive, or that each QUEUE has one",
         .details =
@@ -318,6 +367,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "top",
+        .topic = JOBQ__TOPIC_MONITOR,
+        .example = "top --watch=5",
         .arguments = "",
         .summary = "show an interactive view of queues and workers",
         .details = "Select a queue with the up and down keys. Press \"p\" to pause or resume it, "
@@ -329,6 +380,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "serve",
+        .topic = JOBQ__TOPIC_MONITOR,
+        .example = "serve --read-only",
         .arguments = "",
         .summary = "serve the web dashboard, its JSON API and Prometheus metrics",
         .details = "Prints the URL, then one line for each change that is made through the server.",
@@ -338,6 +391,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "monitor",
+        .topic = JOBQ__TOPIC_MONITOR,
+        .example = "monitor mail:1000 --max-age=300",
         .arguments = "QUEUE:MAX...",
         .summary = "check queues against size and age thresholds",
         .details = "MAX applies to the backlog: ready, delayed, blocked and reserved jobs. With "
@@ -351,6 +406,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "migrate",
+        .topic = JOBQ__TOPIC_SETUP,
+        .example = "migrate",
         .aliases = {"queue:table"},
         .arguments = "",
         .summary = "create or update the store's schema",
@@ -358,6 +415,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "copy",
+        .topic = JOBQ__TOPIC_SETUP,
+        .example = "copy redis://localhost",
         .arguments = "[SOURCE_DSN] TARGET_DSN",
         .summary = "copy the whole store into an empty one of any kind",
         .details = "Stop the workers and producers first. The source, by default the current "
@@ -370,6 +429,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "ping",
+        .topic = JOBQ__TOPIC_SETUP,
+        .example = "ping",
         .arguments = "",
         .summary = "measure the round-trip time to the store",
         .if_missing = JOBQ__IF_MISSING_FAIL,
@@ -377,6 +438,8 @@ static const jobq__command commands[] = {
     },
     {
         .name = "doctor",
+        .topic = JOBQ__TOPIC_MONITOR,
+        .example = "doctor",
         .arguments = "",
         .summary = "check the store's configuration, the connection and the workers",
         .if_missing = JOBQ__IF_MISSING_FAIL,
@@ -385,18 +448,24 @@ static const jobq__command commands[] = {
     },
     {
         .name = "config",
+        .topic = JOBQ__TOPIC_SETUP,
+        .example = "config",
         .arguments = "",
         .summary = "list all options with their defaults, ranges and scopes",
         .run = jobq__cmd_config,
     },
     {
         .name = "version",
+        .topic = JOBQ__TOPIC_SETUP,
+        .example = "version",
         .arguments = "",
         .summary = "show the version and the available drivers",
         .run = jobq__cmd_version,
     },
     {
         .name = "help",
+        .topic = JOBQ__TOPIC_SETUP,
+        .example = "help retry",
         .arguments = "[COMMAND]",
         .summary = "show help for a command",
         .options = JOBQ__OPTS_GENERATE,
@@ -410,6 +479,30 @@ enum { COMMAND_COUNT = JOBQ_ARRAY_LENGTH(commands) };
 const jobq__command *jobq__command_at(size_t i)
 {
     return i < COMMAND_COUNT ? &commands[i] : NULL;
+}
+
+const char *jobq__topic_title(jobq__topic topic)
+{
+    static const char *const titles[JOBQ__TOPICS] = {
+        [JOBQ__TOPIC_MONITOR] = "Monitor queues",
+        [JOBQ__TOPIC_FIND] = "Find and inspect jobs",
+        [JOBQ__TOPIC_CHANGE] = "Retry, change and delete jobs",
+        [JOBQ__TOPIC_LIMIT] = "Pause and limit jobs",
+        [JOBQ__TOPIC_WORKERS] = "Run and control workers",
+        [JOBQ__TOPIC_ADD] = "Push and schedule jobs",
+        [JOBQ__TOPIC_SETUP] = "Set up the store and get help"};
+
+    return titles[topic];
+}
+
+const char *jobq__command_example(jobq__cli *cli, const jobq__command *command)
+{
+    const jobq_console *binding = &cli->binding;
+
+    if ((command->options & JOBQ__OPTS_WORK) && binding->source_option)
+        return jobq__cli_format(cli, "%s %s --%s=%s", cli->program, command->example,
+                                binding->source_option, binding->source_placeholder);
+    return jobq__cli_format(cli, "%s %s", cli->program, command->example);
 }
 
 static const char *without_prefix(const char *name)

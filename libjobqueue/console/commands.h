@@ -39,8 +39,22 @@ enum {
     JOBQ__OPTS_WITHOUT_UNDO = 1 << 27
 };
 
+/* The heading under which the help and the manual page list a command. */
+typedef enum {
+    JOBQ__TOPIC_MONITOR,
+    JOBQ__TOPIC_FIND,
+    JOBQ__TOPIC_CHANGE,
+    JOBQ__TOPIC_LIMIT,
+    JOBQ__TOPIC_WORKERS,
+    JOBQ__TOPIC_ADD,
+    JOBQ__TOPIC_SETUP,
+    JOBQ__TOPICS
+} jobq__topic;
+
 typedef struct jobq__command {
     const char *name;
+    jobq__topic topic;
+    const char *example;    /* required: a shell command without the program's name */
     const char *aliases[3]; /* NULL-terminated */
     const char *arguments;  /* syntax for the usage line, or "" */
     const char *summary;
@@ -55,6 +69,9 @@ typedef struct jobq__command {
 
 /* Returns the i-th command, or NULL past the end. */
 const jobq__command *jobq__command_at(size_t i);
+const char *jobq__topic_title(jobq__topic topic);
+/* Returns the example as a user of the host program types it. The string belongs to `cli`. */
+const char *jobq__command_example(jobq__cli *cli, const jobq__command *command);
 /* Finds a command by name or alias, with an optional "queue:" prefix. Returns NULL if unknown. */
 const jobq__command *jobq__command_find(const char *name);
 /* Suggests a command for a misspelled name. Returns NULL if none is similar. */

@@ -11,6 +11,28 @@ load helpers
     done
 }
 
+@test "help and the manual page group the commands by task" {
+    jobqueue help | sed -n '/^Pause and limit jobs:/,/^$/p' | grep '^  resume '
+    jobqueue help --man | sed -n '/^.Sh PAUSE AND LIMIT JOBS/,/^.Sh/p' | grep '^.Ss resume '
+}
+
+@test "every command has an example that parses, in the help and the manual page" {
+    jobqueue help >overview
+    jobqueue help --man >manual
+    [ "$(command_names | wc -l)" = "$(grep -c '^.Ss ' manual)" ]
+    for command in $(command_names); do
+        example=$(jobqueue help "$command" | sed -n 's/^  \$ //p')
+        [[ $example == "jobqueue $command"* ]] || fail "$command has no example"
+        grep -F "$example" overview
+        grep -Fx "$example" manual
+        capture 0 eval "$example --help"
+        case $command in
+        work | top | serve | clear | copy) ;; # these need a program, terminal or server
+        *) capture '[013]' eval "$example" ;;
+        esac
+    done
+}
+
 @test "help shows the options of one command" {
     run_jobqueue 0 help queue:work
     assert_stdout_contains '--exec=PROGRAM' '--max-time=SECONDS' 'default 128'

@@ -292,5 +292,5 @@ assert_stats() {
 
 # Prints the command names listed by `jobqueue help`.
 command_names() {
-    jobqueue help | sed -n '/^Commands/,/^$/s/^  \([a-z]*\) .*/\1/p'
+    jobqueue help | sed -n 's/^  \([a-z][a-z]*\) .*/\1/p'
 }

@@ -658,7 +658,7 @@ def test_new_code_takes_jobs_during_a_rolling_restart(project):
 def test_command_line(project):
     project.manage("jobqueue", "push", "shop.tasks.note", "--settings=settings", "--queue=mail")
     assert "mail" in project.manage("jobqueue", "stats", "--json", "--backend", "default")
-    assert "manage.py jobqueue" in project.manage("jobqueue", "help")
+    assert "$ python manage.py jobqueue stats" in project.manage("jobqueue", "help")
     assert "stats" in project.manage("jobqueue", "stast", code=2)
     assert "available: default" in project.manage("jobqueue", "--backend=reference", "top", code=2)
 

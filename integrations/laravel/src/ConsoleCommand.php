@@ -6,18 +6,25 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Console\Command;
+use Illuminate\Console\Events\CommandStarting;
 use JobQueue\Console;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Worker;
 use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Input\ArgvInput;
 use Symfony\Component\Console\Output\ConsoleOutputInterface;
+use Symfony\Component\Console\Output\OutputInterface;
 
 /** `artisan jobqueue COMMAND`: the library's command line on the store of a queue connection. */
 #[AsCommand(name: 'jobqueue')]
 final class ConsoleCommand extends Command
 {
     private const PROGRAM = 'php artisan jobqueue';
+    private const WORK_COMMAND = '/^(queue:)?(work|listen)$/';
+    private const HELP_EDITS = [
+        '/jobqueue work .*/' => 'jobqueue:work --queue=high,default',
+        '/^Global options:$/m' => "$0\n  --connection=NAME            use the store of this queue connection",
+    ];
     private const FRAMEWORK_OPTION = '/^(-[nv]+$|--(connection|env|ansi|no-interaction|verbose)(=|$))/';
     private const DELETION_NOTE =
         'note: only an erasure (forget --state=any with --tag, --arg, --group or --search) releases the unique lock ' .
@@ -42,13 +49,16 @@ final class ConsoleCommand extends Command
             return self::INVALID;
         }
         if ($this->input instanceof ArgvInput) {
-            $arguments = $this->forwarded($this->input->getRawTokens());
+            $arguments = self::forwarded($this->input->getRawTokens());
         } else {
             $this->input->bind($this->getDefinition()); // Throws for an option that would be lost.
             $arguments = array_map(strval(...), (array) $this->argument('arguments'));
         }
         $command = self::commandOf($arguments);
-        if (preg_match('/^(queue:)?(work|listen)$/', $command)) {
+        if ($command === 'help') {
+            return self::printHelp($arguments, $this->output);
+        }
+        if (preg_match(self::WORK_COMMAND, $command)) {
             $this->components->error('Start workers with "php artisan jobqueue:start" or "php artisan jobqueue:work".');
 
             return self::INVALID;
@@ -66,7 +76,7 @@ final class ConsoleCommand extends Command
         foreach ($stores ?: [] as $i => $store) {
             $arguments[$i] = $this->laravel->make(Store::class)->dsn(['store' => $store]);
         }
-        $argv = [self::PROGRAM . ($name ? " --connection=$name" : ''), ...$arguments ?: ['help']];
+        $argv = [self::PROGRAM . ($name ? " --connection=$name" : ''), ...$arguments];
         // The console takes the store from a worker, so the connection's options apply. The worker is never started.
         $worker = new Worker($driver->native());
         if ($this->output->getOutput() instanceof ConsoleOutputInterface) {
@@ -85,16 +95,33 @@ final class ConsoleCommand extends Command
         return $status;
     }
 
-    /** The console handles --help itself and does not pass on its input, so this reads the process's arguments. */
-    public function getProcessedHelp(...$arguments): string
+    /** The framework answers --help with its own command, which describes only generic options. This silences it. */
+    public static function replaceHelp(CommandStarting $event): void
     {
-        $words = (new ArgvInput())->getRawTokens();
-        if (extension_loaded('jobqueue') && in_array('jobqueue', $words, true)) {
-            $topic = self::commandOf(array_diff($this->forwarded($words), ['help']));
-            Console::run([self::PROGRAM, $topic, '--help'], new Worker(new \JobQueue\Queue('memory:')), $help);
+        $input = $event->input;
+        if ($event->command !== 'help' || !($input instanceof ArgvInput) || !extension_loaded('jobqueue')) {
+            return;
         }
+        if ($input->getFirstArgument() === 'jobqueue' || $input->getRawTokens() === ['help', 'jobqueue']) {
+            self::printHelp(self::forwarded($input->getRawTokens()), $event->output);
+            $event->output->setVerbosity(OutputInterface::VERBOSITY_QUIET);
+        }
+    }
 
-        return $help ?? '';
+    /** @param array<string> $words */
+    private static function printHelp(array $words, OutputInterface $output): int
+    {
+        $topic = self::commandOf(array_diff($words, ['help']));
+        if (preg_match(self::WORK_COMMAND, $topic)) {
+            $output->writeln('See "' . self::PROGRAM . ':work --help".');
+
+            return self::SUCCESS;
+        }
+        $status = Console::run([self::PROGRAM, $topic, '--help'], new Worker(new \JobQueue\Queue('memory:')), $help);
+        $help = preg_replace(array_keys(self::HELP_EDITS), self::HELP_EDITS, (string) $help);
+        $output->write((string) $help, false, OutputInterface::OUTPUT_RAW);
+
+        return $status;
     }
 
     /** @param array<string> $arguments */
@@ -109,7 +136,7 @@ final class ConsoleCommand extends Command
      * @param list<string> $words
      * @return list<string>
      */
-    private function forwarded(array $words): array
+    private static function forwarded(array $words): array
     {
         $kept = [];
         while ($words && $words[0] !== '--') {

@@ -199,6 +199,7 @@ final class ServiceProvider extends Base
 
         if ($this->app->runningInConsole()) {
             $this->commands([InstallCommand::class, StartCommand::class, WorkCommand::class, ConsoleCommand::class]);
+            $this->app['events']->listen(CommandStarting::class, ConsoleCommand::replaceHelp(...));
         }
     }
 

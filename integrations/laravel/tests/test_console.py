@@ -46,7 +46,19 @@ def test_status_fails_until_a_worker_runs(pool):
 
 
 def test_help_describes_the_command(pool):
-    assert "Usage: php artisan jobqueue retry" in pool.artisan("jobqueue", "retry", "--help")
+    text = pool.artisan("jobqueue", "retry", "--help")
+    assert text.startswith("Usage: php artisan jobqueue retry")
+    assert "$ php artisan jobqueue retry --name" in text and "--connection=NAME" in text
+    assert "--no-interaction" not in text
+
+
+@pytest.mark.parametrize("words", ["jobqueue", "jobqueue -h", "help jobqueue"])
+def test_help_names_the_worker_of_the_package(pool, words):
+    assert "$ php artisan jobqueue:work " in pool.artisan(*words.split())
+
+
+def test_other_commands_keep_their_help(pool):
+    assert "--no-interaction" in pool.artisan("queue:work", "jobqueue", "--help")
 
 
 def test_hints_name_artisan(pool):

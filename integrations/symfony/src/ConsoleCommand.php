@@ -9,6 +9,7 @@ use JobQueue\Console;
 use JobQueue\Worker;
 use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Command\Command;
+use Symfony\Component\Console\Event\ConsoleCommandEvent;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Component\Console\Input\ArgvInput;
 use Symfony\Component\Console\Input\InputArgument;
@@ -22,6 +23,11 @@ use Symfony\Component\Console\Output\OutputInterface;
 final class ConsoleCommand extends Command
 {
     private const PROGRAM = 'bin/console jobqueue';
+    private const WORK_COMMAND = '/^(queue:)?(work|listen)$/';
+    private const HELP_EDITS = [
+        '/jobqueue work .*/' => 'jobqueue:work async',
+        '/^Global options:$/m' => "$0\n  --transport=NAME             use the store of this transport (default: the first)",
+    ];
     private const FRAMEWORK_OPTION = '/^(-[nv]+$|-e|--(transport|env|ansi|no-interaction|no-debug|verbose)(=|$))/';
 
     public function __construct(private readonly Transports $transports)
@@ -35,18 +41,21 @@ final class ConsoleCommand extends Command
     protected function execute(InputInterface $input, OutputInterface $output, mixed ...$arguments): int
     {
         if ($input instanceof ArgvInput) {
-            $words = $this->forwarded($input->getRawTokens());
+            $words = self::forwarded($input->getRawTokens());
         } else {
             $input->bind($this->getDefinition()); // Throws for an option that would be lost.
             /** @var list<string> $words */
             $words = (array) $input->getArgument('arguments');
         }
-        if (preg_match('/^(queue:)?(work|listen)$/', self::commandOf($words))) {
+        if (self::commandOf($words) === 'help' && extension_loaded('jobqueue')) {
+            return self::printHelp($words, $output);
+        }
+        if (preg_match(self::WORK_COMMAND, self::commandOf($words))) {
             throw new InvalidArgumentException('Start workers with "bin/console jobqueue:work".', self::INVALID);
         }
         /** @var string|null $name */
         $name = $input->getParameterOption('--transport', null, onlyParams: true);
-        $argv = [self::PROGRAM . ($name ? " --transport=$name" : ''), ...$words ?: ['help']];
+        $argv = [self::PROGRAM . ($name ? " --transport=$name" : ''), ...$words];
         // The console takes the store from a worker, so the transport's options apply. The worker is never started.
         $worker = new Worker(($name === null ? $this->transports->first() : $this->transports->get($name))->store);
         if (!($output instanceof ConsoleOutputInterface)) {
@@ -66,16 +75,33 @@ final class ConsoleCommand extends Command
         return Console::run($argv, $worker);
     }
 
-    /** The console handles --help itself and does not pass on its input, so this reads the process's arguments. */
-    public function getProcessedHelp(mixed ...$arguments): string
+    /** The framework answers --help with its own command, which describes only generic options. This silences it. */
+    public static function replaceHelp(ConsoleCommandEvent $event): void
     {
-        $words = (new ArgvInput())->getRawTokens();
-        if (extension_loaded('jobqueue') && in_array('jobqueue', $words, true)) {
-            $topic = self::commandOf(array_diff($this->forwarded($words), ['help']));
-            Console::run([self::PROGRAM, $topic, '--help'], new Worker(new \JobQueue\Queue('memory:')), $help);
+        $input = $event->getInput();
+        if ($event->getCommand()?->getName() !== 'help' || !($input instanceof ArgvInput) || !extension_loaded('jobqueue')) {
+            return;
         }
+        if ($input->getFirstArgument() === 'jobqueue' || $input->getRawTokens() === ['help', 'jobqueue']) {
+            self::printHelp(self::forwarded($input->getRawTokens()), $event->getOutput());
+            $event->getOutput()->setVerbosity(OutputInterface::VERBOSITY_QUIET);
+        }
+    }
 
-        return $help ?? '';
+    /** @param array<string> $words */
+    private static function printHelp(array $words, OutputInterface $output): int
+    {
+        $topic = self::commandOf(array_diff($words, ['help']));
+        if (preg_match(self::WORK_COMMAND, $topic)) {
+            $output->writeln('See "' . self::PROGRAM . ':work --help".');
+
+            return self::SUCCESS;
+        }
+        $status = Console::run([self::PROGRAM, $topic, '--help'], new Worker(new \JobQueue\Queue('memory:')), $help);
+        $help = preg_replace(array_keys(self::HELP_EDITS), self::HELP_EDITS, (string) $help);
+        $output->write((string) $help, false, OutputInterface::OUTPUT_RAW);
+
+        return $status;
     }
 
     /** @param array<string> $arguments */
@@ -90,7 +116,7 @@ final class ConsoleCommand extends Command
      * @param list<string> $words
      * @return list<string>
      */
-    private function forwarded(array $words): array
+    private static function forwarded(array $words): array
     {
         $kept = [];
         while ($words && $words[0] !== '--') {

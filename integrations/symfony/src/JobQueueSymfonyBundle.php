@@ -170,6 +170,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->set('jobqueue.console_command', ConsoleCommand::class)
             ->args([service('jobqueue.transports')])
             ->tag('console.command')
+            ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'replaceHelp'])
             ->set('jobqueue.stop_workers_listener', StopWorkersListener::class)
             ->args([service('jobqueue.transports'), service('logger')])
             ->tag('kernel.event_listener', ['event' => ConsoleEvents::TERMINATE])

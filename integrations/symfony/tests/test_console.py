@@ -41,7 +41,14 @@ def test_returns_the_exit_code(pool):
 
 
 def test_help_describes_the_command(pool):
-    assert "Usage: bin/console jobqueue retry" in pool.console("jobqueue", "retry", "-h").output()
+    text = pool.console("jobqueue", "retry", "-h").output()
+    assert text.startswith("Usage: bin/console jobqueue retry")
+    assert "$ bin/console jobqueue retry --name" in text and "--transport=NAME" in text
+    assert "--no-interaction" not in text
+
+
+def test_help_names_the_worker_of_the_bundle(pool):
+    assert "$ bin/console jobqueue:work " in pool.console("jobqueue").output()
 
 
 def test_work_refers_to_the_worker_of_the_bundle(pool):

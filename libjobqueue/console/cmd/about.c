@@ -135,9 +135,14 @@ static void print_commands(jobq__cli *cli)
 {
     const jobq__command *c;
 
-    printf("Usage: %s COMMAND [OPTION...] [ARGUMENT...]\n\nCommands:\n", cli->program);
-    for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
-        printf("  %-8s %-18s %s\n", c->name, c->arguments, c->summary);
+    printf("Usage: %s COMMAND [OPTION...] [ARGUMENT...]\n", cli->program);
+    for (jobq__topic topic = 0; topic < JOBQ__TOPICS; topic++) {
+        printf("\n%s:\n", jobq__topic_title(topic));
+        for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
+            if (c->topic == topic)
+                printf("  %-10s %s\n%15s$ %s\n", c->name, c->summary, "",
+                       jobq__command_example(cli, c));
+    }
     print_options(cli, NULL, JOBQ__SECTION_GLOBAL);
     printf("\nRun \"%s help COMMAND\" for details. Commands also accept a \"queue:\" prefix, as "
            "in queue:work.\n",
@@ -152,6 +157,7 @@ static void print_command(jobq__cli *cli, const jobq__command *c)
         puts(c->details);
     for (size_t i = 0; c->aliases[i]; i++)
         printf("%s %s%s", i ? "," : "Aliases:", c->aliases[i], c->aliases[i + 1] ? "" : "\n");
+    printf("\nExample:\n  $ %s\n", jobq__command_example(cli, c));
     print_options(cli, c, JOBQ__SECTION_COMMON);
     print_options(cli, c, JOBQ__SECTION_ADVANCED);
     print_options(cli, c, JOBQ__SECTION_GLOBAL);

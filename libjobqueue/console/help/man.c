@@ -34,8 +34,7 @@ static const char head[] =
     ".Fl -name Ar value ;\n"
     "flags need no value.\n"
     "Two dashes end the options.\n"
-    "Durations are in seconds and may be fractional.\n"
-    ".Sh COMMANDS\n";
+    "Durations are in seconds and may be fractional.\n";
 
 static const char tail[] =
     ".Sh RUNNING PROGRAMS\n"
@@ -194,10 +193,15 @@ static void print_options(jobq__cli *cli, const jobq__command *command,
 
 static void print_command(jobq__cli *cli, const jobq__command *c)
 {
+    const char *example = jobq__command_example(cli, c);
+
     printf(".Ss %s %s\\&\n", c->name, c->arguments);
     print_wrapped(jobq__cli_format(cli, "%c%s.", c->summary[0] - 'a' + 'A', c->summary + 1));
     if (c->details)
         print_wrapped(c->details);
+    puts(".Bd -literal -offset indent");
+    print_escaped(example, strlen(example));
+    puts("\n.Ed");
     print_options(cli, c, JOBQ__SECTION_COMMON);
     print_options(cli, c, JOBQ__SECTION_ADVANCED);
     puts(".Pp");
@@ -205,14 +209,25 @@ static void print_command(jobq__cli *cli, const jobq__command *c)
         jobq__cli_format(cli, "Exit status: %s.", c->exit_codes ? c->exit_codes : "0 success"));
 }
 
-void jobq__man_print(jobq__cli *cli)
+static void print_topic(jobq__cli *cli, jobq__topic topic)
 {
     const jobq__command *c;
 
-    fputs(head, stdout);
+    fputs(".Sh ", stdout);
+    for (const char *p = jobq__topic_title(topic); *p; p++)
+        putchar(*p >= 'a' && *p <= 'z' ? *p - 'a' + 'A' : *p);
+    putchar('\n');
     for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
-        print_command(cli, c);
-    puts(".Ss Global options");
+        if (c->topic == topic)
+            print_command(cli, c);
+}
+
+void jobq__man_print(jobq__cli *cli)
+{
+    fputs(head, stdout);
+    for (jobq__topic topic = 0; topic < JOBQ__TOPICS; topic++)
+        print_topic(cli, topic);
+    puts(".Sh GLOBAL OPTIONS");
     print_options(cli, NULL, JOBQ__SECTION_GLOBAL);
     fputs(tail, stdout);
 }

@@ -41,5 +41,6 @@ class Command(BaseCommand):
             backend = find_backend(own.backend)
         except ImproperlyConfigured as error:
             raise CommandError(error, returncode=2) from None
-        if code := console.run(["manage.py jobqueue", *arguments], backend.create_worker()):
+        program = "python manage.py jobqueue" + (f" --backend={own.backend}" if own.backend else "")
+        if code := console.run([program, *(arguments or ["help"])], backend.create_worker()):
             sys.exit(code)
