@@ -112,6 +112,15 @@ static int set_max_age(jobq__cli *cli, const cli_option *option, const char *val
                : jobq__cli_usage(cli, "option --%s must be more than 0 seconds", option->name);
 }
 
+static int set_min_size(jobq__cli *cli, const cli_option *option, const char *value)
+{
+    cli->parsed.has_filter = true;
+    if (!jobq__str_size(value, option_field(cli, option)))
+        return jobq__cli_usage(cli, "option \"--%s\" must be " JOBQ__SIZE_FORMAT ", got \"%s\"",
+                               option->name, value);
+    return 0;
+}
+
 static int set_watch(jobq__cli *cli, const cli_option *option, const char *value)
 {
     double seconds;
@@ -164,6 +173,10 @@ static const cli_option options[] = {
      set_filter},
     {"reason", "REASON", "only dead jobs with this reason, as shown by \"dead\", or any",
      JOBQ__OPTS_FILTER, FIELD(filter.reason), set_filter},
+    {"worker", "WORKER", "only jobs that this worker (an id or a host) holds or has attempted",
+     JOBQ__OPTS_FILTER, FIELD(filter.worker), set_filter},
+    {"larger-than", "SIZE", "only jobs whose payload is larger than this, such as 100kB",
+     JOBQ__OPTS_FILTER, FIELD(filter.larger_than), set_min_size},
     {"search", "TEXT", "only jobs that have these whole words in any stored field",
      JOBQ__OPTS_FILTER, FIELD(filter.search), set_filter},
     {"older-than", "SECONDS", "only jobs that were pushed, or if dead died, at least this long ago",

@@ -37,6 +37,7 @@ static void write_derived_fields(jobq__json *json, const jobq_info *job)
     jobq__json_string(json, "display_name",
                       jobq_display_name(jobq_info_text(job, JOBQ_INFO_NAME, NULL)));
     write_completion(json, job);
+    jobq__json_string(json, "worker", jobq_info_text(job, JOBQ_INFO_WORKER, NULL));
     jobq__json_int(json, "suspensions", jobq_info_number(job, JOBQ_INFO_SUSPENSIONS));
     jobq__json_open(json, "tags", '[');
     for (size_t i = 0; (tag = jobq_info_tag(job, i, &n)) != NULL; i++)
@@ -153,7 +154,7 @@ static int write_matching_jobs(jobq__request *request, jobq_scan *scan, int limi
 static bool is_search(const jobq_filter *filter)
 {
     return filter->search || filter->name || filter->tag || filter->arg || filter->group ||
-           filter->key;
+           filter->key || filter->worker || filter->larger_than;
 }
 
 static int list_jobs(jobq__request *request)

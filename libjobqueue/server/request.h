@@ -11,7 +11,7 @@
 #include "payload/json_writer.h"
 #include "server/server.h"
 
-enum { JOBQ__REQUEST_MAX_PARAMS = 16 };
+enum { JOBQ__REQUEST_MAX_PARAMS = 24 };
 
 typedef struct {
     jobq__server *server;

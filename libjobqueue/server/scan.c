@@ -7,9 +7,11 @@
 #include <string.h>
 
 #include "server/sampler.h"
+#include "util/str.h"
 
 int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out)
 {
+    const char *size = jobq__request_string(request, "larger_than");
     int64_t older_than = 0, newer_than = 0;
 
     if (jobq__request_int(request, "older_than", 0, INT32_MAX, &older_than) < 0 ||
@@ -25,8 +27,13 @@ int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out)
                                 .reason = jobq__request_string(request, "reason"),
                                 .key = jobq__request_string(request, "key"),
                                 .search = jobq__request_string(request, "search"),
+                                .worker = jobq__request_string(request, "worker"),
                                 .older_than_ms = older_than * 1000,
                                 .newer_than_ms = newer_than * 1000};
+    if (size && !jobq__str_size(size, &filter_out->larger_than))
+        return jobq__request_fail(
+            request, 400, "invalid_argument",
+            "parameter \"larger_than\" must be " JOBQ__SIZE_FORMAT ", got \"%.100s\"", size);
     if (filter_out->arg && request->server->options.hide_payloads)
         return jobq__request_fail(request, 400, "invalid_argument",
                                   "cannot select jobs by argument: this dashboard hides payloads");

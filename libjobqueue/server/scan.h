@@ -9,8 +9,9 @@
 
 #include "server/api.h"
 
-#define JOBQ__FILTER_PARAMETERS \
-    "queue, state, name, tag, arg, group, reason, key, search, older_than, newer_than"
+#define JOBQ__FILTER_PARAMETERS                                                          \
+    "queue, state, name, tag, arg, group, reason, key, search, older_than, newer_than, " \
+    "worker, larger_than"
 
 /* Returns 0, or records a 400 reply and returns a negative value. */
 int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out);

@@ -6,6 +6,7 @@
 #include "util/str.h"
 
 #include <errno.h>
+#include <jobqueue/sys/array.h>
 #include <locale.h>
 #include <math.h>
 #include <pthread.h>
@@ -247,6 +248,27 @@ double jobq__str_to_double(const char *text)
 {
     pthread_once(&c_locale_once, create_c_locale);
     return strtod_l(text, NULL, c_locale);
+}
+
+bool jobq__str_size(const char *text, int64_t *bytes_out)
+{
+    static const struct {
+        const char *name;
+        double bytes;
+    } units[] = {{"B", 1},         {"kB", 1e3},      {"MB", 1e6},     {"GB", 1e9},
+                 {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}};
+    const size_t n = strspn(text, "0123456789.");
+    const char *unit = text + n + (text[n] == ' ');
+    double number, factor = *unit ? 0 : 1;
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(units); i++)
+        if (strlen(unit) == strlen(units[i].name) &&
+            jobq__str_icontains(unit, strlen(unit), units[i].name))
+            factor = units[i].bytes;
+    if (!jobq__str_double(text, n, &number) || number * factor < 1 || number * factor > 1e18)
+        return false;
+    *bytes_out = (int64_t)(number * factor + 0.5);
+    return true;
 }
 
 const char *jobq__plural(int64_t n)

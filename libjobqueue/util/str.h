@@ -32,6 +32,10 @@ bool jobq__percent_decode(char *text);
  * overflow or NaN. */
 bool jobq__str_int(const char *p, size_t n, int64_t *out);
 bool jobq__str_double(const char *p, size_t n, double *out);
+/* Parses a number of bytes with an optional unit, in any case: B, kB, MB or GB (powers of 1000), or
+ * KiB, MiB or GiB. Returns false for anything else, or for less than one byte. */
+bool jobq__str_size(const char *text, int64_t *bytes_out);
+#define JOBQ__SIZE_FORMAT "a size of at least 1 byte, such as 5000, 100kB or 1.5MB"
 /* Equivalent to "%.*g" and strtod in the C locale. 17 digits are enough to round-trip. */
 void jobq__str_put_double(char out[40], int digits, double value);
 double jobq__str_to_double(const char *text);

@@ -2,6 +2,7 @@
 """Tests listing, cancelling, retrying and deleting jobs by a filter (rule F7)."""
 from __future__ import annotations
 
+import socket
 from collections.abc import Iterator
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
@@ -89,6 +90,41 @@ def test_an_action_covers_many_pages_and_batches(store: Queue) -> None:
     assert store.retry(state="delayed", name="odd") == 500
     assert store.forget(state="waiting", name="even") == 500
     assert store.stats("default").backlog == 500
+
+
+def test_a_host_selects_the_jobs_that_its_workers_hold_or_have_attempted(store: Queue) -> None:
+    for job_id in ("dead", "retrying", "reserved", "new"):
+        store.push("mail", id=job_id, backoff=600)
+    dead, retrying, reserved = (store.reserve() for _ in range(3))
+    assert dead and retrying and reserved
+    dead.fail("no")
+    retrying.retry(error=RuntimeError("no"))
+    host = socket.gethostname()
+    assert ids(store.jobs(worker=host)) == ["dead", "reserved", "retrying"]
+    assert store.jobs(worker=host[:-1]) == []
+    assert store.cancel_all(worker=host) == 1
+    assert store.retry(worker=host) == 1
+
+
+def test_a_rescued_job_is_found_by_the_worker_that_lost_it(store: Queue) -> None:
+    store.push("mail", id="lost")
+    lost = store.reserve(lease=2)
+    worker = store.jobs()[0].reserved_by
+    assert worker
+    wait_for(store.reserve, "the rescue").fail("no")
+    for text in (worker, worker[-6:], worker.rpartition(":")[0]):
+        assert ids(store.jobs(worker=text)) == ["lost"]
+    assert ids(store.jobs(search=worker)) == ["lost"]
+    assert store.jobs(search=worker.split(":")[1]) == []
+    del lost
+
+
+def test_large_payloads_are_selected_by_size(store: Queue) -> None:
+    store.push("mail", "x" * 900, id="small")
+    store.push("mail", "x" * 1100, id="large")
+    assert ids(store.jobs(larger_than=1000)) == ["large"]
+    assert store.forget(state="waiting", larger_than=1000) == 1
+    assert ids(store.jobs()) == ["small"]
 
 
 def test_ids_are_limited_to_a_state(queue: Queue) -> None:

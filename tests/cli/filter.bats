@@ -44,6 +44,14 @@ load helpers
     assert_job a '"state":"ready"'
 }
 
+@test "a size has a unit" {
+    push a "\"$(printf '%01010d' 0)\"" --id=large
+    run_jobqueue 0 jobs --larger-than=1kB
+    assert_stdout_contains large
+    run_jobqueue 1 jobs --larger-than=1KiB
+    assert_usage_error 100kB jobs --larger-than=big
+}
+
 @test "jobs shows the tags of waiting jobs" {
     push a --tags=user:4,shop:7
     run_jobqueue 0 jobs default

@@ -46,12 +46,13 @@ int jobq__external_records_note(jobq__store *store, const char *framework, const
     return rc;
 }
 
-/* The store cannot tell the age of a record. */
+/* The store cannot tell the age, worker or size of a record. */
 static bool can_erase(const jobq__action_run *run)
 {
     const jobq_filter *f = &run->selection.filter;
 
-    return run->queue->eraser.erase && !f->older_than_ms && !f->newer_than_ms;
+    return run->queue->eraser.erase && !f->older_than_ms && !f->newer_than_ms && !f->worker &&
+           !f->larger_than;
 }
 
 /* ---- pending ids ----------------------------------------------------------------------------- */
@@ -142,7 +143,8 @@ static int report_notice(void *context, jobq_slice queue, jobq_kv item)
     if (!jobq__slice_equal(framework, jobq__slice_text(run->queue->eraser.framework)))
         jobq__action_skip(run, "%s", notice);
     else if (!can_erase(run))
-        jobq__action_skip(run, "the framework's failed jobs cannot be selected by age");
+        jobq__action_skip(run,
+                          "the framework's failed jobs cannot be selected by age, worker or size");
     else
         return 0;
     return set_pending(run, framework, report->erased_jobs, true);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "api/admin/search.h"
+#include "core/job/id.h"
 #include "core/job/info.h"
 #include "core/job/origin.h"
 #include "core/job/retry.h"
@@ -57,23 +58,31 @@ static int parse_states(const char *name, unsigned *states_out)
     return 0;
 }
 
-static int check_ages(const jobq_filter *f)
+static int check_numbers(const jobq_filter *f)
 {
     const char *age = f->older_than_ms < 0 ? "older_than" : "newer_than";
 
     if (f->older_than_ms < 0 || f->newer_than_ms < 0)
         return jobq__error_invalid(age, "%s must be 0 or more seconds", age);
+    if (f->larger_than < 0)
+        return jobq__error_invalid(
+            "larger_than", "larger_than must be 0 or more bytes, got %" PRId64, f->larger_than);
     return 0;
 }
 
 /* An empty string is usually a variable that was not set, and must not select every job. */
+static int check_not_empty(const char *member, const char *value)
+{
+    return value && !*value ? jobq__error_invalid(member, "%s must not be empty", member) : 0;
+}
+
 static int check_strings(const jobq_filter *f)
 {
     if (f->search && (!*f->search || strlen(f->search) > MAX_SEARCH_BYTES))
         return jobq__error_invalid("search", "search must have 1 to %d bytes, got %zu",
                                    MAX_SEARCH_BYTES, strlen(f->search));
-    if (f->tag && !*f->tag)
-        return jobq__error_invalid("tag", "tag must not be empty");
+    if (check_not_empty("tag", f->tag) < 0 || check_not_empty("worker", f->worker) < 0)
+        return JOBQ_EINVAL;
     if (f->arg && jobq__check_argument_selector(f->arg) < 0)
         return JOBQ_EINVAL;
     if (f->group && jobq__check_group(f->group, strlen(f->group)) < 0)
@@ -109,7 +118,7 @@ int jobq__selection_parse(const jobq_filter *filter, unsigned default_states, jo
                                sizeof(*f), filter->size);
     if (filter)
         out->filter = *filter;
-    if (check_ages(f) < 0 || check_strings(f) < 0 ||
+    if (check_numbers(f) < 0 || check_strings(f) < 0 ||
         (f->state && parse_states(f->state, &out->states) < 0))
         return JOBQ_EINVAL;
     return f->reason || f->key || out->states == JOBQ__ONLY_DEAD ? select_dead(out) : 0;
@@ -123,7 +132,7 @@ bool jobq__filter_selects_retries(const jobq_filter *f)
 bool jobq__filter_tests_jobs(const jobq_filter *f)
 {
     return f->name || f->tag || f->arg || f->group || f->key || f->search || f->older_than_ms ||
-           f->newer_than_ms || jobq__filter_selects_retries(f);
+           f->newer_than_ms || f->worker || f->larger_than || jobq__filter_selects_retries(f);
 }
 
 /* ---- failure keys ---------------------------------------------------------------------------- */
@@ -208,6 +217,17 @@ static bool has_tag(const jobq_info *job, const char *tag)
         if (jobq__slice_equal(jobq__slice(own, n), jobq__slice_text(tag)))
             return true;
     return false;
+}
+
+static bool has_worker(const jobq_info *job, const char *worker)
+{
+    const char *holder = jobq_info_text(job, JOBQ_INFO_RESERVED_BY, NULL);
+    jobq_attempt attempt;
+
+    for (size_t i = 0; jobq_info_attempt(job, i, &attempt); i++)
+        if (attempt.worker && jobq__id_matches_worker(attempt.worker, worker))
+            return true;
+    return holder && jobq__id_matches_worker(holder, worker);
 }
 
 static bool has_failure_key(const jobq_info *job, const char *key)
@@ -298,7 +318,9 @@ int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq
 {
     if (s->selects)
         return s->selects(s->context, job);
-    if (!has_fields(s, job))
+    if (s->filter.larger_than && (int64_t)job->record->body.n <= s->filter.larger_than)
+        return 0;
+    if (!has_fields(s, job) || (s->filter.worker && !has_worker(job, s->filter.worker)))
         return 0;
     if (!s->filter.search || inherits_argument(s, job, jobq__slice(NULL, 0), s->filter.search))
         return 1;

@@ -229,6 +229,13 @@ static size_t next_page_size(const jobq_scan *scan)
     return 2 * scan->page_size < LARGEST_PAGE ? 2 * scan->page_size : LARGEST_PAGE;
 }
 
+/* Whether the filter tests a part of a job that jobq_list_params.keys_only leaves out. */
+static bool tests_details(const jobq_filter *f)
+{
+    return f->tag || f->arg || f->key || f->search || f->worker || f->larger_than ||
+           jobq__filter_selects_retries(f);
+}
+
 static int load_page(jobq_scan *scan)
 {
     const jobq_filter *f = &scan->selection.filter;
@@ -241,8 +248,7 @@ static int load_page(jobq_scan *scan)
         .older_than_ms = f->older_than_ms,
         .limit = scan->page_size,
         .after = jobq__slice_text(scan->store_cursor[0] ? scan->store_cursor : NULL),
-        .keys_only = scan->selection.needs_only_ids && !f->tag && !f->arg && !f->key &&
-                     !f->search && !jobq__filter_selects_retries(f)};
+        .keys_only = scan->selection.needs_only_ids && !tests_details(f)};
     const int rc = (scan->is_for_action ? jobq__list_read : jobq__list_load)(scan->handle, &listing,
                                                                              &scan->page);
 

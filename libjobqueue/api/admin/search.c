@@ -237,6 +237,18 @@ static void search_error(search *s, const char *message, const char *trace)
         search_text(s, trace);
 }
 
+/* Only a whole id matches, or erasing customer 42 would delete the jobs of process 42. */
+static void search_workers(search *s, const jobq_info *job)
+{
+    jobq_attempt attempt;
+
+    if (s->result != 0 || !strchr(s->text, ':'))
+        return;
+    s->result = jobq__slice_equal(job->record->reserved_by, jobq__slice_text(s->text));
+    for (size_t i = 0; s->result == 0 && jobq_info_attempt(job, i, &attempt); i++)
+        s->result = attempt.worker && strcmp(attempt.worker, s->text) == 0;
+}
+
 /* These are the fields that `hide_payloads` does not hide. */
 static void search_labels(search *s, const jobq_info *job)
 {
@@ -251,6 +263,7 @@ static void search_labels(search *s, const jobq_info *job)
         search_bytes(s, tag, n);
     if (jobq_info_error(job, &class_name, NULL, NULL, NULL))
         search_name(s, class_name);
+    search_workers(s, job);
 }
 
 static void search_input(search *s, const jobq_info *job)

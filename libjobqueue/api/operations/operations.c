@@ -29,7 +29,7 @@ typedef struct {
     jobq_argument queue, name, id, ids, group, reason, state, key, after, options, step;
     jobq_argument limit, count, minutes, capacity, older_than, duration, label;
     jobq_argument tag, arg, search, newer_than, all, dry_run, fresh, hard, arguments, origin;
-    jobq_argument without_undo;
+    jobq_argument without_undo, worker, larger_than;
 } call;
 
 /* Expands to the two arguments, pointer and length, in which the public API takes a name. */
@@ -435,6 +435,8 @@ static jobq_filter make_filter(const call *c)
                          .group = c->group.string,
                          .reason = c->reason.string,
                          .search = c->search.string,
+                         .worker = c->worker.string,
+                         .larger_than = c->larger_than.integer,
                          .older_than_ms = c->older_than.integer,
                          .newer_than_ms = c->newer_than.is_set && !c->newer_than.integer
                                               ? 1
@@ -696,7 +698,7 @@ typedef struct {
 #define JOB_FILTER                                                                                 \
     NULLABLE(name, STRING), NULLABLE(tag, STRING), NULLABLE(arg, STRING), NULLABLE(group, STRING), \
         NULLABLE(reason, STRING), NULLABLE(search, STRING), NULLABLE(older_than, DURATION),        \
-        NULLABLE(newer_than, DURATION)
+        NULLABLE(newer_than, DURATION), NULLABLE(worker, STRING), NULLABLE(larger_than, INT)
 #define ACTION STATE_FILTER, JOB_FILTER, FLAG(all), FLAG(dry_run)
 
 /* ONE emits one value, or nothing for null. MANY emits the items of a list. */

@@ -14,10 +14,11 @@
 
 #include "util/clock.h"
 #include "util/fork.h"
+#include "util/hash.h"
 #include "util/rng.h"
 #include "util/str.h"
 
-enum { COUNTER_BITS = 26 };
+enum { COUNTER_BITS = 26, MIN_WORKER_SUFFIX = 6 };
 
 static _Thread_local struct {
     int64_t fork_generation, ms;
@@ -64,27 +65,34 @@ void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
     out[36] = '\0';
 }
 
-/* Worker ids are stored and printed, so unusual characters are replaced with '-'. */
-static void sanitize_host(char *host)
+/* Worker ids are stored and printed, so unusual characters are replaced with '-'. A name that is
+ * too long ends in its hash, because the pods of a Kubernetes deployment differ only at the end. */
+void jobq__id_format_host(const char *name, char out[JOBQ__HOST_SIZE])
 {
-    for (; *host; host++)
-        if (!((*host >= '0' && *host <= '9') || (*host >= 'a' && *host <= 'z') ||
-              (*host >= 'A' && *host <= 'Z') || *host == '.'))
-            *host = '-';
+    const size_t n = strlen(name);
+
+    if (n < JOBQ__HOST_SIZE)
+        memcpy(out, name, n + 1);
+    else
+        snprintf(out, JOBQ__HOST_SIZE, "%.27s-%08x", name, (unsigned)jobq__hash32(name, n));
+    for (; *out; out++)
+        if (!jobq__is_digit(*out) && *out != '.' &&
+            !(jobq__to_lower(*out) >= 'a' && jobq__to_lower(*out) <= 'z'))
+            *out = '-';
 }
 
 void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE])
 {
-    char host[256] = "";
+    char name[256] = "", host[JOBQ__HOST_SIZE];
     unsigned char random_bytes[6];
     char hex[sizeof(random_bytes) * 2 + 1] = {0};
 
-    if (gethostname(host, sizeof(host) - 1) != 0 || host[0] == '\0')
-        strcpy(host, "localhost");
-    sanitize_host(host);
+    if (gethostname(name, sizeof(name) - 1) != 0 || name[0] == '\0')
+        strcpy(name, "localhost");
+    jobq__id_format_host(name, host);
     jobq__rng_bytes(random_bytes, sizeof(random_bytes));
     jobq__put_hex(hex, random_bytes, sizeof(random_bytes));
-    snprintf(out, JOBQ__WORKER_ID_SIZE, "%.36s:%ld:%s", host, (long)getpid(), hex);
+    snprintf(out, JOBQ__WORKER_ID_SIZE, "%s:%ld:%s", host, (long)getpid(), hex);
 }
 
 bool jobq__id_is_this_process(const char *id, size_t n)
@@ -95,4 +103,25 @@ bool jobq__id_is_this_process(const char *id, size_t n)
     jobq__id_new_worker(own);
     prefix_n = (size_t)(strrchr(own, ':') - own) + 1;
     return n > prefix_n && memcmp(id, own, prefix_n) == 0;
+}
+
+bool jobq__id_has_host(const char *id, const char *name)
+{
+    char host[JOBQ__HOST_SIZE];
+
+    jobq__id_format_host(name, host);
+    return !strchr(name, ':') && strncmp(id, host, strlen(host)) == 0 && id[strlen(host)] == ':';
+}
+
+/* A prefix never ends inside the host or the pid, or "web-1" would select web-10. */
+bool jobq__id_matches_worker(const char *id, const char *text)
+{
+    const char *last_colon = strrchr(id, ':');
+    const size_t id_n = strlen(id), n = strlen(text);
+
+    if (strncmp(id, text, n) == 0 && n >= (last_colon ? (size_t)(last_colon - id) : id_n))
+        return true;
+    if (n >= MIN_WORKER_SUFFIX && n <= id_n && strcmp(id + id_n - n, text) == 0)
+        return true;
+    return jobq__id_has_host(id, text);
 }

@@ -10,11 +10,17 @@
 
 #include "config/validate.h"
 
-enum { JOBQ__UUID_SIZE = 37, JOBQ__WORKER_ID_SIZE = 65 };
+enum { JOBQ__UUID_SIZE = 37, JOBQ__WORKER_ID_SIZE = 65, JOBQ__HOST_SIZE = 37 };
 
 void jobq__id_new_job(char out[JOBQ__UUID_SIZE]);
 void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE]);
 /* Whether a worker id has this host's name and this process's pid. */
 bool jobq__id_is_this_process(const char *id, size_t n);
+/* Writes a host's name as worker ids have it. Doing so again changes nothing. */
+void jobq__id_format_host(const char *name, char out[JOBQ__HOST_SIZE]);
+/* Whether the worker with this id is on the host `name`. */
+bool jobq__id_has_host(const char *id, const char *name);
+/* Whether `text` names the worker or its host, as jobq_filter.worker does. */
+bool jobq__id_matches_worker(const char *id, const char *text);
 
 #endif

@@ -123,6 +123,19 @@ static jobq_info *decode_header(const jobq_info *const_info)
     return info;
 }
 
+static jobq_slice latest_worker(const jobq_info *info)
+{
+    jobq_attempt attempt;
+
+    if (info->record->reserved_by.p)
+        return info->record->reserved_by;
+    /* The entry of a cancellation has no worker. */
+    for (size_t i = info->record->history_count; i > 0; i--)
+        if (jobq_info_attempt(info, i - 1, &attempt) && attempt.worker && *attempt.worker)
+            return jobq__slice_text(attempt.worker);
+    return (jobq_slice){0};
+}
+
 const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, size_t *n_out)
 {
     const jobq_record *r = info->record;
@@ -131,6 +144,7 @@ const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, si
         [JOBQ_INFO_NAME] = r->name,
         [JOBQ_INFO_QUEUE] = r->queue,
         [JOBQ_INFO_RESERVED_BY] = r->reserved_by,
+        [JOBQ_INFO_WORKER] = which == JOBQ_INFO_WORKER ? latest_worker(info) : (jobq_slice){0},
         [JOBQ_INFO_REASON] = jobq__slice_text(r->reason ? jobq__reason_name(r->reason) : NULL),
         [JOBQ_INFO_UNIQUE] = r->unique,
         [JOBQ_INFO_CURSOR] = info->cursor ? jobq__slice_text(info->cursor) : r->cursor,

@@ -36,7 +36,12 @@ typedef struct {
     const char *search;
     /* The age of a dead job counts from its death, and that of another job from its push. */
     int64_t older_than_ms, newer_than_ms;
-    bool hide_payloads; /* search only the id, name, group, tags, key and error class */
+    /* The job is reserved by this worker, or has an attempt by it in its history. It is a host's
+     * name, a worker's id (HOST:PID:RANDOM), its start from HOST:PID on, or its last six or more
+     * characters. */
+    const char *worker;
+    int64_t larger_than; /* the payload has more bytes than this */
+    bool hide_payloads;  /* search only the id, name, group, tags, key, workers and error class */
 } jobq_filter;
 
 #define JOBQ_FAILURE_KEY_SIZE 17

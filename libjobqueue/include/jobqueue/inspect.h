@@ -41,6 +41,7 @@ typedef enum {
     JOBQ_INFO_NAME,
     JOBQ_INFO_QUEUE,
     JOBQ_INFO_RESERVED_BY, /* id of the worker that has reserved the job */
+    JOBQ_INFO_WORKER,      /* the same, or else id of the worker that made its last attempt */
     JOBQ_INFO_REASON,      /* why the job is dead, such as "attempts_exhausted" */
     JOBQ_INFO_UNIQUE,      /* the unique key */
     JOBQ_INFO_GROUP,       /* the push option `group` */

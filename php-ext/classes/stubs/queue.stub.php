@@ -280,13 +280,15 @@ final class Queue implements QueueInterface
      * @param string|null $reason why the job is dead (attempts_exhausted, timed_out, cancelled, ...), or "any"
      * @param string|null $search whole words in any stored field, of which an email address is one; ignores the case of ASCII letters
      * @param \DateInterval|int|float|null $olderThan seconds since the job was pushed, or since a dead job died; likewise $newerThan
+     * @param string|null $worker a worker's id or a host: it has reserved the job, or made an attempt in the job's history
+     * @param int|null $largerThan the payload has more bytes than this
      * @param int $limit 1 to 1000
      * @param string|null $after the cursor of the last job on the previous page
      * @return array
      * @phpstan-return list<JobInfo>
      * @implementation-alias jobqueue_administer
      */
-    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null): array {}
+    public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null): array {}
 
     /**
      * Returns a page of dead jobs, newest first. Cancelled jobs need the $reason "cancelled" or "any".
@@ -308,7 +310,7 @@ final class Queue implements QueueInterface
      * @throws ActionIncomplete if jobs that a worker has reserved but may not have started remain after five seconds
      * @implementation-alias jobqueue_administer
      */
-    public function cancelAll(?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
+    public function cancelAll(?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
 
     /**
      * Requeues dead jobs and resets their counters, or makes delayed jobs due now. A filter (see jobs()) selects dead jobs unless $state
@@ -328,7 +330,7 @@ final class Queue implements QueueInterface
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
      * @implementation-alias jobqueue_administer
      */
-    public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int {}
+    public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int {}
 
     /**
      * Deletes jobs without running failure hooks, and returns their number. The arguments are as in retry(). Without $state, a filter
@@ -341,7 +343,7 @@ final class Queue implements QueueInterface
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @implementation-alias jobqueue_administer
      */
-    public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, bool $all = false, bool $dryRun = false, bool $withoutUndo = false): int {}
+    public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $withoutUndo = false): int {}
 
     /**
      * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan

@@ -25,6 +25,8 @@ class Filter(TypedDict, total=False):
     search: str | None
     older_than: Seconds | None
     newer_than: Seconds | None
+    worker: str | None
+    larger_than: int | None
 
 
 def _values(filter: Filter) -> list[object]:
@@ -187,6 +189,8 @@ class AdminMethods(_core.Queue):
         name, tag, arg, group and reason (why it is dead, or "any") match exactly. search finds
         whole words, such as an email address, in any stored field, ignoring the case of ASCII
         letters. older_than and newer_than are seconds since the push, or since a dead job died.
+        worker is the id or host of a worker that has reserved the job or made an attempt in its
+        history. larger_than selects the payloads with more bytes than that.
 
         Jobs are listed by state, dead and done ones newest first, and waiting ones in run order.
         For the next page, pass the last job's cursor as `after`. The call may read all jobs of the

@@ -104,6 +104,18 @@ static void worker_id_contains_pid(void **state)
     assert_string_not_equal(id, again);
 }
 
+static void long_host_names_stay_distinct(void **state)
+{
+    char host[JOBQ__HOST_SIZE], id[JOBQ__WORKER_ID_SIZE];
+
+    (void)state;
+    jobq__id_format_host("shop_production-queue-worker-7d9f8b6c5-x2x4z", host);
+    snprintf(id, sizeof(id), "%s:1:0123456789ab", host);
+    assert_true(jobq__id_matches_worker(id, host));
+    assert_true(jobq__id_matches_worker(id, "shop_production-queue-worker-7d9f8b6c5-x2x4z"));
+    assert_false(jobq__id_matches_worker(id, "shop_production-queue-worker-7d9f8b6c5-b7k9q"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -111,6 +123,7 @@ int main(void)
         cmocka_unit_test(job_ids_increase),
         cmocka_unit_test(ids_differ_after_fork),
         cmocka_unit_test(worker_id_contains_pid),
+        cmocka_unit_test(long_host_names_stay_distinct),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -61,7 +61,7 @@ typedef struct {
     const jobq_conf *options;
 } jobq_argument;
 
-#define JOBQ_MAX_ARGUMENTS 15
+#define JOBQ_MAX_ARGUMENTS 20
 
 typedef struct jobq_operation jobq_operation;
 
