@@ -191,10 +191,11 @@ int jobq__summaries_delete(jobq__store *store, jobq_slice queue,
 static jobq_slice strip_context(jobq__activity *activity, const jobq__header *header,
                                 jobq_slice bytes)
 {
-    if (header->context_count > 0) {
+    if (header->context_count > 0 || header->arguments.p) {
         jobq__pair kept[JOBQ__KEPT_CONTEXT_MAX];
         jobq__header stripped = *header;
 
+        stripped.arguments = jobq__slice(NULL, 0); /* the summary has its own */
         stripped.context = kept;
         stripped.context_count = jobq__context_copy_kept(header, kept);
         jobq__buf_reset(&activity->header);

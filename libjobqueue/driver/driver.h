@@ -64,6 +64,8 @@ int jobq__store_wait(jobq__store *store, const jobq_wait *w);
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *m);
 /* Searches all queues if `queue` is absent. */
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
+/* The same with `omits_large` (see JOBQ_LARGE_BYTES). */
+int jobq__store_find_brief(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
 int jobq__store_list(jobq__store *store, jobq_list_params *l);
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out);
 int jobq__store_queues(jobq__store *store, jobq_batch *out);

@@ -62,6 +62,9 @@ typedef struct {
 /* Whether a job owns its unique key, waits for it (see JOBQ_DUPLICATE_REPLACE), or does neither. */
 enum { JOBQ_UNIQUE_NONE, JOBQ_UNIQUE_OWNER, JOBQ_UNIQUE_SUCCESSOR };
 
+/* With `omits_large`, find and list leave out a body, and a done job's result, above this size. */
+enum { JOBQ_LARGE_BYTES = 4096 };
+
 /* A job as read from a store. `state` is a jobq_state. */
 typedef struct jobq_record {
     struct jobq_record *next;
@@ -86,6 +89,7 @@ typedef struct jobq_record {
     jobq_slice arguments;          /* of a completed job's summary; drivers leave it absent */
     /* Set only by find and list: */
     int64_t sequence;         /* the push order of a group's jobs with the same enqueued_at_ms */
+    size_t omitted_bytes;     /* the size of the body if `omits_large` has left it out, or 0 */
     jobq_slice reserved_by;   /* worker id */
     jobq_slice error;         /* last error record */
     jobq_slice stored_result; /* the latest progress while reserved, then the result */
@@ -402,6 +406,7 @@ typedef struct {
     size_t limit;
     jobq_slice after; /* cursor from the previous page; absent = first page */
     bool keys_only;   /* leave out header, body, error, history */
+    bool omits_large; /* see JOBQ_LARGE_BYTES; not together with keys_only */
     jobq_batch *out;
     /* Output: `next` is the cursor of the next page and is absent on the last page. `last` is the
      * cursor of the last job returned and is absent if the page is empty. */
@@ -900,7 +905,7 @@ typedef struct jobq_driver {
     int (*wait)(void *store, const jobq_wait *w); /* JOBQ_WAIT_* or an error */
     int (*maintain)(void *store, jobq_maintenance *m);
     /* Finds a job in `queue`, or in any queue if that is absent. May return JOBQ_ENOTFOUND. */
-    int (*find)(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
+    int (*find)(void *store, jobq_slice queue, jobq_slice id, bool omits_large, jobq_batch *out);
     int (*list)(void *store, jobq_list_params *l);
     int (*counts)(void *store, jobq_slice queue, jobq_counts *counts_out);
     int (*queues)(void *store, jobq_batch *out);            /* sets only `queue`; sorted by name */

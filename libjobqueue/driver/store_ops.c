@@ -594,11 +594,23 @@ int jobq__store_maintain(jobq__store *store, jobq_maintenance *m)
     return rc ? rc : jobq__reply_check_clock(store->driver, m->now_ms);
 }
 
-int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
+static int find_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool omits_large,
+                    jobq_batch *out)
 {
     const jobq_record *last = last_job(out);
 
-    return sanitize_new_jobs(CALL_DRIVER(store, find, queue, id, out), out, last, JOBQ_READY);
+    return sanitize_new_jobs(CALL_DRIVER(store, find, queue, id, omits_large, out), out, last,
+                             JOBQ_READY);
+}
+
+int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
+{
+    return find_job(store, queue, id, /* omits_large */ false, out);
+}
+
+int jobq__store_find_brief(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
+{
+    return find_job(store, queue, id, /* omits_large */ true, out);
 }
 
 int jobq__store_list(jobq__store *store, jobq_list_params *l)

@@ -186,8 +186,12 @@ static jobq_slice open_payload(entries *e, const jobq__header *header, jobq_slic
 {
     memset(e, 0, offsetof(entries, name));
     e->sensitive = header->sensitive.p;
-    if (header->format == JOBQ_FORMAT_JSON && body.n > 0)
+    if (body.n == 0) {
+        body = header->arguments;
+        e->sensitive = NULL; /* the copy has no sensitive entries */
+    } else if (header->format == JOBQ_FORMAT_JSON) {
         body = convert_json(e, body);
+    }
     enter(e, body);
     return body;
 }
@@ -348,6 +352,17 @@ int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slic
         }
     close_entries(&e);
     return e.is_out_of_memory ? JOBQ_ENOMEM : 0;
+}
+
+bool jobq__arguments_may_lack(jobq_slice map, const char *selector)
+{
+    entries e = {0};
+
+    enter(&e, map);
+    while (next_argument(&e))
+        if (equals(e.name, selector, strcspn(selector, "=")))
+            return e.value.token.kind == JOBQ_LIST && e.value.token.as.count > JOBQ__ARGUMENTS_MAX;
+    return e.count >= JOBQ__ARGUMENTS_MAX;
 }
 
 int jobq__arguments_each(jobq_slice map, jobq__argument_visitor visit, void *context)

@@ -6,7 +6,8 @@
  * the entries that the header lists as sensitive. A framework's adapter instead supplies them under
  * the key "$arguments", which must come first. The rest of such a payload is its envelope.
  *
- * A body may be damaged or absent. It is then read up to the first error.
+ * A body may be damaged or absent. It is then read up to the first error. Without a body, the
+ * arguments are those of the copy in the header, if there is one.
  */
 #ifndef JOBQ_PAYLOAD_ARGUMENTS_H
 #define JOBQ_PAYLOAD_ARGUMENTS_H
@@ -24,6 +25,10 @@ int jobq__check_argument_selector(const char *selector);
  * the display, this considers any number of arguments. Returns 0 or JOBQ_ENOMEM. */
 int jobq__arguments_match(const jobq__header *header, jobq_slice body, jobq_slice selector,
                           bool *matches_out);
+
+/* Whether a map from jobq__arguments_encode may lack a part of the argument that `selector` tests.
+ * Otherwise it matches exactly if the payload does. */
+bool jobq__arguments_may_lack(jobq_slice map, const char *selector);
 
 /* Appends the arguments as a MessagePack map, which as a payload has the same arguments. A string
  * or list that is cut ends in "…". Returns false if there were too many arguments. */

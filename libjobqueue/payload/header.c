@@ -12,6 +12,7 @@
  *   f  the job's flow, as [id, home queue] or [id, home queue, key of the member]
  *   s  true to release the unique key when the job first starts
  *   a  the number of tries that are added to the job's limit
+ *   p  a copy of the arguments of a large body, as the bytes of a MessagePack map
  */
 #include "payload/header.h"
 
@@ -36,6 +37,7 @@ typedef enum {
     F_CONTEXT,
     F_FLOW,
     F_EXTRA_TRIES,
+    F_ARGUMENTS,
 #define STRING_ENUMERATOR(key, option) F_##option,
     JOBQ__HEADER_STRINGS(STRING_ENUMERATOR) F_COUNT
 } field;
@@ -63,6 +65,7 @@ static unsigned present_fields(const jobq__header *h)
     present |= (unsigned)h->until_started << F_UNTIL_STARTED;
     present |= (unsigned)(h->flow.id.p != NULL) << F_FLOW;
     present |= (unsigned)(h->extra_tries > 0) << F_EXTRA_TRIES;
+    present |= (unsigned)(h->arguments.n > 0) << F_ARGUMENTS;
 #define MARK_STRING(key, option) present |= (unsigned)(h->option.n > 0) << F_##option;
     JOBQ__HEADER_STRINGS(MARK_STRING)
     return present | (unsigned)(h->context_count > 0) << F_CONTEXT;
@@ -109,7 +112,7 @@ static size_t backoff_entries(const jobq__header *h)
 /* The keys, indexed by `field`. */
 #define KEY(key, ...) key
 static const char letters[F_COUNT + 1] =
-    JOBQ__HEADER_INTEGERS(KEY) "berRxXdscfa" JOBQ__HEADER_STRINGS(KEY);
+    JOBQ__HEADER_INTEGERS(KEY) "berRxXdscfap" JOBQ__HEADER_STRINGS(KEY);
 
 static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
 {
@@ -143,6 +146,10 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
         break;
     case F_EXTRA_TRIES:
         msgpack_pack_int64(packer, h->extra_tries);
+        break;
+    case F_ARGUMENTS:
+        msgpack_pack_bin(packer, h->arguments.n);
+        msgpack_pack_bin_body(packer, h->arguments.p, h->arguments.n);
         break;
 #define PUT_STRING(key, option)        \
     case F_##option:                   \
@@ -310,6 +317,14 @@ static void read_flow(header_reader *in)
     }
 }
 
+static void read_arguments(header_reader *in)
+{
+    const jobq_token t = next_token(in);
+
+    if (require(in, t.kind == JOBQ_BYTES && t.as.text.n > 0, "\"p\" (arguments) must be bytes"))
+        in->h.arguments = (jobq_slice){t.as.text.p, t.as.text.n};
+}
+
 /* Keeps the entry that begins at offset `start` of the map, for forward compatibility. */
 static void read_unknown(header_reader *in, size_t start)
 {
@@ -377,6 +392,9 @@ static void read_entry(header_reader *in)
         break;
     case F_EXTRA_TRIES:
         h->extra_tries = read_number(in, "\"a\" (extra tries) must be an integer >= 0");
+        break;
+    case F_ARGUMENTS:
+        read_arguments(in);
         break;
 #define READ_STRING(key, option)                                                   \
     case F_##option:                                                               \

@@ -64,7 +64,8 @@ typedef struct {
     size_t context_count;
     jobq__flow_link flow;
     JOBQ__HEADER_STRINGS(JOBQ__HEADER_SLICE)
-    jobq_slice unknown; /* the encoded entries of a later version */
+    jobq_slice arguments; /* a copy of those of a large body (core/job/large_body.h), or absent */
+    jobq_slice unknown;   /* the encoded entries of a later version */
     size_t unknown_count;
 } jobq__header;
 

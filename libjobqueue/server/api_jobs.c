@@ -39,6 +39,7 @@ static void write_derived_fields(jobq__json *json, const jobq_info *job)
     write_completion(json, job);
     jobq__json_string(json, "worker", jobq_info_text(job, JOBQ_INFO_WORKER, NULL));
     jobq__json_int(json, "suspensions", jobq_info_number(job, JOBQ_INFO_SUSPENSIONS));
+    jobq__json_int(json, "payload_size", jobq_info_number(job, JOBQ_INFO_PAYLOAD_SIZE));
     jobq__json_open(json, "tags", '[');
     for (size_t i = 0; (tag = jobq_info_tag(job, i, &n)) != NULL; i++)
         jobq__json_string_n(json, NULL, tag, n);
@@ -217,7 +218,6 @@ static int get_job(jobq__request *request)
     const bool is_hidden = request->server->options.hide_payloads;
     jobq__json *json = request->json;
     jobq_info *job;
-    size_t size;
     int rc =
         jobq_queue_find_recent(request->queue, request->segment, strlen(request->segment), &job);
 
@@ -226,8 +226,6 @@ static int get_job(jobq__request *request)
     jobq_info_fields(job, JOBQ__JSON_FIELDS(json));
     write_derived_fields(json, job);
     jobq__json_bool(json, "cancel_requested", jobq_info_number(job, JOBQ_INFO_CANCEL) != 0);
-    jobq_info_body(job, &size, NULL);
-    jobq__json_int(json, "payload_size", (int64_t)size);
     jobq__json_bool(json, "payload_hidden", is_hidden);
     if (is_hidden)
         write_hidden_data(json);

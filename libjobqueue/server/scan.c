@@ -47,7 +47,8 @@ jobq_scan_options jobq__api_scan_options(const jobq__request *request, size_t ex
     return (jobq_scan_options){.after = jobq__request_string(request, "after"),
                                .expected = expected,
                                .budget_ms = JOBQ__API_BUDGET_MS,
-                               .prefers_summaries = true};
+                               .prefers_summaries = true,
+                               .omits_payloads = true};
 }
 
 static bool move_to_next_sampled_queue(void *sampler, jobq_state state,

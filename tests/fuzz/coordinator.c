@@ -511,11 +511,12 @@ static int damage_and_read(void *store, jobq_kv_read *read)
     return jobq__sqlite_kv_read(store, read);
 }
 
-static int count_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
+static int count_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
+                      jobq_batch *out)
 {
     run.finds++;
     jobq__clock_shift(1, 1); /* a round ends its sweep when its time is used up */
-    return jobq__sqlite_find(store, queue, id, out);
+    return jobq__sqlite_find(store, queue, id, omits_large, out);
 }
 
 /* A forged summary may claim a billion members. Cancelling those is correct, but takes too long. */

@@ -104,7 +104,8 @@ int jobq__add_unserved_age(jobq_queue *queue, jobq_slice name, const jobq_counts
                            int64_t *age_ms)
 {
     jobq_batch batch = {0};
-    jobq_list_params list = {.queue = name, .state = JOBQ_BLOCKED, .limit = 1, .out = &batch};
+    jobq_list_params list = {
+        .queue = name, .state = JOBQ_BLOCKED, .limit = 1, .keys_only = true, .out = &batch};
     jobq_workers *workers = NULL;
     int rc;
 

@@ -26,7 +26,7 @@ enum {
     SKEW_PROBLEM_MS = 10000,
     DEFAULT_LEASE_MS = 30000,
     WAIT_TOO_LONG_MS = 60000, /* age at which a ready job with no worker is a problem */
-    SAMPLE_SIZE = 100,        /* delayed jobs inspected per queue */
+    SAMPLE_SIZE = 100,        /* jobs inspected per queue and state */
     MIN_ROUND_TRIPS = 10      /* a lease must be at least this many round trips long */
 };
 
@@ -239,8 +239,11 @@ static int check_handlers(doctor *d, const char *queue)
     const jobq_info *first = NULL;
     size_t n = 0;
     jobq_list *list;
-    int rc =
-        jobq_queue_jobs(d->queue, queue, strlen(queue), JOBQ_DELAYED, SAMPLE_SIZE, NULL, &list);
+    const jobq_list_params delayed = {.queue = jobq__slice_text(queue),
+                                      .state = JOBQ_DELAYED,
+                                      .limit = SAMPLE_SIZE,
+                                      .keys_only = true};
+    int rc = jobq__list_read(d->queue, &delayed, &list);
 
     if (rc < 0)
         return report_error(d, "handlers", rc);
@@ -264,6 +267,66 @@ static int check_handlers(doctor *d, const char *queue)
             jobq_info_number(first, JOBQ_INFO_VERSION));
     jobq_list_free(list);
     return 0;
+}
+
+enum { LARGE_PAYLOAD_BYTES = 100000, PAYLOAD_PAGE = 25 };
+
+typedef struct {
+    doctor *doctor;
+    const char *queue;
+    jobq__buf reported; /* job names, one per line */
+    size_t jobs;        /* inspected in the current state */
+} payload_check;
+
+/* Returns 1 if the sample is complete. It ends with the first page that has a large payload,
+ * because a store may read the payloads internally. */
+static int report_large_payloads(void *context, const jobq_batch *page)
+{
+    payload_check *c = context;
+    bool has_large = false;
+    char advice[300];
+
+    jobq__format(advice, sizeof(advice),
+                 "pass a reference instead of the data; \"jobqueue jobs --queue=%s "
+                 "--larger-than=%d\" lists such jobs",
+                 c->queue, LARGE_PAYLOAD_BYTES);
+    for (const jobq_record *job = page->first; job; job = job->next) {
+        if (job->omitted_bytes <= LARGE_PAYLOAD_BYTES)
+            continue;
+        has_large = true;
+        if (jobq__lines_contain(jobq__slice(c->reported.p, c->reported.n), job->name.p,
+                                job->name.n))
+            continue;
+        jobq__buf_addf(&c->reported, "%s\n", (const char *)job->name.p);
+        report_finding(c->doctor, JOBQ_FINDING_NOTE, "payloads", advice,
+                       "\"%s\" in queue \"%s\" has large payloads, such as %zu kB in job \"%s\"",
+                       jobq_display_name(job->name.p), c->queue, job->omitted_bytes / 1000,
+                       (const char *)job->id.p);
+    }
+    c->jobs += page->count;
+    return has_large || c->jobs >= SAMPLE_SIZE;
+}
+
+static int check_payloads(doctor *d, const char *queue, const int64_t *stats)
+{
+    const int64_t counts[JOBQ_STATES] = {[JOBQ_READY] = stats[JOBQ_STAT_READY],
+                                         [JOBQ_DELAYED] = stats[JOBQ_STAT_DELAYED],
+                                         [JOBQ_BLOCKED] = stats[JOBQ_STAT_BLOCKED],
+                                         [JOBQ_DEAD] =
+                                             stats[JOBQ_STAT_DEAD] + stats[JOBQ_STAT_CANCELLED],
+                                         [JOBQ_DONE] = 1 /* not counted */};
+    jobq_list_params list = {
+        .queue = jobq__slice_text(queue), .limit = PAYLOAD_PAGE, .omits_large = true};
+    payload_check c = {.doctor = d, .queue = queue};
+    int rc = 0;
+
+    for (; list.state < JOBQ_STATES && rc >= 0; list.state++) {
+        c.jobs = 0;
+        if (counts[list.state] > 0)
+            rc = jobq__list_each_page(d->queue->store, list, report_large_payloads, &c);
+    }
+    jobq__buf_free(&c.reported);
+    return rc < 0 ? report_error(d, "payloads", rc) : 0;
 }
 
 /* A full queue is only a note, because the backpressure may be intended. */
@@ -332,7 +395,8 @@ static int check_queue(doctor *d, const char *name)
                        "start a worker with this queue in its --queue list",
                        "queue \"%s\" has %" PRId64 " blocked job%s and no live worker", name,
                        stats[JOBQ_STAT_BLOCKED], jobq__plural(stats[JOBQ_STAT_BLOCKED]));
-    return stats[JOBQ_STAT_DELAYED] ? check_handlers(d, name) : 0;
+    rc = stats[JOBQ_STAT_DELAYED] ? check_handlers(d, name) : 0;
+    return rc < 0 ? rc : check_payloads(d, name, stats);
 }
 
 /* Listings leave these queues out. If the names cannot be read, check_workers reports that. */

@@ -318,7 +318,8 @@ int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq
 {
     if (s->selects)
         return s->selects(s->context, job);
-    if (s->filter.larger_than && (int64_t)job->record->body.n <= s->filter.larger_than)
+    if (s->filter.larger_than &&
+        jobq_info_number(job, JOBQ_INFO_PAYLOAD_SIZE) <= s->filter.larger_than)
         return 0;
     if (!has_fields(s, job) || (s->filter.worker && !has_worker(job, s->filter.worker)))
         return 0;

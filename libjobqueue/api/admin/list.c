@@ -52,6 +52,24 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
     return rc;
 }
 
+int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_large,
+                      jobq_info **info_out)
+{
+    jobq__page *p = jobq__page_new();
+    int rc;
+
+    *info_out = NULL;
+    if (!p)
+        return JOBQ_ENOMEM;
+    rc = (omits_large ? jobq__store_find_brief : jobq__store_find)(queue->store, job->queue,
+                                                                   job->id, &p->batch);
+    if (rc == 0 && p->batch.first && p->batch.first->state == job->state &&
+        !(*info_out = jobq__info_new(p, p->batch.first)))
+        rc = JOBQ_ENOMEM;
+    jobq__page_release(p);
+    return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(queue, rc);
+}
+
 int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out)
 {
     jobq_info *info = NULL;

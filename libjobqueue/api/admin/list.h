@@ -25,6 +25,11 @@ jobq_info *jobq__info_unpack(jobq_slice packed);
 int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, size_t n,
                     jobq_info **info_out);
 
+/* Reads a listed job again; see JOBQ_LARGE_BYTES for `omits_large`. *info_out becomes NULL if the
+ * job has left its state. */
+int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_large,
+                      jobq_info **info_out);
+
 /* Makes a list of the records in `batch`, whose memory it takes over even if it fails. */
 int jobq__list_from_batch(jobq_batch *batch, jobq_list **list_out);
 /* Loads one page of 1 to 1000 jobs. The caller owns *list_out. */

@@ -244,7 +244,7 @@ static int add_to_batch(removal *r, const jobq_record *job)
         return rc < 0 ? rc : 0;
     if (!(b->ids[b->count] = jobq__arena_copy(&b->arena, job->id.p, job->id.n)))
         return jobq__error_nomem();
-    b->bytes += job->body.n;
+    b->bytes += job->body.n + job->omitted_bytes;
     return ++b->count == JOBQ__ACTION_BATCH || b->bytes >= BATCH_BYTES || is_urgent ? flush(r) : 0;
 }
 

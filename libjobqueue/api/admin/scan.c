@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/admin/blocked.h"
 #include "api/admin/list.h"
 #include "driver/common.h"
 #include "util/alloc.h"
@@ -16,8 +17,8 @@
 #include "util/error.h"
 #include "util/str.h"
 
-/* The number of jobs to load per store call, which includes their payloads. Pages double while they
- * have less than SMALL_PAGE_BYTES. */
+/* The number of jobs to load per store call. Pages double while their payloads have less than
+ * SMALL_PAGE_BYTES. Omitted payloads count too, because a store may read them internally. */
 enum { FIRST_PAGE = 25, LARGEST_PAGE = 800, SMALL_PAGE_BYTES = 1 << 20 };
 enum { MIN_PAGES = 32 }; /* see is_out_of_time */
 
@@ -202,18 +203,17 @@ static bool was_returned(const jobq_scan *scan, const jobq_info *job)
 /* Replaces the current summary with the whole job, if that is retained. */
 static int load_retained(jobq_scan *scan)
 {
-    const jobq_record *summary = scan->job->record;
-    jobq_info *stored = NULL;
+    jobq_info *stored;
     const int rc =
-        jobq__info_find(scan->handle, summary->queue, summary->id.p, summary->id.n, &stored);
-    const bool is_retained = rc == 0 && stored->record->state == JOBQ_DONE;
+        jobq__info_reload(scan->handle, scan->job->record, scan->options.omits_payloads, &stored);
 
-    if (is_retained && stored->record->body.n == 0)
+    if (!stored)
+        return rc;
+    if (stored->record->body.n == 0)
         jobq__info_copy_arguments(stored, scan->job);
-    jobq_info_free(is_retained ? scan->job : stored);
-    if (is_retained)
-        scan->job = stored;
-    return rc == JOBQ_ENOTFOUND ? 0 : rc;
+    jobq_info_free(scan->job);
+    scan->job = stored;
+    return 0;
 }
 
 /* ---- pages ----------------------------------------------------------------------------------- */
@@ -223,7 +223,7 @@ static size_t next_page_size(const jobq_scan *scan)
     size_t bytes = 0;
 
     for (size_t i = 0; i < jobq_list_count(scan->page); i++)
-        bytes += jobq_list_get(scan->page, i)->record->body.n;
+        bytes += (size_t)jobq_info_number(jobq_list_get(scan->page, i), JOBQ_INFO_PAYLOAD_SIZE);
     if (bytes >= SMALL_PAGE_BYTES)
         return FIRST_PAGE;
     return 2 * scan->page_size < LARGEST_PAGE ? 2 * scan->page_size : LARGEST_PAGE;
@@ -240,6 +240,7 @@ static int load_page(jobq_scan *scan)
 {
     const jobq_filter *f = &scan->selection.filter;
     const jobq_state state = current_state(scan);
+    const bool keys_only = scan->selection.needs_only_ids && !tests_details(f);
     const jobq_list_params listing = {
         .queue = jobq__slice_text(iterates_queues(scan) ? scan->queue : f->queue),
         .group = jobq__slice_text(state == JOBQ_BLOCKED ? f->group : NULL),
@@ -248,7 +249,9 @@ static int load_page(jobq_scan *scan)
         .older_than_ms = f->older_than_ms,
         .limit = scan->page_size,
         .after = jobq__slice_text(scan->store_cursor[0] ? scan->store_cursor : NULL),
-        .keys_only = scan->selection.needs_only_ids && !tests_details(f)};
+        .keys_only = keys_only,
+        .omits_large =
+            !keys_only && scan->options.omits_payloads && (!f->search || f->hide_payloads)};
     const int rc = (scan->is_for_action ? jobq__list_read : jobq__list_load)(scan->handle, &listing,
                                                                              &scan->page);
 
@@ -299,18 +302,41 @@ static void turn_page(jobq_scan *scan)
 
 /* ---- iterating ------------------------------------------------------------------------------- */
 
+/* Returns 1 if the job matches, 0 or an error code. If its arguments are only in a body that the
+ * page has omitted, this also loads *whole_out, which the caller must free. */
+static int test_job(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out)
+{
+    const char *arg = scan->selection.filter.arg;
+    int rc;
+
+    if (!arg || !jobq__info_needs_body(job, arg)) {
+        rc = jobq__selection_matches(&scan->selection, job, scan->handle->store);
+        if (rc <= 0 || scan->is_for_action || !jobq__info_needs_body(job, NULL))
+            return rc;
+    }
+    rc = jobq__info_reload(scan->handle, job->record, /* omits_large */ false, whole_out);
+    if (*whole_out && !scan->is_for_action)
+        rc = jobq__explain_blocked_jobs(scan->handle, whole_out, 1);
+    if (rc < 0 || !*whole_out)
+        return rc;
+    return jobq__selection_matches(&scan->selection, *whole_out, scan->handle->store);
+}
+
 /* Moves past a job of the page, and makes it the current job if it matches. */
 static void visit(jobq_scan *scan, const jobq_info *job)
 {
-    const int matches = jobq__selection_matches(&scan->selection, job, scan->handle->store);
+    jobq_info *whole = NULL;
+    const int matches = test_job(scan, job, &whole);
 
+    if (matches > 0 && !was_returned(scan, job)) {
+        scan->job = whole ? whole : jobq_list_take(scan->page, scan->index);
+        write_cursor(scan, scan->before);
+    } else {
+        jobq_info_free(whole);
+    }
     if (matches < 0) {
         scan->error = matches;
         return;
-    }
-    if (matches && !was_returned(scan, job)) {
-        scan->job = jobq_list_take(scan->page, scan->index);
-        write_cursor(scan, scan->before);
     }
     if (scan->stage == RECENT_STAGE)
         jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%lld.%s", finished_at_ms(job),

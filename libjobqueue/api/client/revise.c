@@ -7,13 +7,14 @@
 
 #include "core/client/message.h"
 #include "core/job/job.h"
+#include "core/job/large_body.h"
 #include "core/job/revision.h"
 
-/* Writes the job's header with the options of `given`, which is the header of the message. */
-static int merge_headers(jobq_job *job, jobq_slice given, jobq__buf *out)
+/* Writes the job's header with the options of `given`, which is the encoded message. */
+static int merge_headers(jobq_job *job, const jobq_push *given, jobq__buf *out)
 {
     jobq__header header = job->header, changes;
-    const int rc = jobq__header_read(given, &job->arena, &changes);
+    const int rc = jobq__header_read(given->header, &job->arena, &changes);
 
     if (rc < 0)
         return rc;
@@ -30,7 +31,7 @@ static int merge_headers(jobq_job *job, jobq_slice given, jobq__buf *out)
     if (header.extra_tries > job->counters.failures)
         header.extra_tries = job->counters.failures;
     header.extra_tries += !job->is_throttled;
-    return jobq__header_write(out, &header);
+    return jobq__header_write_for_body(out, &header, given->body);
 }
 
 /* The whole revision must fit into the buffer that a pool has for a result. */
@@ -66,7 +67,7 @@ int jobq_job_revise(jobq_job *job, jobq_message *message)
         return rc;
     if (!jobq__conf_is_set(message->options, priority))
         item.priority = job->priority;
-    rc = merge_headers(job, item.header, &header);
+    rc = merge_headers(job, &item, &header);
     item.header = jobq__slice(header.n ? header.p : NULL, header.n);
     rc = rc < 0 ? rc : set_revision(job, &item);
     jobq__buf_free(&header);

@@ -98,7 +98,7 @@ static bool find_in_queue(listing *list, jobq_flow_member *member, int64_t index
     if (list->txn.error)
         return false;
     jobq__member_id(list->summary->id, index, queue, id);
-    rc = jobq__store_find(list->txn.store, queue, jobq__slice_text(id), &batch);
+    rc = jobq__store_find_brief(list->txn.store, queue, jobq__slice_text(id), &batch);
     is_found = rc >= 0 && batch.first;
     if (is_found) {
         member->state = jobq_state_name((jobq_state)batch.first->state);

@@ -129,7 +129,8 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
 {
     const jobq__cli_args *parsed = &cli->parsed;
     const jobq_scan_options options = {.after = parsed->after,
-                                       .expected = (size_t)parsed->limit + 1};
+                                       .expected = (size_t)parsed->limit + 1,
+                                       .omits_payloads = !parsed->json};
     const jobq_info *job;
     jobq_scan_result result;
     jobq_scan *scan;

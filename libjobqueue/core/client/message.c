@@ -7,6 +7,7 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "core/job/large_body.h"
 #include "core/job/statement.h"
 #include "driver/queue_tag.h"
 #include "payload/writer.h"
@@ -368,7 +369,7 @@ static int encode_message(jobq_message *m, int64_t max_payload, jobq_push *item)
     header.tags = jobq__message_tags(m, tags);
     header.sensitive = join_names(&m->options->s.sensitive, sensitive);
     jobq__buf_reset(&m->header);
-    rc = jobq__header_write(&m->header, &header);
+    rc = jobq__header_write_for_body(&m->header, &header, item->body);
     item->header = jobq__slice(m->header.n ? m->header.p : NULL, m->header.n);
     return rc;
 }

@@ -186,6 +186,7 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_SNOOZED] = !is_finished && r->state != JOBQ_RESERVED &&
                               (r->counters.snoozed_since_ms || r->counters.snoozed_for_ms),
         [JOBQ_INFO_CANCEL] = r->cancel,
+        [JOBQ_INFO_PAYLOAD_SIZE] = (int64_t)(r->body.n + r->omitted_bytes),
     };
 
     return (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : 0;
@@ -231,6 +232,8 @@ int jobq_info_check(const jobq_info *info)
     if (info->deleted)
         return jobq__error_set(JOBQ_EPAYLOAD,
                                "the payload is unavailable because the job was deleted");
+    if (r->omitted_bytes > 0)
+        return jobq__error_set(JOBQ_EPAYLOAD, "the job was listed without its payload");
     if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && r->body.n == 0)
         return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and its payload was not kept");
     /* Decode again to set the error message. */
@@ -325,6 +328,16 @@ bool jobq__info_has_argument(const jobq_info *info, const char *selector)
 
     return jobq__arguments_match(header, payload, jobq__slice_text(selector), &matches) == 0 &&
            matches;
+}
+
+bool jobq__info_needs_body(const jobq_info *info, const char *selector)
+{
+    jobq_slice copy;
+
+    if (info->record->omitted_bytes == 0)
+        return false;
+    copy = decode_header(info)->header.arguments;
+    return !copy.p || (selector && jobq__arguments_may_lack(copy, selector));
 }
 
 void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary)

@@ -51,6 +51,9 @@ jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state);
 jobq_slice jobq__info_context(const jobq_info *info, const char *key);
 /* Whether the job has the argument "NAME=VALUE". */
 bool jobq__info_has_argument(const jobq_info *info, const char *selector);
+/* Whether the body was omitted, but is needed to show the arguments, or else to test `selector`
+ * unless that is NULL. */
+bool jobq__info_needs_body(const jobq_info *info, const char *selector);
 /* Makes a done job that is kept without its payload (rule B5) show the arguments of its summary. */
 void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary);
 /* Whether the payload consists of the arguments and a framework's envelope. */

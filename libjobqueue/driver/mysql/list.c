@@ -7,12 +7,14 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/list.sql.inc"
 
-/* The two forms of a listing, indexed by jobq_list_params.keys_only. */
-#define PAGE_QUERIES(from) SQL_PAGE_SELECT " " from, SQL_PAGE_SELECT_WITHOUT_PAYLOAD " " from
+enum { WHOLE_JOBS, KEYS_ONLY, WITHOUT_LARGE, LISTING_FORMS };
+#define PAGE_QUERIES(from)                                              \
+    SQL_PAGE_SELECT " " from, SQL_PAGE_SELECT_WITHOUT_PAYLOAD " " from, \
+        SQL_PAGE_SELECT_WITHOUT_LARGE " " from
 
 enum { DEAD_IN_ALL_QUEUES = JOBQ_STATES, BLOCKED_IN_GROUP };
 
-static const char *const page_queries[][2] = {
+static const char *const page_queries[][LISTING_FORMS] = {
     [JOBQ_READY] = {PAGE_QUERIES(SQL_PAGE_FROM_READY)},
     [JOBQ_DELAYED] = {PAGE_QUERIES(SQL_PAGE_FROM_DELAYED)},
     [JOBQ_RESERVED] = {PAGE_QUERIES(SQL_PAGE_FROM_RESERVED)},
@@ -25,6 +27,7 @@ static const char *const page_queries[][2] = {
 
 typedef struct {
     jobq_slice id, queue; /* an absent queue matches any queue */
+    bool omits_large;
     jobq_batch *out;
 } find_call;
 
@@ -33,16 +36,17 @@ static int find(mysql_store *store, void *context)
     const find_call *call = context;
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(
-        store, SQL_JOB_FIND,
+        store, call->omits_large ? SQL_JOB_FIND_WITHOUT_LARGE : SQL_JOB_FIND,
         ARGS(int_arg(store->server_start_ms), bytes_arg(call->id), bytes_arg(call->queue)), &rows);
 
     return rc ? rc : jobq__sql_read_job(rows, call->id, call->out);
 }
 
-int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out)
+int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, bool omits_large,
+                     jobq_batch *out)
 {
     return jobq__mysql_run_operation(handle, MYSQL_NEEDS_SERVER_START, find,
-                                     &(find_call){id, queue, out});
+                                     &(find_call){id, queue, omits_large, out});
 }
 
 static int choose_listing(const jobq_list_params *params)
@@ -56,6 +60,9 @@ static int list(mysql_store *store, void *context)
 {
     jobq_list_params *params = context;
     const int listing = choose_listing(params);
+    const int form = params->keys_only     ? KEYS_ONLY
+                     : params->omits_large ? WITHOUT_LARGE
+                                           : WHOLE_JOBS;
     jobq__sql_sort_key after;
     jobq__sql_rows *rows;
     int rc = jobq__sql_begin_page(params, &after);
@@ -66,7 +73,7 @@ static int list(mysql_store *store, void *context)
              int_arg(params->older_than_ms > 0 ? params->older_than_ms : 0), bytes_arg(after.lane),
              bytes_arg(params->group));
 
-    rc = rc ? rc : jobq__mysql_select(store, page_queries[listing][params->keys_only], args, &rows);
+    rc = rc ? rc : jobq__mysql_select(store, page_queries[listing][form], args, &rows);
     return rc ? rc : jobq__sql_read_page(rows, params);
 }
 

@@ -7,7 +7,8 @@
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
 
-int jobq__pgsql_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
+int jobq__pgsql_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
+                     jobq_batch *out)
 {
     pgsql_params args = {0};
     pgsql_rows rows;
@@ -15,6 +16,7 @@ int jobq__pgsql_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *o
 
     jobq__pgsql_add_text(&args, id);
     jobq__pgsql_add_text(&args, queue);
+    jobq__pgsql_add_bool(&args, omits_large);
     rc = jobq__pgsql_call(store, SQL_FIND_JOB, &args, PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_job(&rows.base, id, out));
 }
@@ -44,6 +46,7 @@ int jobq__pgsql_list(void *store, jobq_list_params *params)
         jobq__pgsql_add_int(&args, params->older_than_ms);
     }
     jobq__pgsql_add_bool(&args, params->keys_only);
+    jobq__pgsql_add_bool(&args, params->omits_large);
     rc = jobq__pgsql_call(store, is_blocked ? SQL_LIST_BLOCKED : SQL_LIST_JOBS, &args,
                           PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_page(&rows.base, params));

@@ -34,6 +34,9 @@ enum {
  * smaller batches. */
 enum { RDS_LARGE_JOB_SIZE = 16384 };
 
+/* The form in which the scripts describe a job; see jobq_list_params. */
+enum { RDS_FORM_WHOLE, RDS_FORM_KEYS_ONLY, RDS_FORM_WITHOUT_LARGE };
+
 /* The number of arguments of a push item (scripts/includes/push_item.lua), and its results. */
 enum { RDS_ITEM_ARGS = 7 };
 enum {

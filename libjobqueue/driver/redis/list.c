@@ -78,6 +78,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     result = jobq__redis_next_string(&iter);
     record->unique_role = (uint8_t)jobq__redis_next_int(&iter);
     awaited = jobq__redis_next_string(&iter);
+    record->omitted_bytes = (uint32_t)jobq__redis_next_int(&iter);
     stored.has_attachments = awaited.n > 0;
     record->goes_first = record->state == JOBQ_BLOCKED && record->died_at_ms;
     record->id = jobq_batch_copy(out, id.p, id.n);
@@ -104,16 +105,18 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
 typedef struct {
     jobq_slice id;
     jobq_batch *out;
-    bool found;
+    bool omits_large, found;
 } find_state;
 
 static void add_find_script(const rds_visit *visit)
 {
     const find_state *state = visit->context;
 
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND, /* argc */ 2);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND, /* argc */ 3);
     jobq__redis_add_slice(&visit->store->conn, visit->queues[0]);
     jobq__redis_add_slice(&visit->store->conn, state->id);
+    jobq__redis_add_int(&visit->store->conn,
+                        state->omits_large ? RDS_FORM_WITHOUT_LARGE : RDS_FORM_WHOLE);
 }
 
 static int read_find(const rds_visit *visit, const rds_reply *reply)
@@ -127,11 +130,12 @@ static int read_find(const rds_visit *visit, const rds_reply *reply)
     return read_job_info(reply->item[0], /* keys_only */ false, state->out, &cursor);
 }
 
-int jobq__redis_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
+int jobq__redis_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
+                     jobq_batch *out)
 {
     static const rds_visitor visitor = {
         .add_script = add_find_script, .read = read_find, .idempotency = RDS_IDEMPOTENT};
-    find_state state = {.id = id, .out = out};
+    find_state state = {.id = id, .out = out, .omits_large = omits_large};
     rds_routes routes = {.queues = {&queue, 1}};
     int rc = jobq__redis_begin_operation(store);
 
@@ -187,7 +191,9 @@ static void add_page_script(const rds_visit *visit)
         jobq__redis_add_int(conn, params->state);
     }
     jobq__redis_add_int(conn, (int64_t)state->limit);
-    jobq__redis_add_int(conn, params->keys_only);
+    jobq__redis_add_int(conn, params->keys_only     ? RDS_FORM_KEYS_ONLY
+                              : params->omits_large ? RDS_FORM_WITHOUT_LARGE
+                                                    : RDS_FORM_WHOLE);
     jobq__redis_add_slice(conn, state->after);
     if (params->state == JOBQ_DEAD)
         for (size_t i = 0; i < visit->count; i++)

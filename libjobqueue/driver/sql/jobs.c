@@ -44,6 +44,7 @@ enum {
     JOB_HAS_ATTACHMENTS,
     JOB_AWAITED,
     JOB_SEQ,
+    JOB_OMITTED_BYTES,
     JOB_SORT_KEY
 };
 
@@ -100,6 +101,7 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
     job->goes_first = rows->integer(rows, JOB_GOES_FIRST) != 0;
     job->has_attachments = rows->integer(rows, JOB_HAS_ATTACHMENTS) != 0;
     job->sequence = rows->integer(rows, JOB_SEQ);
+    job->omitted_bytes = (uint32_t)rows->integer(rows, JOB_OMITTED_BYTES);
     return rows->history(rows, JOB_HISTORY, out, job);
 }
 

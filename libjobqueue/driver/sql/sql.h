@@ -87,7 +87,7 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
  * Columns: queue, state (JOBQ_READY, ...), rank, available_at, id, name, version, unique_key, the
  * columns of jobq__sql_read_counters, died_at, reason, rescued, reserved_by, reserved_until,
  * cancel, header, body, error, history, result, keep_until, group, admission, journaled, tracked,
- * dedup_ms, unique_role, goes_first, has_attachments, awaited, seq. */
+ * dedup_ms, unique_role, goes_first, has_attachments, awaited, seq, omitted_bytes. */
 int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out);
 
 /* Listings are paged by this key, in ascending order. `rank` encodes the job's priority, and `seq`

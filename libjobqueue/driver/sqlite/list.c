@@ -5,7 +5,8 @@
 #include "driver/sqlite/sql/queries/list.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-int jobq__sqlite_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
+int jobq__sqlite_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
+                      jobq_batch *out)
 {
     const bool keys_only = false;
     sqlite_rows rows;
@@ -15,7 +16,8 @@ int jobq__sqlite_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *
         return rc;
     rows = jobq__sqlite_query(store, SQL_FIND_JOB,
                               ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),
-                                   INTEGER(keys_only), STRING(id), STRING(queue)));
+                                   INTEGER(keys_only), INTEGER(omits_large), STRING(id),
+                                   STRING(queue)));
     rc = jobq__sqlite_end_query(&rows, jobq__sql_read_job(&rows.base, id, out));
     return jobq__sqlite_leave(store, rc);
 }
@@ -44,13 +46,13 @@ static int list_jobs(sqlite_store *store, jobq_list_params *params)
         rc = jobq__sqlite_queue_id(store, params->queue, /* create */ false, &queue);
     if (rc < 0 || (params->queue.p && queue == 0))
         return rc;
-    rows = jobq__sqlite_query(store, list_query(params),
-                              ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),
-                                   INTEGER(params->keys_only), INTEGER(queue),
-                                   INTEGER((int64_t)params->limit + 1 /* reveals a next page */),
-                                   INTEGER(after.rank), INTEGER(after.time), INTEGER(after.seq),
-                                   INTEGER(params->reason), INTEGER(params->older_than_ms),
-                                   STRING(params->group), STRING(after.lane)));
+    rows = jobq__sqlite_query(
+        store, list_query(params),
+        ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__sqlite_clock_ms(store)),
+             INTEGER(params->keys_only), INTEGER(params->omits_large), INTEGER(queue),
+             INTEGER((int64_t)params->limit + 1 /* reveals a next page */), INTEGER(after.rank),
+             INTEGER(after.time), INTEGER(after.seq), INTEGER(params->reason),
+             INTEGER(params->older_than_ms), STRING(params->group), STRING(after.lane)));
     return jobq__sqlite_end_query(&rows, jobq__sql_read_page(&rows.base, params));
 }
 

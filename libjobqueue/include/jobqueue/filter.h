@@ -68,6 +68,9 @@ typedef struct {
     size_t expected; /* how many jobs the caller will read */
     int64_t budget_ms; /* load no further page after this time, once some progress has been made */
     bool prefers_summaries; /* saves a store call per done job, but omits payloads and results */
+    /* The jobs may lack payloads and results of more than 4 KiB, which are then not fetched. They
+     * still have their arguments and JOBQ_INFO_PAYLOAD_SIZE, and the same jobs match. */
+    bool omits_payloads;
     /* For a caller that knows which queues are empty: replaces `queue` with the first name after it
      * that may have jobs in the state, or returns false. */
     bool (*next_queue)(void *user_data, jobq_state state, char queue[JOBQ_SCAN_QUEUE_SIZE]);

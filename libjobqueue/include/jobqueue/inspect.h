@@ -74,7 +74,8 @@ typedef enum {
     JOBQ_INFO_BLOCKED_UNTIL_MS, /* when the rate limit next lets a job start; 0 = unknown */
     JOBQ_INFO_SNOOZED,          /* 1 if postponed because a worker had no handler for it */
     JOBQ_INFO_CANCEL,           /* pending cancellation: 0 = none, 1 = requested, 2 = hard */
-    JOBQ_INFO_SUSPENSIONS       /* runs that ended to wait for a time, a signal or child jobs */
+    JOBQ_INFO_SUSPENSIONS,      /* runs that ended to wait for a time, a signal or child jobs */
+    JOBQ_INFO_PAYLOAD_SIZE      /* in bytes, even if a scan has omitted it; 0 if it was not kept */
 } jobq_info_number_field;
 
 /* These accessors return NULL or 0 if the field is not set. `n_out` receives the length in bytes

@@ -113,11 +113,13 @@ static int fake_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     return 0;
 }
 
-static int fake_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
+static int fake_find(void *store, jobq_slice queue, jobq_slice id, bool omits_large,
+                     jobq_batch *out)
 {
     (void)store;
     (void)queue;
     (void)id;
+    (void)omits_large;
     (void)out;
     return JOBQ_ENOTFOUND;
 }

@@ -5,6 +5,7 @@
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  queue name
 --   ARGV[2]  job id
+--   ARGV[3]  RDS_FORM_*
 --
 -- Returns a list with one job description (includes/job_info.lua), or an empty list.
 
@@ -15,7 +16,7 @@
 --- @include "includes/streams"
 
 local queue, id = KEYS[1], ARGV[2]
-local source = {queue = queue, name = ARGV[1], now = current_time()}
+local source = {queue = queue, name = ARGV[1], form = tonumber(ARGV[3]), now = current_time()}
 
 local location = locate(queue, id)
 -- A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs are

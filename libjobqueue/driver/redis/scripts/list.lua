@@ -7,7 +7,7 @@
 --   ARGV[1]  queue name
 --   ARGV[2]  state: 0 ready, 1 delayed, 2 reserved, 3 done, 5 blocked
 --   ARGV[3]  page size
---   ARGV[4]  1 to omit bodies and details
+--   ARGV[4]  RDS_FORM_*
 --   ARGV[5]  cursor of the previous job, "rank.section.position" (see below), or '' to start
 --   ARGV[6]  for blocked jobs, their group, which includes its lanes ('': any)
 --
@@ -28,7 +28,7 @@
 local SECTION_RETURNED, SECTION_NEW, SECTION_DUE = 0, 1, 2
 local SCAN_SIZE, RESERVED, NOT_RESERVED = 500, true, false
 local queue, state, limit, now = KEYS[1], tonumber(ARGV[2]), tonumber(ARGV[3]), current_time()
-local source = {queue = queue, name = ARGV[1], keys_only = ARGV[4] == '1', now = now}
+local source = {queue = queue, name = ARGV[1], form = tonumber(ARGV[4]), now = now}
 local after_rank, after_section, after_position = ARGV[5]:match('^(%d+)%.(%d+)%.(.*)$')
 local infos = {}
 

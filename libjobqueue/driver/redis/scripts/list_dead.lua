@@ -6,7 +6,7 @@
 --   ARGV[1]     reason code (0: any), or JOBQ_REASON_ANY_FAILURE
 --   ARGV[2]     minimum age in milliseconds
 --   ARGV[3]     page size
---   ARGV[4]     1 to omit bodies and details
+--   ARGV[4]     RDS_FORM_*
 --   ARGV[5]     cursor "time of death.id", or '' to start
 --   ARGV[6..]   the n queue names
 --
@@ -21,7 +21,7 @@
 
 local MAX_SCANNED, SCAN_SIZE, FIRST_NAME_ARG = 2000, 100, 6
 local reason, min_age = tonumber(ARGV[1]), tonumber(ARGV[2])
-local limit, keys_only, now = tonumber(ARGV[3]), ARGV[4] == '1', current_time()
+local limit, form, now = tonumber(ARGV[3]), tonumber(ARGV[4]), current_time()
 local after_time, after_id = ARGV[5]:match('^(%d+)%.(.*)$')
 local newest_allowed = min_age > 0 and now - min_age or NEVER
 local max_time = math.min(tonumber(after_time or now + 1000), newest_allowed) -- now, with a margin
@@ -61,7 +61,7 @@ for position, key in ipairs(dead_keys) do
     if unread > 0 then
         sources[#sources + 1] = {
             key = key, queue = KEYS[i], name = ARGV[FIRST_NAME_ARG + i - 1],
-            now = now, keys_only = keys_only,
+            now = now, form = form,
             page = {}, unread = unread, scan_size = math.min(math.ceil(limit / #KEYS), SCAN_SIZE),
         }
         advance(sources[#sources])

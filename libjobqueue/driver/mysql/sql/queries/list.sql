@@ -5,7 +5,7 @@
 -- A rescued job is one that became ready again because its worker's lease expired. A successor is a
 -- job that waits for a reserved job to release its unique key. ../schema.sql describes the columns.
 
--- fragment: job_columns(header, body, error, history, result)
+-- fragment: job_columns(header, body, error, history, result, omitted_bytes)
 -- The columns that jobq__sql_read_job() reads. Jobs that are due and jobs whose lease has expired
 -- are reported as ready, even before maintenance has moved them.
 j.queue,
@@ -17,28 +17,44 @@ CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due
                        WHEN {STATE_DEAD} THEN j.keep_until END,
 j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
 CASE j.key_state WHEN {KEY_OWNER} THEN {UNIQUE_OWNER} WHEN {KEY_SUCCESSOR} THEN {UNIQUE_SUCCESSOR}
-END, j.block_key = j.group_name, j.has_attachments, j.awaited, j.seq
+END, j.block_key = j.group_name, j.has_attachments, j.awaited, j.seq, {omitted_bytes}
+
+-- fragment: columns_without_large
+-- See JOBQ_LARGE_BYTES.
+{job_columns(j.header, IF(LENGTH(j.body) > {LARGE_BYTES}, NULL, j.body), j.error, j.history,
+    IF(j.state_or_worker = {STATE_DONE} AND LENGTH(j.result) > {LARGE_BYTES}, NULL, j.result),
+    IF(LENGTH(j.body) > {LARGE_BYTES}, LENGTH(j.body), 0))}
 
 -- fragment: join_live_worker
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
 
 -- name: job_find
 -- params: server_start, id, queue
-SELECT {job_columns(j.header, j.body, j.error, j.history, j.result)}
+SELECT {job_columns(j.header, j.body, j.error, j.history, j.result, 0)}
 FROM jobqueue_job j {join_live_worker}
 WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
 
--- A listing is page_select or page_select_without_payload, followed by one of the page_from_*
--- clauses. Each of those selects the sort keys of the jobs after the cursor.
+-- name: job_find_without_large
+-- params: server_start, id, queue
+SELECT {columns_without_large}
+FROM jobqueue_job j {join_live_worker}
+WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
+
+-- A listing is one of the page_select* clauses, followed by one of the page_from_* clauses.
+-- Each of those selects the sort keys of the jobs after the cursor.
 
 -- name: page_select
 -- params: server_start
-SELECT {job_columns(j.header, j.body, j.error, j.history, j.result)},
+SELECT {job_columns(j.header, j.body, j.error, j.history, j.result, 0)},
     sort_rank, sort_time, sort_seq
+
+-- name: page_select_without_large
+-- params: server_start
+SELECT {columns_without_large}, sort_rank, sort_time, sort_seq
 
 -- name: page_select_without_payload
 -- params: server_start
-SELECT {job_columns(NULL, NULL, NULL, NULL, NULL)}, sort_rank, sort_time, sort_seq
+SELECT {job_columns(NULL, NULL, NULL, NULL, NULL, 0)}, sort_rank, sort_time, sort_seq
 
 -- fragment: join_page_jobs
 -- Follows the derived table `page`, which has the sort keys.

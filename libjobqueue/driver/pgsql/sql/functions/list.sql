@@ -17,11 +17,12 @@ BEGIN
 END $$;
 
 -- Describes the jobs with the given sort keys, in which the seq of a dead job is negated.
--- keys_only omits the payload and the error, history and result.
+-- keys_only omits the payload and the error, history and result. For omits_large, see
+-- JOBQ_LARGE_BYTES; the length of a value is known without reading it from the TOAST table.
 -- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the current
 -- reservation, so it is added here.
 CREATE OR REPLACE FUNCTION @.job_info(
-    seqs bigint[], ranks int[], times bigint[], keys_only boolean, now_ms bigint
+    seqs bigint[], ranks int[], times bigint[], keys_only boolean, omits_large boolean, now_ms bigint
 ) RETURNS TABLE (
     queue text, state int, rank smallint, available_at bigint, id text, name text, version int,
     unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint,
@@ -32,7 +33,7 @@ CREATE OR REPLACE FUNCTION @.job_info(
     error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea,
     admission smallint, journaled boolean, tracked boolean, dedup_ms bigint,
     unique_role int, goes_first boolean, has_attachments boolean, awaited bytea, job_seq bigint,
-    key_rank int, key_time bigint, key_seq bigint
+    omitted_bytes int, key_rank int, key_time bigint, key_seq bigint
 ) LANGUAGE plpgsql STABLE ROWS 1 {ENTRY_POINT} AS $$
 BEGIN
     RETURN QUERY SELECT j.queue,
@@ -44,13 +45,18 @@ BEGIN
         j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), j.suspensions,
         j.died_at, j.reason, j.rescued,
         w.id, w.lease_expires_at, j.cancel,
-        CASE WHEN NOT keys_only THEN j.header END, CASE WHEN NOT keys_only THEN j.body END,
-        d.error, d.history, d.result, j.keep_until, j.group_name, j.admission, j.journaled,
-        j.tracked, j.dedup_ms,
+        CASE WHEN NOT keys_only THEN j.header END,
+        CASE WHEN NOT (keys_only OR omits_large AND length(j.body) > {LARGE_BYTES}) THEN j.body END,
+        d.error, d.history,
+        CASE WHEN NOT (omits_large AND j.state = {DONE} AND length(d.result) > {LARGE_BYTES})
+            THEN d.result END,
+        j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
         CASE WHEN j.state <> {LIVE} OR j.unique_key IS NULL THEN {UNIQUE_NONE}
             WHEN j.predecessor IS NULL THEN {UNIQUE_OWNER}
             WHEN @.is_successor(j.predecessor) THEN {UNIQUE_SUCCESSOR} END,
-        k.rank < 0, j.has_attachments, j.awaited, j.seq, k.rank, k.time, k.seq
+        k.rank < 0, j.has_attachments, j.awaited, j.seq,
+        CASE WHEN omits_large AND length(j.body) > {LARGE_BYTES} THEN length(j.body) END,
+        k.rank, k.time, k.seq
     FROM unnest(seqs, ranks, times) k(seq, rank, time)
     -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so it
     -- stays one index lookup per row.

@@ -6,8 +6,9 @@
 SELECT @.now_ms();
 
 -- name: find_job
--- params: id, queue
-SELECT * FROM @.job_info(ARRAY[@.find_seq(:id, :queue)], NULL, NULL, false, @.now_ms());
+-- params: id, queue, omits_large
+SELECT * FROM @.job_info(
+    ARRAY[@.find_seq(:id, :queue)], NULL, NULL, false, :omits_large, @.now_ms());
 
 -- fragment: page_keys
 pg_catalog.array_agg(key_seq) AS seqs, pg_catalog.array_agg(key_rank) AS ranks,
@@ -15,18 +16,20 @@ pg_catalog.array_agg(key_time) AS times
 
 -- name: list_jobs
 -- params: state, queue, limit, after_rank, after_time, after_seq, reason, min_age, keys_only
+-- params: omits_large
 SELECT info.* FROM @.now_ms() now_ms,
     LATERAL (SELECT {page_keys} FROM @.list_jobs(
         :state, :queue, :limit, :after_rank, :after_time, :after_seq, :reason, :min_age,
         now_ms)) page,
-    @.job_info(seqs, ranks, times, :keys_only, now_ms) info
+    @.job_info(seqs, ranks, times, :keys_only, :omits_large, now_ms) info
 ORDER BY key_rank, key_time, key_seq;
 
 -- name: list_blocked
 -- params: queue, limit, after_place, after_time, after_seq, after_group, group, keys_only
+-- params: omits_large
 SELECT info.* FROM (SELECT {page_keys} FROM @.list_blocked(
         :queue, :limit, :after_place, :after_time, :after_seq, :after_group, :group)) page,
-    @.job_info(seqs, ranks, times, :keys_only, @.now_ms()) info
+    @.job_info(seqs, ranks, times, :keys_only, :omits_large, @.now_ms()) info
 ORDER BY group_name, key_rank, key_time, key_seq;
 
 -- name: count_jobs

@@ -13,13 +13,14 @@
 --    9  expiry of its lease           19  progress or result
 --   10  encoded metadata              20  JOBQ_UNIQUE_*
 --                                     21  awaited key, if the job has attachments
+--                                     22  size of the body if it is omitted as large, or 0
 --
 -- A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs are
 -- stream entries. The rescue counters are the counters that were updated when the job's lease
 -- expired (see metadata.lua).
 --
--- The parameter `source` has the fields `queue`, `name` (of the queue), `now` and `keys_only`,
--- which omits the header, body and details.
+-- The parameter `source` has the fields `queue`, `name` (of the queue), `now` and `form`
+-- (RDS_FORM_*).
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -33,8 +34,20 @@
 local queue_has_details = memoize(function(queue) return key_exists(queue .. ':detail') end)
 local queue_has_attachments = memoize(function(queue) return key_exists(queue .. ':attached') end)
 
+local function is_omitted(source, size)
+    return source.form == RDS_FORM_WITHOUT_LARGE and size > JOBQ_LARGE_BYTES
+end
+
+local function omitted_bytes(source, job)
+    local size = is_omitted(source, #job) and field_ends(job) and body_size(job) or 0
+    return is_omitted(source, size) and size or 0
+end
+
 local function visible_part(source, job)
-    local _, _, _, _, dedup_end = field_ends(source.keys_only and job or '')
+    if omitted_bytes(source, job) > 0 then
+        return without_body(job)
+    end
+    local _, _, _, _, dedup_end = field_ends(source.form == RDS_FORM_KEYS_ONLY and job or '')
     return dedup_end and job:sub(1, dedup_end) or job
 end
 
@@ -45,13 +58,13 @@ end
 
 -- Returns the last error, the history and the result.
 local function read_details(source, id)
-    if not source.keys_only and queue_has_details(source.queue) then
+    if source.form ~= RDS_FORM_KEYS_ONLY and queue_has_details(source.queue) then
         return unpack(call('HMGET', source.queue .. ':detail', detail_fields(id)))
     end
 end
 
 local function role_for_key(source, id, job)
-    local key = not source.keys_only and unique_key_of(job)
+    local key = source.form ~= RDS_FORM_KEYS_ONLY and unique_key_of(job)
     return key and (call('HGET', source.queue .. ':unique', key) == id and JOBQ_UNIQUE_OWNER or
         call('HGET', source.queue .. ':successor', key) == id and JOBQ_UNIQUE_SUCCESSOR) or
         JOBQ_UNIQUE_NONE
@@ -80,8 +93,8 @@ local function entry_info(source, cursor, priority, entry_id, consumer, count, j
         cursor, is_reserved and JOBQ_RESERVED or JOBQ_READY, source.name, id, priority, entry_id,
         count, is_reserved and worker or '', expires_at, encoded_meta, 0, 0,
         visible_part(source, job), rescue_counters or '', optional(last_error), history or '',
-        request or '', 0, optional(not source.keys_only and progress or result),
-        role_for_key(source, id, job), read_awaited(source, id),
+        request or '', 0, optional(source.form ~= RDS_FORM_KEYS_ONLY and progress or result),
+        role_for_key(source, id, job), read_awaited(source, id), omitted_bytes(source, job),
     }
 end
 
@@ -90,10 +103,14 @@ local function record_info(source, cursor, id, record)
     local last_error, history, result = read_details(source, id)
     local state = reported_state(record, source.now)
     local expires_at = not is_waiting(record) and call('ZSCORE', source.queue .. ':expiry', id) or 0
+    if result and state == JOBQ_DONE and is_omitted(source, #result) then
+        result = nil
+    end
     return {
         cursor, state, source.name, id, record.priority, '', 0, '', 0, record.meta, record.reason,
         record.time, visible_part(source, record.job), '', optional(last_error), history or '', '',
         expires_at, optional(result),
         role_for_key(source, id, record.job), read_awaited(source, id),
+        omitted_bytes(source, record.job),
     }
 end

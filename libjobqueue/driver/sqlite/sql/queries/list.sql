@@ -13,6 +13,10 @@ max(0, min(CAST(j.{column} AS INTEGER), {MAX_COUNTER}))
 -- fragment: detail(value)
 CASE WHEN j.has_detail AND NOT :keys_only THEN {value} END
 
+-- fragment: is_omitted(column)
+-- SQLite takes the length of a blob without reading it.
+(:omits_large AND length({column}) > {LARGE_BYTES})
+
 -- fragment: job_columns
 -- The columns of jobq__sql_read_job. The history has several rows, so its column holds the job's
 -- seq, with which statement.c runs get_history.
@@ -26,14 +30,15 @@ j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
 {counter(enqueued_at)}, {counter(deadline_base)}, {counter(suspensions)},
 j.died_at, j.reason, j.rescued, w.id, w.lease_expires_at - :uptime + :now, j.cancel,
 CASE WHEN NOT :keys_only THEN j.header END,
-CASE WHEN NOT :keys_only THEN j.body END,
+CASE WHEN NOT :keys_only AND NOT {is_omitted(j.body)} THEN j.body END,
 {detail((SELECT error FROM jobqueue_error WHERE seq = j.seq))},
 {detail(j.seq)},
-{detail((SELECT result FROM jobqueue_result WHERE seq = j.seq))},
+CASE WHEN j.has_detail AND NOT :keys_only THEN (SELECT result FROM jobqueue_result
+    WHERE seq = j.seq AND NOT (j.state = {DONE} AND {is_omitted(result)})) END,
 j.keep_until, j.group_name, j.admission, j.journaled, j.tracked, j.dedup_ms,
 CASE WHEN {is_successor(j)} THEN {UNIQUE_SUCCESSOR} WHEN {claims_key(j)} THEN {UNIQUE_OWNER} END,
 (SELECT e.rank < 0 FROM jobqueue_blocked e WHERE {is_blocked_entry(e, j)}),
-j.has_attachments, j.awaited, j.seq
+j.has_attachments, j.awaited, j.seq, CASE WHEN {is_omitted(j.body)} THEN length(j.body) END
 
 -- fragment: job_joins
 -- w is NULL unless the lease is valid. Leases use :uptime, the time since the boot whose id is
@@ -43,7 +48,7 @@ LEFT JOIN jobqueue_reserved r ON r.seq = j.seq AND j.state = {LIVE}
 LEFT JOIN jobqueue_worker w ON w.key = r.worker AND {is_alive(w)}
 
 -- name: find_job
--- params: boot, uptime, now, keys_only, id, queue_name
+-- params: boot, uptime, now, keys_only, omits_large, id, queue_name
 SELECT {job_columns} FROM jobqueue_job j {job_joins}
 WHERE j.id = :id AND (:queue_name IS NULL OR q.name = :queue_name);
 
@@ -66,7 +71,8 @@ SELECT * FROM (
     ORDER BY 1, 2, 3 LIMIT :limit)
 
 -- name: list_ready
--- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+-- params: boot, uptime, now, keys_only, omits_large, queue, limit
+-- params: after_rank, after_time, after_seq
 WITH keys (rank, time, tiebreaker, seq) AS (
     {first_entries(jobqueue_ready, available_at, queue = :queue)}
     UNION ALL
@@ -92,7 +98,8 @@ WITH keys (rank, time, tiebreaker, seq) AS (
 ) {page};
 
 -- name: list_delayed
--- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+-- params: boot, uptime, now, keys_only, omits_large, queue, limit
+-- params: after_rank, after_time, after_seq
 WITH keys (rank, time, tiebreaker, seq) AS (
     -- There are two lower bounds on `due`: the current time and the cursor. The unary plus keeps
     -- SQLite from using the first for the index search, so that each page starts at the cursor
@@ -106,7 +113,8 @@ WITH keys (rank, time, tiebreaker, seq) AS (
 ) {page};
 
 -- name: list_reserved
--- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+-- params: boot, uptime, now, keys_only, omits_large, queue, limit
+-- params: after_rank, after_time, after_seq
 WITH keys (rank, time, tiebreaker, seq) AS (
     SELECT 0, 0, r.seq, r.seq FROM {queue_reservations}
     WHERE {is_alive(w)} AND r.seq > :after_seq
@@ -114,7 +122,8 @@ WITH keys (rank, time, tiebreaker, seq) AS (
 ) {page};
 
 -- name: list_done
--- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+-- params: boot, uptime, now, keys_only, omits_large, queue, limit
+-- params: after_rank, after_time, after_seq
 WITH keys (rank, time, tiebreaker, seq) AS (
     SELECT 0, 0, seq, seq FROM jobqueue_job
     WHERE state = {DONE} AND queue = :queue AND seq > :after_seq
@@ -123,7 +132,8 @@ WITH keys (rank, time, tiebreaker, seq) AS (
 
 -- name: list_blocked
 -- Lists from :after_group to the last lane of :group_name. Every string sorts before the blob x''.
--- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+-- params: boot, uptime, now, keys_only, omits_large, queue, limit
+-- params: after_rank, after_time, after_seq
 -- params: reason, min_age, group_name, after_group
 SELECT {job_columns}, b.rank, b.available_at, b.seq
 FROM jobqueue_blocked b
@@ -144,11 +154,13 @@ WITH keys (rank, time, tiebreaker, seq) AS (
 ) {page}
 
 -- name: list_dead
--- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+-- params: boot, uptime, now, keys_only, omits_large, queue, limit
+-- params: after_rank, after_time, after_seq
 -- params: reason, min_age
 {dead_page(queue = :queue)};
 
 -- name: list_dead_in_all_queues
--- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+-- params: boot, uptime, now, keys_only, omits_large, queue, limit
+-- params: after_rank, after_time, after_seq
 -- params: reason, min_age
 {dead_page(true)};

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Copies the arguments of a large body into its header (see large_body.h).
+ */
+#include "core/job/large_body.h"
+
+#include "driver/interface.h"
+#include "payload/arguments.h"
+#include "util/error.h"
+
+static int write_with_copy(jobq__buf *out, jobq__header header, jobq_slice body)
+{
+    jobq__buf sensitive = {0}, copy = {0};
+    int rc;
+
+    if (header.sensitive.p) { /* it is terminated only in a decoded header */
+        jobq__buf_add(&sensitive, header.sensitive.p, header.sensitive.n);
+        header.sensitive.p = jobq__buf_text(&sensitive);
+    }
+    jobq__arguments_encode(&header, body, &copy);
+    if (copy.n <= JOBQ_LARGE_BYTES)
+        header.arguments = (jobq_slice){copy.p, copy.n};
+    rc = sensitive.failed || copy.failed ? jobq__error_nomem() : jobq__header_write(out, &header);
+    jobq__buf_free(&sensitive);
+    jobq__buf_free(&copy);
+    return rc;
+}
+
+int jobq__header_write_for_body(jobq__buf *out, jobq__header *header, jobq_slice body)
+{
+    header->arguments = (jobq_slice){0};
+    return body.n > JOBQ_LARGE_BYTES ? write_with_copy(out, *header, body)
+                                     : jobq__header_write(out, header);
+}
