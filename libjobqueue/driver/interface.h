@@ -463,6 +463,11 @@ enum {
     JOBQ_UPDATE_RUN_NOW /* delayed jobs become ready or blocked */
 };
 
+/* A new header (absent = none) and body for a job, and an entry to append to its history. */
+typedef struct {
+    jobq_slice header, body, history;
+} jobq_payload_edit;
+
 /* Applies an action to jobs that are not reserved, in one transaction if the store supports it. */
 typedef struct {
     int action; /* JOBQ_UPDATE_* */
@@ -476,6 +481,8 @@ typedef struct {
     size_t count;          /* at most max_batch */
     /* Unless NULL, one per id: a job with a higher fence has run since, and is not found. */
     const int64_t *fences;
+    /* RETRY, RUN_NOW of one job: if the body is present, this is applied with the action. */
+    jobq_payload_edit edit;
     /* Output, one per id: 0, or the first of these that applies:
      *   JOBQ_ENOTFOUND  there is no such job in `states`
      *   JOBQ_EPENDING   see only_plain

@@ -301,6 +301,58 @@ static void test_update_leaves_a_job_that_has_run_since_it_was_read(void **state
     }
 }
 
+/* ---- editing --------------------------------------------------------------------------------- */
+
+static int edit(jobq_update_params params, const char *header)
+{
+    const jobq_slice id = TEXT("a");
+    int result;
+
+    params.edit = (jobq_payload_edit){jobq__slice_text(header), TEXT("new body"), TEXT("edited")};
+    params.ids = &id;
+    params.count = 1;
+    params.results = &result;
+    assert_ok(jobq__store_update_jobs(store, &params));
+    return result;
+}
+
+static void test_update_edits_a_dead_or_delayed_job(void **state)
+{
+    (void)state;
+    for (int is_dead = 0; is_dead <= 1; is_dead++) {
+        const char *header = is_dead ? "new header" : NULL;
+        const jobq_record *job;
+
+        store_in_state(job_item("a", "q"), is_dead ? JOB_DEAD : JOB_DELAYED);
+        assert_int_equal(
+            edit(is_dead ? (jobq_update_params){.action = JOBQ_UPDATE_RETRY} : run_now, header), 0);
+        job = find_job("a");
+        assert_int_equal(job->history_count, 1 + is_dead);
+        assert_true(jobq__slice_equal(job->history[is_dead], TEXT("edited")));
+        job = reserve_one("w", "q", "a");
+        assert_true(jobq__slice_equal(job->header, jobq__slice_text(header)));
+        assert_true(jobq__slice_equal(job->body, TEXT("new body")));
+        assert_int_equal(settle_op("w", job, JOBQ_OP_DONE), 0);
+    }
+}
+
+static void test_update_edits_nothing_in_a_dry_run_or_a_refused_retry(void **state)
+{
+    jobq_update_params retry = {.action = JOBQ_UPDATE_RETRY, .dry_run = true};
+    jobq_push item = job_item("a", "q");
+
+    (void)state;
+    item.unique = TEXT("key");
+    store_in_state(item, JOB_DEAD);
+    assert_int_equal(edit(retry, NULL), 0);
+    item.id = TEXT("owner");
+    store_in_state(item, JOB_READY);
+    retry.dry_run = false;
+    assert_int_equal(edit(retry, NULL), JOBQ_EEXISTS);
+    assert_true(jobq__slice_equal(find_job("a")->body, item.body));
+    assert_int_equal(find_job("a")->history_count, 1);
+}
+
 const struct CMUnitTest update_tests[] = {
     cmocka_unit_test(test_update_deletes_only_in_the_given_states),
     cmocka_unit_test(test_update_deletes_a_reserved_job_only_after_its_return),
@@ -314,5 +366,7 @@ const struct CMUnitTest update_tests[] = {
     cmocka_unit_test(test_update_run_now_wakes_a_waiting_worker),
     cmocka_unit_test(test_update_between_pages_skips_no_job),
     cmocka_unit_test(test_update_leaves_a_job_that_has_run_since_it_was_read),
+    cmocka_unit_test(test_update_edits_a_dead_or_delayed_job),
+    cmocka_unit_test(test_update_edits_nothing_in_a_dry_run_or_a_refused_retry),
     {0},
 };

@@ -137,9 +137,33 @@ static int update_jobs(mysql_store *store, void *context)
     return rc < 0 || set.count == 0 ? rc : update_set(store, params->action, &set);
 }
 
+/* The edit comes second, because only the retry finds out whether the unique key is free. */
+static int update_and_edit(mysql_store *store, void *context)
+{
+    const jobq_update_params *params = context;
+    const jobq_payload_edit *edit = &params->edit;
+    jobq__sql_rows *row;
+    jobq_slice history;
+    int rc = update_jobs(store, context);
+
+    if (rc < 0 || !edit->body.p || params->dry_run || *params->results != 0)
+        return rc;
+    rc = jobq__mysql_select(store, SQL_JOB_HISTORY_GET, ARGS(bytes_arg(*params->ids)), &row);
+    if (rc < 0)
+        return rc;
+    if (!row->next(row))
+        return jobq__mysql_missing_result_error();
+    if (!row->copy(row, 1, &store->scratch, &history) ||
+        jobq__mysql_append_history(store, &history, edit->history) < 0)
+        return jobq__error_nomem();
+    return jobq__mysql_run(store, SQL_JOB_EDIT,
+                           ARGS(int_arg(row->integer(row, 0)), bytes_arg(edit->header),
+                                bytes_arg(edit->body), bytes_arg(history)));
+}
+
 int jobq__mysql_update_jobs(void *handle, jobq_update_params *params)
 {
     const int flags = params->dry_run ? MYSQL_AUTOCOMMIT : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
 
-    return jobq__mysql_run_operation(handle, flags, update_jobs, params);
+    return jobq__mysql_run_operation(handle, flags, update_and_edit, params);
 }

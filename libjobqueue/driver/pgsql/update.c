@@ -20,6 +20,9 @@ int jobq__pgsql_update_jobs(void *store, jobq_update_params *params)
     jobq__pgsql_add_array(&args, PG_INT8, params->count);
     for (size_t i = 0; i < params->count; i++)
         jobq__pgsql_append_int(&args, params->fences ? params->fences[i] : INT64_MAX);
+    jobq__pgsql_add_bytes(&args, params->edit.header);
+    jobq__pgsql_add_bytes(&args, params->edit.body);
+    jobq__pgsql_add_bytes(&args, params->edit.history);
     rc = jobq__pgsql_call(store, SQL_UPDATE_JOBS, &args,
                           params->dry_run ? PG_SAFE_TO_RETRY : PG_REPORT_UNKNOWN, &rows);
     if (rc < 0)

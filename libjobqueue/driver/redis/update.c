@@ -11,13 +11,16 @@ static void add_update_script(rds_store *store, const void *context, jobq_slice 
     const jobq_update_params *params = context;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_UPDATE_JOBS, &queue, 1,
-                             6 + (params->fences ? 2 : 1) * count);
+                             9 + (params->fences ? 2 : 1) * count);
     jobq__redis_add_int(&store->conn, params->action);
     jobq__redis_add_int(&store->conn, params->states);
     jobq__redis_add_int(&store->conn, params->only_plain);
     jobq__redis_add_int(&store->conn, params->dry_run);
     jobq__redis_add_int(&store->conn, params->fresh);
     jobq__redis_add_int(&store->conn, (int64_t)count);
+    jobq__redis_add_slice(&store->conn, params->edit.header);
+    jobq__redis_add_slice(&store->conn, params->edit.body);
+    jobq__redis_add_slice(&store->conn, params->edit.history);
     for (size_t i = 0; i < count; i++)
         jobq__redis_add_slice(&store->conn, params->ids[positions[i]]);
     for (size_t i = 0; params->fences && i < count; i++)

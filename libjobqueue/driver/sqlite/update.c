@@ -19,12 +19,20 @@ static int retry_job(sqlite_store *store, int64_t seq, bool fresh, int64_t now_m
     return rc ? rc : jobq__sqlite_schedule(store, seq, ENTRY_READY);
 }
 
+static int edit_job(sqlite_store *store, int64_t seq, const jobq_payload_edit *edit)
+{
+    const int rc = jobq__sqlite_execute(store, SQL_EDIT_JOB,
+                                        ARGS(INTEGER(seq), BLOB(edit->header), BLOB(edit->body)));
+
+    return rc ? rc : jobq__sqlite_add_history(store, seq, edit->history);
+}
+
 static int update_job(sqlite_store *store, const jobq_update_params *params, size_t i)
 {
     enum { SEQ, STATE, RESULT, COLUMNS };
     const int64_t now_ms = jobq__sqlite_clock_ms(store);
     int64_t job[COLUMNS];
-    const int rc =
+    int rc =
         jobq__sqlite_select(store, SQL_FIND_JOB_TO_UPDATE,
                             ARGS(STRING(params->ids[i]), INTEGER(now_ms), INTEGER(params->action),
                                  INTEGER(params->states), INTEGER(params->only_plain),
@@ -34,6 +42,8 @@ static int update_job(sqlite_store *store, const jobq_update_params *params, siz
     params->results[i] = rc > 0 ? (int)job[RESULT] : JOBQ_ENOTFOUND;
     if (params->results[i] != 0 || params->dry_run)
         return rc < 0 ? rc : 0;
+    if (params->edit.body.p && (rc = edit_job(store, job[SEQ], &params->edit)) < 0)
+        return rc;
     if (params->action == JOBQ_UPDATE_RETRY)
         return retry_job(store, job[SEQ], params->fresh, now_ms);
     if (params->action == JOBQ_UPDATE_RUN_NOW)

@@ -9,13 +9,15 @@
 --   ARGV[4]    1 for a dry run
 --   ARGV[5]    1 if a retry deletes the attachments
 --   ARGV[6]    the number of jobs
---   ARGV[7..]  their ids, and then optionally the highest fence that each may have
+--   ARGV[7..9] the header, body and history entry of an edit; empty if there is none
+--   ARGV[10..] the ids, and then optionally the highest fence that each may have
 --
 -- Returns one result per id: 0 or an error code.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/delete_job"
+--- @include "includes/detail"
 --- @include "includes/job"
 --- @include "includes/journal"
 --- @include "includes/locate"
@@ -26,13 +28,23 @@
 
 local queue, action, states, now = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2]), current_time()
 local only_plain, dry_run, is_fresh = ARGV[3] == '1', ARGV[4] == '1', ARGV[5] == '1'
-local ids, fences = {unpack(ARGV, 7, 6 + ARGV[6])}, {unpack(ARGV, 7 + ARGV[6])}
+local ids, fences = {unpack(ARGV, 10, 9 + ARGV[6])}, {unpack(ARGV, 10 + ARGV[6])}
+local new_header, new_body, history_entry = ARGV[7], ARGV[8], ARGV[9]
 local acquired_keys = {} -- lets a dry run detect conflicts between the given jobs
 
 local function without_lane_suffix(job, id)
     local lane = group_of(job)
     local separator = lane and lane:find(string.char(JOBQ_LANE_SEPARATOR), 1, true)
     return separator and with_group(job, id, lane:sub(1, separator - 1)) or job
+end
+
+-- Changes `record`, which the caller then stores.
+local function apply_edit(id, record)
+    if new_body ~= '' then
+        record.job = with_payload(record.job, new_header ~= '' and new_header, new_body)
+        record.meta = with_detail(record.meta)
+        append_history(queue, id, history_entry)
+    end
 end
 
 local function retry(id, record)
@@ -47,6 +59,7 @@ local function retry(id, record)
         acquired_keys[unique_key] = true
     end
     if not dry_run then
+        apply_edit(id, record)
         local meta = decode_meta(record.meta)
         reset_attempts(meta, now, now)
         delete_finished_record(queue, id)
@@ -70,6 +83,7 @@ local function run_now(id, record)
     elseif awaited_key(queue, id) then
         return JOBQ_EINVAL
     elseif not dry_run then
+        apply_edit(id, record)
         end_delay(queue, id, record)
     end
     return 0

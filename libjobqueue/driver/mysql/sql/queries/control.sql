@@ -83,6 +83,14 @@ FROM jobqueue_job j FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs) AND state_or_worker < {FIRST_WORKER} AND :states & (1 << {unreserved_state})
 ORDER BY 1;
 
+-- name: job_history_get
+-- params: id
+SELECT seq, history FROM jobqueue_job WHERE id = :id FOR UPDATE;
+
+-- name: job_edit
+-- params: seq, header, body, history
+UPDATE jobqueue_job SET header = :header, body = :body, history = :history WHERE seq = :seq;
+
 -- name: dead_job_retry
 -- params: seq
 UPDATE jobqueue_job

@@ -66,10 +66,22 @@ BEGIN
     END LOOP;
 END $$;
 
+-- Applies a jobq_payload_edit, unless new_body is NULL.
+CREATE OR REPLACE FUNCTION @.edit_job(
+    job_seq bigint, new_header bytea, new_body bytea, history_entry bytea
+) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    IF new_body IS NOT NULL THEN
+        UPDATE @.job j SET header = new_header, body = new_body, has_detail = true
+        WHERE j.seq = job_seq;
+        PERFORM @.append_history(ARRAY[job_seq], ARRAY[history_entry]);
+    END IF;
+END $$;
+
 -- Executes a jobq_update_params, and returns one result per id.
 CREATE OR REPLACE FUNCTION @.update_jobs(
     ids text[], action bigint, states bigint, only_plain boolean, dry_run boolean, fresh boolean,
-    fences bigint[]
+    fences bigint[], new_header bytea, new_body bytea, history_entry bytea
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     -- An application's transaction can lock a reserved job for long, so those are not waited for.
@@ -101,11 +113,21 @@ BEGIN
         IF action = {UPDATE_DELETE} THEN
             to_delete := to_delete || job.seq;
         ELSIF action = {UPDATE_RUN_NOW} THEN
+            IF new_body IS NOT NULL THEN
+                UPDATE @.delayed d SET size = length(new_body)
+                WHERE NOT d.is_successor AND d.due = job.available_at AND d.seq = job.seq;
+                IF NOT FOUND THEN -- It has just become due, and a worker may have the old payload.
+                    results[job.i] := {ENOTFOUND};
+                    CONTINUE;
+                END IF;
+                PERFORM @.edit_job(job.seq, new_header, new_body, history_entry);
+            END IF;
             PERFORM @.end_delay(job.seq, job.available_at, now_ms);
-        ELSIF job.unique_key IS NULL THEN
+        ELSIF job.unique_key IS NULL AND new_body IS NULL THEN
             PERFORM @.retry_dead(job.seq, now_ms, fresh);
         ELSE
             BEGIN
+                PERFORM @.edit_job(job.seq, new_header, new_body, history_entry);
                 PERFORM @.retry_dead(job.seq, now_ms, fresh);
             EXCEPTION WHEN unique_violation THEN
                 -- A concurrent push or an earlier job of this call took the key.

@@ -43,8 +43,9 @@ SELECT * FROM @.list_queues();
 SELECT * FROM @.deferred_queues();
 
 -- name: update_jobs
--- params: ids, action, states, only_plain, dry_run, fresh, fences
-SELECT * FROM @.update_jobs(:ids, :action, :states, :only_plain, :dry_run, :fresh, :fences);
+-- params: ids, action, states, only_plain, dry_run, fresh, fences, header, body, history
+SELECT * FROM @.update_jobs(:ids, :action, :states, :only_plain, :dry_run, :fresh, :fences,
+    :header, :body, :history);
 
 -- name: set_control
 -- params: action, queue, ttl

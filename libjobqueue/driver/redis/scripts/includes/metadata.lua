@@ -72,6 +72,10 @@ local function with_admission(encoded, admission)
     return string.char(encoded:byte(1) % 8 + 8 * admission) .. encoded:sub(2)
 end
 
+local function with_detail(encoded)
+    return string.char(encoded:byte(1) - encoded:byte(1) % 2 + 1) .. encoded:sub(2)
+end
+
 -- The available time is in bytes 34 to 41.
 local function available_time_of(encoded)
     return (struct.unpack('<i8', encoded, 34))

@@ -18,6 +18,10 @@ FROM jobqueue_job j
 WHERE id = :id AND :states & (1 << {unreserved_state}) AND CAST(fence AS INTEGER) <= :fence
     AND NOT EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.seq = j.seq);
 
+-- name: edit_job
+-- params: seq, header, body
+UPDATE jobqueue_job SET header = :header, body = :body, has_detail = 1 WHERE seq = :seq;
+
 -- name: retry_dead_job
 -- params: seq, now
 UPDATE jobqueue_job
