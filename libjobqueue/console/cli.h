@@ -39,7 +39,7 @@ typedef struct {
  * and `source` is the value of --exec, --bootstrap or --app. */
 typedef struct {
     const char *dsn, *name, *group, *after, *source, *completion, *signal_key, *step;
-    jobq__arg_list queues, contexts, args;
+    jobq__arg_list queues, contexts, assignments, args;
     int64_t limit, max_age_ms; /* the duration is -1 if not given */
     int64_t watch_ms;          /* 0: not given */
     int64_t ttl_ms;            /* 0: none */

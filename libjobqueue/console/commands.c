@@ -147,11 +147,27 @@ static const jobq__command commands[] = {
                    "--state=retrying or --state=delayed. Cancelled jobs are retried only by id or "
                    "with --reason=cancelled. After a failed undo the undos continue, "
                    "and an undone job begins again.",
-        .options = ACTION_OPTIONS | JOBQ__OPTS_FRESH,
+        .options = ACTION_OPTIONS | JOBQ__OPTS_FRESH | JOBQ__OPTS_SET,
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = action_exit_codes,
         .run = jobq__cmd_retry,
+    },
+    {
+        .name = "rerun",
+        .topic = JOBQ__TOPIC_CHANGE,
+        .example = "rerun invoice-42 --set to=ada@example.com",
+        .arguments = "ID...",
+        .summary = "run done or dead jobs again, as new jobs",
+        .details = "Prints the id of each new job, which has the old job's payload and options. "
+                   "The old job stays as it is. A done job must have been kept by keep_done or "
+                   "track.",
+        .options = JOBQ__OPTS_SET,
+        .min_args = 1,
+        .max_args = -1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = "0 success, 1 some jobs were refused or not found",
+        .run = jobq__cmd_rerun,
     },
     {
         .name = "forget",

@@ -36,7 +36,8 @@ enum {
     JOBQ__OPTS_WORKERS = 1 << 24, /* --queue and --name, which select workers */
     JOBQ__OPTS_FRESH = 1 << 25,
     JOBQ__OPTS_APPLICATION = 1 << 26, /* --app or --bootstrap, outside `work` */
-    JOBQ__OPTS_WITHOUT_UNDO = 1 << 27
+    JOBQ__OPTS_WITHOUT_UNDO = 1 << 27,
+    JOBQ__OPTS_SET = 1 << 28
 };
 
 /* The heading under which the help and the manual page list a command. */
@@ -92,6 +93,8 @@ int jobq__cmd_schedule(jobq__cli *cli);
 int jobq__cmd_schedules(jobq__cli *cli);
 int jobq__cmd_dead(jobq__cli *cli);
 int jobq__cmd_retry(jobq__cli *cli);
+int jobq__cmd_retry_edited(jobq__cli *cli); /* retry with --set; prints no totals */
+int jobq__cmd_rerun(jobq__cli *cli);
 int jobq__cmd_forget(jobq__cli *cli);
 int jobq__cmd_prune(jobq__cli *cli);
 int jobq__cmd_cancel(jobq__cli *cli);

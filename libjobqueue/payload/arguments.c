@@ -102,13 +102,17 @@ static jobq_slice contents_of(const value *container)
     return contents;
 }
 
-/* Python stores a UUID or date without an annotation as {"$py:uuid": "..."}. */
+bool jobq__is_python_tag(const jobq_token *key)
+{
+    return has_prefix(key, "$py:");
+}
+
 static void unwrap_tagged_value(value *v)
 {
     jobq_slice contents = contents_of(v);
     jobq_token key;
 
-    if (v->token.as.count == 1 && jobq__msgpack_take(&contents, &key) && has_prefix(&key, "$py:"))
+    if (v->token.as.count == 1 && jobq__msgpack_take(&contents, &key) && jobq__is_python_tag(&key))
         take_value(&contents, v);
 }
 
@@ -270,6 +274,43 @@ bool jobq__payload_has_envelope(const jobq__header *header, jobq_slice body)
     has_envelope = enter_adapter_arguments(&e);
     close_entries(&e);
     return has_envelope;
+}
+
+static bool contains_secret(jobq_slice encoded)
+{
+    jobq_token t;
+
+    while (jobq__msgpack_take(&encoded, &t))
+        if (is_secret(&t))
+            return true;
+    return false;
+}
+
+int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena *arena,
+                        jobq__entries *out)
+{
+    entries e;
+
+    body = open_payload(&e, header, body);
+    body = jobq__arena_slice(arena, body.p, body.n);
+    close_entries(&e);
+    if (!body.p || e.is_out_of_memory)
+        return jobq__error_nomem();
+    enter(&e, body);
+    *out = (jobq__entries){.start = {body.p, body.n - e.rest.n}};
+    for (jobq_slice before = e.rest; next_entry(&e); before = e.rest) {
+        const jobq__entry entry = {.name = jobq__arena_copy(arena, e.name.p, e.name.n),
+                                   .key = {before.p, before.n - e.rest.n - e.value.encoded.n},
+                                   .value = e.value.encoded,
+                                   .is_hidden = is_sensitive(&e, e.name) ||
+                                                contains_secret(e.value.encoded)};
+
+        out->items = jobq__arena_grow(arena, out->items, out->count, sizeof(entry));
+        if (!entry.name || !out->items)
+            return jobq__error_nomem();
+        out->items[out->count++] = entry;
+    }
+    return 0;
 }
 
 /* ---- matching -------------------------------------------------------------------------------- */

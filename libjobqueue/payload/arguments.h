@@ -49,4 +49,24 @@ typedef bool (*jobq__string_visitor)(void *context, jobq_slice string);
 void jobq__payload_visit_sensitive(const jobq__header *header, jobq_slice body,
                                    jobq__string_visitor visit, void *context);
 
+/* A top-level entry of a payload. The slices are MessagePack. */
+typedef struct {
+    const char *name;
+    jobq_slice key, value; /* the key is empty unless the payload is a map */
+    jobq_slice new_value;  /* absent; for payload/edit.h */
+    bool is_hidden;        /* it is sensitive, or contains a secret */
+} jobq__entry;
+
+typedef struct {
+    jobq_slice start; /* the bytes before the first entry */
+    jobq__entry *items;
+    size_t count;
+} jobq__entries;
+
+/* Copies all top-level entries into the arena. Returns 0 or JOBQ_ENOMEM. */
+int jobq__payload_split(const jobq__header *header, jobq_slice body, jobq__arena *arena,
+                        jobq__entries *out);
+/* Python stores a UUID or date without an annotation as {"$py:uuid": "..."}. */
+bool jobq__is_python_tag(const jobq_token *key);
+
 #endif

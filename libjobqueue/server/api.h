@@ -50,4 +50,9 @@ int jobq__api_write_findings(jobq__request *request);
  * at a character boundary. */
 size_t jobq__api_message_length(const char *message);
 
+/* From api_rerun.c, for the routes of a job: */
+void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job);
+int jobq__api_rerun(jobq__request *request);
+int jobq__api_retry_edited(jobq__request *request, unsigned flags); /* JOBQ_RETRY_* */
+
 #endif

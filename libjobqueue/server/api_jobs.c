@@ -231,6 +231,7 @@ static int get_job(jobq__request *request)
         write_hidden_data(json);
     else
         jobq_info_visible_data_fields(job, JOBQ__JSON_FIELDS(json));
+    jobq__api_write_rerun_fields(request, job);
     rc = write_flow(request, job);
     jobq_info_free(job);
     return rc;
@@ -290,6 +291,8 @@ static int retry_job(jobq__request *request)
 
     if (jobq__request_bool(request, "fresh", &fresh) < 0)
         return JOBQ_EINVAL;
+    if (request->body_length > 0)
+        return jobq__api_retry_edited(request, fresh ? JOBQ_RETRY_FRESH : 0);
     return update_job(request, /* retries */ true, fresh ? JOBQ_RETRY_FRESH : 0);
 }
 
@@ -321,6 +324,7 @@ const jobq__route jobq__api_job_routes[] = {
     {"GET", "/api/newest", .handle = jobq__api_list_newest},
     {"GET", "/api/jobs/{id}", .handle = get_job},
     {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .parameters = "fresh, step"},
+    {"POST", "/api/jobs/{id}/rerun", .handle = jobq__api_rerun},
     {"POST", "/api/jobs/{id}/delete", .handle = delete_job, .parameters = "without_undo"},
     {"POST", "/api/jobs/{id}/cancel", .handle = cancel_job, .parameters = "hard"},
     {0},

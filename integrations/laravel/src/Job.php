@@ -590,19 +590,20 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * A retried dead job gets a new deadline when it first runs. The cache keeps it, because a retry cannot change the
-     * payload. Undos have no deadline.
+     * A retried dead job or a rerun gets a new deadline when it first runs. The cache keeps it, because the payload has
+     * the old one. Undos have no deadline.
      */
     private function deadline(...$arguments): mixed
     {
         $deadline = $this->native->isUndoing() ? null : parent::retryUntil(...$arguments);
         $deliveriesBeforeRetry = $this->native->fence - $this->native->deliveries;
-        if (!$deadline || (!$deliveriesBeforeRetry && $deadline >= $this->currentTime())) {
+        $isRenewed = $deadline && ($deliveriesBeforeRetry || Payload::isRerun($this->native));
+        if (!$deadline || (!$isRenewed && $deadline >= $this->currentTime())) {
             return $deadline;
         }
         $cache = $this->container->make('cache.store');
         $key = "jobqueue:retry-until:{$this->native->id}:$deliveriesBeforeRetry";
-        if (!$deliveriesBeforeRetry && !$cache->has($key) && !$this->wasCancelledWhileWaiting()) {
+        if (!$isRenewed && !$cache->has($key) && !$this->wasCancelledWhileWaiting()) {
             return $deadline;
         }
 
@@ -687,10 +688,11 @@ final class Job extends Base implements JobContract
             fn() => unserialize(str_starts_with($serialized, 'O:') ? $serialized : decrypt($serialized)),
             report: false,
         );
+        $createdAt = Payload::isRerun($this->native) ? $this->payload()['createdAt'] ?? null : null;
 
         return is_object($command) && method_exists($command, 'retryUntil')
             ? (int) $this->driver->getJobExpiration($command)
-            : $this->currentTime() + $original - $this->native->enqueuedAt->getTimestamp();
+            : $this->currentTime() + $original - ($createdAt ?? $this->native->enqueuedAt->getTimestamp());
     }
 
     private function fireGuarded(array $arguments): void

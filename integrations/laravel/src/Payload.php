@@ -63,8 +63,24 @@ final class Payload
     public static function envelopeOf(Native|JobInfo|null $job): ?string
     {
         $envelope = is_array($job?->payload) ? $job->payload['envelope'] ?? null : null;
+        if (!is_string($envelope)) {
+            return null;
+        }
+        // Laravel identifies a job's row in failed_jobs and its count of exceptions by the UUID.
+        if (self::isRerun($job) && is_object($fields = json_decode($envelope))) {
+            $fields->uuid = $job->id;
+            unset($fields->{Job::DEAD_ID_FIELD});
 
-        return is_string($envelope) ? $envelope : null;
+            return json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_PRESERVE_ZERO_FRACTION);
+        }
+
+        return $envelope;
+    }
+
+    /** Whether the job has the payload of an earlier job, which it repeats. */
+    public static function isRerun(Native|JobInfo $job): bool
+    {
+        return isset($job->context['$rerun_of']);
     }
 
     /** Laravel's own entries, such as the key of a unique lock, are not secrets. */

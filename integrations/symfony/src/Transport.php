@@ -127,6 +127,7 @@ final class Transport implements
         [$class, $payload] = $this->encode($envelope);
         // Messenger's retry strategy limits the tries.
         $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $stamp->job->context ?? []];
+        unset($options['context']['$rerun_of']); // decode() must leave the stamps of this copy.
         $options += PayloadBuilder::options($envelope);
         // A failure transport must keep every message, whatever its unique key.
         $failed = $envelope->last(SentToFailureTransportStamp::class) !== null;
@@ -595,6 +596,15 @@ final class Transport implements
             !$envelope->last(RedeliveryStamp::class)
         ) {
             throw $error;
+        }
+        // Until it is revised, a rerun has the stamps of the attempts of the job that it repeats.
+        if (
+            isset($job->context['$rerun_of']) &&
+            $envelope->last(TransportMessageIdStamp::class)?->getId() !== $job->id
+        ) {
+            foreach ([ErrorDetailsStamp::class, HandledStamp::class, RedeliveryStamp::class] as $class) {
+                $envelope = $envelope->withoutAll($class);
+            }
         }
 
         return $envelope->withoutAll(TransportMessageIdStamp::class)->with(new TransportMessageIdStamp($job->id));

@@ -43,6 +43,9 @@ typedef struct {
     jobq__action_run *run;
     jobq__retry_checker checker;
     int64_t conflicts; /* jobs that were skipped because of their unique key */
+    /* Only for a single job; see jobq_update_params: */
+    jobq_payload_edit edit;
+    const int64_t *fence;
 } retrier;
 
 unsigned jobq__retry_flags(const jobq_action *action)
@@ -197,6 +200,8 @@ static int retry_batch(retrier *r, candidate *jobs, size_t count)
                                  .dry_run = r->checker.flags & JOBQ_RETRY_DRY_RUN,
                                  .fresh = r->checker.flags & JOBQ_RETRY_FRESH,
                                  .ids = ids,
+                                 .fences = r->fence,
+                                 .edit = r->edit,
                                  .results = results};
     int64_t affected = 0;
     size_t n = 0;
@@ -384,6 +389,33 @@ int64_t jobq_queue_run_now(jobq_queue *queue, const char *const *ids, size_t n, 
 {
     return jobq__retry_ids(queue, ids, n, JOBQ__ONLY_DELAYED, dry_run ? JOBQ_RETRY_DRY_RUN : 0,
                            results);
+}
+
+static bool is_never_selected(const void *context, const jobq_info *job)
+{
+    (void)context;
+    (void)job;
+    return false;
+}
+
+int jobq__retry_one(jobq_queue *queue, const jobq_info *job, jobq_payload_edit edit, unsigned flags)
+{
+    jobq_action action = {0};
+    jobq__action_run run = {.queue = queue, .action = &action};
+    retrier r = {.run = &run,
+                 .checker = {queue, flags, .is_selected = is_never_selected},
+                 .edit = edit,
+                 .fence = &job->record->fence};
+    candidate item;
+    int rc = check_candidate(&r, job, &item);
+
+    if (rc < 0 || (rc = retry_batch(&r, &item, 1)) < 0)
+        return rc;
+    jobq__error_clear();
+    if (item.result == JOBQ_ENOTFOUND)
+        return jobq__error_set(JOBQ_EUNSUPPORTED,
+                               "cannot retry job \"%s\": its state has just changed", item.id);
+    return item.result < 0 ? jobq__error_set(JOBQ_EUNSUPPORTED, "%s", action.skip_reason) : 0;
 }
 
 void jobq__retry_explain(jobq_queue *queue, const char *id, char out[JOBQ_SKIP_REASON_SIZE])

@@ -100,6 +100,17 @@ static int apply_to_ids(jobq__cli *cli, jobq_action *action, unknown_ids *unknow
     return 0;
 }
 
+static int apply_to_selection(jobq__cli *cli, const verb *v, jobq_action *action,
+                              unknown_ids *unknown)
+{
+    if (cli->parsed.assignments.count > 0) {
+        action->affected = 1;
+        return jobq__cmd_retry_edited(cli);
+    }
+    return cli->parsed.args.count ? apply_to_ids(cli, action, unknown)
+                                  : apply_to_filter(cli, v, action);
+}
+
 /* "3 retried, 1 skipped, 1 unknown". Each explicit id has had its own message. */
 static void print_totals(jobq__cli *cli, const verb *v, const jobq_action *action,
                          unknown_ids unknown)
@@ -132,10 +143,7 @@ static int run_action(jobq__cli *cli, const verb *v)
     unknown_ids unknown = {0};
     int code = jobq__cli_open(cli);
 
-    if (code == 0)
-        code = parsed->args.count ? apply_to_ids(cli, &action, &unknown)
-                                  : apply_to_filter(cli, v, &action);
-    if (code)
+    if (code || (code = apply_to_selection(cli, v, &action, &unknown)) != 0)
         return code;
     if (jobq__cli_prints_text(cli))
         print_totals(cli, v, &action, unknown);

@@ -6,6 +6,7 @@
 #include "console/format/job.h"
 
 #include <jobqueue/sys/array.h>
+#include <jobqueue/sys/rerun.h>
 #include <string.h>
 
 #include "api/admin/fields.h"
@@ -358,6 +359,14 @@ static void print_logs(jobq__cli *cli, const jobq_info *info)
     print_block(cli, jobq_info_log(info));
 }
 
+static void print_rerun_link(jobq__cli *cli, const jobq_info *info)
+{
+    size_t n;
+    const char *id = jobq_info_rerun_of(info, &n);
+
+    print_field("rerun of", jobq__cli_sanitize_n(cli, id, n));
+}
+
 static void print_details(jobq__cli *cli, const jobq_info *info, const jobq_step_summary *steps)
 {
     print_field("id", jobq__job_string(cli, info, JOBQ_INFO_ID));
@@ -377,6 +386,7 @@ static void print_details(jobq__cli *cli, const jobq_info *info, const jobq_step
     print_field("died", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
     print_field("kept until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS)));
     print_field("unique", jobq__job_string(cli, info, JOBQ_INFO_UNIQUE));
+    print_rerun_link(cli, info);
     print_field("flow", jobq__job_string(cli, info, JOBQ_INFO_FLOW_ID));
     print_field("group", jobq__job_string(cli, info, JOBQ_INFO_GROUP));
     print_options_and_context(cli, info);

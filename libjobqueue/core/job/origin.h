@@ -16,8 +16,9 @@
 #define JOBQ__CONTEXT_CHORD "$chord"
 #define JOBQ__CONTEXT_ERASER "$eraser"
 #define JOBQ__CONTEXT_CONTAINER "$container"
+#define JOBQ__CONTEXT_RERUN_OF "$rerun_of" /* only links a rerun to its job */
 
-enum { JOBQ__KEPT_CONTEXT_MAX = 3 };
+enum { JOBQ__KEPT_CONTEXT_MAX = 4 };
 
 /* Returns the value of a context entry, which is absent if there is none. */
 jobq_slice jobq__context_find(const jobq__header *header, const char *key);

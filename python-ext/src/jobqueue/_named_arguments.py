@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: MIT
 """Copies the arguments of a Django or Celery task for the entry "$arguments" of its payload.
 
-Operators see this copy and select jobs by it. The task itself never reads it.
+Operators see this copy and select jobs by it. The task itself never reads it. Their changes
+are also in the entry "$edits", which is applied to the call before the task runs.
 """
 from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
+from copy import deepcopy
 from datetime import date, time
 from decimal import Decimal
 from enum import Enum
@@ -53,6 +55,39 @@ def named_arguments(
             if len(arguments) == _MAX_ARGUMENTS:
                 break
     return arguments
+
+
+def apply_edits(
+    names: Sequence[str], args: Sequence[Any], kwargs: Mapping[str, Any], edits: Mapping[str, Any]
+) -> tuple[list[Any], dict[str, Any]]:
+    """Returns the call with the new values of "$edits". Raises ValueError if one does not fit."""
+    args, kwargs = deepcopy(list(args)), deepcopy(dict(kwargs))
+    # A producer that lacks the task has named the arguments by their positions.
+    places: dict[str, tuple[Any, Any]] = {
+        name: (args, i) for each in (POSITIONS, names) for i, name in enumerate(each[: len(args)])
+    }
+    places |= {name: (kwargs, name) for name in kwargs}
+    for name, (holder, key) in list(places.items()):
+        if type(holder[key]) is dict:
+            places |= {f"{name}.{inner}": (holder[key], inner) for inner in holder[key]}
+    for name, value in edits.items():
+        if name not in places:
+            raise ValueError(f'the task no longer has the edited argument "{name}"')
+        holder, key = places[name]
+        try:
+            holder[key] = _restore_type(value, holder[key])
+        except (ValueError, ArithmeticError) as error:
+            raise ValueError(f'the edited argument "{name}" is invalid: {error}') from None
+    return args, kwargs
+
+
+def _restore_type(value: Any, old: Any) -> Any:
+    """Reverses _copy(), which turns some types into strings."""
+    if type(value) is list and type(old) is list and old:
+        return [_restore_type(each, old[min(i, len(old) - 1)]) for i, each in enumerate(value)]
+    if type(value) is not str or type(_copy(old)) is not str:
+        return value
+    return old.fromisoformat(value) if isinstance(old, (date, time)) else type(old)(value)
 
 
 def _entries(name: str, value: dict[Any, Any]) -> list[tuple[str, Any]]:

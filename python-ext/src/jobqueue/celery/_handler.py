@@ -130,7 +130,7 @@ class TaskHandler:
 
     def _request(self, job: Job | JobInfo) -> Any:
         try:
-            message = Message(job, accept=self.accept)
+            message = Message(job, self.task, accept=self.accept)
             canvas = message.payload[2]
         except Exception as error:
             raise NotRetryable(f"cannot read the payload as a Celery message: {error!r}") from error

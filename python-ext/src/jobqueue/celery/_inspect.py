@@ -184,7 +184,11 @@ class Inspection:
         return result
 
     def _describe(self, node: str, job: JobInfo, safe: bool) -> dict[str, Any]:
-        message = Message(job, accept=prepare_accept_content(self.app.conf.accept_content))
+        accept = prepare_accept_content(self.app.conf.accept_content)
+        try:
+            message = Message(job, self.app.tasks.get(job.name), accept=accept)
+        except ValueError:  # an invalid edit, which the worker reports
+            message = Message(job, accept=accept)
         args, kwargs = message.headers.get("argsrepr"), message.headers.get("kwargsrepr")
         if not safe:
             with suppress(Exception):  # not accepted, or the caller lacks a pickled class

@@ -5,6 +5,7 @@
 The job's payload is a map:
 
     $arguments      the named arguments, which operators see and select by
+    $edits          only with the JSON serializer: the arguments that an operator has changed
     body            the serialized arguments and canvas
     envelope        the other arguments of kombu.Message, as JSON
     id_was_known    the caller chose the task's id, so it may have been revoked before the push
@@ -28,10 +29,12 @@ import kombu
 from celery.exceptions import ImproperlyConfigured
 from celery.utils.time import maybe_make_aware
 from kombu.common import maybe_declare
+from kombu.compression import decompress
 from kombu.transport import virtual
 from kombu.utils import json
 
 from .._core import Job
+from .._named_arguments import apply_edits, positional_names
 from ..errors import DuplicateJob, OutcomeUnknown, StoreError
 from ..records import JobInfo
 from ._call import Call, current_call, has_hidden_arguments
@@ -52,6 +55,7 @@ from ._settings import EVENTS, RPC, job_priority
 push_flags: ContextVar[dict[str, bool]] = ContextVar("push_flags")
 FRAMEWORK = "celery"  # the name of the eraser
 MAPS = "celery.chunks", "celery.map", "celery.starmap"  # the tasks that only call another
+_MAX_REPR = 1024  # characters, as in Celery
 _OUTAGE_SECONDS = 300  # longer than a failover
 _LEASE_SECONDS = 3600  # the visibility timeout of kombu's Redis transport
 
@@ -74,6 +78,7 @@ def build_payload(
     """Returns the payload of the job for a task message."""
     return {
         "$arguments": call.arguments(envelope),
+        **({"$edits": {}} if envelope["content_type"] == "application/json" else {}),
         "body": body,
         "envelope": json.dumps(envelope),
         "id_was_known": id_was_known,
@@ -181,14 +186,34 @@ def read_envelope(job: Job | JobInfo) -> dict[str, Any]:
     envelope: dict[str, Any] = json.loads(job.payload["envelope"])
     if isinstance(job, Job) and was_dead(job):
         envelope["headers"]["expires"] = None
+    if "$rerun_of" in job.context and envelope["headers"]["id"] != job.id:
+        # Until its first retry(), a rerun has the message of the task that it repeats.
+        envelope["headers"].update(id=job.id, root_id=job.id, parent_id=None, retries=0)
+        envelope["headers"].update(eta=None, expires=None, group=None, group_index=None)
+        envelope["properties"]["correlation_id"] = job.id
     return envelope
 
 
-class Message(kombu.Message):
-    """The task message in a job. The job is its delivery tag."""
+def _edit_body(task: Any, payload: dict[str, Any], headers: dict[str, Any]) -> str:
+    """Returns the body with the values of "$edits", and updates the headers that describe it."""
+    body = payload["body"]
+    if compression := headers.pop("compression", None):
+        body = decompress(body, compression)
+    args, kwargs, canvas = json.loads(body)
+    args, kwargs = apply_edits(positional_names(task.run), args, kwargs, payload["$edits"])
+    headers["argsrepr"] = repr(tuple(args))[:_MAX_REPR]
+    headers["kwargsrepr"] = repr(kwargs)[:_MAX_REPR]
+    return str(json.dumps([args, kwargs, canvas]))
 
-    def __init__(self, job: Job | JobInfo, **options: Any) -> None:
-        super().__init__(job.payload["body"], job, **read_envelope(job), **options)
+
+class Message(kombu.Message):
+    """The task message in a job. The job is its delivery tag. Edits need the `task`."""
+
+    def __init__(self, job: Job | JobInfo, task: Any = None, **options: Any) -> None:
+        body, envelope = job.payload["body"], read_envelope(job)
+        if task is not None and job.payload.get("$edits"):
+            body = _edit_body(task, job.payload, envelope["headers"])
+        super().__init__(body, job, **envelope, **options)
         runs = job.attempt - 1 + job.releases  # 0 again after a manual retry
         if runs and runs != job.payload.get("earlier_runs"):
             self.delivery_info["redelivered"] = True
@@ -287,7 +312,7 @@ class Channel(virtual.Channel):
         job = self.app.queue.reserve(queue, lease=_LEASE_SECONDS)
         if job is None:
             return None
-        message = Message(job, channel=self)
+        message = Message(job, self.app.tasks.get(job.name), channel=self)
         if not no_ack:
             self.qos.append(message, job)
         return message

@@ -4,7 +4,7 @@
 
 A job's name is the task's module_path. Its payload is a map with the optional keys args, kwargs,
 priority (Django's, from -100 to 100) and run_after. They follow "$arguments", a copy of the
-arguments that operators see and select by.
+arguments that operators see and select by, and "$edits", their changes to these.
 """
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from typing import Any
 
 from django.conf import settings
 
-from .._named_arguments import named_arguments, positional_names
+from .._named_arguments import apply_edits, named_arguments, positional_names
 from ..errors import PayloadError
 from ..records import JobInfo, State
 from ..tasks import _mismatch
@@ -27,6 +27,7 @@ from ._api import SUCCESSFUL, tasks
 # narrowest.
 _PRIORITY_STEPS = (-49, -9, -4, 0, 1, 5, 10, 50, 100)
 ENQUEUED_MS = "django.enqueued_ms"  # a key of the job's context
+_KEYS = {"$arguments", "$edits", "args", "kwargs", "priority", "run_after"}
 _STATUSES = {
     State.READY: "READY",
     State.DELAYED: "READY",
@@ -37,13 +38,17 @@ _STATUSES = {
 }
 
 
+def _names_of(task: Any) -> tuple[str, ...]:
+    return positional_names(task.func, 1 if task.takes_context else 0)
+
+
 def message_of(result: Any) -> tuple[str, dict[str, Any], dict[str, Any]]:
     """Returns the name, payload and push options of the job for a new TaskResult."""
     task = result.task
     run_after = task.run_after and task.run_after.astimezone(UTC)  # naive without USE_TZ
-    names = positional_names(task.func, 1 if task.takes_context else 0)
     payload = {
-        "$arguments": named_arguments(names, result.args, result.kwargs),
+        "$arguments": named_arguments(_names_of(task), result.args, result.kwargs),
+        "$edits": {},
         "args": result.args,
         "kwargs": result.kwargs,
         "priority": task.priority,
@@ -94,11 +99,16 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
         case _:
             raise _mismatch('a Django task requires a map with a list "args" and a map "kwargs"')
     # Ignoring such a key would run the task with its default arguments.
-    if unknown := payload.keys() - {"$arguments", "args", "kwargs", "priority", "run_after"}:
+    if unknown := payload.keys() - _KEYS:
         raise _mismatch(
             f'the payload of a Django task has the unknown key "{min(map(str, unknown))}"; '
             'put arguments into "args" or "kwargs"'
         )
+    if edits := payload.get("$edits"):
+        try:
+            args, kwargs = apply_edits(_names_of(task), args, kwargs, edits)
+        except ValueError as error:
+            raise _mismatch(str(error)) from None
     # using() would reject a job in a queue that has since been removed from the settings.
     task = update(
         copy(task),
@@ -112,7 +122,8 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
     except (TypeError, ValueError) as error:
         raise _mismatch(f"the arguments of a Django task must be JSON values: {error}") from None
     enqueued_ms = str(job.context.get(ENQUEUED_MS))
-    if not job.flow_id and re.fullmatch("[0-9]{1,14}", enqueued_ms):  # a child has its parent's
+    is_inherited = job.flow_id or "$rerun_of" in job.context
+    if not is_inherited and re.fullmatch("[0-9]{1,14}", enqueued_ms):
         return update(result, enqueued_at=time_of_ms(int(enqueued_ms)))
     return update(result, enqueued_at=_django_time(job.enqueued_at))
 

@@ -1,0 +1,300 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Runs a job again as a new job, or retries it with edited arguments (jobqueue/sys/rerun.h). The
+ * static functions report only the cause of an error, and the public ones add the job.
+ */
+#include <jobqueue/sys/rerun.h>
+
+#include <string.h>
+
+#include "api/admin/retry.h"
+#include "core/client/capacity.h"
+#include "core/job/id.h"
+#include "core/job/info.h"
+#include "core/job/job_error.h"
+#include "core/job/large_body.h"
+#include "core/job/origin.h"
+#include "driver/queue_tag.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "orchestration/steps/undos.h"
+#include "payload/edit.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+
+/* The header and body that will be stored. */
+typedef struct {
+    jobq__arena arena;
+    jobq__header header;
+    jobq__buf encoded_header;
+    jobq_slice body;
+    jobq_slice changed_names; /* empty if the body is the old one */
+} draft;
+
+static int refuse(const char *cause)
+{
+    return jobq__error_set(JOBQ_EUNSUPPORTED, "%s", cause);
+}
+
+static int describe_error(int rc, const char *verb, const jobq_info *job)
+{
+    struct jobq_error cause;
+
+    if (rc == 0)
+        jobq__error_clear();
+    if (rc != JOBQ_EUNSUPPORTED && rc != JOBQ_EINVAL)
+        return rc;
+    jobq__error_save(&cause);
+    return jobq__error_set(rc, "cannot %s job \"%s\": %s", verb, (const char *)job->record->id.p,
+                           cause.message);
+}
+
+static int check_payload(const jobq_info *job)
+{
+    if (job->record->state == JOBQ_DONE && job->record->body.n == 0)
+        return refuse("its payload was not kept; push it again from the application, and use "
+                      "keep_done or track to keep the payloads of done jobs");
+    if (jobq_info_check(job) != 0)
+        return refuse("its payload cannot be decoded; push a new job");
+    return 0;
+}
+
+/* ---- drafts ---------------------------------------------------------------------------------- */
+
+static int edit_draft(jobq_queue *queue, draft *d, const jobq_edit *edit)
+{
+    jobq__editor editor;
+    int rc = jobq__editor_open(&editor, &d->arena, &d->header, d->body);
+
+    if (rc == 0 && edit->json)
+        rc = jobq__editor_apply_json(&editor, jobq__slice(edit->json, edit->json_length));
+    for (size_t i = 0; i < edit->assignment_count && rc == 0; i++)
+        rc = jobq__editor_assign(&editor, edit->assignments[i]);
+    if (rc < 0 || (rc = jobq__editor_finish(&editor, &d->body, &d->changed_names)) < 0)
+        return rc;
+    d->header.format = JOBQ_FORMAT_MSGPACK;
+    if (d->body.n > (size_t)queue->conf->s.max_payload)
+        return jobq__error_set(JOBQ_EINVAL, "the payload has %zu bytes, max_payload allows %lld",
+                               d->body.n, (long long)queue->conf->s.max_payload);
+    return jobq_payload_check(JOBQ_FORMAT_MSGPACK, d->body.p, d->body.n); /* for the depth */
+}
+
+static int begin_draft(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit, draft *d)
+{
+    const int rc = jobq__header_read(job->record->header, &d->arena, &d->header);
+
+    d->body = job->record->body;
+    return rc == 0 && (edit->json || edit->assignment_count) ? edit_draft(queue, d, edit) : rc;
+}
+
+static int encode_header(draft *d, jobq_slice *out)
+{
+    const int rc = jobq__header_write_for_body(&d->encoded_header, &d->header, d->body);
+
+    *out = jobq__slice(d->encoded_header.n ? d->encoded_header.p : NULL, d->encoded_header.n);
+    return rc;
+}
+
+static void free_draft(draft *d)
+{
+    jobq__buf_free(&d->encoded_header);
+    jobq__arena_free(&d->arena);
+}
+
+/* ---- reruns ---------------------------------------------------------------------------------- */
+
+const char *jobq_info_rerun_of(const jobq_info *job, size_t *n_out)
+{
+    const jobq_slice id = jobq__info_context(job, JOBQ__CONTEXT_RERUN_OF);
+
+    *n_out = id.n;
+    return id.p;
+}
+
+static int check_rerun(const jobq_info *job)
+{
+    const bool is_dead = job->record->state == JOBQ_DEAD;
+    const char *remedy = is_dead ? "retry it instead" : "push it again from the application";
+
+    if (!is_dead && job->record->state != JOBQ_DONE)
+        return refuse("it has not finished; wait for it, or cancel it first");
+    if (jobq_info_text(job, JOBQ_INFO_FLOW_ID, NULL))
+        return jobq__error_set(JOBQ_EUNSUPPORTED,
+                               "it belongs to a flow or a parent job, which a copy cannot join; %s",
+                               remedy);
+    if (jobq__info_context(job, JOBQ__CONTEXT_ERASER).p)
+        return jobq__error_set(JOBQ_EUNSUPPORTED,
+                               "its framework ties it to a chain, batch, chord, callback or unique "
+                               "lock, which a copy would affect a second time; %s",
+                               remedy);
+    return check_payload(job);
+}
+
+int jobq_info_check_rerun(const jobq_info *job)
+{
+    return describe_error(check_rerun(job), "rerun", job);
+}
+
+static int link_to(draft *d, jobq_slice id)
+{
+    const jobq_slice key = jobq__slice_text(JOBQ__CONTEXT_RERUN_OF);
+    jobq__pair *context =
+        jobq__arena_alloc(&d->arena, (d->header.context_count + 1) * sizeof(*context));
+    size_t count = 0;
+
+    if (!context)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < d->header.context_count; i++)
+        if (!jobq__slice_equal(d->header.context[i].key, key))
+            context[count++] = d->header.context[i];
+    context[count++] = (jobq__pair){key, id};
+    d->header.context = context;
+    d->header.context_count = count;
+    return 0;
+}
+
+/* Without its retry_until, a job with unlimited tries would never give up. */
+static int renew_limits(jobq_queue *queue, const jobq_record *old, jobq__header *header)
+{
+    int64_t now_ms = 0;
+    const int rc = jobq__store_now(queue->store, &now_ms);
+
+    header->extra_tries = 0;
+    if (!header->expires_relative && header->expires_ms <= now_ms)
+        header->has_expires = header->drop_expired = false;
+    if (!header->retry_until_relative && header->retry_until_ms <= now_ms) {
+        const int64_t period_ms = header->retry_until_ms - old->enqueued_at_ms;
+
+        header->retry_until_relative = true;
+        header->retry_until_ms = period_ms > 0 ? period_ms : 1;
+    }
+    return rc;
+}
+
+static int push_copy(jobq_queue *queue, const jobq_info *job, draft *d, char id[JOBQ_ID_SIZE])
+{
+    const jobq_record *old = job->record;
+    jobq_push item = {.queue = old->queue,
+                      .name = old->name,
+                      .body = d->body,
+                      .unique = old->unique,
+                      .version = old->version,
+                      .priority = old->priority,
+                      .tracked = old->tracked,
+                      .fresh_id = true,
+                      .group = job->group};
+    int rc = encode_header(d, &item.header);
+
+    jobq__id_new_job(id);
+    jobq__queue_tag(item.queue, id + JOBQ__TAG_OFFSET);
+    item.id = jobq__slice_text(id);
+    if (rc == 0 && item.unique.p)
+        rc = jobq__deferred_apply(queue->store, item.queue);
+    rc = rc < 0 ? rc : jobq__store_push(queue->store, &item, 1);
+    if (rc < 0 || item.result == JOBQ_PUSH_STORED)
+        return jobq__count_if_failed(queue, rc);
+    if (item.result == JOBQ_EFULL)
+        return jobq__capacity_error(queue, item.queue, &(jobq__full_queue){0});
+    if (item.result != JOBQ_PUSH_CONFLICT)
+        return refuse("the store has rejected the copy");
+    return jobq__error_set(JOBQ_EUNSUPPORTED,
+                           "job \"%s\" has its unique key; repeat this when that job has ended",
+                           item.key_owner);
+}
+
+int jobq_queue_rerun(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
+                     char id_out[JOBQ_ID_SIZE])
+{
+    draft d = {0};
+    int rc = check_rerun(job);
+
+    rc = rc < 0 ? rc : begin_draft(queue, job, edit, &d);
+    rc = rc < 0 ? rc : link_to(&d, job->record->id);
+    rc = rc < 0 ? rc : renew_limits(queue, job->record, &d.header);
+    rc = rc < 0 ? rc : push_copy(queue, job, &d, id_out);
+    free_draft(&d);
+    return describe_error(rc, "rerun", job);
+}
+
+/* ---- edited retries -------------------------------------------------------------------------- */
+
+int jobq_info_editable_arguments(const jobq_info *job, char **json_out)
+{
+    jobq__arena arena = {0};
+    jobq__editor editor;
+    jobq__header header;
+    int rc = check_payload(job);
+
+    rc = rc < 0 ? rc : jobq__header_read(job->record->header, &arena, &header);
+    rc = rc < 0 ? rc : jobq__editor_open(&editor, &arena, &header, job->record->body);
+    rc = rc < 0 ? rc : jobq__editor_to_json(&editor, json_out);
+    jobq__arena_free(&arena);
+    return describe_error(rc, "edit", job);
+}
+
+static int check_state(const jobq_record *job, unsigned flags)
+{
+    if (job->state == JOBQ_DEAD)
+        return 0;
+    if (job->state == JOBQ_DONE)
+        return refuse("it is done; rerun it with the new arguments instead");
+    if (job->state != JOBQ_DELAYED)
+        return refuse("it is neither dead nor delayed; cancel it first");
+    /* A replacement leaves the fence as it is, so the edit would overwrite it unnoticed. */
+    if (job->unique.p)
+        return refuse("a push with its unique key could replace it meanwhile; cancel it first");
+    /* Its lane depends on the old arguments, and only the retry of a dead job resets that. */
+    if (job->group.p && memchr(job->group.p, JOBQ_LANE_SEPARATOR, job->group.n))
+        return refuse("a limit or pause has selected it as it is; cancel it first");
+    return flags & JOBQ_RETRY_FRESH ? refuse("fresh needs a dead job; cancel it first") : 0;
+}
+
+static int check_steps(jobq_queue *queue, const jobq_record *job, unsigned flags)
+{
+    jobq_batch batch = {0};
+    jobq__stored_step step;
+    jobq__undos undos;
+    int rc = jobq__undos_read(queue->store, job, &batch, &undos);
+
+    if (rc == 0 && undos.pending > 0)
+        rc = refuse("its pending undos need the old arguments; cancel it, which runs them, and "
+                    "then repeat this");
+    for (size_t i = 0; rc == 0 && !(flags & JOBQ_RETRY_FRESH) && i < undos.item_count; i++)
+        if (jobq__stored_step_read(undos.items[i], JOBQ__KEY_STEP, &step))
+            rc = refuse("its stored steps ran with the old arguments; discard them with --fresh");
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+/* The history names the arguments but omits their values, which may be personal data. */
+static int encode_edit(draft *d, jobq__buf *history, jobq_payload_edit *out)
+{
+    char message[JOBQ__HISTORY_MESSAGE_MAX];
+    jobq__history_entry entry = {.outcome = jobq__slice_text("edited")};
+
+    jobq__format(message, sizeof(message), "changed %s", (const char *)d->changed_names.p);
+    entry.message = jobq__slice_text(message);
+    entry.started_at_ms = entry.ended_at_ms = jobq__clock_wall_ms();
+    jobq__history_entry_write(history, &entry);
+    out->history = jobq__slice(history->p, history->n);
+    out->body = d->body;
+    return history->failed ? jobq__error_nomem() : encode_header(d, &out->header);
+}
+
+int jobq_queue_retry_edited(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
+                            unsigned flags)
+{
+    jobq_payload_edit encoded = {0};
+    jobq__buf history = {0};
+    draft d = {0};
+    int rc = check_payload(job);
+
+    rc = rc < 0 ? rc : begin_draft(queue, job, edit, &d);
+    rc = rc < 0 ? rc : check_state(job->record, flags);
+    if (rc == 0 && d.changed_names.n > 0 && (rc = check_steps(queue, job->record, flags)) == 0)
+        rc = encode_edit(&d, &history, &encoded);
+    rc = rc < 0 ? describe_error(rc, "edit", job) : jobq__retry_one(queue, job, encoded, flags);
+    jobq__buf_free(&history);
+    free_draft(&d);
+    return rc;
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Runs a finished job again as a new job, and retries a job with edited arguments. See "Reruns" and
+ * "Edited arguments" in doc/reference/behaviour.md.
+ *
+ * The functions take a job from jobq_queue_find_recent. A refusal is JOBQ_EUNSUPPORTED, and its
+ * message has the reason and the remedy. Like its queue handle, a job belongs to one thread.
+ */
+#ifndef JOBQUEUE_SYS_RERUN_H
+#define JOBQUEUE_SYS_RERUN_H
+
+#include <jobqueue/inspect.h>
+
+JOBQ_BEGIN_DECLS
+
+/* New values for a job's arguments. All zeros changes nothing. */
+typedef struct {
+    /* "NAME=VALUE" keeps the argument's type, and "NAME:=JSON" gives it that of the JSON. */
+    const char *const *assignments;
+    size_t assignment_count;
+    /* NULL, or an edited result of jobq_info_editable_arguments. */
+    const char *json;
+    size_t json_length;
+} jobq_edit;
+
+/* Returns the id of the job of which this one is a rerun (borrowed, not NUL-terminated), or NULL.
+ * @since 0.1 */
+JOBQ_API const char *jobq_info_rerun_of(const jobq_info *job, size_t *n_out);
+/* Returns 0, or the refusal that a rerun would meet, except for that of a unique key. @since 0.1 */
+JOBQ_API int jobq_info_check_rerun(const jobq_info *job);
+/* Gets the arguments that can be edited as a JSON object, whatever the job's state. Free *json_out
+ * with jobq_text_free. Returns 0, a refusal or JOBQ_ENOMEM. @since 0.1 */
+JOBQ_API int jobq_info_editable_arguments(const jobq_info *job, char **json_out);
+
+/* Pushes a copy of a done or dead job, and writes its id. Returns 0, a refusal, JOBQ_EINVAL for an
+ * invalid edit, JOBQ_EFULL or a store error. @since 0.1 */
+JOBQ_API int jobq_queue_rerun(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
+                              char id_out[JOBQ_ID_SIZE]);
+/* Atomically edits and retries a dead or delayed job. `flags` are JOBQ_RETRY_*. Returns 0, a
+ * refusal, JOBQ_EINVAL for an invalid edit, or a store error. @since 0.1 */
+JOBQ_API int jobq_queue_retry_edited(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
+                                     unsigned flags);
+
+JOBQ_END_DECLS
+#endif

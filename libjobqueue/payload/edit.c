@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Changes the arguments in a payload (see edit.h).
+ */
+#include "payload/edit.h"
+
+#include <string.h>
+
+#include "payload/json_text.h"
+#include "payload/reader.h"
+#include "util/error.h"
+#include "util/str.h"
+
+#define EDITS_KEY "$edits"
+
+enum { MAX_SHOWN_BYTES = 4096, MSGPACK_STR32 = 0xdb, MSGPACK_MAP32 = 0xdf };
+
+static const jobq__header msgpack_header = {.format = JOBQ_FORMAT_MSGPACK};
+
+/* ---- entries --------------------------------------------------------------------------------- */
+
+static jobq__entry *find_entry(const jobq__entries *entries, const char *name)
+{
+    for (size_t i = 0; i < entries->count; i++)
+        if (strcmp(entries->items[i].name, name) == 0)
+            return &entries->items[i];
+    return NULL;
+}
+
+static bool is_visible(const jobq__entry *entry)
+{
+    return !entry->is_hidden;
+}
+
+static bool is_changed(const jobq__entry *entry)
+{
+    return entry->new_value.p && (entry->new_value.n != entry->value.n ||
+                                  memcmp(entry->new_value.p, entry->value.p, entry->value.n) != 0);
+}
+
+/* Editing a value that an adapter has cut would lose the rest of it. */
+static bool is_shown(const jobq__editor *editor, const jobq__entry *entry)
+{
+    jobq_slice rest = entry->value;
+    jobq_token t;
+
+    while (editor->envelope.count > 0 && jobq__msgpack_take(&rest, &t))
+        if (t.kind == JOBQ_STR ? t.as.text.n > JOBQ__ARGUMENT_MAX_BYTES
+                               : jobq__token_children(&t) >= JOBQ__ARGUMENTS_MAX)
+            return false;
+    return !entry->is_hidden && entry->value.n <= MAX_SHOWN_BYTES;
+}
+
+/* Frees the buffer. */
+static int move_to_arena(const jobq__editor *editor, jobq__buf *buf, jobq_slice *out)
+{
+    const char *text = jobq__buf_text(buf);
+
+    *out = buf->failed ? (jobq_slice){0} : jobq__arena_slice(editor->arena, text, buf->n);
+    jobq__buf_free(buf);
+    return out->p ? 0 : jobq__error_nomem();
+}
+
+static int list_names(const jobq__editor *editor, bool (*is_listed)(const jobq__entry *),
+                      jobq_slice *out)
+{
+    jobq__buf names = {0};
+
+    for (size_t i = 0; i < editor->arguments.count; i++)
+        if (is_listed(&editor->arguments.items[i]))
+            jobq__buf_addf(&names, "%s%s", names.n ? ", " : "", editor->arguments.items[i].name);
+    return move_to_arena(editor, &names, out);
+}
+
+/* Returns NULL after an error. */
+static jobq__entry *find_argument(const jobq__editor *editor, const char *name)
+{
+    jobq__entry *entry = find_entry(&editor->arguments, name);
+    jobq_slice names;
+
+    if (entry && !entry->is_hidden)
+        return entry;
+    if (entry)
+        jobq__error_set(JOBQ_EINVAL, "\"%s\" is hidden or has a secret; push a new job", name);
+    else if (list_names(editor, is_visible, &names) == 0)
+        jobq__error_set(JOBQ_EINVAL, "it has no argument \"%.128s\", only %s", name,
+                        (const char *)names.p);
+    return NULL;
+}
+
+int jobq__editor_open(jobq__editor *editor, jobq__arena *arena, const jobq__header *header,
+                      jobq_slice body)
+{
+    int rc;
+
+    *editor = (jobq__editor){.arena = arena};
+    rc = jobq__payload_split(header, body, arena, &editor->arguments);
+    if (rc == 0 && jobq__payload_has_envelope(header, body)) {
+        editor->envelope = editor->arguments;
+        if (!find_entry(&editor->envelope, EDITS_KEY))
+            return jobq__error_set(JOBQ_EUNSUPPORTED,
+                                   "its arguments are not plain data, but serialized by its "
+                                   "framework; dispatch a new job from the application");
+        rc = jobq__payload_split(&msgpack_header, editor->envelope.items->value, arena,
+                                 &editor->arguments);
+    }
+    for (size_t i = 0; i < editor->arguments.count && rc == 0; i++)
+        if (!editor->arguments.items[i].is_hidden)
+            return 0;
+    return rc < 0 ? rc : jobq__error_set(JOBQ_EUNSUPPORTED, "it has no visible arguments");
+}
+
+/* ---- encoding -------------------------------------------------------------------------------- */
+
+static void add_length(jobq__buf *out, int type, size_t n)
+{
+    jobq__buf_addc(out, (char)type);
+    for (int shift = 24; shift >= 0; shift -= 8)
+        jobq__buf_addc(out, (char)(n >> shift));
+}
+
+/* Builds a MessagePack map whose size is not known in advance. */
+typedef struct {
+    jobq__buf pairs;
+    size_t count;
+} map_builder;
+
+static void add_pair(map_builder *map, const char *name, jobq_slice value)
+{
+    add_length(&map->pairs, MSGPACK_STR32, strlen(name));
+    jobq__buf_adds(&map->pairs, name);
+    jobq__buf_add(&map->pairs, value.p, value.n);
+    map->count++;
+}
+
+static int finish_map(const jobq__editor *editor, map_builder *map, jobq_slice *out)
+{
+    jobq__buf whole = {.failed = map->pairs.failed};
+
+    add_length(&whole, MSGPACK_MAP32, map->count);
+    jobq__buf_add(&whole, map->pairs.p, map->pairs.n);
+    jobq__buf_free(&map->pairs);
+    return move_to_arena(editor, &whole, out);
+}
+
+static int join(const jobq__editor *editor, const jobq__entries *entries, jobq_slice *out)
+{
+    jobq__buf whole = {0};
+
+    jobq__buf_add(&whole, entries->start.p, entries->start.n);
+    for (size_t i = 0; i < entries->count; i++) {
+        const jobq__entry *entry = &entries->items[i];
+        const jobq_slice value = entry->new_value.p ? entry->new_value : entry->value;
+
+        jobq__buf_add(&whole, entry->key.p, entry->key.n);
+        jobq__buf_add(&whole, value.p, value.n);
+    }
+    return move_to_arena(editor, &whole, out);
+}
+
+int jobq__editor_to_json(const jobq__editor *editor, char **json_out)
+{
+    map_builder map = {0};
+    jobq_slice shown;
+    size_t n;
+    int rc;
+
+    for (size_t i = 0; i < editor->arguments.count; i++)
+        if (is_shown(editor, &editor->arguments.items[i]))
+            add_pair(&map, editor->arguments.items[i].name, editor->arguments.items[i].value);
+    rc = finish_map(editor, &map, &shown);
+    return rc < 0 ? rc : jobq_payload_to_json(JOBQ_FORMAT_MSGPACK, shown.p, shown.n, json_out, &n);
+}
+
+/* Adds the changed arguments to those of earlier edits. */
+static int update_edits(jobq__editor *editor)
+{
+    jobq__entry *edits = find_entry(&editor->envelope, EDITS_KEY);
+    jobq__entries earlier;
+    map_builder map = {0};
+    const int rc = jobq__payload_split(&msgpack_header, edits->value, editor->arena, &earlier);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < earlier.count; i++) {
+        const jobq__entry *argument = find_entry(&editor->arguments, earlier.items[i].name);
+
+        if (!argument || !is_changed(argument))
+            add_pair(&map, earlier.items[i].name, earlier.items[i].value);
+    }
+    for (size_t i = 0; i < editor->arguments.count; i++)
+        if (is_changed(&editor->arguments.items[i]))
+            add_pair(&map, editor->arguments.items[i].name, editor->arguments.items[i].new_value);
+    return finish_map(editor, &map, &edits->new_value);
+}
+
+int jobq__editor_finish(jobq__editor *editor, jobq_slice *body_out, jobq_slice *names_out)
+{
+    int rc = list_names(editor, is_changed, names_out);
+
+    rc = rc < 0 ? rc : join(editor, &editor->arguments, body_out);
+    if (rc < 0 || editor->envelope.count == 0)
+        return rc;
+    editor->envelope.items->new_value = *body_out;
+    rc = update_edits(editor);
+    return rc < 0 ? rc : join(editor, &editor->envelope, body_out);
+}
+
+/* ---- new values ------------------------------------------------------------------------------ */
+
+/* Writes `text` as a value of this kind. Returns false if it is none. */
+static bool write_as(jobq_writer *w, jobq_kind kind, const char *text)
+{
+    const size_t n = strlen(text);
+    const bool is_json = jobq_payload_check(JOBQ_FORMAT_JSON, text, n) == 0;
+    jobq_timestamp time;
+    double number;
+    bool fits = true;
+
+    if (kind == JOBQ_STR || (kind == JOBQ_NIL && !is_json))
+        return jobq_writer_str(w, text, n) == 0;
+    switch (kind) {
+    case JOBQ_BYTES:
+        return jobq_writer_bytes(w, text, n) == 0;
+    case JOBQ_TIME:
+        return jobq__rfc3339_parse(text, n, &time) && jobq_writer_time(w, &time) == 0;
+    case JOBQ_DOUBLE:
+        return jobq__str_double(text, n, &number) && jobq_writer_double(w, number) == 0;
+    case JOBQ_BOOL:
+        fits = strcspn(text, "tf") == 0;
+        break;
+    case JOBQ_LIST:
+    case JOBQ_MAP: /* PHP's empty array is both */
+        fits = strcspn(text, "[{") == 0;
+        break;
+    default:
+        fits = kind == JOBQ_NIL || strspn(text, "-0123456789") == n;
+    }
+    return fits && jobq_payload_from_json(w, text, n) == 0;
+}
+
+/* Writes `text` with the type of the entry's value, and inside its Python tag if it has one. */
+static int write_like(jobq_writer *w, const jobq__entry *entry, const char *text)
+{
+    static const char *const kinds[] = {
+        [JOBQ_NIL] = "UTF-8",         [JOBQ_BOOL] = "true or false",
+        [JOBQ_INT] = "an integer",    [JOBQ_UINT] = "an integer",
+        [JOBQ_DOUBLE] = "a number",   [JOBQ_STR] = "UTF-8",
+        [JOBQ_BYTES] = "bytes",       [JOBQ_LIST] = "a JSON array",
+        [JOBQ_MAP] = "a JSON object", [JOBQ_TIME] = "a time such as 2026-11-30T10:00:00Z"};
+    jobq_slice rest = entry->value;
+    jobq_token old = {0}, tag;
+
+    jobq__msgpack_take(&rest, &old);
+    if (old.kind == JOBQ_MAP && old.as.count == 1 && jobq__msgpack_take(&rest, &tag) &&
+        jobq__is_python_tag(&tag)) {
+        jobq_writer_map(w, 1);
+        jobq_writer_str(w, tag.as.text.p, tag.as.text.n);
+        jobq__msgpack_take(&rest, &old);
+    }
+    if (write_as(w, old.kind, text))
+        return 0;
+    return jobq__error_set(JOBQ_EINVAL,
+                           "\"%s\" must be %s, got \"%.128s\"; use %s:=JSON to change its type",
+                           entry->name, kinds[old.kind], text, entry->name);
+}
+
+static int check_json(const char *name, const char *json, size_t n)
+{
+    struct jobq_error cause;
+    const int rc = jobq_payload_check(JOBQ_FORMAT_JSON, json, n);
+
+    if (rc != JOBQ_EPAYLOAD)
+        return rc;
+    jobq__error_save(&cause);
+    return jobq__error_set(JOBQ_EINVAL, "\"%s\" must be JSON: %s", name, cause.message);
+}
+
+static int set_value(jobq__editor *editor, jobq__entry *entry, const char *text, bool is_json)
+{
+    jobq_writer *w = jobq_writer_new(SIZE_MAX);
+    jobq_slice value;
+    int rc;
+
+    if (!w)
+        return jobq__error_nomem();
+    if (!is_json)
+        rc = write_like(w, entry, text);
+    else if ((rc = check_json(entry->name, text, strlen(text))) == 0)
+        rc = jobq_payload_from_json(w, text, strlen(text));
+    rc = rc < 0 ? rc : jobq_writer_finish(w, &value.p, &value.n);
+    if (rc == 0 && !(entry->new_value = jobq__arena_slice(editor->arena, value.p, value.n)).p)
+        rc = jobq__error_nomem();
+    jobq_writer_free(w);
+    return rc;
+}
+
+int jobq__editor_assign(jobq__editor *editor, const char *assignment)
+{
+    const size_t sign = strcspn(assignment, "=");
+    const bool is_json = sign > 0 && assignment[sign - 1] == ':';
+    const char *name = jobq__arena_copy(editor->arena, assignment, sign - is_json);
+    jobq__entry *entry;
+
+    if (!name)
+        return jobq__error_nomem();
+    if (!assignment[sign])
+        return jobq__error_set(JOBQ_EINVAL, "expected NAME=VALUE, got \"%.128s\"", assignment);
+    entry = find_argument(editor, name);
+    return entry ? set_value(editor, entry, assignment + sign + 1, is_json) : jobq__error_code();
+}
+
+int jobq__editor_apply_json(jobq__editor *editor, jobq_slice json)
+{
+    const jobq__header json_header = {.format = JOBQ_FORMAT_JSON};
+    jobq__entries given;
+    int rc = check_json("arguments", json.p, json.n);
+
+    if (rc < 0 || (rc = jobq__payload_split(&json_header, json, editor->arena, &given)) < 0)
+        return rc;
+    for (size_t i = 0; i < given.count; i++) {
+        jobq__entry *entry = find_argument(editor, given.items[i].name);
+
+        if (!entry)
+            return jobq__error_code();
+        entry->new_value = given.items[i].value;
+    }
+    for (size_t i = 0; i < editor->arguments.count; i++)
+        if (is_shown(editor, &editor->arguments.items[i]) &&
+            !editor->arguments.items[i].new_value.p)
+            return jobq__error_set(JOBQ_EINVAL,
+                                   "\"%s\" is missing; an argument can be null, but not removed",
+                                   editor->arguments.items[i].name);
+    return 0;
+}

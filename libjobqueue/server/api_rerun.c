@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The handlers that rerun a job or retry it with edited arguments.
+ */
+#include <jobqueue/sys/rerun.h>
+
+#include <jobqueue/payload.h>
+#include <string.h>
+
+#include "server/api.h"
+#include "util/error.h"
+
+static const char hidden_refusal[] = "this dashboard hides payloads; use `jobqueue retry ID --set`";
+
+static const char *refusal_of(int rc)
+{
+    return rc < 0 ? jobq_error_message(jobq_error_last()) : NULL;
+}
+
+void jobq__api_write_rerun_fields(jobq__request *request, const jobq_info *job)
+{
+    char *arguments = NULL;
+    size_t n;
+    const char *origin = jobq_info_rerun_of(job, &n);
+
+    jobq__json_string_n(request->json, "rerun_of", origin, n);
+    jobq__json_string(request->json, "rerun_refusal", refusal_of(jobq_info_check_rerun(job)));
+    jobq__json_string(request->json, "edit_refusal",
+                      request->server->options.hide_payloads
+                          ? hidden_refusal
+                          : refusal_of(jobq_info_editable_arguments(job, &arguments)));
+    jobq__json_string(request->json, "editable_arguments", arguments);
+    jobq_text_free(arguments);
+}
+
+/* The job and the edit of a request. */
+typedef struct {
+    jobq_info *job;
+    jobq_reader *body; /* owns the JSON of `edit` */
+    jobq_edit edit;
+} edit_request;
+
+/* The arguments are a string, so that a client's JSON library cannot round their numbers. */
+static bool read_edit(jobq_reader *body, jobq_edit *edit)
+{
+    static const char key[] = "arguments";
+    jobq_token t;
+
+    if (jobq_reader_next(body, &t) <= 0 || t.kind != JOBQ_MAP || t.as.count > 1)
+        return false;
+    if (t.as.count == 0)
+        return true;
+    if (jobq_reader_next(body, &t) <= 0 || t.kind != JOBQ_STR || t.as.text.n != strlen(key) ||
+        memcmp(t.as.text.p, key, strlen(key)) != 0)
+        return false;
+    if (jobq_reader_next(body, &t) <= 0 || t.kind != JOBQ_STR)
+        return false;
+    *edit = (jobq_edit){.json = t.as.text.p, .json_length = t.as.text.n};
+    return true;
+}
+
+static int begin(jobq__request *request, edit_request *r)
+{
+    if (request->body_length > 0) {
+        if (!(r->body = jobq_reader_new()))
+            return jobq__error_nomem();
+        jobq_reader_open(r->body, JOBQ_FORMAT_JSON, request->body, request->body_length);
+        if (!read_edit(r->body, &r->edit))
+            return jobq__request_fail(request, 400, "invalid_argument",
+                                      "the body must be {\"arguments\": \"JSON in a string\"}");
+    }
+    if (r->edit.json && request->server->options.hide_payloads)
+        return jobq__request_fail(request, 409, "conflict", "%s", hidden_refusal);
+    return jobq_queue_find_recent(request->queue, request->segment, strlen(request->segment),
+                                  &r->job);
+}
+
+static int finish(jobq__request *request, edit_request *r, int rc)
+{
+    if (rc == JOBQ_EUNSUPPORTED || rc == JOBQ_EFULL)
+        rc = jobq__request_fail(request, 409, "conflict", "%s", refusal_of(rc));
+    jobq_info_free(r->job);
+    jobq_reader_free(r->body);
+    return rc;
+}
+
+int jobq__api_rerun(jobq__request *request)
+{
+    char id[JOBQ_ID_SIZE];
+    edit_request r = {0};
+    int rc = begin(request, &r);
+
+    if (rc == 0 && (rc = jobq_queue_rerun(request->queue, r.job, &r.edit, id)) == 0)
+        jobq__json_string(request->json, "id", id);
+    return finish(request, &r, rc);
+}
+
+int jobq__api_retry_edited(jobq__request *request, unsigned flags)
+{
+    edit_request r = {0};
+    int rc;
+
+    if (jobq__request_string(request, "step"))
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "step cannot be combined with edited arguments; use fresh");
+    rc = begin(request, &r);
+    rc = rc < 0 ? rc : jobq_queue_retry_edited(request->queue, r.job, &r.edit, flags);
+    return jobq__api_reply_ok(request, finish(request, &r, rc));
+}
