@@ -16,6 +16,7 @@
 
 #include "config/conf_table.h"
 #include "util/alloc.h"
+#include "util/duration.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -241,13 +242,15 @@ static int fail_invalid_value(const jobq_conf *conf, const jobq__option *o, cons
 {
     char styled_name[NAME_SIZE], printable[80];
     bool truncated = n >= sizeof(printable);
+    const bool suggests_units = o->type == JOBQ__TYPE_SECONDS && conf->style == JOBQ_STYLE_KEBAB;
 
     jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
     jobq__str_one_line(printable, sizeof(printable), p, n);
     return jobq__error_invalid(
-        styled_name, "option \"%s\" must be %s%s, got \"%s%s\"", styled_name,
+        styled_name, "option \"%s\" must be %s%s%s, got \"%s%s\"", styled_name,
         o->keywords && o->type == JOBQ__TYPE_INT ? "" : jobq__type_info[o->type].range_prefix,
-        o->range, printable, truncated ? "..." : "");
+        o->range, suggests_units ? ", or " JOBQ__DURATION_FORMAT : "", printable,
+        truncated ? "..." : "");
 }
 
 static void mark_set(jobq_conf *conf, const jobq__option *o)

@@ -8,6 +8,7 @@
 
 #include "config/conf_table.h"
 #include "payload/json_text.h"
+#include "util/duration.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -83,8 +84,10 @@ static int read_int(const target *t, const char *p, size_t n)
 static int read_number(const target *t, const char *p, size_t n)
 {
     double value;
+    const bool is_number = t->o->type == JOBQ__TYPE_SECONDS ? jobq__duration_parse(p, n, 1, &value)
+                                                            : jobq__str_double(p, n, &value);
 
-    if (!jobq__str_double(p, n, &value) || !in_range(t->o, value))
+    if (!is_number || !in_range(t->o, value))
         return JOBQ_EINVAL;
     if (t->o->type == JOBQ__TYPE_SECONDS)
         *(int64_t *)t->field = to_ms(value);
@@ -162,7 +165,7 @@ static int add_backoff(jobq__backoff *b, const char *p, size_t n)
 {
     double value;
 
-    if (!jobq__str_double(p, n, &value) || !(value >= 0 && value <= JOBQ__TEN_YEARS_S) ||
+    if (!jobq__duration_parse(p, n, 1, &value) || !(value >= 0 && value <= JOBQ__TEN_YEARS_S) ||
         b->count == JOBQ__BACKOFF_MAX)
         return JOBQ_EINVAL;
     b->list_ms[b->count++] = to_ms(value);
@@ -272,7 +275,7 @@ static int read_deadline(const target *t, const char *p, size_t n)
 {
     int64_t ms = 0;
     double seconds;
-    const bool relative = jobq__str_double(p, n, &seconds);
+    const bool relative = jobq__duration_parse(p, n, 1, &seconds);
 
     if (relative ? seconds <= 0 || seconds > JOBQ__TEN_YEARS_S : !parse_time(p, n, &ms))
         return JOBQ_EINVAL;

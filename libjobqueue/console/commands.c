@@ -39,7 +39,7 @@ static const jobq__command commands[] = {
     {
         .name = "push",
         .topic = JOBQ__TOPIC_ADD,
-        .example = "push mail.send '{\"to\": 7}' --delay=900",
+        .example = "push mail.send '{\"to\": 7}' --delay=15m",
         .arguments = "[NAME [JSON] | -]",
         .summary = "add a job to a queue and print its id",
         .details = "JSON is the payload and defaults to null. \"push -\" reads one job per line "
@@ -56,7 +56,7 @@ static const jobq__command commands[] = {
     {
         .name = "stats",
         .topic = JOBQ__TOPIC_MONITOR,
-        .example = "stats mail --minutes=60",
+        .example = "stats mail --minutes=15",
         .arguments = "[QUEUE...]",
         .summary = "show job counts for each queue",
         .options = JOBQ__OPTS_MINUTES,
@@ -67,7 +67,7 @@ static const jobq__command commands[] = {
     {
         .name = "jobs",
         .topic = JOBQ__TOPIC_FIND,
-        .example = "jobs --arg customer=42 --newer-than=86400",
+        .example = "jobs --arg customer=42 --newer-than=1d",
         .arguments = "[QUEUE|FLOW]",
         .summary = "list the jobs that match a filter, or the members of a flow",
         .details =
@@ -96,7 +96,7 @@ static const jobq__command commands[] = {
     {
         .name = "wait",
         .topic = JOBQ__TOPIC_FIND,
-        .example = "wait ID --timeout=30",
+        .example = "wait ID --timeout=30s",
         .arguments = "ID",
         .summary = "wait for a job to finish and print its result as JSON",
         .details =
@@ -113,7 +113,7 @@ static const jobq__command commands[] = {
     {
         .name = "dead",
         .topic = JOBQ__TOPIC_FIND,
-        .example = "dead --queue=mail --newer-than=3600",
+        .example = "dead --queue=mail --newer-than=1h",
         .aliases = {"failed"},
         .arguments = "",
         .summary = "list dead (permanently failed) jobs, newest first",
@@ -140,7 +140,7 @@ static const jobq__command commands[] = {
     {
         .name = "retry",
         .topic = JOBQ__TOPIC_CHANGE,
-        .example = "retry --name=SendInvoice --newer-than=7200",
+        .example = "retry --name=SendInvoice --newer-than=2h",
         .arguments = "[ID...|all]",
         .summary = "requeue dead jobs, or run delayed jobs now",
         .details = "A filter selects dead jobs, whose attempt counters are reset, unless it has "
@@ -191,7 +191,7 @@ static const jobq__command commands[] = {
     {
         .name = "prune",
         .topic = JOBQ__TOPIC_CHANGE,
-        .example = "prune --hours=168",
+        .example = "prune --older-than=7d",
         .aliases = {"prune-failed"},
         .arguments = "",
         .summary = "delete old dead jobs and expired completed jobs",
@@ -267,7 +267,7 @@ static const jobq__command commands[] = {
     {
         .name = "limit",
         .topic = JOBQ__TOPIC_LIMIT,
-        .example = "limit mail --rate=100 --per=60",
+        .example = "limit mail --rate=100 --per=1m",
         .arguments = "QUEUE [GROUP]",
         .summary = "set or remove a concurrency or rate limit",
         .details = "By default, the limit applies to the total of the queue's jobs. A GROUP that "
@@ -320,7 +320,7 @@ static const jobq__command commands[] = {
     {
         .name = "pause",
         .topic = JOBQ__TOPIC_LIMIT,
-        .example = "pause mail --name=SendInvoice --ttl=1800",
+        .example = "pause mail --name=SendInvoice --ttl=30m",
         .arguments = "[QUEUE...]",
         .summary = "pause queues, or one job name, tag, argument or group",
         .details = "Running jobs finish normally, and pushes are still accepted. The global pause "
@@ -384,7 +384,7 @@ static const jobq__command commands[] = {
     {
         .name = "top",
         .topic = JOBQ__TOPIC_MONITOR,
-        .example = "top --watch=5",
+        .example = "top --watch=5s",
         .arguments = "",
         .summary = "show an interactive view of queues and workers",
         .details = "Select a queue with the up and down keys. Press \"p\" to pause or resume it, "
@@ -408,7 +408,7 @@ static const jobq__command commands[] = {
     {
         .name = "monitor",
         .topic = JOBQ__TOPIC_MONITOR,
-        .example = "monitor mail:1000 --max-age=300",
+        .example = "monitor mail:1000 --max-age=5m",
         .arguments = "QUEUE:MAX...",
         .summary = "check queues against size and age thresholds",
         .details = "MAX applies to the backlog: ready, delayed, blocked and reserved jobs. With "

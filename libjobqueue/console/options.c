@@ -8,9 +8,11 @@
 
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
+#include <math.h>
 #include <string.h>
 
 #include "console/format/print.h"
+#include "util/duration.h"
 #include "util/str.h"
 
 struct jobq__cli_option {
@@ -61,7 +63,16 @@ static int set_limit(jobq__cli *cli, const cli_option *option, const char *value
 
 static int set_minutes(jobq__cli *cli, const cli_option *option, const char *value)
 {
-    return set_integer(cli, option, value, 24 * 60);
+    double n;
+
+    if (!jobq__duration_parse(value, strlen(value), 60, &n) || n < 1 || n > 24 * 60)
+        return jobq__cli_usage(
+            cli,
+            "option \"--%s\" must be an integer from 1 to 1440, or " JOBQ__DURATION_FORMAT
+            " in that range, got \"%s\"",
+            option->name, value);
+    *(int64_t *)option_field(cli, option) = (int64_t)ceil(n);
+    return 0;
 }
 
 /* Positive values round to at least 1 ms, because 0 means "disabled" or "unlimited". */
@@ -72,10 +83,12 @@ static int set_time(jobq__cli *cli, const cli_option *option, const char *value,
     double n;
     int64_t ms;
 
-    if (!jobq__str_double(value, strlen(value), &n) || n < 0 || n * unit_ms > ten_years_ms)
-        return jobq__cli_usage(
-            cli, "option \"--%s\" must be a number of %s from 0 to ten years, got \"%s\"",
-            option->name, unit, value);
+    if (!jobq__duration_parse(value, strlen(value), unit_ms / 1000, &n) || n < 0 ||
+        n * unit_ms > ten_years_ms)
+        return jobq__cli_usage(cli,
+                               "option \"--%s\" must be a number of %s or " JOBQ__DURATION_FORMAT
+                               ", from 0 to ten years, got \"%s\"",
+                               option->name, unit, value);
     ms = (int64_t)(n * unit_ms + 0.5);
     *(int64_t *)option_field(cli, option) = ms == 0 && n > 0 ? 1 : ms;
     return 0;
@@ -125,10 +138,12 @@ static int set_watch(jobq__cli *cli, const cli_option *option, const char *value
 {
     double seconds;
 
-    if (!jobq__str_double(value, strlen(value), &seconds) || seconds < 0.1 || seconds > 86400)
-        return jobq__cli_usage(
-            cli, "option \"--%s\" must be a number of seconds from 0.1 to 86400, got \"%s\"",
-            option->name, value);
+    if (!jobq__duration_parse(value, strlen(value), 1, &seconds) || seconds < 0.1 ||
+        seconds > 86400)
+        return jobq__cli_usage(cli,
+                               "option \"--%s\" must be a number of seconds from 0.1 to 86400, "
+                               "or " JOBQ__DURATION_FORMAT ", got \"%s\"",
+                               option->name, value);
     *(int64_t *)option_field(cli, option) = (int64_t)(seconds * 1000 + 0.5);
     return 0;
 }
@@ -179,9 +194,10 @@ static const cli_option options[] = {
      JOBQ__OPTS_FILTER, FIELD(filter.larger_than), set_min_size},
     {"search", "TEXT", "only jobs that have these whole words in any stored field",
      JOBQ__OPTS_FILTER, FIELD(filter.search), set_filter},
-    {"older-than", "SECONDS", "only jobs that were pushed, or if dead died, at least this long ago",
-     JOBQ__OPTS_FILTER, FIELD(filter.older_than_ms), set_min_age},
-    {"newer-than", "SECONDS", "the opposite of --older-than", JOBQ__OPTS_FILTER,
+    {"older-than", "DURATION",
+     "only jobs that were pushed, or if dead died, at least this long ago", JOBQ__OPTS_FILTER,
+     FIELD(filter.older_than_ms), set_min_age},
+    {"newer-than", "DURATION", "the opposite of --older-than", JOBQ__OPTS_FILTER,
      FIELD(filter.newer_than_ms), set_max_age},
     {"hours", "N", "like --older-than, in hours", JOBQ__OPTS_HOURS, FIELD(filter.older_than_ms),
      set_min_age},
@@ -205,7 +221,7 @@ static const cli_option options[] = {
      FIELD(selector.arg), set_filter},
     {"group", "GROUP", "only jobs of this group, or with a final * of each matching group",
      JOBQ__OPTS_SELECTOR, FIELD(selector.group), set_filter},
-    {"ttl", "SECONDS", "resume automatically after this time (default 0: never)", JOBQ__OPTS_TTL,
+    {"ttl", "DURATION", "resume automatically after this time (default 0: never)", JOBQ__OPTS_TTL,
      FIELD(ttl_ms), set_seconds},
     {"queue", "QUEUE,...", "only workers that serve one of these queues", JOBQ__OPTS_WORKERS,
      FIELD(queues), add_list},
@@ -232,14 +248,14 @@ static const cli_option options[] = {
     {"remove", NULL, "remove the schedule", JOBQ__OPTS_SCHEDULE, FIELD(remove), set_flag},
     {"next", "N", "number of upcoming runs to print, 1 to 1000 (default 5)", JOBQ__OPTS_SCHEDULE,
      FIELD(next_runs), set_limit},
-    {"minutes", "N", "also show metrics for the last N minutes, 1 to 1440", JOBQ__OPTS_MINUTES,
-     FIELD(minutes), set_minutes},
-    {"timeout", "SECONDS", "maximum time to wait; 0 checks once (default: no limit)",
+    {"minutes", "N", "also show metrics for the last N minutes, 1 to 1440, or a time such as 6h",
+     JOBQ__OPTS_MINUTES, FIELD(minutes), set_minutes},
+    {"timeout", "DURATION", "maximum time to wait; 0 checks once (default: no limit)",
      JOBQ__OPTS_WAIT, FIELD(wait_ms), set_seconds},
     {"remove", NULL, "remove the limit", JOBQ__OPTS_REMOVE_LIMIT, FIELD(remove), set_flag},
-    {"watch", "SECONDS", "time between refreshes (default 1)", JOBQ__OPTS_WATCH, FIELD(watch_ms),
+    {"watch", "DURATION", "time between refreshes (default 1)", JOBQ__OPTS_WATCH, FIELD(watch_ms),
      set_watch},
-    {"max-age", "SECONDS", "maximum waiting time of the oldest ready job", JOBQ__OPTS_AGE,
+    {"max-age", "DURATION", "maximum waiting time of the oldest ready job", JOBQ__OPTS_AGE,
      FIELD(max_age_ms), set_seconds},
     {"queue", "QUEUE,...", "queues to process, in priority order (default: the connection's queue)",
      JOBQ__OPTS_WORK, FIELD(queues), add_list},
@@ -312,11 +328,8 @@ static void type_placeholder(const char *type, char *out, size_t size)
 {
     static const struct {
         const char *type, *placeholder;
-    } placeholders[] = {{"boolean", ""},
-                        {"integer", "N"},
-                        {"megabytes", "MB"},
-                        {"names", "NAME,..."},
-                        {"weights", "N,..."}};
+    } placeholders[] = {{"boolean", ""},     {"integer", "N"},      {"seconds", "DURATION"},
+                        {"megabytes", "MB"}, {"names", "NAME,..."}, {"weights", "N,..."}};
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(placeholders); i++)
         if (strcmp(type, placeholders[i].type) == 0) {

@@ -18,7 +18,7 @@ typedef enum {
  * in the table that DSNs and the language bindings also use). */
 typedef struct {
     char name[48];        /* kebab-case, without the leading dashes */
-    char placeholder[24]; /* "SECONDS"; "" for a flag */
+    char placeholder[24]; /* "DURATION"; "" for a flag */
     const char *description;
     const char *default_value, *range;         /* NULL for console options */
     const char *const *keywords;               /* as in jobq_option_info */

@@ -109,7 +109,7 @@ static int list_names(jobq__request *request)
     jobq_name_metrics *list;
     int64_t minutes = 60, span_ms;
     size_t count;
-    int rc = order < 0 ? order : jobq__request_int(request, "minutes", 1, 1440, &minutes);
+    int rc = order < 0 ? order : jobq__request_minutes(request, &minutes);
 
     if (rc == 0)
         rc = jobq_queue_name_metrics(request->queue, jobq__request_string(request, "queue"),

@@ -78,12 +78,12 @@ static jobq_selector read_selector(jobq__request *request)
 static int pause_queue(jobq__request *request)
 {
     const char *name = request->segment;
-    int64_t ttl = 0;
-    int rc = jobq__request_int(request, "ttl", 0, INT32_MAX, &ttl);
+    int64_t ttl_ms = 0;
+    int rc = jobq__request_duration(request, "ttl", 0, &ttl_ms);
 
     if (rc == 0)
         rc = jobq_queue_pause_jobs(request->queue, name, strlen(name), read_selector(request),
-                                   ttl * 1000);
+                                   ttl_ms);
     return jobq__api_reply_ok(request, rc);
 }
 

@@ -203,7 +203,7 @@ static int get_overview(jobq__request *request)
     period p;
     size_t count = 0;
     int64_t minutes = JOBQ__HOUR_MINUTES;
-    int rc = jobq__request_int(request, "minutes", JOBQ__HOUR_MINUTES, JOBQ__DAY_MINUTES, &minutes);
+    int rc = jobq__request_minutes(request, &minutes);
 
     if (rc == 0 && minutes != 60 && minutes != 360 && minutes != 1440)
         rc = jobq__request_fail(request, 400, "invalid_argument",

@@ -6,9 +6,11 @@
 
 #include <jobqueue/sys/array.h>
 
+#include <math.h>
 #include <stdarg.h>
 #include <string.h>
 
+#include "util/duration.h"
 #include "util/str.h"
 
 int jobq__request_fail(jobq__request *request, int status, const char *code, const char *fmt, ...)
@@ -141,6 +143,41 @@ int jobq__request_int(jobq__request *request, const char *name, int64_t min, int
             "parameter \"%s\" must be an integer from %lld to %lld, got \"%.100s\"", name,
             (long long)min, (long long)max, text);
     *value = n;
+    return 0;
+}
+
+int jobq__request_duration(jobq__request *request, const char *name, int64_t min_ms, int64_t *ms)
+{
+    const char *text = jobq__request_string(request, name);
+    double seconds;
+
+    if (!text)
+        return 0;
+    if (!jobq__duration_parse(text, strlen(text), 1, &seconds) || seconds * 1000 < (double)min_ms ||
+        seconds > INT32_MAX)
+        return jobq__request_fail(
+            request, 400, "invalid_argument",
+            "parameter \"%s\" must be a number of seconds or " JOBQ__DURATION_FORMAT
+            ", from %lld ms to 68 years, got \"%.100s\"",
+            name, (long long)min_ms, text);
+    *ms = (int64_t)ceil(seconds * 1000);
+    return 0;
+}
+
+int jobq__request_minutes(jobq__request *request, int64_t *minutes)
+{
+    const char *text = jobq__request_string(request, "minutes");
+    double n;
+
+    if (!text)
+        return 0;
+    if (!jobq__duration_parse(text, strlen(text), 60, &n) || n < 1 || n > 24 * 60)
+        return jobq__request_fail(
+            request, 400, "invalid_argument",
+            "parameter \"minutes\" must be an integer from 1 to 1440, or " JOBQ__DURATION_FORMAT
+            " in that range, got \"%.100s\"",
+            text);
+    *minutes = (int64_t)ceil(n);
     return 0;
 }
 

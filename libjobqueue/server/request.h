@@ -66,9 +66,13 @@ const char *jobq__request_string(const jobq__request *request, const char *name)
 
 /* Fails if the parameter is missing or empty. */
 int jobq__request_required(jobq__request *request, const char *name);
-/* These two leave *value unchanged if the parameter is missing or empty. */
+/* These leave *value unchanged if the parameter is missing or empty. */
 int jobq__request_int(jobq__request *request, const char *name, int64_t min, int64_t max,
                       int64_t *value);
+/* Reads a duration (util/duration.h) of at least `min_ms`. A bare number is in seconds. */
+int jobq__request_duration(jobq__request *request, const char *name, int64_t min_ms, int64_t *ms);
+/* Reads `minutes`, a duration of up to a day, and rounds it up. A bare number is in minutes. */
+int jobq__request_minutes(jobq__request *request, int64_t *minutes);
 int jobq__request_bool(jobq__request *request, const char *name,
                        bool *value); /* true, false, 1, 0 */
 

@@ -12,10 +12,10 @@
 int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out)
 {
     const char *size = jobq__request_string(request, "larger_than");
-    int64_t older_than = 0, newer_than = 0;
+    int64_t older_than_ms = 0, newer_than_ms = 0;
 
-    if (jobq__request_int(request, "older_than", 0, INT32_MAX, &older_than) < 0 ||
-        jobq__request_int(request, "newer_than", 1, INT32_MAX, &newer_than) < 0)
+    if (jobq__request_duration(request, "older_than", 0, &older_than_ms) < 0 ||
+        jobq__request_duration(request, "newer_than", 1, &newer_than_ms) < 0)
         return JOBQ_EINVAL;
     *filter_out = (jobq_filter){.size = sizeof(jobq_filter),
                                 .queue = jobq__request_string(request, "queue"),
@@ -28,8 +28,8 @@ int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out)
                                 .key = jobq__request_string(request, "key"),
                                 .search = jobq__request_string(request, "search"),
                                 .worker = jobq__request_string(request, "worker"),
-                                .older_than_ms = older_than * 1000,
-                                .newer_than_ms = newer_than * 1000};
+                                .older_than_ms = older_than_ms,
+                                .newer_than_ms = newer_than_ms};
     if (size && !jobq__str_size(size, &filter_out->larger_than))
         return jobq__request_fail(
             request, 400, "invalid_argument",

@@ -35,7 +35,7 @@ load helpers
 
 @test "help shows the options of one command" {
     run_jobqueue 0 help queue:work
-    assert_stdout_contains '--exec=PROGRAM' '--max-time=SECONDS' 'default 128'
+    assert_stdout_contains '--exec=PROGRAM' '--max-time=DURATION' 'default 128'
     refute_stdout_contains '--priority'
     run_jobqueue 0 push --help
     assert_stdout_contains '--priority=N'

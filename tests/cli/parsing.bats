@@ -103,17 +103,33 @@ load helpers
 }
 
 @test "durations are parsed strictly" {
-    for value in -1 x nan inf '' '1 ' 1e400; do
+    for value in -1 x nan inf '' '1 ' 1e400 h 1h30 30m1h 1m1m -1h 1M '1 h' 1..5h 4000d; do
         assert_usage_error 'number of seconds' dead --older-than="$value"
         assert_usage_error '--delay' push a --delay="$value"
     done
     assert_usage_error 'number of seconds' wait x --timeout=soon
     assert_usage_error 'number of seconds' monitor mail --max-age=x
-    assert_usage_error 'number of hours' queue:prune-failed --hours=2d
+    assert_usage_error 'number of hours' queue:prune-failed --hours=2y
     assert_usage_error 'ten years' pause mail --ttl=-1
-    assert_usage_error 'ten years' forget --older-than=48h
+    assert_usage_error 'ten years' forget --older-than=4000d
     assert_usage_error 'from 0.1' top --watch=0
-    assert_usage_error 'from 0.1' top --watch=1s
+    assert_usage_error 'from 0.1' top --watch=1ms
+}
+
+@test "durations accept units, and a bare number keeps the unit of its option" {
+    for pair in 90=90 90s=90 15m=900 15min=900 1.5h=5400 1h30m=5400 2d=172800 1s500ms=1.5; do
+        jobqueue pause q --ttl="${pair%=*}" --json | grep -E "\"ttl\":${pair#*=}(\.000|00)?[,}]"
+    done
+    push a --id=a --timeout=2m --backoff=10s,1m --expires=1h
+    run_jobqueue 0 show a
+    assert_stdout_contains 'timeout = 120' 'backoff = 10,60' 'expires = 3600'
+    for value in 120 2h; do
+        run_jobqueue 0 stats --minutes=$value
+        assert_stdout_contains 'last 120 minutes'
+    done
+    jobqueue cancel a
+    run_jobqueue 1 prune --hours=1
+    run_jobqueue 0 prune --hours=1ms
 }
 
 @test "states, reasons, pairs and lists are validated" {

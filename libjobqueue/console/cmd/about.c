@@ -131,6 +131,16 @@ static void print_options(jobq__cli *cli, const jobq__command *command,
     }
 }
 
+static bool takes_duration(const jobq__cli *cli, const jobq__command *command)
+{
+    jobq__option_view o;
+
+    for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &o); i++)
+        if (strcmp(o.placeholder, "DURATION") == 0)
+            return true;
+    return false;
+}
+
 static void print_commands(jobq__cli *cli)
 {
     const jobq__command *c;
@@ -155,6 +165,8 @@ static void print_command(jobq__cli *cli, const jobq__command *c)
            *c->arguments ? " " : "", c->arguments, c->name, c->summary);
     if (c->details)
         puts(c->details);
+    if (takes_duration(cli, c))
+        puts("A DURATION is a number of seconds, or has units: 90s, 15m, 1h30m, 2d.");
     for (size_t i = 0; c->aliases[i]; i++)
         printf("%s %s%s", i ? "," : "Aliases:", c->aliases[i], c->aliases[i + 1] ? "" : "\n");
     printf("\nExample:\n  $ %s\n", jobq__command_example(cli, c));

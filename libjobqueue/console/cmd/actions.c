@@ -202,7 +202,7 @@ int jobq__cmd_forget(jobq__cli *cli)
 int jobq__cmd_prune(jobq__cli *cli)
 {
     if (!cli->parsed.has_min_age)
-        return jobq__cli_usage(cli, "prune needs --older-than=SECONDS or --hours=N");
+        return jobq__cli_usage(cli, "prune needs --older-than=DURATION or --hours=N");
     return run_action(cli, &prune);
 }
 

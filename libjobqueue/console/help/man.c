@@ -34,7 +34,7 @@ static const char head[] =
     ".Fl -name Ar value ;\n"
     "flags need no value.\n"
     "Two dashes end the options.\n"
-    "Durations are in seconds and may be fractional.\n";
+    "A duration is a number of seconds, or has units: 90s, 15m, 1h30m, 2d.\n";
 
 static const char tail[] =
     ".Sh RUNNING PROGRAMS\n"
@@ -100,7 +100,7 @@ static const char tail[] =
     "List dead jobs and retry them:\n"
     ".Bd -literal -offset indent\n"
     "jobqueue dead --queue=mail\n"
-    "jobqueue retry --queue=mail --older-than=3600\n"
+    "jobqueue retry --queue=mail --older-than=1h\n"
     ".Ed\n"
     ".Pp\n"
     "Export an undecodable payload, and push it again after repairing it:\n"
@@ -113,12 +113,12 @@ static const char tail[] =
     "Restart all workers, then pause all queues for ten minutes:\n"
     ".Bd -literal -offset indent\n"
     "jobqueue restart\n"
-    "jobqueue pause --all --ttl=600\n"
+    "jobqueue pause --all --ttl=10m\n"
     ".Ed\n"
     ".Pp\n"
     "Send an alert if a queue is too long or its jobs wait too long:\n"
     ".Bd -literal -offset indent\n"
-    "jobqueue monitor mail:1000 --max-age=300 || send-alert\n"
+    "jobqueue monitor mail:1000 --max-age=5m || send-alert\n"
     ".Ed\n";
 
 static void print_escaped(const char *p, size_t n)

@@ -175,7 +175,7 @@ static const struct {
     {P, "timeout", "-1", "seconds from 0 to 31536000"},
     {P, "timeout", "nan", "seconds"},
     {P, "timeout", "inf", "seconds"},
-    {P, "timeout", "10s", "seconds"},
+    {P, "timeout", "10x", "seconds"},
     {P, "timeout", "1,5", "seconds"},
     {P, "timeout", "\x1b[31m", "got \" [31m\""}, /* control characters are replaced */
     {P, "delay", "315619201", "315619200"},      /* rule B9: at most ten years */

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Parses the durations that people type.
+ */
+#include "util/duration.h"
+
+#include <jobqueue/sys/array.h>
+#include <string.h>
+
+#include "util/str.h"
+
+static const struct {
+    const char *names;
+    double seconds;
+} units[] = {{"d", 86400}, {"h", 3600}, {"m min", 60}, {"s", 1}, {"ms", 0.001}};
+
+static const char *skip(const char *p, const char *end, const char *characters)
+{
+    while (p < end && *p && strchr(characters, *p))
+        p++;
+    return p;
+}
+
+bool jobq__duration_parse(const char *p, size_t n, double unit_s, double *out)
+{
+    const char *end = p + n;
+    double seconds = 0, number;
+
+    if (jobq__str_double(p, n, out))
+        return true;
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(units); i++) {
+        const char *unit = skip(p, end, "0123456789."), *next = skip(unit, end, "dhmins");
+
+        if (next > unit && jobq__str_list_contains(units[i].names, unit, (size_t)(next - unit)) &&
+            jobq__str_double(p, (size_t)(unit - p), &number)) {
+            seconds += number * units[i].seconds;
+            p = next;
+        }
+    }
+    *out = seconds / unit_s;
+    return n > 0 && p == end;
+}

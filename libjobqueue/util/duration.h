@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Parses the durations that people type.
+ */
+#ifndef JOBQ_UTIL_DURATION_H
+#define JOBQ_UTIL_DURATION_H
+
+#include <jobqueue/common.h>
+
+#define JOBQ__DURATION_FORMAT "a duration such as 90s, 15m, 1h30m or 2d"
+
+/* Parses numbers with the units d, h, m (or min), s and ms, in that order, or a bare number. That
+ * and *out are multiples of `unit_s` seconds. Only a bare number can be negative. */
+bool jobq__duration_parse(const char *p, size_t n, double unit_s, double *out);
+
+#endif
