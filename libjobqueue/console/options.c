@@ -171,7 +171,7 @@ static int add_list(jobq__cli *cli, const cli_option *option, const char *value)
 static const cli_option options[] = {
     {"state", "STATE",
      "ready, delayed, blocked, waiting (those three), retrying (waiting after a failure), "
-     "reserved (running), done, dead or any",
+     "running (including prefetched jobs), done, dead or any",
      JOBQ__OPTS_STATE, FIELD(filter.state), set_filter},
     {"limit", "N", "maximum number of jobs to list, 1 to 1000 (default 50)", JOBQ__OPTS_PAGE,
      FIELD(limit), set_limit},

@@ -173,8 +173,8 @@ def test_lists_and_actions_select_the_same_jobs(filter: Any, expected: list[str]
     [
         ("cancel_all", {"tag": None}, 'option "all"'),
         ("cancel_all", {"tag": ""}, "must not be empty"),
-        ("cancel_all", {"all": True, "hard": True}, "reserved or any"),
-        ("cancel_all", {"state": "dead"}, "only waiting and reserved"),
+        ("cancel_all", {"all": True, "hard": True}, "running or any"),
+        ("cancel_all", {"state": "dead"}, "only waiting and running"),
         ("cancel_all", {"reason": "expired"}, "only to dead jobs"),
         ("forget", {"state": "any"}, 'option "all"'),
         ("forget", {"state": "any", "search": ""}, "1 to 256 bytes"),

@@ -19,3 +19,10 @@ def test_durations_accept_units(server, queue):
 def test_an_invalid_duration_is_reported_with_the_format(server):
     reply = server.request("GET", "/api/jobs", older_than="1y")
     assert reply.status == 400 and "1h30m" in reply.text and "1y" in reply.text
+
+
+def test_running_selects_the_reserved_jobs(server, queue):
+    queue.push("a")
+    queue.push("b")
+    job = queue.reserve()
+    assert listed(server, state="running") == listed(server, state="reserved") == [job.name]

@@ -43,12 +43,11 @@ static const char *find_state_error(const jobq_action *action, const jobq__selec
     const unsigned states = selection->states;
 
     if (action->kind == JOBQ_ACTION_DELETE)
-        return states == JOBQ__ONLY_RESERVED ? "a deletion needs another state than reserved"
-                                             : NULL;
+        return states == JOBQ__ONLY_RESERVED ? "a deletion needs another state than running" : NULL;
     if (action->kind == JOBQ_ACTION_CANCEL && action->hard)
-        return states & JOBQ__ONLY_RESERVED ? NULL : "hard needs the state reserved or any";
+        return states & JOBQ__ONLY_RESERVED ? NULL : "hard needs the state running or any";
     if (action->kind == JOBQ_ACTION_CANCEL)
-        return states ? NULL : "only waiting and reserved jobs can be cancelled";
+        return states ? NULL : "only waiting and running jobs can be cancelled";
     if (states == JOBQ__ONLY_DELAYED)
         return action->fresh || action->step ? "fresh and step need the state dead" : NULL;
     return selection->filter.state && states != JOBQ__ONLY_DEAD

@@ -52,7 +52,7 @@ static int parse_states(const char *name, unsigned *states_out)
         *states_out = JOBQ_STATE_BIT(state);
     else
         return jobq__error_invalid("state",
-                                   "state must be ready, delayed, blocked, reserved, done, dead, "
+                                   "state must be ready, delayed, blocked, running, done, dead, "
                                    "waiting, retrying or any, got \"%.64s\"",
                                    name);
     return 0;

@@ -262,11 +262,10 @@ static int check_state(const char *state)
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(names); i++)
         if (strcmp(state, names[i]) == 0)
             return 0;
-    return jobq__error_invalid(
-        "state",
-        "the state of a member must be waiting, ready, delayed, blocked, "
-        "reserved, done, dead, deleted, skipped or unreadable, got \"%.64s\"",
-        state);
+    return jobq__error_invalid("state",
+                               "the state of a member must be waiting, ready, delayed, blocked, "
+                               "running, done, dead, deleted, skipped or unreadable, got \"%.64s\"",
+                               state);
 }
 
 int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const char *state,
@@ -281,6 +280,8 @@ int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const c
     jobq__error_clear();
     if (!queue || !members_out)
         return jobq__error_set(JOBQ_EINVAL, "queue and members_out must not be NULL");
+    if (state && strcmp(state, "running") == 0)
+        state = jobq_state_name(JOBQ_RESERVED);
     if (state && (rc = check_state(state)) < 0)
         return rc;
     if (after < -1)

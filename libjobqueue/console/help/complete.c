@@ -15,7 +15,7 @@
 /* Options with a fixed set of values, other than the keyword options of the option table. */
 static const struct {
     const char *option, *choices;
-} option_choices[] = {{"state", "ready delayed retrying reserved done dead"},
+} option_choices[] = {{"state", "ready delayed retrying running done dead"},
                       {"reason",
                        "attempts_exhausted timed_out crashed deadline_passed expired undecodable "
                        "unknown_name unsupported_version failed_by_handler not_retryable cancelled "

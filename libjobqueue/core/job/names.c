@@ -25,13 +25,14 @@ int jobq_state_parse(const char *name, jobq_state *state_out)
 {
     jobq__error_clear();
     for (int i = 0; name && i < JOBQ_STATES; i++) {
-        if (strcmp(state_names[i], name) == 0) {
+        if (strcmp(state_names[i], name) == 0 ||
+            (i == JOBQ_RESERVED && strcmp(name, "running") == 0)) {
             *state_out = (jobq_state)i;
             return 0;
         }
     }
     return jobq__error_invalid(
-        "state", "state must be ready, delayed, blocked, reserved, done or dead, got \"%.64s\"",
+        "state", "state must be ready, delayed, blocked, running, done or dead, got \"%.64s\"",
         name ? name : "");
 }
 

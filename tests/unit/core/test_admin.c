@@ -255,7 +255,7 @@ static void parses_state_names(void **state)
         assert_int_equal(s, i);
     }
     assert_code(jobq_state_parse("asleep", &s), JOBQ_EINVAL);
-    assert_error_contains("ready, delayed, blocked, reserved, done or dead");
+    assert_error_contains("ready, delayed, blocked, running, done or dead");
     assert_string_equal(jobq_state_name((jobq_state)9), "unknown");
 }
 
