@@ -5,6 +5,7 @@
  */
 #include "console/cli.h"
 
+#include <jobqueue/sys/short_names.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -61,8 +62,45 @@ static int handle_missing_store(jobq__cli *cli)
     return cli->owns_queue ? 0 : jobq__cli_fail(cli);
 }
 
+static jobq_name_lookup describe_name(const jobq__cli *cli)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const bool is_action = cli->command->options & JOBQ__OPTS_DRY_RUN;
+    jobq_name_lookup lookup = {.name = parsed->selector.job, .use = JOBQ_NAME_FOR_NEW_RULE};
+
+    if (parsed->filter.name)
+        return (jobq_name_lookup){.name = parsed->filter.name,
+                                  .queue = parsed->filter.queue,
+                                  .use = is_action ? JOBQ_NAME_FOR_ACTION : JOBQ_NAME_FOR_LIST};
+    if (parsed->args.count == 1 && !strchr(parsed->args.items[0], ','))
+        lookup.queue = parsed->args.items[0];
+    if (parsed->remove)
+        lookup.use = JOBQ_NAME_FOR_LIMIT_REMOVAL;
+    else if (cli->command->run == jobq__cmd_resume)
+        lookup.use = JOBQ_NAME_FOR_RESUME;
+    return lookup;
+}
+
+static int resolve_name(jobq__cli *cli)
+{
+    jobq__cli_args *parsed = &cli->parsed;
+    const char **name = parsed->filter.name ? &parsed->filter.name : &parsed->selector.job;
+    const jobq_name_lookup lookup = describe_name(cli);
+    char full[JOBQ_JOB_NAME_SIZE];
+    const int rc =
+        *name && !parsed->exact_name ? jobq_queue_resolve_name(cli->queue, &lookup, full) : 0;
+
+    if (rc > 0) {
+        jobq__cli_notice(cli, "%s is %s", *name, full);
+        *name = jobq__cli_format(cli, "%s", full);
+    }
+    return rc < 0 ? jobq__cli_fail(cli) : 0;
+}
+
 int jobq__cli_open(jobq__cli *cli)
 {
+    int code;
+
     if (cli->owns_queue)
         jobq_queue_free(cli->queue);
     cli->owns_queue = false;
@@ -75,7 +113,8 @@ int jobq__cli_open(jobq__cli *cli)
         cli->owns_queue = true;
     }
     cli->display_dsn = jobq_queue_dsn(cli->queue);
-    return handle_missing_store(cli);
+    code = handle_missing_store(cli);
+    return code ? code : resolve_name(cli);
 }
 
 int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item)

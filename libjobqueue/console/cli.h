@@ -51,6 +51,7 @@ typedef struct {
     bool json, quiet, no_color, help, all, dry_run, man, raw, hard, force, reload;
     bool remove, fresh, without_undo;
     jobq_selector selector;
+    bool exact_name;
     bool pause_schedule, resume_schedule, run_schedule;
     int64_t next_runs; /* 0: not given */
     const char *listen, *token_file, *path_prefix, *assets;
@@ -78,7 +79,7 @@ typedef struct {
 
 /* These functions return 0, or print an error and return the exit code. */
 
-/* Opens or reopens cli->queue without connecting. */
+/* Opens or reopens cli->queue. It connects only to replace a short --name with the full one. */
 int jobq__cli_open(jobq__cli *cli);
 /* Appends a string to the list without copying it. */
 int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item);

@@ -4,10 +4,40 @@
  * keeps an action from affecting jobs that have arrived since the user saw the count of a dry run.
  */
 #include <inttypes.h>
+#include <string.h>
 
 #include "server/scan.h"
+#include "util/str.h"
 
 #define PARAMETERS JOBQ__FILTER_PARAMETERS ", all, dry_run, until, after"
+
+/* A short name is resolved once, and the cursor begins with the result and a tab. Otherwise an
+ * action that has deleted the last job named "send" would continue with those named "mail.send". */
+static int read_filter(jobq__request *request, jobq_action *action, jobq_filter *filter)
+{
+    const char *tab = action->after ? strchr(action->after, '\t') : NULL;
+
+    if (jobq__api_parse_filter(request, filter) < 0)
+        return JOBQ_EINVAL;
+    if (!action->after)
+        return jobq__api_resolve_name(request, filter->queue, JOBQ_NAME_FOR_ACTION, &filter->name);
+    if (tab) {
+        snprintf(request->job_name, sizeof(request->job_name), "%.*s", (int)(tab - action->after),
+                 action->after);
+        filter->name = request->job_name;
+        action->after = tab + 1;
+    }
+    return 0;
+}
+
+static void write_scan(jobq__request *request, const jobq_scan_result *scan)
+{
+    jobq_scan_result result = *scan;
+
+    if (*request->job_name && *scan->next)
+        jobq__format(result.next, sizeof(result.next), "%s\t%s", request->job_name, scan->next);
+    jobq__api_write_scan(request->json, &result);
+}
 
 static int apply(jobq__request *request, jobq_action_kind kind)
 {
@@ -18,7 +48,7 @@ static int apply(jobq__request *request, jobq_action_kind kind)
     char until[24];
     int rc;
 
-    if (jobq__api_read_filter(request, &filter) < 0 ||
+    if (read_filter(request, &action, &filter) < 0 ||
         jobq__request_bool(request, "all", &action.all) < 0 ||
         jobq__request_bool(request, "dry_run", &action.dry_run) < 0 ||
         jobq__request_bool(request, "hard", &action.hard) < 0 ||
@@ -31,7 +61,7 @@ static int apply(jobq__request *request, jobq_action_kind kind)
     jobq__json_int(request->json, "skipped", action.skipped);
     jobq__json_string(request->json, "skip_reason", action.skipped ? action.skip_reason : NULL);
     jobq__json_string(request->json, "until", until);
-    jobq__api_write_scan(request->json, &action.scan);
+    write_scan(request, &action.scan);
     return rc == JOBQ_EINCOMPLETE ? 0 : rc; /* the client needs the counts and the cursor */
 }
 

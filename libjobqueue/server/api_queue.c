@@ -11,6 +11,7 @@
 
 #include "server/api.h"
 #include "server/sampler.h"
+#include "server/scan.h"
 
 /* Copies the sampler's counts and returns true if the queue is too large to count in a request. */
 static bool read_sampled_stats(const jobq__request *request, int64_t *stats_out)
@@ -68,33 +69,38 @@ static int get_queue(jobq__request *request)
     return write_limits(request);
 }
 
-static jobq_selector read_selector(jobq__request *request)
+static int read_selector(jobq__request *request, jobq_name_use use, jobq_selector *out)
 {
-    return (jobq_selector){
+    *out = (jobq_selector){
         jobq__request_string(request, "group"), jobq__request_string(request, "job"),
         jobq__request_string(request, "tag"), jobq__request_string(request, "arg")};
+    return jobq__api_resolve_name(request, request->segment, use, &out->job);
 }
 
 static int pause_queue(jobq__request *request)
 {
     const char *name = request->segment;
     int64_t ttl_ms = 0;
+    jobq_selector jobs;
     int rc = jobq__request_duration(request, "ttl", 0, &ttl_ms);
 
     if (rc == 0)
-        rc = jobq_queue_pause_jobs(request->queue, name, strlen(name), read_selector(request),
-                                   ttl_ms);
+        rc = read_selector(request, JOBQ_NAME_FOR_NEW_RULE, &jobs);
+    if (rc == 0)
+        rc = jobq_queue_pause_jobs(request->queue, name, strlen(name), jobs, ttl_ms);
     return jobq__api_reply_ok(request, rc);
 }
 
 static int resume_queue(jobq__request *request)
 {
     const char *name = request->segment;
-    const jobq_selector jobs = read_selector(request);
+    jobq_selector jobs;
     bool all = false;
     int rc = jobq__request_bool(request, "all", &all);
 
-    if (rc >= 0 && all)
+    if (rc < 0 || read_selector(request, JOBQ_NAME_FOR_RESUME, &jobs) < 0)
+        return JOBQ_EINVAL;
+    if (all)
         rc = jobq_queue_resume(request->queue, NULL, 0);
     if (rc >= 0 || rc == JOBQ_EINCOMPLETE) /* the request does not concern other queues */
         rc = jobq_queue_resume_jobs(request->queue, name, strlen(name), jobs);
@@ -141,7 +147,8 @@ static int set_limit(jobq__request *request)
     static const char *const option_names[] = {"concurrency", "rate", "per", "weight", "ordered"};
     const char *name = request->segment;
     jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
-    int rc = options ? 0 : JOBQ_ENOMEM;
+    jobq_selector jobs;
+    int rc = options ? read_selector(request, JOBQ_NAME_FOR_NEW_RULE, &jobs) : JOBQ_ENOMEM;
 
     for (size_t i = 0; rc == 0 && i < JOBQ_ARRAY_LENGTH(option_names); i++) {
         const char *value = jobq__request_string(request, option_names[i]);
@@ -150,7 +157,7 @@ static int set_limit(jobq__request *request)
             rc = jobq_conf_set(options, option_names[i], value, strlen(value));
     }
     if (rc == 0)
-        rc = jobq_queue_limit(request->queue, name, strlen(name), read_selector(request), options);
+        rc = jobq_queue_limit(request->queue, name, strlen(name), jobs, options);
     jobq_conf_free(options);
     return jobq__api_reply_ok(request, rc);
 }
@@ -158,22 +165,27 @@ static int set_limit(jobq__request *request)
 static int remove_limit(jobq__request *request)
 {
     const char *name = request->segment;
+    jobq_selector jobs;
+    int rc = read_selector(request, JOBQ_NAME_FOR_LIMIT_REMOVAL, &jobs);
 
-    return jobq__api_reply_ok(request, jobq_queue_remove_limit(request->queue, name, strlen(name),
-                                                               read_selector(request)));
+    rc = rc < 0 ? rc : jobq_queue_remove_limit(request->queue, name, strlen(name), jobs);
+    if (rc == 0)
+        return jobq__request_fail(request, 404, "not_found", "queue \"%s\" has no such limit",
+                                  name);
+    return jobq__api_reply_ok(request, rc);
 }
 
 const jobq__route jobq__api_queue_routes[] = {
     {"GET", "/api/queues/{name}", .handle = get_queue},
     {"POST", "/api/queues/{name}/pause", .handle = pause_queue,
-     .parameters = "group, job, tag, arg, ttl"},
+     .parameters = "group, job, exact_name, tag, arg, ttl"},
     {"POST", "/api/queues/{name}/resume", .handle = resume_queue,
-     .parameters = "group, job, tag, arg, all"},
+     .parameters = "group, job, exact_name, tag, arg, all"},
     {"POST", "/api/queues/{name}/clear", .handle = clear_queue, .parameters = "without_undo"},
     {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .parameters = "value"},
     {"POST", "/api/queues/{name}/limit", .handle = set_limit,
-     .parameters = "group, job, tag, arg, concurrency, rate, per, weight, ordered"},
+     .parameters = "group, job, exact_name, tag, arg, concurrency, rate, per, weight, ordered"},
     {"POST", "/api/queues/{name}/remove-limit", .handle = remove_limit,
-     .parameters = "group, job, tag, arg"},
+     .parameters = "group, job, exact_name, tag, arg"},
     {0},
 };

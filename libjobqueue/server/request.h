@@ -8,6 +8,8 @@
 #ifndef JOBQ_SERVER_REQUEST_H
 #define JOBQ_SERVER_REQUEST_H
 
+#include <jobqueue/sys/short_names.h>
+
 #include "payload/json_writer.h"
 #include "server/server.h"
 
@@ -21,6 +23,7 @@ typedef struct {
     const char *segment;
     const void *body; /* may be NULL if the length is 0 */
     size_t body_length;
+    char job_name[JOBQ_JOB_NAME_SIZE]; /* the full name, if the request has a short one */
 
     /* The reply. The router opens the outermost JSON object before the handler runs and closes it
      * afterwards. If the route has a `content_type`, the handler writes to `out` instead. */

@@ -9,7 +9,23 @@
 #include "server/sampler.h"
 #include "util/str.h"
 
-int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out)
+int jobq__api_resolve_name(jobq__request *request, const char *queue, jobq_name_use use,
+                           const char **name)
+{
+    enum { CHANGE_BUDGET_MS = 1000 }; /* unlike a list, a change is not polled */
+    const jobq_name_lookup lookup = {
+        *name, queue, use, use == JOBQ_NAME_FOR_LIST ? JOBQ__API_BUDGET_MS : CHANGE_BUDGET_MS};
+    bool is_exact = false;
+    int rc = jobq__request_bool(request, "exact_name", &is_exact);
+
+    if (rc < 0 || is_exact || !*name)
+        return rc;
+    if ((rc = jobq_queue_resolve_name(request->queue, &lookup, request->job_name)) > 0)
+        *name = request->job_name;
+    return rc < 0 ? jobq__request_fail_library(request, rc) : 0;
+}
+
+int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out)
 {
     const char *size = jobq__request_string(request, "larger_than");
     int64_t older_than_ms = 0, newer_than_ms = 0;
@@ -40,6 +56,14 @@ int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out)
     /* Searching hidden payloads would reveal them one character at a time. */
     filter_out->hide_payloads = filter_out->search && request->server->options.hide_payloads;
     return 0;
+}
+
+int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out)
+{
+    if (jobq__api_parse_filter(request, filter_out) < 0)
+        return JOBQ_EINVAL;
+    return jobq__api_resolve_name(request, filter_out->queue, JOBQ_NAME_FOR_LIST,
+                                  &filter_out->name);
 }
 
 jobq_scan_options jobq__api_scan_options(const jobq__request *request, size_t expected)

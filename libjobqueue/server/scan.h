@@ -11,9 +11,17 @@
 
 #define JOBQ__FILTER_PARAMETERS                                                          \
     "queue, state, name, tag, arg, group, reason, key, search, older_than, newer_than, " \
-    "worker, larger_than"
+    "worker, larger_than, exact_name"
 
-/* Returns 0, or records a 400 reply and returns a negative value. */
+/* These three return 0, or record an error reply and return a negative value. */
+
+/* Replaces a short job name with the full one, unless the request has `exact_name`. `queue` and
+ * *name may be NULL. */
+int jobq__api_resolve_name(jobq__request *request, const char *queue, jobq_name_use use,
+                           const char **name);
+/* Reads a filter, and leaves its name as it is. */
+int jobq__api_parse_filter(jobq__request *request, jobq_filter *filter_out);
+/* Reads the filter of a list, and resolves its name. */
 int jobq__api_read_filter(jobq__request *request, jobq_filter *filter_out);
 /* Returns the options for one request's part of a scan, which continues at the parameter
  * `after`. */

@@ -74,9 +74,9 @@ load helpers
 
 @test "pause, limit and resume report a selection that matches nothing" {
     jobqueue push mail --group=shop
-    run_jobqueue 0 pause default --name=mial
+    run_jobqueue 0 pause default --name=mial --exact-name
     assert_stderr_contains 'name mial matches none'
-    run_jobqueue 0 limit default --name=mial --concurrency=1
+    run_jobqueue 0 limit default --name=mial --exact-name --concurrency=1
     assert_stderr_contains 'name mial matches none'
     assert_error 1 'no such pause' resume default --name=mail
 }

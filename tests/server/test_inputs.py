@@ -26,3 +26,35 @@ def test_running_selects_the_reserved_jobs(server, queue):
     queue.push("b")
     job = queue.reserve()
     assert listed(server, state="running") == listed(server, state="reserved") == [job.name]
+
+
+def test_a_short_name_selects_one_type(server, queue):
+    for name in ("mail.send", "sms.send", "shop.pay"):
+        queue.push(name)
+    assert listed(server, name="pay") == ["shop.pay"]
+    assert listed(server, name="pay", exact_name="true") == []
+    reply = server.request("POST", "/api/bulk/cancel", name="send")
+    assert reply.status == 400 and "mail.send, sms.send" in reply.text
+    assert server.post("/api/bulk/cancel", name="pay")["affected"] == 1
+
+
+def test_pauses_and_limits_take_a_short_name(server, queue):
+    path = "/api/queues/default"
+    assert server.request("POST", f"{path}/pause", job="pay").status == 404
+    queue.push("shop.pay")
+    server.post(f"{path}/pause", job="pay")
+    server.post(f"{path}/limit", job="pay", concurrency=1)
+    assert [rule["job"] for rule in (*queue.pauses(), *queue.limits())] == ["shop.pay"] * 2
+    server.post(f"{path}/resume", job="pay")
+    server.post(f"{path}/remove-limit", job="pay")
+    assert queue.pauses() == queue.limits() == []
+    assert server.request("POST", f"{path}/remove-limit", job="pay").status == 404
+
+
+def test_a_continued_action_keeps_the_meaning_of_its_name(server, queue):
+    queue.push_many([("mail.send", None)] * 10_000)
+    reply = server.post("/api/bulk/cancel", name="send")
+    queue.push("send")
+    while reply["next"]:
+        reply = server.post("/api/bulk/cancel", name="send", after=reply["next"])
+    assert listed(server, state="ready") == ["send"]

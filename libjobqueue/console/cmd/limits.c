@@ -59,6 +59,7 @@ int jobq__cmd_limit(jobq__cli *cli)
     code = jobq__cli_open(cli);
     if (code)
         return code;
+    jobs.job = cli->parsed.selector.job; /* which is now the full name */
     if (cli->parsed.remove)
         return remove_limit(cli, queue, jobs);
     if (jobq_queue_limit(cli->queue, queue, strlen(queue), jobs, cli->conf) < 0)

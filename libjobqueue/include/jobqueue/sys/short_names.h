@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Resolves the job names that operators type (rule F7). A job's short name follows the last "." or
+ * backslash of its display name.
+ */
+#ifndef JOBQUEUE_SYS_SHORT_NAMES_H
+#define JOBQUEUE_SYS_SHORT_NAMES_H
+
+#include <jobqueue/inspect.h>
+
+JOBQ_BEGIN_DECLS
+
+#define JOBQ_JOB_NAME_SIZE 256
+
+/* What the name is for, which decides where it is looked up. */
+typedef enum {
+    /* Among the live workers' handlers, the last day's metrics, the pauses and limits, and the
+     * first 1000 jobs of each queue and state. Without a match there, among all jobs. */
+    JOBQ_NAME_FOR_LIST,
+    JOBQ_NAME_FOR_ACTION,       /* likewise, but always among all jobs */
+    JOBQ_NAME_FOR_NEW_RULE,     /* a pause or limit: as for a list, but the name must be found */
+    JOBQ_NAME_FOR_RESUME,       /* among the pauses */
+    JOBQ_NAME_FOR_LIMIT_REMOVAL /* among the limits */
+} jobq_name_use;
+
+typedef struct {
+    const char *name;
+    const char *queue; /* whose jobs, pauses and limits are read; NULL for all */
+    jobq_name_use use;
+    int64_t budget_ms; /* for each of the two scans of jobs; 0 = no limit */
+} jobq_name_lookup;
+
+/* Returns 1 after writing the only display name that has this short name. Returns 0 if the name is
+ * to be used as it is, because it is a full name or nothing matches it. Otherwise returns
+ * JOBQ_EINVAL if it is ambiguous, JOBQ_ENOTFOUND (see above) or a store error. @since 0.1 */
+JOBQ_API int jobq_queue_resolve_name(jobq_queue *queue, const jobq_name_lookup *lookup,
+                                     char name_out[JOBQ_JOB_NAME_SIZE]);
+
+JOBQ_END_DECLS
+#endif
