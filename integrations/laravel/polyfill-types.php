@@ -108,6 +108,7 @@ final class Console
 {
     private function __construct() {  }
     public static function run(#[\SensitiveParameter] array $argv, ?Worker $worker = null, ?string &$output = null): int { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function parseDuration(string $option, string $value): float { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
 }
 
 final class Dashboard

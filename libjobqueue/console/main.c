@@ -9,6 +9,7 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/parse.h"
+#include "util/duration.h"
 #include "util/error.h"
 
 static int check_arguments(const jobq__cli *cli)
@@ -51,6 +52,16 @@ static int flush_output(const jobq__cli *cli, int code)
         return code ? code : JOBQ__EXIT_FAILED;
     }
     return code;
+}
+
+int jobq_console_parse_duration(const char *option, const char *text, double *seconds_out)
+{
+    if (jobq__duration_parse(text, strlen(text), 1, seconds_out))
+        return 0;
+    return jobq__error_invalid(option,
+                               "option \"%s\" must be a number of seconds or " JOBQ__DURATION_FORMAT
+                               ", got \"%.64s\"",
+                               option, text);
 }
 
 int jobq_console_main(const jobq_console *console, int argc, char *const *argv)

@@ -171,3 +171,18 @@ ZEND_METHOD(JobQueue_Console, run)
     zval_ptr_dtor(&loaded_worker);
     php_jobq_names_free(&argv);
 }
+
+ZEND_METHOD(JobQueue_Console, parseDuration)
+{
+    zend_string *option, *value;
+    double seconds;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_STR(option)
+        Z_PARAM_STR(value)
+    ZEND_PARSE_PARAMETERS_END();
+    if (jobq_console_parse_duration(ZSTR_VAL(option), ZSTR_VAL(value), &seconds) < 0) {
+        zend_value_error("%s", jobq_error_message(jobq_error_last()));
+        RETURN_THROWS();
+    }
+    RETURN_DOUBLE(seconds);
+}

@@ -11,6 +11,7 @@ use Illuminate\Queue\Console\WorkCommand as Base;
 use Illuminate\Queue\Events\JobFailed;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\Str;
+use JobQueue\Console;
 use JobQueue\Event;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Fallback\Listeners;
@@ -72,6 +73,7 @@ final class WorkCommand extends Base
     {
         $this->statusLines = null; // Artisan::call() runs this object again, with another output.
         if (Fallback::isActive($this->laravel)) {
+            $this->convertDurations();
             $pool = ['connection' => $connection, 'queues' => $queue] + $this->options();
 
             return $this->option('reload')
@@ -79,6 +81,7 @@ final class WorkCommand extends Base
                 : parent::runWorker($connection, $queue, ...$arguments);
         }
         try {
+            $this->convertDurations();
             $this->laravel->make(Settings::class)->check();
             $driver = $this->laravel['queue']->connection($connection);
             $driver instanceof Queue && $driver->storeLimits();
@@ -149,6 +152,18 @@ final class WorkCommand extends Base
             $this->components->error($e->getMessage());
 
             return self::INVALID;
+        }
+    }
+
+    /** Laravel would read "1h" in its own options as one second. */
+    private function convertDurations(): void
+    {
+        foreach (['backoff', 'delay', 'max-time', 'rest', 'sleep', 'stop-when-empty-for', 'timeout'] as $name) {
+            $value = $this->options()[$name] ?? null;
+            if (is_string($value) && preg_match('/[a-z]/i', $value)) {
+                $seconds = array_map(fn($part) => Console::parseDuration("--$name", trim($part)), explode(',', $value));
+                $this->input->setOption($name, implode(',', $seconds));
+            }
         }
     }
 

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Connection;
+use JobQueue\Console;
 use JobQueue\Event;
 use JobQueue\Pools;
 use JobQueue\Queue;
@@ -85,14 +86,14 @@ final class WorkCommand
         #[Option('Add child processes up to this number while messages are waiting; 0 keeps the number fixed')]
         ?int $maxProcesses = null,
         #[Option('Idle seconds after which an added child process is removed (30 if omitted)')]
-        ?float $scaleDownAfter = null,
+        ?string $scaleDownAfter = null,
         #[Option('One weight per transport, such as 3,1, to take messages in that ratio instead of in strict order')]
         ?string $weights = null,
-        #[Option('Seconds that one message may take; 0 is unlimited')] ?float $timeout = null,
+        #[Option('Seconds that one message may take; 0 is unlimited')] ?string $timeout = null,
         #[Option('Stop after this many messages in one child; 0 is unlimited', shortcut: 'l')] ?int $limit = null,
         #[Option('Stop after this many failures in one child; 0 is unlimited', shortcut: 'f')]
         ?int $failureLimit = null,
-        #[Option('Stop after this many seconds; 0 is unlimited', shortcut: 't')] ?float $timeLimit = null,
+        #[Option('Stop after this many seconds; 0 is unlimited', shortcut: 't')] ?string $timeLimit = null,
         #[Option('Replace a child whose memory grows by this much (128M if omitted); 0 is unlimited', shortcut: 'm')]
         ?string $memoryLimit = null,
         #[Option('Kill a handler whose process uses more than this many megabytes; 0 is unlimited')]
@@ -101,12 +102,12 @@ final class WorkCommand
         #[Option(
             'Seconds between the events of an idle worker, and between polls if the store needs them (1 if omitted)',
         )]
-        ?float $sleep = null,
+        ?string $sleep = null,
         #[Option('Seconds that running messages may continue after a stop request; 0 is unlimited')]
-        ?float $drain = null,
+        ?string $drain = null,
         #[Option('Seconds that a message may wait before LongWaitEvent is dispatched (60 if omitted); 0 is never')]
-        ?float $longWait = null,
-        #[Option('Seconds after which the messages of a killed worker return (30 if omitted)')] ?float $lease = null,
+        ?string $longWait = null,
+        #[Option('Seconds after which the messages of a killed worker return (30 if omitted)')] ?string $lease = null,
         #[Option('Dispatch to this bus instead of the one that sent the message', shortcut: 'b')] ?string $bus = null,
         #[Option('Reset the container\'s services after each message')] ?bool $reset = null,
         #[Option(
@@ -125,6 +126,13 @@ final class WorkCommand
         bool|string $keepalive = false,
         #[Option('Not supported: name one transport for each queue')] array $queues = [],
     ): int {
+        $scaleDownAfter = self::seconds('--scale-down-after', $scaleDownAfter);
+        $timeout = self::seconds('--timeout', $timeout);
+        $timeLimit = self::seconds('--time-limit', $timeLimit);
+        $sleep = self::seconds('--sleep', $sleep);
+        $drain = self::seconds('--drain', $drain);
+        $longWait = self::seconds('--long-wait', $longWait);
+        $lease = self::seconds('--lease', $lease);
         $given =
             array_filter(
                 compact(
@@ -237,6 +245,19 @@ final class WorkCommand
 
         // Without its container, Symfony could not load the services that it needs to terminate.
         return $this->files->containerExists() ? $status : exit($status);
+    }
+
+    private static function seconds(string $option, ?string $duration): ?float
+    {
+        try {
+            return match (true) {
+                $duration === null => null,
+                is_numeric($duration) => (float) $duration, // works without the extension
+                default => Console::parseDuration($option, $duration),
+            };
+        } catch (\ValueError $e) {
+            throw new InvalidOptionException($e->getMessage());
+        }
     }
 
     /**

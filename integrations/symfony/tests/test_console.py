@@ -61,3 +61,8 @@ def test_a_signal_ends_a_command_that_waits(pool):
     pool.count("async")  # gives the command time to start waiting
     command.terminate()
     wait_until(lambda: command.poll() is not None)
+
+
+def test_the_worker_accepts_units(pool):
+    pool.console("jobqueue:work", "async", "--time-limit=500ms", "--timeout=1m").output()
+    assert '"--timeout" must be' in pool.console("jobqueue:work", "async", "--timeout=1y").output(1)

@@ -53,5 +53,9 @@ JOBQ_API int jobq_console_main(const jobq_console *console, int argc, char *cons
 JOBQ_API void jobq_console_loaded(const char *path, size_t n);
 JOBQ_API bool jobq_console_reloads(void);
 
+/* Parses a duration as the commands do, for a framework's own commands. Returns 0, or JOBQ_EINVAL
+ * with a message that names `option`. @since 0.1 */
+JOBQ_API int jobq_console_parse_duration(const char *option, const char *text, double *seconds_out);
+
 JOBQ_END_DECLS
 #endif
