@@ -169,6 +169,7 @@ static void draw(top_view *t)
 
     t->cli->arena = (jobq__arena){0};
     jobq__terminal_detect(&t->cli->terminal, t->cli->parsed.no_color);
+    t->cli->terminal.width = 0; /* the layout counts on one line for each row of a table */
     t->height = t->cli->terminal.height > MIN_ROWS ? t->cli->terminal.height : MIN_ROWS;
     printf("\033[H\033[J%s  %s\n", jobq__cli_time(t->cli, jobq__clock_wall_ms()),
            jobq__cli_sanitize(t->cli, t->cli->display_dsn));

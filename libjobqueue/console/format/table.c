@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Text tables. Each column is as wide as its widest cell, and the last is truncated to fit the
- * terminal.
+ * Text tables. Each column is as wide as its widest cell.
  */
 #include "console/format/table.h"
 
@@ -12,7 +11,7 @@
 #include "console/format/print.h"
 #include "util/str.h"
 
-enum { COLUMN_GAP = 2, MIN_LAST_WIDTH = 8 };
+enum { COLUMN_GAP = 2, INDENT = 4 };
 #define UNLIMITED (SIZE_MAX / 2)
 
 /* Approximate ranges of double-width characters: East Asian wide forms and emoji. */
@@ -60,6 +59,7 @@ void jobq__table_add(jobq__table *t, const char *cell)
     fitting_length(cell, UNLIMITED, &width);
     if (width > t->column[t->next_column].width)
         t->column[t->next_column].width = width;
+    t->column[t->next_column].is_hidden &= width == 0;
     jobq__buf_add(&t->cells, cell, strlen(cell) + 1);
     t->next_column = (t->next_column + 1) % t->columns;
 }
@@ -87,52 +87,121 @@ void jobq__table_begin(jobq__table *t, const jobq__cli *cli, ...)
     for (size_t i = 0; i < t->columns; i++) {
         title = va_arg(args, const char *);
         t->column[i].align_right = *title == '>';
-        jobq__table_add(t, title + t->column[i].align_right);
+        jobq__table_add(t, title + (*title == '>' || *title == '?'));
+        t->column[i].is_hidden = *title == '?';
     }
     va_end(args);
 }
 
-static void print_cell(const jobq__table *t, size_t column, const char *cell, size_t max_width)
+/* Returns the number of leading columns that fit side by side, at least one. */
+static size_t fitting_columns(const jobq__table *t)
 {
-    bool last = column + 1 == t->columns;
-    size_t width, n = fitting_length(cell, last ? max_width : UNLIMITED, &width);
-    size_t pad = t->column[column].width > width ? t->column[column].width - width : 0;
+    const size_t max = t->cli->terminal.width ? (size_t)t->cli->terminal.width : UNLIMITED;
+    size_t count = 1, used = t->column[0].width;
 
-    if (t->column[column].align_right)
-        printf("%*s", (int)pad, "");
-    fwrite(cell, 1, n, stdout);
-    if (!t->column[column].align_right && !last)
-        printf("%*s", (int)pad, "");
-    fputs(last ? "\n" : "  ", stdout);
+    for (; count < t->columns; count++) {
+        used += t->column[count].is_hidden ? 0 : COLUMN_GAP + t->column[count].width;
+        if (used > max)
+            break;
+    }
+    return count;
 }
 
-static size_t last_column_width(const jobq__table *t)
+static void print_aligned(const jobq__table *t, const char *const *row, size_t count)
 {
-    size_t used = 0, width = (size_t)t->cli->terminal.width;
+    size_t spaces = 0, width;
 
-    for (size_t i = 0; i + 1 < t->columns; i++)
-        used += t->column[i].width + COLUMN_GAP;
-    return width == 0 ? UNLIMITED : width > used + MIN_LAST_WIDTH ? width - used : MIN_LAST_WIDTH;
+    for (size_t i = 0; i < count; i++) {
+        size_t padding;
+
+        if (t->column[i].is_hidden)
+            continue;
+        fitting_length(row[i], UNLIMITED, &width);
+        padding = t->column[i].width - width;
+        spaces += t->column[i].align_right ? padding : 0;
+        if (width > 0) {
+            printf("%*s%s", (int)spaces, "", row[i]);
+            spaces = 0;
+        }
+        spaces += COLUMN_GAP + (t->column[i].align_right ? 0 : padding);
+    }
+}
+
+/* A cell that is wider than `max` is cut after a word. A single word is never cut. */
+static void print_shortened(const char *cell, size_t max)
+{
+    size_t width, n = fitting_length(cell, max, &width);
+
+    if (cell[n])
+        n = fitting_length(cell, max > strlen(" ...") ? max - strlen(" ...") : 0, &width);
+    while (n > 0 && cell[n] && cell[n] != ' ')
+        n--;
+    n = n ? n : strcspn(cell, " ");
+    printf("%.*s%s", (int)n, cell, cell[n] ? " ..." : "");
+}
+
+/* Prints the cells from `first` on as "title: value" on indented lines. */
+static void print_overflow(const jobq__table *t, const char *const *titles, const char *const *row,
+                           size_t first)
+{
+    const size_t max = (size_t)t->cli->terminal.width;
+    size_t used = max, width;
+
+    for (size_t i = first; i < t->columns; i++) {
+        const size_t label = strlen(titles[i]) + strlen(": ");
+        bool fits;
+
+        if (!*row[i] || strcmp(row[i], "-") == 0)
+            continue;
+        fitting_length(row[i], UNLIMITED, &width);
+        fits = used + COLUMN_GAP + label + width <= max;
+        printf("%s%*s", fits ? "" : "\n", fits ? COLUMN_GAP : INDENT, "");
+        used = (fits ? used + COLUMN_GAP : INDENT) + label;
+        for (const char *p = titles[i]; *p; p++)
+            putchar(jobq__to_lower(*p));
+        fputs(": ", stdout);
+        print_shortened(row[i], max > used ? max - used : 0);
+        used += width;
+    }
+}
+
+/* Returns the start of the next row. */
+static const char *read_row(const jobq__table *t, const char *p, const char **row)
+{
+    const char *end = t->cells.p + t->cells.n;
+
+    for (size_t i = 0; i < JOBQ__TABLE_COLUMNS; i++) {
+        const bool exists = i < t->columns && p < end;
+
+        row[i] = exists ? p : "";
+        p += exists ? strlen(p) + 1 : 0;
+    }
+    return p;
+}
+
+static void print_rows(const jobq__table *t)
+{
+    const char *titles[JOBQ__TABLE_COLUMNS], *row[JOBQ__TABLE_COLUMNS];
+    const char *p = read_row(t, t->cells.p, titles);
+    const size_t count = fitting_columns(t);
+    const bool color = t->cli->terminal.color_out;
+
+    fputs(jobq__terminal_style(color, JOBQ__STYLE_BOLD), stdout);
+    print_aligned(t, titles, count);
+    puts(jobq__terminal_style(color, JOBQ__STYLE_OFF));
+    while (p < t->cells.p + t->cells.n) {
+        p = read_row(t, p, row);
+        print_aligned(t, row, count);
+        print_overflow(t, titles, row, count);
+        putchar('\n');
+    }
 }
 
 void jobq__table_end(jobq__table *t)
 {
-    const char *p = t->cells.p, *end = jobq__cli_prints_text(t->cli) ? p + t->cells.n : p;
-    size_t max_width = last_column_width(t);
-    bool color = t->cli->terminal.color_out;
-
-    if (t->cells.failed) {
+    if (t->cells.failed)
         jobq__cli_error(t->cli, "out of memory");
-        p = end;
-    }
-    for (size_t cell = 0; p && p < end; cell++, p += strlen(p) + 1) {
-        size_t column = cell % t->columns;
-
-        if (cell == 0)
-            fputs(jobq__terminal_style(color, JOBQ__STYLE_BOLD), stdout);
-        print_cell(t, column, p, max_width);
-        if (cell + 1 == t->columns)
-            fputs(jobq__terminal_style(color, JOBQ__STYLE_OFF), stdout);
-    }
+    else if (jobq__cli_prints_text(t->cli))
+        print_rows(t);
     jobq__buf_free(&t->cells);
 }
