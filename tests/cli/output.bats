@@ -21,3 +21,9 @@ run_with_width() {
         assert_stdout_contains " $name" 'arguments: customer=42' ' unreachable ...'
     done
 }
+
+@test "times have their zone" {
+    push a --id=a --at=2035-01-01T00:00:00Z
+    TZ=JST-9 run_jobqueue 0 show a
+    assert_stdout_contains '2035-01-01 09:00:00 JST'
+}

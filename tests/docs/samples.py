@@ -267,7 +267,7 @@ def stop_worker_when_idle(process, directory, env):
 # Parts of the output that differ between runs, and their placeholders.
 VARIABLE_PARTS = [
     (r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}", "ID"),
-    (r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?", "TIME"),
+    (r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z| UTC)?", "TIME"),
     (r"Worker [^\s:]+:\d+:\w+", "Worker NAME"),
     (r"\b\d+(\.\d+)? (ms|s)\b", "DURATION"),
     (r"\s+", " "),

@@ -20,7 +20,7 @@ def documented_routes():
 
 
 def changes(server):
-    return [line.split(" ", 2)[2] for line in server.output().splitlines() if " change " in line]
+    return [line.split(" ", 3)[3] for line in server.output().splitlines() if " change " in line]
 
 
 def test_every_api_route_requires_the_token(server):

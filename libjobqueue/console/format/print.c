@@ -192,7 +192,7 @@ const char *jobq__cli_time(jobq__cli *cli, int64_t at_ms)
     char string[40];
 
     if (at_ms == 0 || !localtime_r(&seconds, &tm) ||
-        !strftime(string, sizeof(string), "%Y-%m-%d %H:%M:%S", &tm))
+        !strftime(string, sizeof(string), "%Y-%m-%d %H:%M:%S %Z", &tm))
         return "";
     return jobq__cli_format(cli, "%s", string);
 }

@@ -35,7 +35,7 @@ jobq__progress jobq__cli_progress(const jobq__cli *cli, const char *label, int64
 /* Returns a single-line copy that is safe to print on a terminal, or "" for NULL. */
 const char *jobq__cli_sanitize(jobq__cli *cli, const char *string);
 const char *jobq__cli_sanitize_n(jobq__cli *cli, const char *p, size_t n);
-/* Formats a timestamp as local time ("2026-11-30 10:00:01"). Returns "" for 0. */
+/* Formats a timestamp as local time ("2026-11-30 10:00:01 CET"). Returns "" for 0. */
 const char *jobq__cli_time(jobq__cli *cli, int64_t at_ms);
 /* Formats a duration, such as "214 ms" or "12 min". Returns "-" if it is negative. */
 const char *jobq__cli_duration(jobq__cli *cli, int64_t ms);
