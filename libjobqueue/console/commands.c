@@ -86,6 +86,8 @@ static const jobq__command commands[] = {
         .example = "show ID",
         .arguments = "ID",
         .summary = "show the details of a job or flow",
+        .details =
+            "On a terminal, --raw adds the framework's payload, the library frames and the internal options.",
         .options = JOBQ__OPTS_RAW,
         .min_args = 1,
         .max_args = 1,

@@ -9,7 +9,7 @@ load helpers
     id=$(jobqueue push invoice.send "$payload" --queue=mail --priority=4 --tries=5 \
         --context=trace=4711 --unique=inv-7)
     run_jobqueue 0 show "$id"
-    assert_stdout_contains "$id" 'invoice.send (version 1)' 'state      ready' '"invoice":7' \
+    assert_stdout_contains "$id" 'name       invoice.send' 'state      ready' '"invoice":7' \
         'trace = 4711' 'inv-7'
     assert_job "$id" "\"id\":\"$id\"" "\"payload\":$payload" '"payload_error":null' '"tries":5' \
         '"context":{"trace":"4711"}' '"state":"ready"' '"priority":4' '"unique":"inv-7"'

@@ -263,7 +263,7 @@ static int check_handlers(doctor *d, const char *queue)
             "queue \"%s\" has %zu%s job%s for which no live worker has a handler; the first is "
             "\"%s\" version %" PRId64,
             queue, n, n == SAMPLE_SIZE ? " or more" : "", jobq__plural((int64_t)n),
-            jobq_info_text(first, JOBQ_INFO_NAME, NULL),
+            jobq_display_name(jobq_info_text(first, JOBQ_INFO_NAME, NULL)),
             jobq_info_number(first, JOBQ_INFO_VERSION));
     jobq_list_free(list);
     return 0;

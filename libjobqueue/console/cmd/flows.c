@@ -152,7 +152,7 @@ static void print_failure(jobq__cli *cli, const jobq_flow_status *s)
     printf("%-10s %s", "failed job", jobq__cli_sanitize(cli, s->failed_job_id));
     printf(" (member %s", jobq__cli_sanitize(cli, s->failed_key));
     if (s->failed_name[0])
-        printf(", %s", jobq__cli_sanitize(cli, s->failed_name));
+        printf(", %s", jobq__cli_sanitize(cli, jobq_display_name(s->failed_name)));
     printf(")\n%-10s %s\n", "error", jobq__cli_sanitize(cli, s->failed_error));
 }
 

@@ -240,9 +240,7 @@ int jobq__cmd_show(jobq__cli *cli)
         return jobq__cli_fail(cli);
     if (cli->parsed.raw && cli->parsed.json) {
         code = export_job(cli, id, info);
-    } else if (cli->parsed.raw && cli->terminal.tty_out) {
-        code = jobq__cli_usage(cli, "--raw writes binary data: redirect it to a file or a pipe");
-    } else if (cli->parsed.raw) {
+    } else if (cli->parsed.raw && !cli->terminal.tty_out) {
         print_raw(info);
     } else {
         jobq__job_print(cli, info);

@@ -12,7 +12,8 @@
 const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs)
 {
     if (jobs.job)
-        return jobq__cli_format(cli, "name %s", jobq__cli_sanitize(cli, jobs.job));
+        return jobq__cli_format(cli, "name %s",
+                                jobq__cli_sanitize(cli, jobq_display_name(jobs.job)));
     if (jobs.tag)
         return jobq__cli_format(cli, "tag %s", jobq__cli_sanitize(cli, jobs.tag));
     if (jobs.arg)

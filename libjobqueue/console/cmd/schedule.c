@@ -158,7 +158,7 @@ static void print_schedules(jobq__cli *cli, const jobq_schedules *schedules)
         const int64_t last_ms = schedule->last_run_at_ms, next_ms = schedule->next_run_at_ms;
 
         jobq__table_add(&t, jobq__cli_sanitize(cli, schedule->name));
-        jobq__table_add(&t, jobq__cli_sanitize(cli, schedule->job));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, jobq_display_name(schedule->job)));
         jobq__table_add(&t, jobq__cli_sanitize(cli, schedule->queue));
         jobq__table_add(&t, format_timing(cli, schedule));
         jobq__table_add(&t, last_ms ? jobq__cli_time(cli, last_ms) : "-");

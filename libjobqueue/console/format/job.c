@@ -14,8 +14,10 @@
 #include "console/format/print.h"
 #include "console/format/steps.h"
 #include "console/format/table.h"
+#include "console/format/trace.h"
 #include "core/job/info.h"
 #include "payload/json_text.h"
+#include "util/str.h"
 
 const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_text_field field)
 {
@@ -217,25 +219,38 @@ static void print_counters(const jobq_info *info)
     puts(")");
 }
 
+/* Returns NULL for an option that only an adapter understands. */
+static const char *describe_option(jobq__cli *cli, const jobq_info *info, const char *key,
+                                   const char *value)
+{
+    const char *name = jobq_info_text(info, JOBQ_INFO_NAME, NULL);
+    const bool is_deadline = strcmp(key, "retry_until") == 0 || strcmp(key, "expires") == 0;
+
+    if (strcmp(key, "record_starts_from") == 0)
+        return NULL;
+    if (jobq_display_name(name) != name && strcmp(key, "tries") == 0 && strcmp(value, "0") == 0)
+        return NULL; /* the framework counts them */
+    if (is_deadline && *value == '@')
+        return jobq__cli_time(cli, (int64_t)jobq__str_to_double(value + 1) * 1000);
+    return value;
+}
+
 static void print_options_and_context(jobq__cli *cli, const jobq_info *info)
 {
-    const char *name = jobq__job_string(cli, info, JOBQ_INFO_NAME);
-    const bool has_framework = jobq_display_name(name) != name;
     const char *key, *value;
     size_t key_n, value_n;
 
     for (size_t i = 0; (value = jobq_info_tag(info, i, &value_n)) != NULL; i++)
         print_field(i ? "" : "tags", jobq__cli_sanitize_n(cli, value, value_n));
-    for (size_t i = 0; jobq_info_option(info, i, &key, &value); i++) {
-        if (has_framework && strcmp(key, "tries") == 0 && strcmp(value, "0") == 0)
-            value = "counted by the framework";
-        print_field(i ? "" : "options",
-                    jobq__cli_format(cli, "%s = %s", key, jobq__cli_sanitize(cli, value)));
-    }
-    for (size_t i = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++)
-        print_field(i ? "" : "context",
-                    jobq__cli_format(cli, "%s = %s", jobq__cli_sanitize_n(cli, key, key_n),
-                                     jobq__cli_sanitize_n(cli, value, value_n)));
+    for (size_t i = 0, shown = 0; jobq_info_option(info, i, &key, &value); i++)
+        if (cli->parsed.raw || (value = describe_option(cli, info, key, value)) != NULL)
+            print_field(shown++ ? "" : "options",
+                        jobq__cli_format(cli, "%s = %s", key, jobq__cli_sanitize(cli, value)));
+    for (size_t i = 0, shown = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++)
+        if (cli->parsed.raw || key_n == 0 || *key != '$')
+            print_field(shown++ ? "" : "context",
+                        jobq__cli_format(cli, "%s = %s", jobq__cli_sanitize_n(cli, key, key_n),
+                                         jobq__cli_sanitize_n(cli, value, value_n)));
 }
 
 static void print_decoded(jobq__cli *cli, const char *label, jobq__decoded value)
@@ -257,9 +272,9 @@ static void print_payload(jobq__cli *cli, const jobq_info *info)
     for (size_t i = 0; i < count; i++)
         print_field(i ? "" : "arguments", arguments[i]);
     jobq_info_body(info, &size, NULL);
-    if (jobq__info_has_envelope(info) && jobq_info_check(info) == 0)
-        print_field("payload", jobq__cli_format(
-                                   cli, "%zu bytes in the framework's format (see --json)", size));
+    if (!cli->parsed.raw && jobq__info_has_envelope(info) && jobq_info_check(info) == 0)
+        print_field("payload", jobq__cli_format(cli, "%zu bytes in the framework's format (see %s)",
+                                                size, cli->terminal.tty_out ? "--raw" : "--json"));
     else
         print_decoded(cli, "payload", decode_payload(cli, info));
 }
@@ -312,7 +327,7 @@ static void print_error(jobq__cli *cli, const jobq_info *info)
     putchar('\n');
     if (has_class)
         print_block(cli, message);
-    print_block(cli, trace);
+    print_block(cli, cli->parsed.raw ? trace : jobq__trace_fold(cli, trace));
 }
 
 static void print_history(jobq__cli *cli, const jobq_info *info)
@@ -370,9 +385,9 @@ static void print_rerun_link(jobq__cli *cli, const jobq_info *info)
 static void print_details(jobq__cli *cli, const jobq_info *info, const jobq_step_summary *steps)
 {
     print_field("id", jobq__job_string(cli, info, JOBQ_INFO_ID));
-    print_field("name", jobq__cli_format(cli, "%s (version %lld)",
-                                         jobq__job_string(cli, info, JOBQ_INFO_NAME),
-                                         (long long)jobq_info_number(info, JOBQ_INFO_VERSION)));
+    print_field("name", jobq__job_string(cli, info, JOBQ_INFO_NAME));
+    if (jobq_info_number(info, JOBQ_INFO_VERSION) != 1)
+        printf("%-10s %lld\n", "version", (long long)jobq_info_number(info, JOBQ_INFO_VERSION));
     print_field("queue", jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
     print_state(cli, info);
     jobq__steps_print_status(cli, info, steps);
