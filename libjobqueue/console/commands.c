@@ -86,8 +86,8 @@ static const jobq__command commands[] = {
         .example = "show ID",
         .arguments = "ID",
         .summary = "show the details of a job or flow",
-        .details =
-            "On a terminal, --raw adds the framework's payload, the library frames and the internal options.",
+        .details = "On a terminal, --raw adds the framework's payload, the library frames and the "
+                   "internal options.",
         .options = JOBQ__OPTS_RAW,
         .min_args = 1,
         .max_args = 1,
@@ -258,7 +258,7 @@ static const jobq__command commands[] = {
         .arguments = "QUEUE [N]",
         .summary = "show or set the maximum number of jobs in a queue",
         .details =
-            "Ready, delayed, blocked, reserved and dead jobs all count towards the limit. A full "
+            "Ready, delayed, blocked, running and dead jobs all count towards the limit. A full "
             "queue rejects pushes, and existing jobs are never removed. Set N to 0 for no "
             "limit.",
         .min_args = 1,
@@ -365,6 +365,7 @@ static const jobq__command commands[] = {
         .example = "workers",
         .arguments = "",
         .summary = "list live workers, and their jobs at the last heartbeat",
+        .details = "--json also lists each worker's handlers.",
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .run = jobq__cmd_workers,
     },
@@ -413,7 +414,7 @@ static const jobq__command commands[] = {
         .example = "monitor mail:1000 --max-age=5m",
         .arguments = "QUEUE:MAX...",
         .summary = "check queues against size and age thresholds",
-        .details = "MAX applies to the backlog: ready, delayed, blocked and reserved jobs. With "
+        .details = "MAX applies to the backlog: ready, delayed, blocked and running jobs. With "
                    "--max-age, \":MAX\" is optional. Separate queues with spaces or commas.",
         .options = JOBQ__OPTS_AGE,
         .min_args = 1,

@@ -10,7 +10,8 @@ load helpers
     push report --id=third --tags=user:42
     jobqueue cancel second --quiet
     run_jobqueue 0 jobs --tag=user:4
-    assert_stdout_contains first delayed second 'dead (cancelled)'
+    assert_stdout_contains first delayed second
+    grep ' dead .* cancelled' stdout.txt
     refute_stdout_contains third laravel:
 }
 

@@ -22,7 +22,7 @@ fill_queue() {
 @test "monitor exits with 3 if the backlog exceeds the number after the last colon (rule J1)" {
     fill_queue
     run_jobqueue 0 monitor a:b:2
-    assert_stdout_contains 'a:b: backlog 2 (1 ready, 1 delayed, 0 blocked, 0 reserved), max 2: ok'
+    assert_stdout_contains 'a:b: backlog 2 (1 ready, 1 delayed, 0 blocked, 0 running), max 2: ok'
     run_jobqueue 3 queue:monitor a:b:1
     assert_stdout_contains 'max 1: OVER'
     run_jobqueue 3 monitor a:b:1 --quiet

@@ -37,3 +37,28 @@ run_with_width() {
     run_on_terminal 0 'show a --raw'
     assert_stdout_contains record_starts_from '$eraser' serialized
 }
+
+@test "a row has the size of a payload that the list does not read" {
+    push a "{\"id\":7,\"text\":\"$(printf '%020000d' 0)\"}"
+    run_jobqueue 0 jobs
+    assert_stdout_contains '20.0 kB' id=7
+}
+
+@test "a running job is listed with its time, and only its queue is active" {
+    push a --id=slow
+    push a --queue=mial
+    write_blocking_script handler
+    start_jobqueue work --exec=./handler --lease=6
+    wait_until jobqueue_prints 'running for ' show slow
+    jobqueue jobs --state=running | grep -E '^slow .* running [0-9]+ m?s '
+    run_jobqueue 0 stats default mial unused
+    grep '^default .* active$' stdout.txt
+    grep '^mial .* no worker$' stdout.txt
+    grep '^unused .* empty$' stdout.txt
+}
+
+@test "workers shortens a long list of queues" {
+    start_jobqueue work --exec=true --queue="$(seq -s, -f q%g 20)"
+    wait_until jobqueue_prints 'q8 and 12 more' workers
+    run_with_width 100 workers
+}

@@ -57,7 +57,7 @@ check_inspection() {
     assert_stdout_contains "\"id\":\"delayed-$QUEUE\""
     assert_job "a-$QUEUE" "\"payload\":$PAYLOAD" '"context":{"k":"v"}' '"tries":1' '"priority":3'
     run_jobqueue 0 monitor "$QUEUE:3" --max-age=3600
-    assert_stdout_contains "$QUEUE: backlog 3 (2 ready, 1 delayed, 0 blocked, 0 reserved), max 3: ok"
+    assert_stdout_contains "$QUEUE: backlog 3 (2 ready, 1 delayed, 0 blocked, 0 running), max 3: ok"
     run_jobqueue 3 monitor "$QUEUE:2"
     assert_stdout_contains 'max 2: OVER'
     run_jobqueue 1 dead --queue="$QUEUE"

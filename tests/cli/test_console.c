@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests the exit codes of jobq_console_main for failures that a shell script cannot cause, and the folding of stack traces.
+ * Tests the exit codes of jobq_console_main for failures that a shell script cannot cause, and the
+ * folding of stack traces.
  */
 #include "harness/harness.h"
 

@@ -14,7 +14,7 @@ start_top() {
     run_worker false --queue=beta
     terminal new-session -d -x 100 -y 24 \
         "'$JOBQUEUE_BIN' top --watch=0.2 --no-color; echo exited \$?; stty -a; sleep 60"
-    wait_for_screen '> *alpha *1 *0 *0 *0 *0 .* no$'
+    wait_for_screen '> *alpha *1 *0 *0 *0 *0 .* no worker$'
 }
 
 press() {
@@ -29,7 +29,7 @@ press() {
 @test "top shows job counts and capacities, and refreshes them (rule B4)" {
     start_top
     wait_for_screen 'p: pause or resume'
-    wait_for_screen '^ *beta *0 *1 *0 *0 *1 *- .* no$'
+    wait_for_screen '^ *beta *0 *1 *0 *0 *1 *- .* no worker$'
     jobqueue capacity alpha 77
     wait_for_screen '> *alpha *1 *0 *0 *0 *0 *77 '
     push a --queue=alpha
@@ -50,7 +50,7 @@ press() {
 @test "p pauses and resumes the selected queue (rule L1)" {
     start_top
     press p
-    wait_for_screen '> *alpha .* yes$'
+    wait_for_screen '> *alpha .* paused$'
     wait_for_screen '^alpha: paused'
     assert_stats alpha '"paused":true'
     press p
@@ -61,7 +61,7 @@ press() {
     start_top
     press a
     wait_for_screen '^all queues: paused'
-    wait_for_screen '^ *beta .* yes$'
+    wait_for_screen '^ *beta .* paused$'
     press a
     wait_for_screen '^all queues: resumed'
 }

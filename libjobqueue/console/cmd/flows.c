@@ -11,6 +11,7 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
+#include "console/format/status.h"
 #include "console/format/table.h"
 #include "util/str.h"
 
@@ -81,8 +82,8 @@ static void print_members(jobq__cli *cli, const jobq_flow_members *members)
 
     jobq__table_begin(&t, cli, "KEY", "STATE", "ID", "QUEUE", "NAME", "ERROR", (char *)NULL);
     for (size_t i = 0; (m = jobq_flow_members_get(members, i)) != NULL; i++) {
-        const char *const cells[] = {
-            m->key, m->state, m->job_id, m->queue, jobq_display_name(m->name), m->error};
+        const char *const cells[] = {m->key,   jobq__state_label(m->state), m->job_id,
+                                     m->queue, jobq_display_name(m->name),  m->error};
 
         for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(cells); k++)
             jobq__table_add(&t, cells[k] ? jobq__cli_sanitize(cli, cells[k]) : "-");

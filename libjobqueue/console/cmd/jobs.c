@@ -10,6 +10,7 @@
 #include "console/format/arguments.h"
 #include "console/format/job.h"
 #include "console/format/print.h"
+#include "console/format/status.h"
 #include "console/format/table.h"
 #include "console/options.h"
 
@@ -26,42 +27,48 @@ enum { SEVERAL_STATES = JOBQ_STATES };
 static const struct {
     const char *title;
     jobq_info_number_field field;
-} time_columns[JOBQ_STATES] = {[JOBQ_READY] = {"READY SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
-                               [JOBQ_DELAYED] = {"DUE", JOBQ_INFO_AVAILABLE_AT_MS},
-                               [JOBQ_BLOCKED] = {"BLOCKED SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
-                               [JOBQ_RESERVED] = {"RESERVED UNTIL", JOBQ_INFO_RESERVED_UNTIL_MS},
-                               [JOBQ_DONE] = {"KEPT UNTIL", JOBQ_INFO_KEPT_UNTIL_MS}};
+} time_columns[] = {[JOBQ_READY] = {"READY SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
+                    [JOBQ_DELAYED] = {"DUE", JOBQ_INFO_AVAILABLE_AT_MS},
+                    [JOBQ_BLOCKED] = {"BLOCKED SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
+                    [JOBQ_RESERVED] = {"ENQUEUED", JOBQ_INFO_ENQUEUED_AT_MS},
+                    [JOBQ_DONE] = {"ENQUEUED", JOBQ_INFO_ENQUEUED_AT_MS},
+                    [JOBQ_DEAD] = {"DIED", JOBQ_INFO_DIED_AT_MS},
+                    [SEVERAL_STATES] = {"ENQUEUED", JOBQ_INFO_ENQUEUED_AT_MS}};
 
-static void begin_table(jobq__table *t, jobq__cli *cli, int layout)
+typedef struct {
+    jobq__table table;
+    int layout;
+    jobq_workers *workers; /* loaded for the first running job */
+    bool may_have_prefetched;
+} job_table;
+
+static void begin_table(job_table *t, jobq__cli *cli, int layout)
 {
-    if (layout == SEVERAL_STATES)
-        jobq__table_begin(t, cli, "ID", "QUEUE", "NAME", ">ATTEMPT", "ENQUEUED", "STATE",
-                          "ARGUMENTS", "LAST ERROR", (char *)NULL);
-    else if (layout == JOBQ_DEAD)
-        jobq__table_begin(t, cli, "ID", "QUEUE", "NAME", ">ATTEMPTS", "DIED", "REASON", "ARGUMENTS",
-                          "ERROR", (char *)NULL);
-    else
-        jobq__table_begin(t, cli, "ID", "NAME", ">PRIORITY", ">ATTEMPT", "ENQUEUED",
-                          time_columns[layout].title, "TAGS", "ARGUMENTS",
-                          layout == JOBQ_RESERVED ? "WORKER" : "LAST ERROR",
-                          layout == JOBQ_BLOCKED ? "GROUP" : NULL, (char *)NULL);
+    *t = (job_table){.layout = layout};
+    jobq__table_begin(&t->table, cli, "ID", "QUEUE", "NAME", "?STATE",
+                      layout == JOBQ_DEAD ? ">ATTEMPTS" : ">ATTEMPT", ">SIZE",
+                      time_columns[layout].title, "?REASON", "?WORKER", "?PRIORITY", "?GROUP",
+                      "?KEPT UNTIL", "?ARGUMENTS", "?TAGS", "?LAST ERROR", (char *)NULL);
 }
 
-static const char *format_state(jobq__cli *cli, const jobq_info *info, int layout)
+static const char *format_state(job_table *t, jobq__cli *cli, const jobq_info *info)
 {
     const jobq_state state = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
-    const char *reason = jobq__job_string(cli, info, JOBQ_INFO_REASON);
+    int64_t ms;
 
-    if (layout == SEVERAL_STATES)
-        return state == JOBQ_DEAD ? jobq__cli_format(cli, "dead (%s)", reason)
-                                  : jobq_state_name(state);
-    return layout == JOBQ_DEAD ? reason : jobq__job_time(cli, info, time_columns[layout].field);
+    if (state != JOBQ_RESERVED)
+        return t->layout == SEVERAL_STATES ? jobq_state_name(state) : "";
+    if (!t->workers && jobq__cli_prints_text(cli))
+        jobq_queue_workers(cli->queue, &t->workers); /* after a failure, the time is unknown */
+    ms = jobq__running_ms(t->workers, info);
+    t->may_have_prefetched |= ms < 0;
+    return ms < 0 ? "running" : jobq__cli_format(cli, "running %s", jobq__cli_duration(cli, ms));
 }
 
 static const char *format_tags(jobq__cli *cli, const jobq_info *info)
 {
     enum { TAGS_SHOWN = 3 };
-    const char *list = "-", *tag;
+    const char *list = "", *tag;
     size_t n;
 
     for (size_t i = 0; i <= TAGS_SHOWN && (tag = jobq_info_tag(info, i, &n)) != NULL; i++) {
@@ -71,28 +78,41 @@ static const char *format_tags(jobq__cli *cli, const jobq_info *info)
     return list;
 }
 
-static void add_row(jobq__table *t, jobq__cli *cli, const jobq_info *info, int layout)
+static void add_row(job_table *out, jobq__cli *cli, const jobq_info *info)
 {
-    const bool has_queue = layout == SEVERAL_STATES || layout == JOBQ_DEAD;
-    const jobq_info_number_field time =
-        layout == JOBQ_DEAD ? JOBQ_INFO_DIED_AT_MS : JOBQ_INFO_ENQUEUED_AT_MS;
+    const long long priority = jobq_info_number(info, JOBQ_INFO_PRIORITY);
+    const int layout = out->layout;
+    jobq__table *t = &out->table;
 
     jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_ID));
-    if (has_queue)
-        jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
-    jobq__table_add(t, jobq_display_name(jobq__job_string(cli, info, JOBQ_INFO_NAME)));
-    if (!has_queue)
-        jobq__table_add_int(t, jobq_info_number(info, JOBQ_INFO_PRIORITY));
+    jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
+    jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_NAME));
+    jobq__table_add(t, format_state(out, cli, info));
     jobq__table_add_int(t, jobq_info_number(info, JOBQ_INFO_ATTEMPT));
-    jobq__table_add(t, jobq__cli_time(cli, jobq_info_number(info, time)));
-    jobq__table_add(t, format_state(cli, info, layout));
-    if (!has_queue)
-        jobq__table_add(t, format_tags(cli, info));
-    jobq__table_add(t, jobq__summarize_arguments(cli, info));
+    jobq__table_add(t, jobq__cli_size(cli, jobq_info_number(info, JOBQ_INFO_PAYLOAD_SIZE)));
+    jobq__table_add(t, jobq__job_time(cli, info, time_columns[layout].field));
+    jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_REASON));
     jobq__table_add(t, layout == JOBQ_RESERVED ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY)
-                                               : format_last_error(cli, info));
-    if (layout == JOBQ_BLOCKED)
-        jobq__table_add(t, jobq__job_string(cli, info, JOBQ_INFO_GROUP));
+                                               : "");
+    jobq__table_add(t, layout == JOBQ_READY && priority ? jobq__cli_format(cli, "%lld", priority)
+                                                        : "");
+    jobq__table_add(t, layout == JOBQ_BLOCKED ? jobq__job_string(cli, info, JOBQ_INFO_GROUP) : "");
+    jobq__table_add(t,
+                    layout == JOBQ_DONE ? jobq__job_time(cli, info, JOBQ_INFO_KEPT_UNTIL_MS) : "");
+    jobq__table_add(t, jobq__summarize_arguments(cli, info));
+    jobq__table_add(t,
+                    layout == SEVERAL_STATES || layout == JOBQ_DEAD ? "" : format_tags(cli, info));
+    jobq__table_add(t, format_last_error(cli, info));
+}
+
+static void end_table(job_table *t, jobq__cli *cli)
+{
+    jobq__table_end(&t->table);
+    jobq_workers_free(t->workers);
+    if (t->may_have_prefetched && jobq__cli_prints_text(cli))
+        jobq__cli_notice(
+            cli,
+            "a running job has no time until a heartbeat reports its start; it may be prefetched");
 }
 
 /* Prints a page, beginning with `job`. Reads one job more than it prints, so that the last page has
@@ -104,19 +124,19 @@ static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
     const int layout =
         state_name && jobq_state_parse(state_name, &state) == 0 ? (int)state : SEVERAL_STATES;
     int64_t failed_undos = 0;
-    jobq__table t;
+    job_table t;
 
     begin_table(&t, cli, layout);
     jobq__json_open(cli->json, "jobs", '[');
     for (int64_t i = 0; job && i < cli->parsed.limit; i++, job = jobq_scan_next(scan)) {
-        add_row(&t, cli, job, layout);
+        add_row(&t, cli, job);
         failed_undos += strcmp(jobq__job_string(cli, job, JOBQ_INFO_REASON), "undo_failed") == 0;
         jobq__json_open(cli->json, NULL, '{');
         jobq__job_json(cli->json, job);
         jobq__json_close(cli->json, '}');
     }
     jobq__json_close(cli->json, ']');
-    jobq__table_end(&t);
+    end_table(&t, cli);
     if (failed_undos > 0 && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli,
                          "an undo failed in %lld of these jobs, so steps may still be in effect; "

@@ -76,14 +76,14 @@ static void print_check_json(const jobq__cli *cli, const queue_check *check)
     jobq__json_close(cli->json, '}');
 }
 
-/* Prints a line such as "mail: backlog 12 (3 ready, 4 delayed, 0 blocked, 5 reserved), max 10:
+/* Prints a line such as "mail: backlog 12 (3 ready, 4 delayed, 0 blocked, 5 running), max 10:
  * OVER; oldest ready 45 s, max 30 s: OVER" */
 static void print_check(jobq__cli *cli, const queue_check *check)
 {
     const int64_t *stats = check->stats, age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
     bool color = cli->terminal.color_out && (check->over_max || check->over_age);
 
-    printf("%s%s: backlog %lld (%lld ready, %lld delayed, %lld blocked, %lld reserved)",
+    printf("%s%s: backlog %lld (%lld ready, %lld delayed, %lld blocked, %lld running)",
            jobq__terminal_style(color, JOBQ__STYLE_RED), jobq__cli_sanitize(cli, check->queue),
            (long long)stats[JOBQ_STAT_BACKLOG], (long long)stats[JOBQ_STAT_READY],
            (long long)stats[JOBQ_STAT_DELAYED], (long long)stats[JOBQ_STAT_BLOCKED],

@@ -9,11 +9,12 @@
 #include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
+#include "console/format/status.h"
 #include "console/format/table.h"
 #include "server/snapshot.h"
 
 typedef struct {
-    const char *queue;
+    const char *queue, *status;
     int64_t values[JOBQ_STATS];
     int64_t paused_until_ms; /* 0: until it is resumed */
     jobq_metrics *metrics;   /* one entry per minute with activity; only with --minutes */
@@ -65,13 +66,13 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
 }
 
 /* The end of a pause comes from the store's clock and is shown in the local time zone. */
-static const char *format_paused(jobq__cli *cli, const stats_row *row)
+static const char *format_status(jobq__cli *cli, const stats_row *row)
 {
-    if (!row->values[JOBQ_STAT_PAUSED])
-        return jobq_limits_count(row->pauses) ? "partly" : "no";
+    if (!row->values[JOBQ_STAT_PAUSED] && jobq_limits_count(row->pauses))
+        return jobq__cli_format(cli, "%s, partly paused", row->status);
     if (!row->paused_until_ms)
-        return "yes";
-    return jobq__cli_format(cli, "until %s", jobq__cli_time(cli, row->paused_until_ms));
+        return row->status;
+    return jobq__cli_format(cli, "paused until %s", jobq__cli_time(cli, row->paused_until_ms));
 }
 
 static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
@@ -83,11 +84,11 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
         limited |= rows[i].values[JOBQ_STAT_CAPACITY] != 0;
 
     if (limited)
-        jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RESERVED", ">DEAD",
-                          ">CANCELLED", ">BACKLOG", ">CAPACITY", ">OLDEST", "PAUSED", (char *)NULL);
+        jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RUNNING", ">DEAD",
+                          ">CANCELLED", ">BACKLOG", ">CAPACITY", ">OLDEST", "STATUS", (char *)NULL);
     else
-        jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RESERVED", ">DEAD",
-                          ">CANCELLED", ">BACKLOG", ">OLDEST", "PAUSED", (char *)NULL);
+        jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RUNNING", ">DEAD",
+                          ">CANCELLED", ">BACKLOG", ">OLDEST", "STATUS", (char *)NULL);
     for (size_t i = 0; i < n; i++) {
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
         for (size_t k = 0; k < COLUMN_COUNT; k++)
@@ -95,7 +96,7 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
         if (limited)
             jobq__table_add(&t, jobq__cli_limit(cli, rows[i].values[JOBQ_STAT_CAPACITY]));
         jobq__table_add(&t, jobq__cli_duration(cli, rows[i].values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
-        jobq__table_add(&t, format_paused(cli, &rows[i]));
+        jobq__table_add(&t, format_status(cli, &rows[i]));
     }
     jobq__table_end(&t);
 }
@@ -187,13 +188,17 @@ static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
 static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
 {
     stats_row *rows = jobq__arena_alloc(&cli->arena, (queues->count + 1) * sizeof(*rows));
+    jobq_workers *workers = NULL;
     int code = 0;
 
     if (!rows)
         return jobq__cli_out_of_memory(cli);
+    if (jobq__cli_prints_text(cli) && jobq_queue_workers(cli->queue, &workers) < 0)
+        return jobq__cli_fail(cli);
     for (size_t i = 0; i < queues->count && code == 0; i++) {
         rows[i].queue = queues->items[i];
         code = fetch_row(cli, &rows[i]);
+        rows[i].status = jobq__queue_status(cli, workers, rows[i].queue, rows[i].values);
     }
     if (code == 0 && jobq__cli_prints_json(cli))
         print_json(cli, rows, queues->count);
@@ -204,6 +209,8 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
         jobq_name_metrics_free(rows[i].names);
         jobq_limits_free(rows[i].pauses);
     }
+    jobq__note_prefetching(cli, workers);
+    jobq_workers_free(workers);
     return code;
 }
 

@@ -15,6 +15,7 @@
 
 #include "console/commands.h"
 #include "console/format/print.h"
+#include "console/format/status.h"
 #include "console/format/table.h"
 #include "core/pauses.h"
 #include "core/queue.h"
@@ -100,7 +101,7 @@ static size_t first_visible(const top_view *t, size_t rows)
     return t->selected >= rows ? t->selected - rows + 1 : 0;
 }
 
-static bool draw_queues(top_view *t, size_t rows)
+static bool draw_queues(top_view *t, const jobq_workers *workers, size_t rows)
 {
     static const jobq_stat stats[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
                                       JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD};
@@ -109,8 +110,8 @@ static bool draw_queues(top_view *t, size_t rows)
     bool ok = true;
     jobq__table table;
 
-    jobq__table_begin(&table, t->cli, " ", "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RESERVED",
-                      ">DEAD", ">CAPACITY", ">OLDEST", "PAUSED", (char *)NULL);
+    jobq__table_begin(&table, t->cli, " ", "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RUNNING",
+                      ">DEAD", ">CAPACITY", ">OLDEST", "STATUS", (char *)NULL);
     for (size_t i = first; ok && i < t->count && i < first + rows; i++) {
         ok = jobq_queue_stats(t->cli->queue, t->names[i], strlen(t->names[i]), values) >= 0;
         if (!ok)
@@ -122,34 +123,27 @@ static bool draw_queues(top_view *t, size_t rows)
             jobq__table_add_int(&table, values[stats[k]]);
         jobq__table_add(&table, jobq__cli_limit(t->cli, values[JOBQ_STAT_CAPACITY]));
         jobq__table_add(&table, jobq__cli_duration(t->cli, values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
-        jobq__table_add(&table, values[JOBQ_STAT_PAUSED] ? "yes" : "no");
+        jobq__table_add(&table, jobq__queue_status(t->cli, workers, t->names[i], values));
     }
     jobq__table_end(&table);
     return ok;
 }
 
-static bool draw_workers(top_view *t, size_t rows)
+static void draw_workers(top_view *t, const jobq_workers *w, size_t rows)
 {
-    jobq_workers *w;
     jobq__table table;
 
-    if (jobq_queue_workers(t->cli->queue, &w) < 0)
-        return false;
-    jobq__table_begin(&table, t->cli, ">PROCESSES", ">RUNNING", ">RESERVED", "STARTED", "WORKER",
-                      (char *)NULL);
+    jobq__table_begin(&table, t->cli, ">PROCESSES", ">RUNNING", "STARTED", "WORKER", (char *)NULL);
     for (size_t i = 0; i < jobq_workers_count(w) && i < rows; i++) {
         const jobq_worker_info *worker = jobq_workers_get(w, i);
 
         jobq__table_add_int(&table, worker->processes);
-        jobq__table_add_int(&table, worker->running);
         jobq__table_add_int(&table, worker->reserved);
         jobq__table_add(&table, jobq__cli_time(t->cli, worker->started_at_ms));
         jobq__table_add(&table, jobq__cli_sanitize(t->cli, worker->id));
     }
     putchar('\n');
     jobq__table_end(&table);
-    jobq_workers_free(w);
-    return true;
 }
 
 static void draw_tables(top_view *t)
@@ -158,9 +152,14 @@ static void draw_tables(top_view *t)
                  max_queues = available * 2 / 3;
     const bool has_names = fetch_queue_names(t);
     const size_t shown = t->count < max_queues ? t->count : max_queues;
+    jobq_workers *workers = NULL;
 
-    if (!has_names || !draw_queues(t, shown ? shown : 1) || !draw_workers(t, available - shown))
+    if (has_names && jobq_queue_workers(t->cli->queue, &workers) == 0 &&
+        draw_queues(t, workers, shown ? shown : 1))
+        draw_workers(t, workers, available - shown);
+    else
         set_error_status(t);
+    jobq_workers_free(workers);
 }
 
 static void draw(top_view *t)

@@ -9,6 +9,7 @@
 #include "api/admin/fields.h"
 #include "console/commands.h"
 #include "console/format/print.h"
+#include "console/format/status.h"
 #include "console/format/table.h"
 #include "core/pauses.h"
 #include "core/workers.h"
@@ -26,20 +27,21 @@ static void put_worker(jobq__json *j, const jobq_worker_info *worker, const jobq
     jobq__json_close(j, '}');
 }
 
-/* Formats a list such as "high, default (paused)", or "-" if it is empty. `store` is NULL if the
- * items are not queues. */
-static const char *format_list(jobq__cli *cli, const char *const *items, const jobq_queue *store)
+/* Formats a list such as "high, default (paused)", or "-" if it is empty. */
+static const char *format_queues(jobq__cli *cli, const char *const *queues)
 {
-    jobq__buf list = {0};
-    const char *item, *joined;
+    enum { SHOWN = 8 };
+    const char *list = "";
+    size_t n;
 
-    for (size_t k = 0; (item = items[k]) != NULL; k++)
-        jobq__buf_addf(&list, "%s%s%s", k ? ", " : "", jobq__cli_sanitize(cli, item),
-                       store && jobq__pauses_apply_to(store, jobq__slice_text(item)) ? " (paused)"
-                                                                                     : "");
-    joined = jobq__cli_format(cli, "%s", list.n ? jobq__buf_text(&list) : "-");
-    jobq__buf_free(&list);
-    return joined;
+    for (n = 0; queues[n]; n++)
+        if (n < SHOWN)
+            list = jobq__cli_format(
+                cli, "%s%s%s%s", list, n ? ", " : "", jobq__cli_sanitize(cli, queues[n]),
+                jobq__pauses_apply_to(cli->queue, jobq__slice_text(queues[n])) ? " (paused)" : "");
+    if (n > SHOWN)
+        return jobq__cli_format(cli, "%s and %zu more", list, n - SHOWN);
+    return n ? list : "-";
 }
 
 static void print_running_jobs(jobq__cli *cli, const jobq_workers *workers)
@@ -67,8 +69,8 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers)
     size_t job_count = 0;
     jobq__table t;
 
-    jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", ">RESERVED",
-                      "STARTED", "QUEUES", "HANDLERS", (char *)NULL);
+    jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", "STARTED", "QUEUES",
+                      (char *)NULL);
     jobq__json_open(cli->json, "workers", '[');
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
         const jobq_worker_info *w = jobq_workers_get(workers, i);
@@ -80,11 +82,9 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers)
         jobq__table_add(&t, jobq__cli_sanitize(cli, host));
         jobq__table_add_int(&t, w->pid);
         jobq__table_add_int(&t, w->processes);
-        jobq__table_add_int(&t, w->running);
         jobq__table_add_int(&t, w->reserved);
         jobq__table_add(&t, jobq__cli_time(cli, w->started_at_ms));
-        jobq__table_add(&t, format_list(cli, w->queues, cli->queue));
-        jobq__table_add(&t, format_list(cli, w->handlers, NULL));
+        jobq__table_add(&t, format_queues(cli, w->queues));
         put_worker(cli->json, w, cli->queue);
         job_count += w->job_count;
     }
@@ -92,6 +92,7 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers)
     jobq__table_end(&t);
     if (job_count > 0 && jobq__cli_prints_text(cli))
         print_running_jobs(cli, workers);
+    jobq__note_prefetching(cli, workers);
 }
 
 static int check_workers(jobq__cli *cli, const jobq_workers *workers)

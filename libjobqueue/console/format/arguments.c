@@ -59,7 +59,7 @@ size_t jobq__format_arguments(jobq__cli *cli, const jobq_info *info,
 
 const char *jobq__summarize_arguments(jobq__cli *cli, const jobq_info *info)
 {
-    enum { MAX_BYTES = 48 };
+    enum { MAX_BYTES = 80 };
     const char *arguments[JOBQ__ARGUMENTS_MAX], *text = "-";
     const size_t count = jobq__format_arguments(cli, info, arguments);
 

@@ -12,6 +12,7 @@
 #include "api/admin/fields.h"
 #include "console/format/arguments.h"
 #include "console/format/print.h"
+#include "console/format/status.h"
 #include "console/format/steps.h"
 #include "console/format/table.h"
 #include "console/format/trace.h"
@@ -175,6 +176,17 @@ static const char *describe_blockage(jobq__cli *cli, const jobq_info *info)
     return "";
 }
 
+static const char *describe_run(jobq__cli *cli, const jobq_info *info)
+{
+    jobq_workers *workers = NULL;
+    const int64_t ms =
+        jobq_queue_workers(cli->queue, &workers) < 0 ? -1 : jobq__running_ms(workers, info);
+
+    jobq_workers_free(workers);
+    return ms < 0 ? "running (or prefetched)"
+                  : jobq__cli_format(cli, "running for %s", jobq__cli_duration(cli, ms));
+}
+
 static void print_state(jobq__cli *cli, const jobq_info *info)
 {
     const char *reason = jobq__job_string(cli, info, JOBQ_INFO_REASON),
@@ -184,8 +196,8 @@ static void print_state(jobq__cli *cli, const jobq_info *info)
     string = jobq__cli_format(cli, "%s%s", string, describe_blockage(cli, info));
     if (*reason)
         string = jobq__cli_format(cli, "%s (%s)", string, reason);
-    if (*worker)
-        string = jobq__cli_format(cli, "%s by %s", string, worker);
+    if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_RESERVED)
+        string = jobq__cli_format(cli, "%s on %s", describe_run(cli, info), worker);
     if (jobq_info_number(info, JOBQ_INFO_SNOOZED))
         string = jobq__cli_format(cli, "%s, snoozed: waiting for a worker with a matching handler",
                                   string);
@@ -397,7 +409,8 @@ static void print_details(jobq__cli *cli, const jobq_info *info, const jobq_step
     print_counters(info);
     print_field("enqueued", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS)));
     print_field("available", jobq__job_time(cli, info, JOBQ_INFO_AVAILABLE_AT_MS));
-    print_field("until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_RESERVED_UNTIL_MS)));
+    print_field("lease ends",
+                jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_RESERVED_UNTIL_MS)));
     print_field("died", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
     print_field("kept until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS)));
     print_field("unique", jobq__job_string(cli, info, JOBQ_INFO_UNIQUE));

@@ -180,6 +180,15 @@ const char *jobq__cli_memory(jobq__cli *cli, int64_t kb)
     return kb ? jobq__cli_format(cli, "%lld MB", (long long)(kb + 1023) / 1024) : "-";
 }
 
+const char *jobq__cli_size(jobq__cli *cli, int64_t bytes)
+{
+    if (bytes >= 1000000)
+        return jobq__cli_format(cli, "%.1f MB", (double)bytes / 1e6);
+    if (bytes >= 1000)
+        return jobq__cli_format(cli, "%.1f kB", (double)bytes / 1e3);
+    return bytes ? jobq__cli_format(cli, "%lld B", (long long)bytes) : "-";
+}
+
 const char *jobq__cli_limit(jobq__cli *cli, int64_t n)
 {
     return n ? jobq__cli_format(cli, "%lld", (long long)n) : "-";

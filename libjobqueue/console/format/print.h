@@ -41,6 +41,8 @@ const char *jobq__cli_time(jobq__cli *cli, int64_t at_ms);
 const char *jobq__cli_duration(jobq__cli *cli, int64_t ms);
 /* Formats kilobytes as "12 MB". Returns "-" for 0, which means unknown. */
 const char *jobq__cli_memory(jobq__cli *cli, int64_t kb);
+/* Formats bytes as "955 B" or "1.2 MB". Returns "-" for 0, which means unknown. */
+const char *jobq__cli_size(jobq__cli *cli, int64_t bytes);
 /* Formats a limit. Returns "-" for 0, which means unlimited. */
 const char *jobq__cli_limit(jobq__cli *cli, int64_t n);
 const char *jobq__cli_format(jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);

@@ -30,7 +30,7 @@ static size_t indentation(const char *line)
     return strspn(line, " |");
 }
 
-/* Returns the end of the library frame that starts at `line`, including its source lines, or NULL. */
+/* Returns the end of the library frame that starts at `line`, with its source lines, or NULL. */
 static const char *skip_library_frame(const char *line)
 {
     const bool is_python = strncmp(line + indentation(line), "File \"", strlen("File \"")) == 0;

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Describes the states of jobs and queues in an operator's words.
+ */
+#include "console/format/status.h"
+
+#include <string.h>
+
+#include "console/format/print.h"
+#include "core/workers.h"
+#include "util/clock.h"
+
+const char *jobq__state_label(const char *state)
+{
+    return strcmp(state, jobq_state_name(JOBQ_RESERVED)) == 0 ? "running" : state;
+}
+
+int64_t jobq__running_ms(const jobq_workers *workers, const jobq_info *job)
+{
+    const char *id = jobq_info_text(job, JOBQ_INFO_ID, NULL);
+    const char *holder = jobq_info_text(job, JOBQ_INFO_RESERVED_BY, NULL);
+    const int64_t now_ms = jobq__clock_wall_ms();
+    const jobq_worker_info *w;
+
+    for (size_t i = 0; holder && (w = jobq_workers_get(workers, i)) != NULL; i++)
+        for (size_t k = 0; k < w->job_count; k++)
+            if (strcmp(w->id, holder) == 0 && strcmp(w->jobs[k].id, id) == 0)
+                return now_ms > w->jobs[k].started_at_ms ? now_ms - w->jobs[k].started_at_ms : 0;
+    return -1;
+}
+
+static bool has_finished_jobs_lately(jobq__cli *cli, const char *queue)
+{
+    jobq_metrics *minutes;
+    size_t count;
+    int64_t finished = 0;
+
+    if (jobq_queue_metrics(cli->queue, queue, strlen(queue), 2, &minutes, &count) < 0)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        finished += minutes[i].counts[JOBQ_METRIC_DONE] + minutes[i].counts[JOBQ_METRIC_FAILED];
+    jobq_metrics_free(minutes);
+    return finished > 0;
+}
+
+const char *jobq__queue_status(jobq__cli *cli, const jobq_workers *workers, const char *queue,
+                               const int64_t stats[JOBQ_STATS])
+{
+    const jobq_slice name = {queue, strlen(queue)};
+
+    if (stats[JOBQ_STAT_PAUSED])
+        return "paused";
+    if (jobq__is_served(workers, name, stats[JOBQ_STAT_RESERVED] > 0))
+        return "active";
+    if (stats[JOBQ_STAT_BACKLOG] == 0)
+        return "empty";
+    if (!jobq__is_served(workers, name, /* has_reserved */ true))
+        return "no worker";
+    /* A framework's own worker is alive. It lists no queues, and holds no job between two jobs. */
+    return has_finished_jobs_lately(cli, queue) ? "active" : "no known worker";
+}
+
+void jobq__note_prefetching(const jobq__cli *cli, const jobq_workers *workers)
+{
+    const jobq_worker_info *w;
+    bool may_prefetch = false;
+
+    for (size_t i = 0; (w = jobq_workers_get(workers, i)) != NULL; i++)
+        may_prefetch |= w->reserved > 1 && w->reserved > w->processes;
+    if (may_prefetch && jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli, "RUNNING includes prefetched jobs, which have not started yet");
+}

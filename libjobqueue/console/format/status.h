@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Describes the states of jobs and queues in an operator's words.
+ */
+#ifndef JOBQ_CONSOLE_FORMAT_STATUS_H
+#define JOBQ_CONSOLE_FORMAT_STATUS_H
+
+#include "console/cli.h"
+
+/* Returns "running" for "reserved", and the name of any other state unchanged. */
+const char *jobq__state_label(const char *state);
+/* Returns how long the job has been running, or -1 unless its worker's last heartbeat lists it. */
+int64_t jobq__running_ms(const jobq_workers *workers, const jobq_info *job);
+/* Returns "paused", "active", "empty", "no worker" or "no known worker". */
+const char *jobq__queue_status(jobq__cli *cli, const jobq_workers *workers, const char *queue,
+                               const int64_t stats[JOBQ_STATS]);
+/* Explains the column RUNNING if a worker holds more jobs than it has processes. */
+void jobq__note_prefetching(const jobq__cli *cli, const jobq_workers *workers);
+
+#endif
