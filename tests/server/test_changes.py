@@ -74,7 +74,7 @@ def test_a_hostile_name_cannot_forge_a_log_line(server):
         ("/api/jobs?limit=1&limit=2", "more than once"),
         ("/api/jobs?limit=99999999999999999999", "must be an integer"),
         ("/api/jobs?limit=%ff%3Cscript%3E", 'got "\ufffd<script>"'),
-        ("/api/jobs?" + "&".join(f"p{i}=1" for i in range(17)), "more than 16 parameters"),
+        ("/api/jobs?" + "&".join(f"p{i}=1" for i in range(25)), "more than 24 parameters"),
     ],
 )
 def test_an_invalid_parameter_is_explained(server, path, message):
