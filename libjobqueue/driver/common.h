@@ -13,7 +13,9 @@
 enum {
     JOBQ__HISTORY_MAX = 10,                 /* history entries retained per job */
     JOBQ__ACTIVITY_RETENTION_MS = 86400000, /* a day */
+    JOBQ__SUMMARY_RETENTION_MS = 691200000, /* eight days, the longest of any kind of entry */
     JOBQ__EXPIRED_PER_TRIM = 1000,          /* see trim_activity in interface.h */
+    JOBQ__ENTRIES_PER_POP = 100,            /* see pop_activity */
     JOBQ__TOP_PRIORITY = 9                  /* the lowest is 0 */
 };
 
@@ -81,6 +83,7 @@ static inline jobq_slice jobq__running_bytes(const jobq_exchange *x)
     X(driver, add_activity, void *store, const jobq_activity *entries, size_t count) \
     X(driver, read_activity, void *store, jobq_activity_range *range)                \
     X(driver, trim_activity, void *store, const jobq_activity_range *range)          \
+    X(driver, pop_activity, void *store, jobq_activity_range *range)                 \
     X(driver, kv_read, void *store, jobq_kv_read *read)                              \
     X(driver, peek, void *store, jobq_peek *peek)                                    \
     X(driver, kv_commit, void *store, jobq_kv_commit *commit)                        \

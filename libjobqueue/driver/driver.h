@@ -79,6 +79,7 @@ int jobq__store_clear(jobq__store *store, jobq_clear_params *c);
 int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l);
 int jobq__store_add_activity(jobq__store *store, const jobq_activity *entries, size_t n);
 int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range);
+int jobq__store_pop_activity(jobq__store *store, jobq_activity_range *range);
 int jobq__store_trim_activity(jobq__store *store, const jobq_activity_range *range);
 int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e);
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e);

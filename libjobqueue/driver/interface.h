@@ -448,6 +448,7 @@ typedef struct {
     int64_t from_ms, weight;
     jobq_batch *out;
     jobq_activity *entries; /* output of read_activity, newest first, allocated in the batch */
+    int64_t before_ms;      /* read_activity skips the entries from this time on; 0 = none */
 } jobq_activity_range;
 
 typedef struct {
@@ -928,6 +929,10 @@ typedef struct jobq_driver {
     /* Deletes the queue's entries of the kind that are not in the range, and up to 1000 entries of
      * the kind in any queue that are older than `from_ms`. */
     int (*trim_activity)(void *store, const jobq_activity_range *range);
+    /* Deletes the queue's oldest entries of the kind until their weights add up to at least
+     * `weight`, but at most 100. Returns them in `entries`, oldest first and with empty data. No
+     * entry is returned to two callers. The range's times are ignored. */
+    int (*pop_activity)(void *store, jobq_activity_range *range);
     /* Reports problems as findings. Fails only if the store cannot be queried at all. */
     int (*diagnose)(void *store, jobq_diagnose_params *e);
     int (*kv_read)(void *store, jobq_kv_read *r);

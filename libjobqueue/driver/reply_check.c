@@ -267,6 +267,7 @@ void jobq__reply_sanitize_activity(jobq_activity_range *range)
 {
     for (jobq_activity *entry = range->entries; entry; entry = entry->next) {
         clamp(&entry->at_ms, 0, LAST_TIME_MS);
+        clamp(&entry->weight, 1, INT32_MAX);
         clamp(&entry->peak, 0, JOBQ__REPLY_NUMBER_LIMIT);
         for (int i = 0; i < JOBQ_ACTIVITY_SUMS; i++)
             clamp(&entry->sums[i], 0, JOBQ__REPLY_NUMBER_LIMIT * 16);

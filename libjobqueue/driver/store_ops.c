@@ -735,7 +735,20 @@ int jobq__store_read_activity(jobq__store *store, jobq_activity_range *range)
     int rc = range->queue.p ? check_queue(range->queue) : 0;
 
     range->entries = NULL;
+    if (range->before_ms == 0)
+        range->before_ms = INT64_MAX;
     rc = rc ? rc : CALL_DRIVER(store, read_activity, range);
+    if (rc == 0)
+        jobq__reply_sanitize_activity(range);
+    return rc;
+}
+
+int jobq__store_pop_activity(jobq__store *store, jobq_activity_range *range)
+{
+    int rc;
+
+    range->entries = NULL;
+    rc = CALL_DRIVER(store, pop_activity, range);
     if (rc == 0)
         jobq__reply_sanitize_activity(range);
     return rc;

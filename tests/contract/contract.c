@@ -1569,6 +1569,7 @@ static const struct CMUnitTest common_tests[] = {
     cmocka_unit_test(test_successor_has_its_own_retention),
     cmocka_unit_test(test_metrics_keep_a_queue_listed),
     cmocka_unit_test(test_added_activity_accumulates),
+    cmocka_unit_test(test_activity_is_paged_by_time_and_popped_oldest_first),
     cmocka_unit_test(test_activity_is_read_and_trimmed_by_weight_and_age),
     cmocka_unit_test(test_each_job_is_in_one_state),
     cmocka_unit_test(test_job_is_in_one_state_after_lease_expiry),

@@ -600,7 +600,7 @@ static void expect_activity(uint8_t kind, const char *queue, int64_t from_ms, in
                             const char *expected)
 {
     jobq_batch out = {0};
-    jobq_activity_range range = {kind, jobq__slice_text(queue), from_ms, weight, &out, NULL};
+    jobq_activity_range range = {kind, jobq__slice_text(queue), from_ms, weight, &out, NULL, 0};
     jobq__buf labels = {0};
 
     assert_ok(jobq__store_read_activity(store, &range));
@@ -663,6 +663,36 @@ void test_added_activity_accumulates(void **state)
 }
 
 /* Rule N9. */
+void test_activity_is_paged_by_time_and_popped_oldest_first(void **state)
+{
+    const int64_t now = store_now();
+    jobq_activity entries[] = {
+        activity_entry(0, "p", now - 9, "a", 1), activity_entry(0, "q", now - 5, "b", 1),
+        activity_entry(0, "q", now - 3, "c", 10), activity_entry(0, "q", now - 2, "d", 1),
+        activity_entry(1, "q", now - 9, "z", 1)};
+    jobq_batch out = {0};
+    jobq_activity_range range = {.before_ms = now - 3, .weight = 2, .out = &out};
+
+    (void)state;
+    entries[1].sums[1] = 7;
+    entries[1].data = jobq__slice_text("data");
+    assert_ok(jobq__store_add_activity(store, entries, 5));
+    assert_ok(jobq__store_read_activity(store, &range));
+    assert_int_equal(range.entries->at_ms, now - 5);
+    range.queue = entries[1].queue;
+    assert_ok(jobq__store_read_activity(store, &range));
+    assert_int_equal(range.entries->at_ms, now - 5);
+
+    assert_ok(jobq__store_pop_activity(store, &range));
+    assert_int_equal(range.entries->sums[1], 7);
+    assert_int_equal(range.entries->data.n, 0);
+    assert_int_equal(range.entries->next->at_ms, now - 3);
+    assert_null(range.entries->next->next);
+    expect_activity(0, NULL, 0, 100, "da");
+    expect_activity(1, NULL, 0, 100, "z");
+    jobq__batch_free(&out);
+}
+
 void test_activity_is_read_and_trimmed_by_weight_and_age(void **state)
 {
     const int64_t now = store_now();

@@ -29,6 +29,7 @@ void test_replace_keeps_retention(void **state);
 void test_successor_has_its_own_retention(void **state);
 void test_metrics_keep_a_queue_listed(void **state);
 void test_added_activity_accumulates(void **state);
+void test_activity_is_paged_by_time_and_popped_oldest_first(void **state);
 void test_activity_is_read_and_trimmed_by_weight_and_age(void **state);
 void test_each_job_is_in_one_state(void **state);
 void test_job_is_in_one_state_after_lease_expiry(void **state);

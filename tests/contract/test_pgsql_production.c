@@ -365,7 +365,7 @@ static const char *const operations[] = {
     "jobqueue_push_single('x', 'q', 'n', 1, 19, 0, 'k', NULL, '1', 0)",
     "jobqueue_clear('q', 100)",
     "jobqueue_queue_counts('q')",
-    "jobqueue_get_activity(3, 'q', 0, 1000)",
+    "jobqueue_get_activity(3, 'q', 0, 1000, 9000000000000)",
     "jobqueue_worker_reservations('w')",
     "jobqueue_renew('w', 3600000, '{}', '{}', NULL, 0, NULL, NULL, 0, NULL, NULL, NULL)",
     "jobqueue_maintain(100, 10, true, NULL, NULL, -1)",

@@ -60,7 +60,8 @@ static int select_entries(mysql_store *store, void *context)
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(store, SQL_ACTIVITY_GET,
                                       ARGS(int_arg(range->kind), bytes_arg(range->queue),
-                                           int_arg(range->from_ms), int_arg(range->weight)),
+                                           int_arg(range->from_ms), int_arg(range->before_ms),
+                                           int_arg(range->weight)),
                                       &rows);
 
     return rc ? rc : jobq__sql_read_activity(rows, range);
@@ -97,4 +98,28 @@ int jobq__mysql_trim_activity(void *handle, const jobq_activity_range *range)
     jobq_activity_range copy = *range;
 
     return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, delete_entries, &copy);
+}
+
+static int pop_entries(mysql_store *store, void *context)
+{
+    jobq_activity_range *range = context;
+    const mysql_arg kind = int_arg(range->kind), queue = bytes_arg(range->queue);
+    const jobq_activity *last;
+    jobq__sql_rows *rows;
+    int rc = jobq__mysql_select(store, SQL_OLDEST_ACTIVITY_LOCK,
+                                ARGS(kind, queue, int_arg(JOBQ__ENTRIES_PER_POP)), &rows);
+
+    rc = rc ? rc : jobq__sql_read_activity(rows, range);
+    if (rc != 0 || !range->entries)
+        return rc;
+    for (last = range->entries; last->next;)
+        last = last->next;
+    return jobq__mysql_run(store, SQL_EXCESS_ACTIVITY_DELETE,
+                           ARGS(kind, queue, int_arg(last->at_ms), bytes_arg(last->label)));
+}
+
+int jobq__mysql_pop_activity(void *handle, jobq_activity_range *range)
+{
+    return jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN, pop_entries,
+                                     range);
 }

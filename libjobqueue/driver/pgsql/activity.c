@@ -45,6 +45,7 @@ int jobq__pgsql_read_activity(void *store, jobq_activity_range *range)
     int rc;
 
     add_range(&args, range);
+    jobq__pgsql_add_int(&args, range->before_ms);
     rc = jobq__pgsql_call(store, SQL_GET_ACTIVITY, &args, PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_activity(&rows.base, range));
 }
@@ -56,4 +57,18 @@ int jobq__pgsql_trim_activity(void *store, const jobq_activity_range *range)
     add_range(&args, range);
     jobq__pgsql_add_int(&args, JOBQ__EXPIRED_PER_TRIM);
     return jobq__pgsql_call_integers(store, SQL_TRIM_ACTIVITY, &args, PG_SAFE_TO_RETRY, NULL, 0);
+}
+
+int jobq__pgsql_pop_activity(void *store, jobq_activity_range *range)
+{
+    pgsql_params args = {0};
+    pgsql_rows rows;
+    int rc;
+
+    jobq__pgsql_add_int(&args, range->kind);
+    jobq__pgsql_add_text(&args, range->queue);
+    jobq__pgsql_add_int(&args, range->weight);
+    jobq__pgsql_add_int(&args, JOBQ__ENTRIES_PER_POP);
+    rc = jobq__pgsql_call(store, SQL_POP_ACTIVITY, &args, PG_REPORT_UNKNOWN, &rows);
+    return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_activity(&rows.base, range));
 }

@@ -31,13 +31,14 @@ int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t 
 }
 
 static void begin_range_script(rds_store *store, rds_script_id id, const jobq_activity_range *range,
-                               size_t more_args)
+                               int64_t last_arg)
 {
-    jobq__redis_begin_script(store, id, NULL, 0, 4 + more_args);
+    jobq__redis_begin_script(store, id, NULL, 0, 5);
     jobq__redis_add_int(&store->conn, range->kind);
     jobq__redis_add_slice(&store->conn, range->queue);
     jobq__redis_add_int(&store->conn, range->from_ms);
     jobq__redis_add_int(&store->conn, range->weight);
+    jobq__redis_add_int(&store->conn, last_arg);
 }
 
 /* Returns NULL if out of memory. */
@@ -60,7 +61,8 @@ static jobq_activity *read_entry(const rds_reply *reply, const jobq_activity_ran
                                                                                             : NULL;
 }
 
-int jobq__redis_read_activity(void *handle, jobq_activity_range *range)
+static int fetch_entries(void *handle, rds_script_id id, jobq_activity_range *range,
+                         int64_t last_arg)
 {
     jobq_activity **link = &range->entries;
     rds_reply *reply;
@@ -68,8 +70,9 @@ int jobq__redis_read_activity(void *handle, jobq_activity_range *range)
 
     if (rc < 0)
         return rc;
-    begin_range_script(handle, RDS_SCRIPT_READ_ACTIVITY, range, /* more_args */ 0);
-    rc = jobq__redis_call(handle, &reply, RDS_IDEMPOTENT);
+    begin_range_script(handle, id, range, last_arg);
+    rc = jobq__redis_call(handle, &reply,
+                          id == RDS_SCRIPT_READ_ACTIVITY ? RDS_IDEMPOTENT : RDS_NOT_IDEMPOTENT);
     for (size_t i = 0; rc == 0 && i < reply->count; i++) {
         *link = read_entry(reply->item[i], range);
         if (!*link)
@@ -79,6 +82,16 @@ int jobq__redis_read_activity(void *handle, jobq_activity_range *range)
     return rc;
 }
 
+int jobq__redis_read_activity(void *handle, jobq_activity_range *range)
+{
+    return fetch_entries(handle, RDS_SCRIPT_READ_ACTIVITY, range, range->before_ms);
+}
+
+int jobq__redis_pop_activity(void *handle, jobq_activity_range *range)
+{
+    return fetch_entries(handle, RDS_SCRIPT_POP_ACTIVITY, range, JOBQ__ENTRIES_PER_POP);
+}
+
 int jobq__redis_trim_activity(void *handle, const jobq_activity_range *range)
 {
     rds_store *store = handle;
@@ -86,7 +99,6 @@ int jobq__redis_trim_activity(void *handle, const jobq_activity_range *range)
 
     if (rc < 0)
         return rc;
-    begin_range_script(store, RDS_SCRIPT_TRIM_ACTIVITY, range, /* more_args */ 1);
-    jobq__redis_add_int(&store->conn, JOBQ__EXPIRED_PER_TRIM);
+    begin_range_script(store, RDS_SCRIPT_TRIM_ACTIVITY, range, JOBQ__EXPIRED_PER_TRIM);
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }

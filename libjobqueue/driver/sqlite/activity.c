@@ -41,8 +41,9 @@ int jobq__sqlite_read_activity(void *store, jobq_activity_range *range)
 
     if (rc < 0)
         return rc;
-    rows = jobq__sqlite_query(
-        store, sql, ARGS(INTEGER(range->kind), INTEGER(range->from_ms), STRING(range->queue)));
+    rows = jobq__sqlite_query(store, sql,
+                              ARGS(INTEGER(range->kind), INTEGER(range->from_ms),
+                                   INTEGER(range->before_ms), STRING(range->queue)));
     rc = jobq__sqlite_end_query(&rows, jobq__sql_read_activity(&rows.base, range));
     return jobq__sqlite_leave(store, rc);
 }
@@ -63,4 +64,28 @@ int jobq__sqlite_trim_activity(void *store, const jobq_activity_range *range)
             store, SQL_DELETE_EXCESS_ACTIVITY,
             ARGS(INTEGER(range->kind), STRING(range->queue), INTEGER(range->weight)));
     return jobq__sqlite_leave_transaction(store, rc);
+}
+
+static int pop_entries(sqlite_store *store, jobq_activity_range *range)
+{
+    sqlite_rows rows = jobq__sqlite_query(
+        store, SQL_GET_OLDEST_ACTIVITY,
+        ARGS(INTEGER(range->kind), STRING(range->queue), INTEGER(JOBQ__ENTRIES_PER_POP)));
+    int rc = jobq__sqlite_end_query(&rows, jobq__sql_read_activity(&rows.base, range));
+
+    for (const jobq_activity *e = range->entries; e && rc == 0; e = e->next)
+        rc = jobq__sqlite_execute(
+            store, SQL_DELETE_ACTIVITY,
+            ARGS(INTEGER(e->kind), STRING(e->queue), INTEGER(e->at_ms), BLOB(e->label)));
+    return rc;
+}
+
+int jobq__sqlite_pop_activity(void *store, jobq_activity_range *range)
+{
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
+    return jobq__sqlite_leave_transaction(store, rc == 0 ? pop_entries(store, range) : rc);
 }

@@ -149,6 +149,7 @@ FAKE(control, jobq_control)
 FAKE(clear, jobq_clear_params)
 FAKE(capacity, jobq_capacity_params)
 FAKE(read_activity, jobq_activity_range)
+FAKE(pop_activity, jobq_activity_range)
 FAKE(trim_activity, const jobq_activity_range)
 FAKE(diagnose, jobq_diagnose_params)
 
@@ -234,6 +235,7 @@ static const jobq_driver fake = {
     .capacity = fake_capacity,
     .add_activity = fake_add_activity,
     .read_activity = fake_read_activity,
+    .pop_activity = fake_pop_activity,
     .trim_activity = fake_trim_activity,
     .diagnose = fake_diagnose,
     .kv_read = fake_kv_read,

@@ -7,18 +7,13 @@
 --   ARGV[2]  queue name, or "" for all queues
 --   ARGV[3]  earliest time
 --   ARGV[4]  weight
+--   ARGV[5]  time from which entries are skipped
 --
 -- Returns one list per entry: queue name, label, time, weight, four sums, peak, data.
 
 --- @include "includes/activity"
 
-local kind, reply = ARGV[1], {}
+local kind, name, since, weight, before = unpack(ARGV)
+local ids = newest_activity(activity_index(kind, name), since, before, weight)
 
-for _, id in ipairs(newest_activity(activity_index(kind, ARGV[2]), ARGV[3], ARGV[4])) do
-    local weight, at, name, label = parse_activity_id(id)
-    local value = read_activity_value(kind, id)
-    if value[1] then
-        reply[#reply + 1] = {name, label, at, weight, unpack(value)}
-    end
-end
-return reply
+return read_activity_entries(kind, ids)

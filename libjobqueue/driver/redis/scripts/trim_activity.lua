@@ -17,17 +17,9 @@
 local kind, name, since, weight, max_expired = unpack(ARGV)
 local all = activity_index(kind, '')
 
-local function delete_entries(ids)
-    for _, id in ipairs(ids) do
-        local _, _, its_queue = parse_activity_id(id)
-        call('HDEL', activity_values(kind), id)
-        call('ZREM', all, id)
-        call('ZREM', activity_index(kind, its_queue), id)
-    end
-end
-
-delete_entries(call('ZRANGEBYSCORE', all, '-inf', '(' .. since, 'LIMIT', 0, max_expired))
+delete_activity(kind, call('ZRANGEBYSCORE', all, '-inf', '(' .. since, 'LIMIT', 0, max_expired))
 if name ~= '' then
     local index = activity_index(kind, name)
-    delete_entries(call('ZRANGE', index, #newest_activity(index, since, weight), -1, 'REV'))
+    local kept = newest_activity(index, since, '+inf', weight)
+    delete_activity(kind, call('ZRANGE', index, #kept, -1, 'REV'))
 end

@@ -12,18 +12,19 @@ ON DUPLICATE KEY UPDATE sum1 = sum1 + VALUES(sum1), sum2 = sum2 + VALUES(sum2),
 
 -- name: activity_get
 -- No weight is below 1, so the weight also limits the number of rows.
--- params: kind, queue, since, weight
+-- params: kind, queue, since, before, weight
 SELECT a.queue, a.label, a.at, a.weight, a.sum1, a.sum2, a.sum3, a.sum4, a.peak, a.data
 FROM (
     SELECT queue, at, label,
         SUM(weight) OVER (ORDER BY at DESC, queue DESC, label DESC) - weight AS newer
     FROM (
         (SELECT queue, at, label, weight FROM jobqueue_activity FORCE INDEX (PRIMARY)
-         WHERE kind = :kind AND queue = :queue AND at >= :since
+         WHERE kind = :kind AND queue = :queue AND at >= :since AND at < :before
          ORDER BY at DESC, label DESC LIMIT :weight)
         UNION ALL
         (SELECT queue, at, label, weight FROM jobqueue_activity FORCE INDEX (jobqueue_activity_at)
-         WHERE kind = :kind AND :queue IS NULL AND at >= :since ORDER BY at DESC LIMIT :weight)
+         WHERE kind = :kind AND :queue IS NULL AND at >= :since AND at < :before
+         ORDER BY at DESC LIMIT :weight)
     ) newest
 ) w STRAIGHT_JOIN jobqueue_activity a FORCE INDEX (PRIMARY)
     ON a.kind = :kind AND a.queue = w.queue AND a.at = w.at AND a.label = w.label
@@ -45,3 +46,9 @@ WHERE kind = :kind AND queue = :queue AND (at < :at OR (at = :at AND label <= :l
 -- name: old_activity_delete
 -- params: kind, since, limit
 DELETE FROM jobqueue_activity WHERE kind = :kind AND at < :since LIMIT :limit;
+
+-- name: oldest_activity_lock
+-- params: kind, queue, limit
+SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, ''
+FROM jobqueue_activity FORCE INDEX (PRIMARY) WHERE kind = :kind AND queue = :queue
+ORDER BY at, label LIMIT :limit FOR UPDATE;

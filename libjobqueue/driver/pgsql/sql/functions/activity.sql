@@ -24,18 +24,19 @@ END $$;
 
 -- A NULL queue selects all queues.
 CREATE OR REPLACE FUNCTION @.get_activity(
-    of_kind bigint, queue_name text, since bigint, max_weight bigint
+    of_kind bigint, queue_name text, since bigint, max_weight bigint, before_ms bigint
 ) RETURNS SETOF @.activity LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 DECLARE
     entry @.activity;
     newest refcursor;
 BEGIN
     IF queue_name IS NULL THEN
-        OPEN newest FOR SELECT * FROM @.activity a WHERE a.kind = of_kind AND a.at >= since
+        OPEN newest FOR SELECT * FROM @.activity a
+            WHERE a.kind = of_kind AND a.at >= since AND a.at < before_ms
             ORDER BY a.at DESC;
     ELSE
         OPEN newest FOR SELECT * FROM @.activity a
-            WHERE a.kind = of_kind AND a.queue = queue_name AND a.at >= since
+            WHERE a.kind = of_kind AND a.queue = queue_name AND a.at >= since AND a.at < before_ms
             ORDER BY a.at DESC, a.label DESC;
     END IF;
     WHILE max_weight > 0 LOOP
@@ -63,4 +64,24 @@ BEGIN
                 FROM @.activity e WHERE e.kind = of_kind AND e.queue = queue_name) w
             WHERE w.newer >= max_weight))
         FOR UPDATE SKIP LOCKED));
+END $$;
+
+CREATE OR REPLACE FUNCTION @.pop_activity(
+    of_kind bigint, queue_name text, max_weight bigint, max_entries bigint
+) RETURNS SETOF @.activity LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    entry @.activity;
+BEGIN
+    SET LOCAL synchronous_commit = off;
+    FOR i IN 1..max_entries LOOP
+        DELETE FROM @.activity a WHERE a.ctid = (
+            SELECT x.ctid FROM @.activity x WHERE x.kind = of_kind AND x.queue = queue_name
+            ORDER BY x.at, x.label LIMIT 1 FOR UPDATE SKIP LOCKED)
+        RETURNING a.kind, a.at, a.weight, a.sum1, a.sum2, a.sum3, a.sum4, a.peak, a.queue, a.label,
+            ''::bytea INTO entry;
+        EXIT WHEN NOT FOUND;
+        RETURN NEXT entry;
+        max_weight := max_weight - greatest(entry.weight, 1);
+        EXIT WHEN max_weight <= 0;
+    END LOOP;
 END $$;

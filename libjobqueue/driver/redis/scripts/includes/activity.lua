@@ -26,16 +26,45 @@ end
 -- Returns a list of the five numbers and the data, which is empty if the entry is missing.
 local function read_activity_value(kind, id)
     local value = call('HGET', activity_values(kind), id) or ''
-    return {value:match('^(%d+) (%d+) (%d+) (%d+) (%d+) (.*)$')}
+    local fields = {value:match('^(%d+) (%d+) (%d+) (%d+) (%d+) ()')}
+    fields[6] = fields[6] and value:sub(fields[6]) -- a pattern would visit every byte
+    return fields
 end
 
--- Returns the newest ids from `since` on whose weights add up to at least `weight`.
-local function newest_activity(index, since, weight)
-    local ids = call('ZRANGE', index, '+inf', since, 'BYSCORE', 'REV', 'LIMIT', 0, weight)
-    local newest, left = {}, tonumber(weight)
-    while left > 0 and #newest < #ids do
-        newest[#newest + 1] = ids[#newest + 1]
-        left = left - parse_activity_id(newest[#newest])
+-- Returns one list per entry: queue name, label, time, weight, four sums, peak, data.
+local function read_activity_entries(kind, ids)
+    local entries = {}
+    for _, id in ipairs(ids) do
+        local weight, at, name, label = parse_activity_id(id)
+        local value = read_activity_value(kind, id)
+        if value[1] then
+            entries[#entries + 1] = {name, label, at, weight, unpack(value)}
+        end
     end
-    return newest
+    return entries
+end
+
+-- Returns the first ids whose weights add up to at least `weight`.
+local function first_activity(ids, weight)
+    local first, left = {}, tonumber(weight)
+    while left > 0 and #first < #ids do
+        first[#first + 1] = ids[#first + 1]
+        left = left - parse_activity_id(first[#first])
+    end
+    return first
+end
+
+-- The same for the newest ids between two times.
+local function newest_activity(index, since, before, weight)
+    local ids = call('ZRANGE', index, '(' .. before, since, 'BYSCORE', 'REV', 'LIMIT', 0, weight)
+    return first_activity(ids, weight)
+end
+
+local function delete_activity(kind, ids)
+    for _, id in ipairs(ids) do
+        local _, _, name = parse_activity_id(id)
+        call('HDEL', activity_values(kind), id)
+        call('ZREM', activity_index(kind, ''), id)
+        call('ZREM', activity_index(kind, name), id)
+    end
 end

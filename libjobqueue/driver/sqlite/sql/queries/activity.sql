@@ -11,14 +11,16 @@ ON CONFLICT DO UPDATE SET sum1 = sum1 + excluded.sum1, sum2 = sum2 + excluded.su
     data = excluded.data;
 
 -- name: get_queue_activity
--- params: kind, since, queue
+-- params: kind, since, before, queue
 SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, data FROM jobqueue_activity
-WHERE kind = :kind AND queue = :queue AND at >= :since ORDER BY at DESC, label DESC;
+WHERE kind = :kind AND queue = :queue AND at >= :since AND at < :before
+ORDER BY at DESC, label DESC;
 
 -- name: get_all_activity
--- params: kind, since
+-- params: kind, since, before
 SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, data FROM jobqueue_activity
-WHERE kind = :kind AND at >= :since ORDER BY at DESC;
+WHERE kind = :kind AND at >= :since AND at < :before
+ORDER BY at DESC;
 
 -- name: delete_excess_activity
 -- params: kind, queue, weight
@@ -32,3 +34,12 @@ DELETE FROM jobqueue_activity WHERE rowid IN (
 -- params: kind, since, limit
 DELETE FROM jobqueue_activity WHERE rowid IN (
     SELECT rowid FROM jobqueue_activity WHERE kind = :kind AND at < :since LIMIT :limit);
+
+-- name: get_oldest_activity
+-- params: kind, queue, limit
+SELECT queue, label, at, weight, sum1, sum2, sum3, sum4, peak, '' FROM jobqueue_activity
+WHERE kind = :kind AND queue = :queue ORDER BY at, label LIMIT :limit;
+
+-- name: delete_activity
+-- params: kind, queue, at, label
+DELETE FROM jobqueue_activity WHERE kind = :kind AND queue = :queue AND at = :at AND label = :label;
