@@ -59,6 +59,8 @@ const jobq__option jobq__options[] = {
     {"capacity", JOBQ__TYPE_INT, C, COMMON, FIELD(capacity), RANGE_0(0, 1000000000000, "no limit"),
      "0", NULL, NULL,
      "maximum number of jobs per queue; applied on push if the queue never had a capacity"},
+    {"history_size", JOBQ__TYPE_MEGABYTES, C, ADVANCED, FIELD(history_mb), RANGE_0(0, 256, "none"),
+     "8", NULL, NULL, "size of each queue's history of done jobs; the workers' value applies"},
     {"migrate", JOBQ__TYPE_BOOL, C, ADVANCED, FIELD(migrate), FORMAT("true or false"), "true", NULL,
      NULL, "create or upgrade the schema on first use"},
     {"persistent", JOBQ__TYPE_BOOL, C, ADVANCED, FIELD(persistent), FORMAT("true or false"), "true",

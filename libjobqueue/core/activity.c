@@ -1,30 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
  * Buffers the activity log by queue (activity.h). Recording a job copies its summary and updates
- * the counters of its name. However many jobs complete, a flush writes only the newest of each
- * queue.
+ * the counters of its name.
  */
 #include "core/activity.h"
 
 #include <jobqueue/sys/array.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "core/job/job_error.h"
 #include "core/job/origin.h"
-#include "driver/codec.h"
 #include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/rng.h"
+#include "util/str.h"
 
 enum {
     MINUTE_MS = 60000,
-    JOBS_PER_CHUNK = 100,
-    CHUNKS = JOBQ_RECENT_PER_QUEUE / JOBS_PER_CHUNK + 1, /* the newest may be almost empty */
     HEADER_MAX = 8192,
     ARGUMENTS_MAX_BYTES = 2048,
-    ENTRIES_PER_WRITE = 256,
     KEPT_NAMES = (JOBQ_NAMES_PER_QUEUE + 1) * (JOBQ__ACTIVITY_RETENTION_MS / JOBQ__NAME_PERIOD_MS),
     /* A process that ends sooner never counts its queues. */
     FIRST_SAMPLE_MS = 5000,
@@ -33,25 +28,20 @@ enum {
 };
 
 /* The weight of each kind that the store keeps for a queue. */
-static const int64_t kept_weight[] = {[JOBQ__ACTIVITY_RECENT] = JOBQ_RECENT_PER_QUEUE,
-                                      [JOBQ__ACTIVITY_NAME] = KEPT_NAMES,
-                                      [JOBQ__ACTIVITY_USAGE] = KEPT_NAMES};
+static const int64_t kept_weight[] = {
+    [JOBQ__ACTIVITY_NAME] = KEPT_NAMES, [JOBQ__ACTIVITY_USAGE] = KEPT_NAMES};
 
 typedef struct {
     jobq_activity attempts, usage;
+    /* The peak and the data of the JOBQ__ACTIVITY_FAILURE entry, if an attempt has failed. */
+    int64_t failed_at_ms;
+    size_t failure_size;
+    char failure[JOBQ_ID_SIZE + JOBQ__JOB_ERROR_CLASS_MAX + 1];
 } name_entries;
-
-/* The summaries that become one entry. */
-typedef struct {
-    jobq__buf data;
-    int64_t count, at_ms;
-    char label[5];
-} chunk;
 
 struct jobq__queue_activity {
     jobq_slice name;
-    chunk chunks[CHUNKS]; /* a ring buffer */
-    size_t newest_chunk;
+    jobq__history_buffer history;
     /* The entries of the job names in this period, sorted by label. They stay after a flush,
      * with their weight and counters reset, so that the limit applies to the whole period. */
     name_entries *names;
@@ -63,128 +53,6 @@ struct jobq__queue_activity {
 };
 
 /* ---- summaries ------------------------------------------------------------------------------- */
-
-#define SUMMARY_NUMBERS(a)                                                                 \
-    {                                                                                      \
-        &(a)->version, &(a)->priority, &(a)->counters.deliveries, &(a)->counters.failures, \
-            &(a)->counters.crashes, &(a)->counters.releases, &(a)->enqueued_at_ms,         \
-            &(a)->ended_at_ms, &(a)->wait_ms, &(a)->run_us, &(a)->tracked, &(a)->dedup_ms, \
-            &(a)->usage.cpu_us, &(a)->usage.peak_kb                                        \
-    }
-#define SUMMARY_STRINGS(a)                                               \
-    {                                                                    \
-        &(a)->id, &(a)->name, &(a)->header, &(a)->group, &(a)->arguments \
-    }
-
-/* Numbers have seven bits per byte, lowest first. The top bit is set in all bytes but the last. */
-static char *put_number(char *out, int64_t number)
-{
-    uint64_t bits = number > 0 ? (uint64_t)number : 0;
-
-    for (; bits > 0x7f; bits >>= 7)
-        *out++ = (char)(bits | 0x80);
-    *out++ = (char)bits;
-    return out;
-}
-
-static int64_t take_number(jobq__decoder *in)
-{
-    int64_t number = 0;
-
-    for (int shift = 0; shift < 49; shift += 7) { /* small enough that sums cannot overflow */
-        const uint8_t byte = jobq__decode_byte(in);
-
-        number |= (int64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80)
-            return number;
-    }
-    in->failed = true;
-    return 0;
-}
-
-/* Writes the numbers, and then each string after its length. Returns false if out of memory. */
-static bool write_summary(jobq__buf *out, const jobq__ended_attempt *attempt)
-{
-    enum { NUMBER_MAX = 10 };
-    const int64_t *const numbers[] = SUMMARY_NUMBERS(attempt);
-    const jobq_slice *const strings[] = SUMMARY_STRINGS(attempt);
-    size_t size = JOBQ_ARRAY_LENGTH(numbers) * NUMBER_MAX;
-    char *end;
-
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
-        size += NUMBER_MAX + strings[i]->n;
-    if (!jobq__buf_reserve(out, size))
-        return false;
-    end = out->p + out->n;
-#pragma GCC unroll 16 /* this runs for every job, and then needs no array of pointers */
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
-        end = put_number(end, *numbers[i]);
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
-        end = put_number(end, (int64_t)strings[i]->n);
-        if (strings[i]->n > 0)
-            memcpy(end, strings[i]->p, strings[i]->n);
-        end += strings[i]->n;
-    }
-    out->n = (size_t)(end - out->p);
-    return true;
-}
-
-bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out)
-{
-    int64_t *const numbers[] = SUMMARY_NUMBERS(out);
-    jobq_slice *const strings[] = SUMMARY_STRINGS(out);
-    jobq__decoder in = jobq__decoder_of(*data);
-
-    *out = (jobq__ended_attempt){0};
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
-        *numbers[i] = take_number(&in);
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
-        const size_t n = (size_t)take_number(&in);
-
-        if (in.failed || n > in.n)
-            return false;
-        *strings[i] = jobq__slice(n ? in.p : NULL, n);
-        in.p += n;
-        in.n -= n;
-    }
-    *data = jobq__slice(in.p, in.n);
-    return out->id.n > 0;
-}
-
-int jobq__summaries_delete(jobq__store *store, jobq_slice queue,
-                           int (*selects)(void *context, const jobq__ended_attempt *summary),
-                           void *context)
-{
-    jobq_batch batch = {0};
-    jobq_activity_range range = {
-        .kind = JOBQ__ACTIVITY_RECENT, .queue = queue, .weight = INT32_MAX, .out = &batch};
-    int rc = jobq__store_read_activity(store, &range);
-
-    for (jobq_activity *entry = range.entries; entry && rc == 0; entry = entry->next) {
-        jobq__ended_attempt job;
-        jobq__buf kept = {0};
-        bool is_changed = false;
-
-        for (jobq_slice data = entry->data; rc == 0 && jobq__summary_read(&data, &job);) {
-            int selected;
-
-            job.queue = entry->queue;
-            selected = selects(context, &job);
-            is_changed |= selected > 0;
-            if (selected < 0)
-                rc = selected;
-            else if (!selected && !write_summary(&kept, &job))
-                rc = jobq__error_nomem();
-        }
-        if (rc == 0 && is_changed) {
-            entry->data = jobq__slice(kept.p ? kept.p : "", kept.n);
-            rc = jobq__store_add_activity(store, entry, 1);
-        }
-        jobq__buf_free(&kept);
-    }
-    jobq__batch_free(&batch);
-    return rc;
-}
 
 /* The context is the application's data, and like the payload it must not outlive the job. Only
  * the entries stay by which an erasure finds the summary. */
@@ -325,6 +193,17 @@ static name_entries *find_name(jobq__queue_activity *queue, jobq_slice name)
     return &names[i];
 }
 
+static void note_failure(name_entries *name, const jobq__ended_attempt *attempt)
+{
+    const jobq_slice id = attempt->id, error = attempt->error_class;
+    const size_t n = jobq__str_one_line(name->failure, JOBQ_ID_SIZE, id.p, id.n) + 1;
+
+    name->failure_size = n + jobq__job_error_sanitize(name->failure + n, JOBQ__JOB_ERROR_CLASS_MAX,
+                                                      error.p ? error : jobq__slice("", 0));
+    name->failed_at_ms = attempt->ended_at_ms;
+    name->attempts.sums[JOBQ__SUM_FAILED]++;
+}
+
 static void count_name(jobq__queue_activity *queue, const jobq__ended_attempt *attempt,
                        bool is_done, bool is_failure)
 {
@@ -337,7 +216,8 @@ static void count_name(jobq__queue_activity *queue, const jobq__ended_attempt *a
         entry->at_ms = attempt->ended_at_ms / JOBQ__NAME_PERIOD_MS * JOBQ__NAME_PERIOD_MS;
     entry->weight = 1;
     entry->sums[JOBQ__SUM_DONE] += is_done;
-    entry->sums[JOBQ__SUM_FAILED] += is_failure;
+    if (is_failure)
+        note_failure(entries, attempt);
     if (attempt->run_us < 0)
         return;
     entry->sums[JOBQ__SUM_RUNS]++;
@@ -354,20 +234,6 @@ static void count_name(jobq__queue_activity *queue, const jobq__ended_attempt *a
         entries->usage.peak = attempt->usage.peak_kb;
 }
 
-static void add_summary(jobq__queue_activity *queue, const jobq__ended_attempt *summary)
-{
-    chunk *newest = &queue->chunks[queue->newest_chunk];
-
-    if (newest->count == JOBS_PER_CHUNK) {
-        queue->newest_chunk = (queue->newest_chunk + 1) % CHUNKS;
-        newest = &queue->chunks[queue->newest_chunk];
-        jobq__buf_reset(&newest->data);
-        newest->count = 0;
-    }
-    newest->count += write_summary(&newest->data, summary);
-    newest->at_ms = summary->ended_at_ms;
-}
-
 void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *attempt, bool is_done,
                         bool is_failure)
 {
@@ -380,78 +246,57 @@ void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *att
     if (is_done) {
         const jobq__ended_attempt summary = summarize(activity, attempt);
 
-        add_summary(queue, &summary);
+        jobq__history_add(&queue->history, &summary);
     }
 }
 
 /* ---- flushing -------------------------------------------------------------------------------- */
 
-static int compare_entries(const void *left, const void *right)
+static void collect_failure(const name_entries *name, jobq__buf *out)
 {
-    const jobq_activity *a = left, *b = right;
-    int order = a->kind - b->kind;
+    jobq_activity entry = name->attempts;
 
-    order = order ? order : jobq__slice_compare(a->queue, b->queue);
-    order = order ? order : (a->at_ms > b->at_ms) - (a->at_ms < b->at_ms);
-    return order ? order : jobq__slice_compare(a->label, b->label);
-}
-
-void jobq__activity_sort(jobq_activity *entries, size_t count)
-{
-    if (count > 0)
-        qsort(entries, count, sizeof(*entries), compare_entries);
+    entry.kind = JOBQ__ACTIVITY_FAILURE;
+    entry.peak = name->failed_at_ms;
+    entry.data = jobq__slice(name->failure, name->failure_size);
+    jobq__buf_add(out, &entry, sizeof(entry));
 }
 
 /* Appends the queue's unwritten entries, which borrow its memory, to the array in `out`. */
 static void collect_entries(jobq__queue_activity *queue, jobq__buf *out)
 {
-    const size_t start = out->n;
-    /* The labels differ between workers, and order the chunks that end at the same time. */
-    const uint32_t writer = (uint32_t)jobq__rng_u64();
-
-    for (size_t i = 1; i <= CHUNKS; i++) {
-        chunk *c = &queue->chunks[(queue->newest_chunk + i) % CHUNKS];
-        const jobq_activity entry = {.kind = JOBQ__ACTIVITY_RECENT,
-                                     .queue = queue->name,
-                                     .label = {c->label, sizeof(c->label)},
-                                     .at_ms = c->at_ms,
-                                     .weight = c->count,
-                                     .data = {c->data.p, c->data.n}};
-
-        memcpy(c->label, &writer, sizeof(writer));
-        c->label[sizeof(writer)] = (char)i;
-        if (c->count > 0)
-            jobq__buf_add(out, &entry, sizeof(entry));
-    }
+    jobq__history_collect(&queue->history, queue->name, out);
     for (size_t i = 0; i < queue->name_count; i++) {
-        if (queue->names[i].attempts.weight > 0)
-            jobq__buf_add(out, &queue->names[i].attempts, sizeof(jobq_activity));
-        if (queue->names[i].usage.weight > 0)
-            jobq__buf_add(out, &queue->names[i].usage, sizeof(jobq_activity));
-    }
-    for (size_t offset = start; offset < out->n; offset += sizeof(jobq_activity)) {
-        const jobq_activity *entry = (const void *)(out->p + offset);
+        const name_entries *name = &queue->names[i];
 
-        queue->until_trim[entry->kind] -= entry->weight;
+        if (name->attempts.weight > 0)
+            jobq__buf_add(out, &name->attempts, sizeof(jobq_activity));
+        if (name->usage.weight > 0)
+            jobq__buf_add(out, &name->usage, sizeof(jobq_activity));
+        if (name->attempts.sums[JOBQ__SUM_FAILED] > 0)
+            collect_failure(name, out);
+        queue->until_trim[JOBQ__ACTIVITY_NAME] -= name->attempts.weight;
+        queue->until_trim[JOBQ__ACTIVITY_USAGE] -= name->usage.weight;
     }
 }
 
-static int write_entries(jobq__store *store, jobq_activity *entries, size_t count)
+/* Deletes some expired entries of any queue. */
+static int delete_expired(jobq__store *store, uint8_t kind, int64_t now_ms)
 {
-    int rc = 0;
+    jobq_activity_range range = {.kind = kind, .from_ms = now_ms - JOBQ__ACTIVITY_RETENTION_MS};
 
-    jobq__activity_sort(entries, count);
-    for (size_t i = 0; i < count && rc == 0; i += ENTRIES_PER_WRITE)
-        rc = jobq__store_add_activity(
-            store, entries + i, count - i < ENTRIES_PER_WRITE ? count - i : ENTRIES_PER_WRITE);
-    return rc;
+    if (kind == JOBQ__ACTIVITY_RECENT || kind == JOBQ__ACTIVITY_TOTALS)
+        range.from_ms = jobq__history_start_ms(now_ms);
+    else if (kind == JOBQ__ACTIVITY_FAILURE)
+        range.from_ms = now_ms - 2 * (int64_t)JOBQ__NAME_PERIOD_MS;
+    return jobq__store_trim_activity(store, &range);
 }
 
-/* Trimming reads all of a queue's entries, so it is done after the first write of a process, and
- * then whenever that has added another tenth of what is kept. */
+/* Trimming the names reads all of a queue's entries, so it is done after the first write of a
+ * process, and then whenever that has added another tenth of what is kept. */
 static int trim_queue(jobq__queue_activity *queue, jobq__store *store, int64_t now_ms)
 {
-    int rc = 0;
+    int rc = jobq__history_trim(&queue->history, store, queue->name, now_ms);
 
     for (size_t kind = 0; kind < JOBQ_ARRAY_LENGTH(kept_weight) && rc == 0; kind++) {
         const jobq_activity_range kept = {.kind = (uint8_t)kind,
@@ -467,17 +312,9 @@ static int trim_queue(jobq__queue_activity *queue, jobq__store *store, int64_t n
     return rc;
 }
 
-static void clear_chunks(jobq__queue_activity *queue)
-{
-    for (size_t i = 0; i < CHUNKS; i++) {
-        jobq__buf_free(&queue->chunks[i].data);
-        queue->chunks[i] = (chunk){0};
-    }
-}
-
 static void free_queue(jobq__queue_activity *queue)
 {
-    clear_chunks(queue);
+    jobq__history_clear(&queue->history);
     jobq__arena_free(&queue->labels);
     jobq__free(queue->names);
     jobq__free(queue);
@@ -499,7 +336,7 @@ static void reset_queues(jobq__activity *activity)
             free_queue(queue);
             continue;
         }
-        clear_chunks(queue);
+        jobq__history_clear(&queue->history);
         if (is_new_period) {
             queue->name_count = 0;
             jobq__arena_free(&queue->labels);
@@ -513,21 +350,20 @@ static void reset_queues(jobq__activity *activity)
 
 int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
 {
+    static const uint8_t untrimmed[] = {JOBQ_ACTIVITY_METRICS, JOBQ__ACTIVITY_RECENT,
+                                        JOBQ__ACTIVITY_TOTALS, JOBQ__ACTIVITY_FAILURE};
     jobq__buf entries = {0};
     int rc;
 
     for (size_t i = 0; i < activity->count; i++)
         collect_entries(activity->queues[i], &entries);
-    rc = write_entries(store, (void *)entries.p, entries.n / sizeof(jobq_activity));
-    jobq__buf_free(&entries);
+    rc = jobq__activity_write(store, &entries);
     for (size_t i = 0; i < activity->count && rc == 0; i++)
         rc = trim_queue(activity->queues[i], store, activity->now_ms);
     /* record_backlog does this too, but not in a process that ends within seconds. */
     if (rc == 0 && activity->period != activity->now_ms / JOBQ__NAME_PERIOD_MS)
-        rc = jobq__store_trim_activity(
-            store,
-            &(jobq_activity_range){.kind = JOBQ_ACTIVITY_METRICS,
-                                   .from_ms = activity->now_ms - JOBQ__ACTIVITY_RETENTION_MS});
+        for (size_t i = 0; i < sizeof(untrimmed) && rc == 0; i++)
+            rc = delete_expired(store, untrimmed[i], activity->now_ms);
     reset_queues(activity);
     return rc;
 }
@@ -569,9 +405,8 @@ static void record_backlog(jobq__store *store, jobq_slice queue, jobq_batch *bat
     if (entry.peak == 0 && range.entries && range.entries->peak == 0)
         return;
     rc = jobq__store_add_activity(store, &entry, 1);
-    range = (jobq_activity_range){.from_ms = entry.at_ms - JOBQ__ACTIVITY_RETENTION_MS};
-    for (; range.kind < JOBQ__ACTIVITY_KINDS && rc == 0; range.kind++)
-        rc = jobq__store_trim_activity(store, &range);
+    for (int kind = 0; kind < JOBQ__ACTIVITY_KINDS && rc == 0; kind++)
+        rc = delete_expired(store, (uint8_t)kind, entry.at_ms);
 }
 
 int64_t jobq__activity_sample_backlog(jobq__activity *activity, jobq__store *store,

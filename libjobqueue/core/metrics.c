@@ -105,7 +105,14 @@ void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
 }
 
 /* The counters that each outcome increments. Outcomes not listed here increment none. */
-enum { IS_DONE = 1, IS_FAILURE = 2, IS_CRASH = 4, IS_RELEASE = 8, IS_TIMEOUT = 16 };
+enum {
+    IS_DONE = 1,
+    IS_FAILURE = 2,
+    IS_CRASH = 4,
+    IS_RELEASE = 8,
+    IS_TIMEOUT = 16,
+    IS_NAME_FAILURE = 32 /* counts only in the metrics per job name */
+};
 static const uint8_t kinds[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_DONE] = IS_DONE,
     [JOBQ_OUTCOME_FAILED] = IS_FAILURE,
@@ -129,21 +136,41 @@ static size_t histogram_bucket(int64_t duration_us)
     return i;
 }
 
+/* Returns the counters that an attempt increments. */
+static unsigned kind_of(const jobq__ended_attempt *attempt, jobq_outcome outcome,
+                        const jobq__disposition *disposition)
+{
+    if (disposition->reason == JOBQ__REASON_CANCELLED)
+        return 0;
+    if (!attempt->has_error)
+        return kinds[outcome];
+    switch (outcome) {
+    case JOBQ_OUTCOME_DONE: /* the handler has moved the failed work elsewhere */
+        return IS_FAILURE;
+    case JOBQ_OUTCOME_SUSPENDED: /* the backoff of a failed step */
+        return disposition->awaits && disposition->delay_ms > 0 ? IS_NAME_FAILURE : 0;
+    case JOBQ_OUTCOME_UNDECODABLE:
+    case JOBQ_OUTCOME_UNKNOWN_NAME:
+    case JOBQ_OUTCOME_UNSUPPORTED_VERSION:
+        return disposition->op == JOBQ_OP_DEAD ? IS_NAME_FAILURE : 0;
+    default:
+        return kinds[outcome];
+    }
+}
+
 void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended_attempt *attempt,
                                  jobq_outcome outcome, const jobq__disposition *disposition)
 {
     const int64_t duration_us = attempt->run_us, wait_ms = attempt->wait_ms;
-    /* A handler completes a job with an error when it has moved the failed work elsewhere. */
-    const unsigned kind = disposition->reason == JOBQ__REASON_CANCELLED        ? 0
-                          : outcome == JOBQ_OUTCOME_DONE && attempt->has_error ? IS_FAILURE
-                                                                               : kinds[outcome];
+    const unsigned kind = kind_of(attempt, outcome, disposition);
     jobq_metrics *cell = kind || duration_us >= 0 ? find_cell(buffer, &buffer->last_outcome_cell,
                                                               attempt->queue, attempt->ended_at_ms)
                                                   : NULL;
 
     if (!cell)
         return;
-    jobq__activity_add(&buffer->activity, attempt, kind == IS_DONE, kind & (IS_FAILURE | IS_CRASH));
+    jobq__activity_add(&buffer->activity, attempt, kind == IS_DONE,
+                       kind & (IS_FAILURE | IS_CRASH | IS_NAME_FAILURE));
     cell->counts[JOBQ_METRIC_DONE] += kind == IS_DONE;
     cell->counts[JOBQ_METRIC_FAILED] += (kind & IS_FAILURE) != 0;
     cell->counts[JOBQ_METRIC_CRASHED] += kind == IS_CRASH;

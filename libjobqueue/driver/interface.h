@@ -87,6 +87,7 @@ typedef struct jobq_record {
     int64_t dedup_ms;   /* see jobq_push */
     const struct jobq__hold *hold; /* used by the core; drivers leave it NULL */
     jobq_slice arguments;          /* of a completed job's summary; drivers leave it absent */
+    size_t former_bytes;           /* likewise: the size of the body that it had */
     /* Set only by find and list: */
     int64_t sequence;         /* the push order of a group's jobs with the same enqueued_at_ms */
     size_t omitted_bytes;     /* the size of the body if `omits_large` has left it out, or 0 */

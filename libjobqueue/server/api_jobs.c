@@ -117,10 +117,11 @@ static int list_job_with_id(jobq__request *request, const char *id)
 {
     jobq__json *json = request->json;
     jobq_info *job;
-    const int rc = jobq_queue_find_recent(request->queue, id, strlen(id), &job);
+    const int rc =
+        jobq_queue_find_within(request->queue, /* name */ NULL, id, JOBQ__API_BUDGET_MS, &job);
 
-    if (rc < 0)
-        return rc;
+    if (rc < 0) /* the search, which can be resumed, finds ids too */
+        return rc == JOBQ_EINCOMPLETE ? JOBQ_ENOTFOUND : rc;
     jobq__json_open(json, "jobs", '[');
     jobq__api_write_summary(json, job);
     jobq__json_close(json, ']');
@@ -213,13 +214,24 @@ static int write_flow(jobq__request *request, const jobq_info *job)
     return 0;
 }
 
+/* A client cannot resume this, so it may take longer than other requests. */
+static int find_job(jobq__request *request, jobq_info **job_out)
+{
+    enum { BUDGET_MS = 2000 };
+    const char *name = jobq__request_string(request, "queue");
+    int rc = jobq_queue_find_within(request->queue, name, request->segment, BUDGET_MS, job_out);
+
+    if (rc == JOBQ_EINCOMPLETE)
+        jobq__request_fail(request, 404, "not_found", "%s", jobq_error_message(jobq_error_last()));
+    return rc;
+}
+
 static int get_job(jobq__request *request)
 {
     const bool is_hidden = request->server->options.hide_payloads;
     jobq__json *json = request->json;
     jobq_info *job;
-    int rc =
-        jobq_queue_find_recent(request->queue, request->segment, strlen(request->segment), &job);
+    int rc = find_job(request, &job);
 
     if (rc < 0)
         return rc;

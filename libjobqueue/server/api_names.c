@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handler for the metrics per job name.
+ * The handlers for the metrics per job name, the failing names and the size of the history.
  */
 #include <jobqueue/sys/array.h>
+#include <jobqueue/sys/history.h>
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "server/api.h"
+#include "server/sampler.h"
+#include "util/clock.h"
+
+enum { FAILING_NAMES = 10, HISTORY_CACHE_MS = 30000 };
 
 static int64_t mean_run_us(const jobq_name_metrics *metrics)
 {
@@ -69,14 +74,19 @@ static void write_time(jobq__json *json, const char *key, int64_t attempts, int6
         jobq__json_null(json, key);
 }
 
-static void write_name(jobq__json *json, const jobq_name_metrics *metrics)
+static void write_counts(jobq__json *json, const jobq_name_metrics *metrics)
 {
-    jobq__json_open(json, NULL, '{');
     jobq__json_string(json, "name", metrics->name);
     jobq__json_string(json, "display_name", jobq_display_name(metrics->name));
     jobq__json_string(json, "queue", metrics->queue);
     jobq__json_int(json, "done", metrics->done);
     jobq__json_int(json, "failed", metrics->failed);
+}
+
+static void write_name(jobq__json *json, const jobq_name_metrics *metrics)
+{
+    jobq__json_open(json, NULL, '{');
+    write_counts(json, metrics);
     write_time(json, "run_mean", metrics->runs, mean_run_us(metrics));
     write_time(json, "run_max", metrics->runs, metrics->run_max_us);
     write_time(json, "run_total", metrics->runs, metrics->run_sum_us);
@@ -122,7 +132,96 @@ static int list_names(jobq__request *request)
     return rc;
 }
 
+static int get_series(jobq__request *request)
+{
+    jobq__json *json = request->json;
+    jobq_name_series series;
+    int64_t minutes = 60;
+    int rc;
+
+    if (jobq__request_required(request, "name") < 0 ||
+        jobq__request_int(request, "minutes", 1, 1440, &minutes) < 0)
+        return JOBQ_EINVAL;
+    rc = jobq_queue_name_series(request->queue, jobq__request_string(request, "queue"),
+                                jobq__request_string(request, "name"), minutes, &series);
+    if (rc < 0)
+        return rc;
+    jobq__json_seconds(json, "step", series.step_ms);
+    jobq__json_open(json, "points", '[');
+    for (size_t i = 0; i < series.count; i++) {
+        const jobq_name_metrics *point = &series.points[i];
+
+        jobq__json_open(json, NULL, '{');
+        jobq__json_time(json, "at", series.first_at_ms + (int64_t)i * series.step_ms);
+        jobq__json_int(json, "done", point->done);
+        jobq__json_int(json, "failed", point->failed);
+        write_time(json, "run_mean", point->runs, mean_run_us(point));
+        jobq__json_close(json, '}');
+    }
+    jobq__json_close(json, ']');
+    return 0;
+}
+
+static void write_failing(void *json, const jobq_failing_name *failing)
+{
+    const char *message = failing->error_message;
+
+    jobq__json_open(json, NULL, '{');
+    write_counts(json, failing->metrics);
+    jobq__json_time(json, "last_failed_at", failing->failed_at_ms);
+    jobq__json_string(json, "job_id", failing->job_id);
+    jobq__json_string(json, "error_class", failing->error_class);
+    jobq__json_field(json, &(jobq_field){.name = "error_message",
+                                         .type = JOBQ_FIELD_STRING,
+                                         .string = message,
+                                         .length = jobq__api_message_length(message)});
+    jobq__json_close(json, '}');
+}
+
+static int list_failing(jobq__request *request)
+{
+    int64_t span_ms;
+    int rc;
+
+    jobq__json_open(request->json, "names", '[');
+    rc = jobq_queue_failing(request->queue, jobq__request_string(request, "queue"), FAILING_NAMES,
+                            write_failing, request->json, &span_ms);
+    jobq__json_close(request->json, ']');
+    jobq__json_seconds(request->json, "span", span_ms);
+    return rc;
+}
+
+static int get_history(jobq__request *request)
+{
+    const char *name = jobq__request_string(request, "queue");
+    jobq__server *server = request->server;
+    jobq__json *json = request->json;
+    jobq_history history = server->history;
+
+    if (name || jobq__api_is_past(server->history_expires_ms)) {
+        const int rc = jobq_queue_history(request->queue, name, &history);
+
+        if (rc < 0)
+            return rc;
+        if (history.queues > JOBQ__MANY_QUEUES) {
+            server->history = history;
+            server->history_expires_ms = jobq__clock_mono_ms() + HISTORY_CACHE_MS;
+        }
+    }
+    jobq__json_int(json, "jobs", history.jobs);
+    jobq__json_int(json, "bytes", history.bytes);
+    jobq__json_int(json, "max_bytes", history.max_bytes);
+    jobq__json_time(json, "oldest_at", history.oldest_at_ms);
+    jobq__json_time(json, "evicted_until", history.evicted_until_ms);
+    jobq__json_string(json, "evicted_queue",
+                      history.evicted_until_ms ? history.evicted_queue : NULL);
+    return 0;
+}
+
 const jobq__route jobq__api_name_routes[] = {
     {"GET", "/api/names", .handle = list_names},
+    {"GET", "/api/names/series", .handle = get_series},
+    {"GET", "/api/failing", .handle = list_failing},
+    {"GET", "/api/history", .handle = get_history},
     {0},
 };

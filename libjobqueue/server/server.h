@@ -11,6 +11,7 @@
 
 #include <jobqueue/server.h>
 #include <jobqueue/sys/dashboard.h>
+#include <jobqueue/sys/history.h>
 
 enum { JOBQ__TOKEN_MAX = 256, JOBQ__HOST_MAX = 255, JOBQ__PREFIX_MAX = 255 };
 
@@ -39,8 +40,10 @@ typedef struct {
     const jobq_dashboard_request *embedded; /* NULL in `jobqueue serve` */
     jobq__sampler *sampler;
     jobq__background_task tasks[JOBQ__BACKGROUND_KINDS];
-    int64_t changed_at_ms;   /* when a request last changed the store, on the sampler's clock */
-    jobq__backlogs backlogs; /* of all queues, as last read */
+    int64_t changed_at_ms;      /* when a request last changed the store, on the sampler's clock */
+    jobq__backlogs backlogs;    /* of all queues, as last read */
+    jobq_history history;       /* of all queues; cached only if there are many */
+    int64_t history_expires_ms; /* monotonic */
     char token[JOBQ__TOKEN_MAX + 1];   /* padded with NUL bytes */
     char prefix[JOBQ__PREFIX_MAX + 1]; /* options.path_prefix without a trailing slash */
     char listen_host[JOBQ__HOST_MAX + 1];

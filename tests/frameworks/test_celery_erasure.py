@@ -314,19 +314,20 @@ def test_an_erasure_can_be_repeated_after_an_error_of_the_backend(app, stored_re
     assert stored_results() == [None, BOB]
 
 
-def test_an_erasure_fails_if_results_may_have_outlived_their_summaries(app):
-    app.queue.push_many([("other", None, {"queue": "default"})] * 1001)
-    while job := app.queue.reserve("default"):
-        job.done()
-    with pytest.raises(ActionIncomplete, match='last 1000 of queue "default"'):
+def test_an_erasure_fails_if_results_may_have_outlived_their_summaries(app, tmp_path):
+    queue = Queue(f"sqlite://{tmp_path}/jobs.db", history_size=0)
+    queue.push("other")
+    queue.reserve("default").done()
+    queue.close()
+    with pytest.raises(ActionIncomplete, match='history_size of queue "default"'):
         app.queue.forget(state="any", search=ADA)
 
 
 def test_keep_done_makes_long_lived_results_erasable(app):
-    app.conf.result_expires = 7 * 86400
-    with pytest.raises(ActionIncomplete, match="over a day ago"):
+    app.conf.result_expires = 14 * 86400
+    with pytest.raises(ActionIncomplete, match="over a week ago"):
         app.queue.forget(state="any", search=ADA)
-    app.conf.jobqueue_worker = {"keep_done": 7 * 86400}
+    app.conf.jobqueue_worker = {"keep_done": 14 * 86400}
     id = app.send_task("mail", [ADA]).id
     work(app)
     assert app.queue.find(id)

@@ -12,7 +12,7 @@ from sampling import await_sample, eventually, work
 from serving import PROGRAM
 from stores import STORES
 
-from jobqueue import Worker
+from jobqueue import Queue, Worker
 
 
 @pytest.mark.parametrize("dsn", STORES, indirect=True)
@@ -87,3 +87,106 @@ def test_completed_job_is_deleted_with_its_summary(dsn, queue, server):
     while ids:
         api.post("jobs/{id}/delete", ids.pop())
         assert sorted(api.job_ids(state="done")) == sorted(ids)
+
+
+def run(dsn, *arguments):
+    return subprocess.run([PROGRAM, *arguments, f"--dsn={dsn}"], capture_output=True, text=True)
+
+
+def drain(queue, handler=lambda job, payload: None):
+    worker = Worker(queue, processes=1, output="quiet")
+    worker.handle("laravel:Mail", handler)
+    worker.run(["a", "b"], stop_when_empty=True)
+
+
+def push_large(queue, count):
+    """Each summary takes about 2 kB."""
+    arguments = {f"text{i}": "x" * 120 for i in range(14)}
+    return queue.push_many(
+        [("laravel:Mail", {"n": n % 100, **arguments}, {"queue": "a"}) for n in range(count)]
+    )
+
+
+@pytest.mark.parametrize("dsn", STORES, indirect=True)
+def test_a_burst_is_listed_found_and_deleted_across_pages(dsn, queue, server):
+    api = Api(server)
+    ids = push_large(queue, 1300)
+    drain(queue)
+    assert sorted(api.job_ids(state="done", limit=200)) == sorted(ids)
+    oldest = api.get("jobs/{id}", ids[0])
+    assert oldest["history"][0]["worker"] and oldest["payload_size"] > 14 * 120
+
+    api.pages("bulk/delete", "POST", state="done", arg="n=7")
+    assert api.job_ids(arg="n=7") == []
+    history = api.get("history")
+    assert (history["jobs"], history["evicted_until"]) == (1287, None)
+
+
+@pytest.mark.parametrize("dsn", STORES, indirect=True)
+def test_a_flood_evicts_only_the_oldest_jobs_of_its_queue(dsn, server):
+    api = Api(server)
+    queue = Queue(dsn, history_size=1)
+    quiet = queue.push("laravel:Mail", queue="b")
+    ids = []
+    for _ in range(2):
+        ids += push_large(queue, 400)
+        drain(queue)
+
+    history = api.get("history", queue="a")
+    kept = api.job_ids(state="done", queue="a", limit=200)
+    assert history["max_bytes"] == 1 << 20
+    assert history["bytes"] == pytest.approx(1 << 20, rel=0.04)
+    assert history["jobs"] == len(kept) and set(ids[400:]) < set(kept)
+    assert history["oldest_at"] == history["evicted_until"]
+    assert api.job_ids(state="done", queue="b") == [quiet]
+    for command in ("show", ids[0]), ("jobs", "--tag=none"):
+        assert 'done jobs of queue "a" up to' in run(dsn, *command).stderr
+    assert 'queue "a" reach back only' in run(dsn, "doctor").stdout
+
+
+def test_history_size_0_keeps_nothing(dsn, queue, server):
+    for handle in queue, Queue(dsn, history_size=0):
+        push_large(handle, 1)
+        drain(handle)
+    assert Api(server).job_ids(state="done") == []
+
+
+def fail_as_told(job, how):
+    def fail():
+        raise OSError("no mail for ada")
+
+    if how == "raise":
+        fail()
+    elif how == "step":
+        job.step("send", fail)
+    elif how == "release":
+        job.release(600, error=OSError("no mail for ada"))
+
+
+@pytest.mark.parametrize("how, tries", [("raise", 1), ("raise", 3), ("release", 3), ("step", 3)])
+def test_failing_names_have_their_last_error(dsn, queue, server, how, tries):
+    api = Api(server)
+    queue.push("laravel:Mail", queue="a")
+    ids = [queue.push("laravel:Mail", how, queue=name, tries=tries, backoff=600) for name in "abb"]
+    drain(queue, fail_as_told)
+
+    names = api.get("failing")["names"]
+    assert [(row["queue"], row["failed"], row["done"], row["job_id"]) for row in names] == [
+        ("b", 2, 0, ids[2]),
+        ("a", 1, 1, ids[0]),
+    ]
+    assert (names[0]["error_class"], names[0]["error_message"]) == ("OSError", "no mail for ada")
+    assert "OSError: no mail for ada" in run(dsn, "stats").stdout
+    points = api.get("names/series", name="Mail", minutes=1440)["points"]
+    assert [sum(point[key] for point in points) for key in ("done", "failed")] == [1, 3]
+
+
+@pytest.mark.parametrize("dsn", STORES, indirect=True)
+def test_message_of_a_failing_name_is_hidden_and_deleted_with_its_job(dsn, queue, serve):
+    id = queue.push("laravel:Mail", "raise", queue="a", tries=1)
+    drain(queue, fail_as_told)
+    (row,) = Api(serve("--hide-payloads")).get("failing")["names"]
+    assert (row["job_id"], row["error_class"], row["error_message"]) == (id, "OSError", None)
+    queue.forget(id)
+    (row,) = Api(serve()).get("failing")["names"]
+    assert (row["job_id"], row["error_class"], row["error_message"]) == (None, "OSError", None)

@@ -49,6 +49,9 @@ return [
         // ['queue' => 'default', 'job' => App\Jobs\BuildReport::class, 'concurrency' => 2],
     ],
 
+    // Megabytes per queue for the summaries of the last week's completed jobs. 8 holds over 20,000.
+    'history_size' => 8,
+
     // How long every completed job is kept. The dashboard lists recent jobs without this.
     'keep_done' => 0,
 

@@ -36,6 +36,7 @@ final class Settings
         'tracing' => 'a boolean',
         'options' => 'an array',
         'limits' => 'an array',
+        'history_size' => 'a number',
         'keep_done' => 'a number',
         'keep_dead' => 'a number',
         'job_log' => 'a boolean',

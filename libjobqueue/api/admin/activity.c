@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the activity log (core/activity.h): recent jobs, metrics per job name and past backlogs.
+ * Reads the activity log (core/activity.h): metrics per job name, failures and past backlogs.
  */
 #include "core/activity.h"
-
-#include "api/admin/activity.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/admin/list.h"
-#include "core/job/info.h"
 #include "core/job/job_error.h"
+#include "core/queue.h"
 #include "util/alloc.h"
 #include "util/error.h"
 
@@ -43,168 +40,6 @@ static int check_count(const char *what, int64_t value, int64_t max)
 static int compare_text(jobq_slice a, jobq_slice b)
 {
     return strcmp(a.p ? a.p : "", b.p ? b.p : "");
-}
-
-/* ---- recent jobs ----------------------------------------------------------------------------- */
-
-typedef struct {
-    jobq__ended_attempt job;
-    size_t entry, position; /* entries are read newest first, and their jobs oldest first */
-} summary;
-
-static int compare_newest_first(const void *left, const void *right)
-{
-    const summary *a = left, *b = right;
-
-    if (a->job.ended_at_ms != b->job.ended_at_ms)
-        return a->job.ended_at_ms > b->job.ended_at_ms ? -1 : 1;
-    if (a->entry != b->entry)
-        return a->entry < b->entry ? -1 : 1;
-    return (a->position < b->position) - (a->position > b->position);
-}
-
-/* Appends the summaries to the array in `out`: all, or those with `id` unless that is absent. */
-static void decode_summaries(const jobq_activity_range *range, jobq_slice id, jobq__buf *out)
-{
-    summary found = {0};
-
-    for (const jobq_activity *entry = range->entries; entry; entry = entry->next, found.entry++)
-        for (jobq_slice data = entry->data; jobq__summary_read(&data, &found.job);) {
-            found.job.queue = entry->queue;
-            found.position++;
-            if (found.job.ended_at_ms >= range->from_ms &&
-                (!id.p || jobq__slice_equal(found.job.id, id)))
-                jobq__buf_add(out, &found, sizeof(found));
-        }
-}
-
-/* Returns false if out of memory. */
-static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq__buf *scratch)
-{
-    const jobq__history_entry attempt = {.started_at_ms = job->ended_at_ms - job->run_us / 1000,
-                                         .ended_at_ms = job->ended_at_ms,
-                                         .usage = job->usage,
-                                         .outcome = jobq__slice_text("done")};
-    jobq_slice *history = jobq_batch_alloc(out, sizeof(*history));
-    jobq_record *record = history ? jobq_batch_add(out) : NULL;
-
-    jobq__history_entry_write(scratch, &attempt);
-    if (!record || scratch->failed)
-        return false;
-    record->state = JOBQ_DONE;
-    record->version = (int32_t)(job->version & INT32_MAX);
-    record->priority = (uint8_t)job->priority;
-    record->tracked = job->tracked;
-    record->dedup_ms = job->dedup_ms;
-    record->counters = job->counters;
-    record->enqueued_at_ms = job->enqueued_at_ms;
-    record->available_at_ms = attempt.started_at_ms - job->wait_ms;
-    record->history = history;
-    record->history_count = 1;
-    return jobq__batch_copy_slice(out, history, jobq__slice(scratch->p, scratch->n)) &&
-           jobq__batch_copy_slice(out, &record->id, job->id) &&
-           jobq__batch_copy_slice(out, &record->queue, job->queue) &&
-           jobq__batch_copy_slice(out, &record->name, job->name) &&
-           jobq__batch_copy_slice(out, &record->header, job->header) &&
-           jobq__batch_copy_slice(out, &record->arguments, job->arguments) &&
-           jobq__batch_copy_slice(out, &record->group, job->group);
-}
-
-int jobq__summary_matches(const jobq__selection *selection, const jobq__ended_attempt *job)
-{
-    jobq__buf scratch = {0};
-    jobq_batch records = {0};
-    jobq_list *list = NULL;
-    int rc = add_record(&records, job, &scratch) ? jobq__list_from_batch(&records, &list)
-                                                 : jobq__error_nomem();
-
-    if (rc == 0)
-        rc = jobq__selection_matches(selection, jobq_list_get(list, 0), /* store */ NULL);
-    jobq_list_free(list);
-    jobq__batch_free(&records);
-    jobq__buf_free(&scratch);
-    return rc;
-}
-
-static int build_list(const jobq_activity_range *range, jobq_slice id, jobq_list **list_out)
-{
-    jobq__buf found = {0}, scratch = {0};
-    jobq_batch records = {0};
-    summary *summaries;
-    size_t count;
-    bool ok;
-
-    decode_summaries(range, id, &found);
-    summaries = (void *)found.p;
-    count = found.n / sizeof(summary);
-    if (count > 0)
-        qsort(summaries, count, sizeof(summary), compare_newest_first);
-    ok = !found.failed;
-    for (size_t i = 0; i < count && (int64_t)i < range->weight && ok; i++)
-        ok = add_record(&records, &summaries[i].job, &scratch);
-    jobq__buf_free(&found);
-    jobq__buf_free(&scratch);
-    if (ok)
-        return jobq__list_from_batch(&records, list_out);
-    jobq__batch_free(&records);
-    return jobq__error_nomem();
-}
-
-static int load_recent(jobq_queue *queue, const char *name, jobq_slice id, size_t limit,
-                       jobq_list **list_out)
-{
-    jobq_batch batch = {0};
-    /* The entries of different workers overlap in time, so the newest jobs can be in later ones. */
-    jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT,
-                                 .weight = (int64_t)limit + JOBQ_RECENT_PER_QUEUE,
-                                 .out = &batch};
-    int rc = jobq__count_if_failed(queue, jobq__store_now(queue->store, &range.from_ms));
-
-    range.from_ms -= JOBQ__ACTIVITY_RETENTION_MS;
-    rc = rc < 0 ? rc : read_entries(queue, name, &range);
-    range.weight = (int64_t)limit;
-    rc = rc < 0 ? rc : build_list(&range, id, list_out);
-    jobq__batch_free(&batch);
-    return rc;
-}
-
-int jobq_queue_recent(jobq_queue *queue, const char *name, size_t limit, jobq_list **list_out)
-{
-    const int rc = check_count("limit", (int64_t)limit, JOBQ_RECENT_MAX);
-
-    return rc < 0 ? rc : load_recent(queue, name, jobq__slice(NULL, 0), limit, list_out);
-}
-
-/* Summaries are best effort, so an error only leaves the job without arguments. */
-static void add_arguments_of_summary(jobq_queue *queue, jobq_info *job)
-{
-    jobq_list *list = NULL;
-
-    if (load_recent(queue, job->record->queue.p, job->record->id, JOBQ_RECENT_MAX, &list) == 0 &&
-        jobq_list_count(list) > 0)
-        jobq__info_copy_arguments(job, jobq_list_get(list, 0));
-    jobq_list_free(list);
-}
-
-int jobq_queue_find_recent(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out)
-{
-    struct jobq_error not_found;
-    jobq_list *list = NULL;
-    int rc = jobq_queue_find(queue, id, n, info_out);
-
-    if (rc == 0 && (*info_out)->record->state == JOBQ_DONE && (*info_out)->record->body.n == 0)
-        add_arguments_of_summary(queue, *info_out);
-    if (rc != JOBQ_ENOTFOUND || !id)
-        return rc;
-    jobq__error_save(&not_found);
-    jobq__error_clear();
-    rc = load_recent(queue, /* name */ NULL, jobq__slice(id, n), JOBQ_RECENT_MAX, &list);
-    if (rc == 0 && jobq_list_count(list) == 0)
-        rc = jobq__error_restore(&not_found);
-    if (rc == 0)
-        *info_out = jobq_list_take(list, 0);
-    jobq_list_free(list);
-    return rc;
 }
 
 /* ---- metrics per job name -------------------------------------------------------------------- */
@@ -355,6 +190,116 @@ int jobq_queue_name_metrics(jobq_queue *queue, const char *name, int64_t minutes
 void jobq_name_metrics_free(jobq_name_metrics *list)
 {
     jobq__free(list);
+}
+
+int jobq_queue_name_series(jobq_queue *queue, const char *name, const char *job_name,
+                           int64_t minutes, jobq_name_series *series_out)
+{
+    const int64_t step_ms = JOBQ__NAME_PERIOD_MS;
+    jobq_batch batch = {0};
+    jobq_activity_range range = {.kind = JOBQ__ACTIVITY_NAME, .weight = ENTRIES_MAX, .out = &batch};
+    int64_t now_ms = 0;
+    int rc = check_count("minutes", minutes, DAY_MINUTES);
+
+    rc = rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
+    if (rc < 0)
+        return rc;
+    range.from_ms = (now_ms - minutes * MINUTE_MS) / step_ms * step_ms;
+    *series_out = (jobq_name_series){.first_at_ms = range.from_ms,
+                                     .step_ms = step_ms,
+                                     .count = (size_t)((now_ms - range.from_ms) / step_ms + 1)};
+    rc = read_entries(queue, name, &range);
+    for (const jobq_activity *entry = range.entries; entry && rc == 0; entry = entry->next) {
+        const size_t i = (size_t)((entry->at_ms - range.from_ms) / step_ms);
+        const char *own = entry->label.n > 0 ? entry->label.p : "";
+
+        if (i < series_out->count &&
+            (strcmp(own, job_name) == 0 || strcmp(jobq_display_name(own), job_name) == 0))
+            add_entry(&series_out->points[i], entry);
+    }
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+/* ---- failing job names ----------------------------------------------------------------------- */
+
+static int compare_most_failures(const void *left, const void *right)
+{
+    const jobq_name_metrics *a = left, *b = right;
+
+    if (a->failed != b->failed)
+        return a->failed > b->failed ? -1 : 1;
+    return (a->queue > b->queue) - (a->queue < b->queue); /* sum_names has stored them in order */
+}
+
+static bool is_entry_of(const jobq_activity *entry, const jobq_name_metrics *metrics)
+{
+    return compare_text(entry->queue, jobq__slice_text(metrics->queue)) == 0 &&
+           compare_text(entry->label, jobq__slice_text(metrics->name)) == 0;
+}
+
+/* `entry` is the list of all JOBQ__ACTIVITY_FAILURE entries, newest first. */
+static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
+                         const jobq_activity *entry, jobq_failing_visitor visit, void *user_data)
+{
+    jobq_failing_name failing = {.metrics = metrics};
+    jobq_batch found = {0};
+    jobq__job_error error;
+    const char *id;
+    int rc;
+
+    while (entry && !is_entry_of(entry, metrics))
+        entry = entry->next;
+    if (!entry || entry->data.n == 0) /* its first failure came between the two reads */
+        return 0;
+    id = entry->data.p;
+    failing.failed_at_ms = entry->peak;
+    if (strlen(id) + 1 < entry->data.n)
+        failing.error_class = id + strlen(id) + 1;
+    rc = jobq__store_find_brief(queue->store, entry->queue, jobq__slice_text(id), &found);
+    if (rc == 0 && found.first) {
+        failing.job_id = id;
+        if (jobq__job_error_read(found.first->error, &found.arena, &error)) {
+            failing.error_class = error.class_name.p;
+            failing.error_message = error.message.p;
+        }
+    }
+    if (rc == JOBQ_ENOTFOUND)
+        rc = 0;
+    if (rc == 0)
+        visit(user_data, &failing);
+    jobq__batch_free(&found);
+    return jobq__count_if_failed(queue, rc);
+}
+
+int jobq_queue_failing(jobq_queue *queue, const char *name, size_t limit,
+                       jobq_failing_visitor visit, void *user_data, int64_t *span_ms_out)
+{
+    jobq_batch batch = {0};
+    jobq_activity_range range = {
+        .kind = JOBQ__ACTIVITY_FAILURE, .weight = ENTRIES_MAX, .out = &batch};
+    const jobq_activity *failures;
+    jobq_name_metrics *list = NULL;
+    size_t count = 0;
+    int64_t now_ms = 0;
+    int rc;
+
+    jobq__error_clear();
+    rc = jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
+    range.from_ms = (now_ms / JOBQ__NAME_PERIOD_MS - 1) * JOBQ__NAME_PERIOD_MS;
+    *span_ms_out = now_ms - range.from_ms;
+    rc = rc < 0 ? rc : read_entries(queue, name, &range);
+    failures = range.entries;
+    range.kind = JOBQ__ACTIVITY_NAME;
+    if (rc == 0 && failures && (rc = read_entries(queue, name, &range)) == 0)
+        rc = sum_names(&range, &list, &count);
+    if (count > 0)
+        qsort(list, count, sizeof(*list), compare_most_failures);
+    for (size_t i = 0; i < count && i < limit && list[i].failed > 0 && rc == 0; i++)
+        rc = visit_failing(queue, &list[i], failures, visit, user_data);
+    jobq_name_metrics_free(list);
+    jobq__batch_free(&batch);
+    return rc;
 }
 
 /* ---- backlogs -------------------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 #include <jobqueue/flow.h>
 #include <jobqueue/schedule.h>
 #include <jobqueue/sys/array.h>
+#include <jobqueue/sys/history.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -484,6 +485,33 @@ static int check_schedules(doctor *d)
     return 0;
 }
 
+/* ---- history --------------------------------------------------------------------------------- */
+
+static int check_history(doctor *d)
+{
+    const double hour_ms = 3600000, megabyte = 1 << 20;
+    jobq_history history;
+    int64_t now_ms = 0;
+    int rc = jobq_queue_history(d->queue, /* name */ NULL, &history);
+
+    if (rc < 0 || (rc = jobq__store_now(d->queue->store, &now_ms)) < 0)
+        return report_error(d, "history", rc);
+    if (history.jobs == 0)
+        return 0;
+    report_finding(d, JOBQ_FINDING_OK, "history", NULL,
+                   "%" PRId64 " done job%s of the last %.1f hours, in %.1f of %.0f MB",
+                   history.jobs, jobq__plural(history.jobs),
+                   (double)(now_ms - history.oldest_at_ms) / hour_ms,
+                   (double)history.bytes / megabyte, (double)history.max_bytes / megabyte);
+    /* "Yesterday" can be two days ago. */
+    if ((double)(now_ms - history.evicted_until_ms) < 48 * hour_ms)
+        report_finding(
+            d, JOBQ_FINDING_NOTE, "history", "raise the option history_size to keep more",
+            "the done jobs of queue \"%s\" reach back only %.1f hours", history.evicted_queue,
+            (double)(now_ms - history.evicted_until_ms) / hour_ms);
+    return 0;
+}
+
 /* ---- flows ----------------------------------------------------------------------------------- */
 
 enum { MAX_FLOW_FINDINGS = 20 };
@@ -549,6 +577,7 @@ static int check_contents(doctor *d)
     }
     rc = check_workers(d);
     rc = rc < 0 ? rc : check_schedules(d);
+    rc = rc < 0 ? rc : check_history(d);
     return rc < 0 ? rc : check_flows(d);
 }
 

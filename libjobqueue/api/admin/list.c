@@ -257,8 +257,10 @@ void jobq_list_free(jobq_list *list)
     jobq__free(list);
 }
 
-static int fill_list(jobq_list *list)
+static int fill_list(jobq_list *list, jobq_slice next)
 {
+    if (next.p && !(list->next = jobq__arena_copy(&list->page->batch.arena, next.p, next.n)))
+        return jobq__error_nomem();
     list->infos = jobq__zalloc(list->page->batch.count * sizeof(jobq_info *));
     if (!list->infos)
         return jobq__error_nomem();
@@ -271,7 +273,7 @@ static int fill_list(jobq_list *list)
     return 0;
 }
 
-int jobq__list_from_batch(jobq_batch *batch, jobq_list **list_out)
+int jobq__list_from_batch(jobq_batch *batch, jobq_slice next, jobq_list **list_out)
 {
     jobq_list *list = jobq__zalloc(sizeof(*list));
 
@@ -280,7 +282,7 @@ int jobq__list_from_batch(jobq_batch *batch, jobq_list **list_out)
         *batch = (jobq_batch){0};
     }
     jobq__batch_free(batch);
-    if (!list || !list->page || fill_list(list) < 0) {
+    if (!list || !list->page || fill_list(list, next) < 0) {
         jobq_list_free(list);
         return jobq__error_nomem();
     }
@@ -292,22 +294,13 @@ int jobq__list_read(jobq_queue *queue, const jobq_list_params *params, jobq_list
 {
     jobq_list_params l = *params;
     jobq_batch batch = {0};
-    jobq_list *list = NULL;
     int rc;
 
     l.out = &batch;
     rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &l));
-    rc = rc < 0 ? rc : jobq__list_from_batch(&batch, &list);
+    rc = rc < 0 ? rc : jobq__list_from_batch(&batch, l.next, list_out);
     jobq__batch_free(&batch);
-    if (rc == 0 && l.next.p &&
-        !(list->next = jobq__arena_copy(&list->page->batch.arena, l.next.p, l.next.n)))
-        rc = jobq__error_nomem();
-    if (rc < 0) {
-        jobq_list_free(list);
-        return rc;
-    }
-    *list_out = list;
-    return 0;
+    return rc;
 }
 
 int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)

@@ -30,8 +30,9 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
 int jobq__info_reload(jobq_queue *queue, const jobq_record *job, bool omits_large,
                       jobq_info **info_out);
 
-/* Makes a list of the records in `batch`, whose memory it takes over even if it fails. */
-int jobq__list_from_batch(jobq_batch *batch, jobq_list **list_out);
+/* Makes a list of the records in `batch`, whose memory it takes over even if it fails. `next` is
+ * the cursor of the next page, or absent. */
+int jobq__list_from_batch(jobq_batch *batch, jobq_slice next, jobq_list **list_out);
 /* Loads one page of 1 to 1000 jobs. The caller owns *list_out. */
 int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
 /* The same, but neither applies deferred pushes nor finds out what blocked jobs wait for. */

@@ -22,10 +22,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/admin/activity.h"
 #include "api/admin/delete.h"
 #include "api/admin/external_records.h"
 #include "api/admin/future_members.h"
+#include "api/admin/history.h"
 #include "core/job/info.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/catch_up.h"
@@ -50,7 +50,7 @@ enum {
     MAX_DONE_IDS = 100000  /* bounds the memory for the ids whose summaries must be deleted */
 };
 enum { UNFINISHED = JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED };
-enum { PHASE_PASSES, PHASE_LATE_MEMBERS, PHASE_DONE_JOBS };
+enum { PHASE_PASSES, PHASE_LATE_MEMBERS, PHASE_DONE_JOBS, PHASE_SUMMARIES };
 
 /* The matching jobs of the current pass. */
 typedef struct {
@@ -82,7 +82,7 @@ typedef struct {
     /* The deleted done jobs whose summaries remain, as an array of strings. */
     jobq__buf done_ids;
     jobq__arena done_arena;
-    bool matches_summaries; /* also delete the other summaries that match the filter */
+    int64_t summaries_before_ms; /* see delete_summaries */
 
     /* The action's cursor: */
     int64_t phase, passes, empty_passes, empty_ms, waited_ms;
@@ -522,22 +522,31 @@ static int select_summary(void *context, const jobq__ended_attempt *summary)
     if (r->done_ids.n > 0 && bsearch(&summary->id, r->done_ids.p, count_done_ids(r), sizeof(char *),
                                      compare_with_string))
         return 1; /* it was counted with the retained job */
-    rc = r->matches_summaries ? jobq__summary_matches(&r->run->selection, summary) : 0;
+    rc = r->phase == PHASE_SUMMARIES ? jobq__summary_matches(&r->run->selection, summary) : 0;
     r->run->action->affected += rc > 0;
     return rc;
 }
 
+/* Leaves where to continue in `summaries_before_ms`, or 0 at the end. The ids of retained jobs do
+ * not fit into a cursor, so the budget applies only without them. */
 static int delete_summaries(removal *r)
 {
     jobq_queue *queue = r->run->queue;
+    jobq__history_reader reader = {.store = queue->store,
+                                   .queue = jobq__slice_text(r->run->selection.filter.queue),
+                                   .before_ms = r->summaries_before_ms};
     int rc;
 
     if (r->done_ids.n > 0)
         qsort(r->done_ids.p, count_done_ids(r), sizeof(char *), compare_strings);
-    else if (!r->matches_summaries)
+    else if (r->phase != PHASE_SUMMARIES)
         return 0;
-    rc = jobq__summaries_delete(queue->store, jobq__slice_text(r->run->selection.filter.queue),
-                                select_summary, r);
+    do {
+        rc = jobq__summaries_delete_page(&reader, select_summary, r);
+    } while (rc == 0 && !reader.is_at_end &&
+             (r->done_ids.n > 0 || !jobq__action_is_out_of_time(r->run)));
+    r->summaries_before_ms = reader.is_at_end ? 0 : reader.before_ms;
+    jobq__batch_free(&reader.memory);
     jobq__buf_reset(&r->done_ids);
     jobq__arena_reset(&r->done_arena);
     return jobq__count_if_failed(queue, rc);
@@ -557,14 +566,17 @@ static int visit_done_job(void *context, const jobq_info *job)
 /* Returns 1 if another call must follow, 0 or an error code. */
 static int delete_done_jobs(removal *r)
 {
-    int has_more, rc;
+    int rc;
 
-    r->phase = PHASE_DONE_JOBS;
-    if ((has_more = scan_states(r, JOBQ__ONLY_DONE, visit_done_job)) < 0)
-        return has_more;
-    r->matches_summaries = !has_more;
+    if (r->phase != PHASE_SUMMARIES) {
+        r->phase = PHASE_DONE_JOBS;
+        if ((rc = scan_states(r, JOBQ__ONLY_DONE, visit_done_job)) < 0)
+            return rc;
+        if (rc == 0)
+            r->phase = PHASE_SUMMARIES;
+    }
     rc = delete_summaries(r);
-    return rc < 0 ? rc : has_more;
+    return rc < 0 ? rc : r->phase == PHASE_DONE_JOBS || r->summaries_before_ms != 0;
 }
 
 /* ---- the action ------------------------------------------------------------------------------ */
@@ -617,10 +629,10 @@ static int continue_removal(removal *r)
 
 static int continue_at_cursor(removal *r)
 {
-    int64_t *const position[] = {&r->phase,           &r->passes,        &r->empty_passes,
-                                 &r->empty_ms,        &r->waited_ms,     &r->found.changed,
-                                 &r->found.held,      &r->found.awaited, &r->found.running,
-                                 &r->found.with_undos};
+    int64_t *const position[] = {
+        &r->phase,         &r->passes,           &r->empty_passes,       &r->empty_ms,
+        &r->waited_ms,     &r->found.changed,    &r->found.held,         &r->found.awaited,
+        &r->found.running, &r->found.with_undos, &r->summaries_before_ms};
     int rc = jobq__action_restore(r->run, position, JOBQ_ARRAY_LENGTH(position), r->cursor);
 
     rc = rc < 0 ? rc : continue_removal(r);

@@ -287,7 +287,7 @@ static int add_by_id(id_retry *call, candidate_list *list, jobq_slice id, unsign
 
     *result_out = JOBQ_ENOTFOUND;
     if (rc == 0 && batch.first && states & JOBQ_STATE_BIT(batch.first->state) &&
-        (rc = jobq__list_from_batch(&batch, &found)) == 0)
+        (rc = jobq__list_from_batch(&batch, /* next */ jobq__slice(NULL, 0), &found)) == 0)
         rc = add_candidate(&call->retrier, list, jobq_list_get(found, 0), result_out);
     jobq_list_free(found);
     jobq__batch_free(&batch);

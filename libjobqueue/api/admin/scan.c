@@ -6,10 +6,10 @@
  */
 #include "api/admin/scan.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "api/admin/blocked.h"
+#include "api/admin/history.h"
 #include "api/admin/list.h"
 #include "driver/common.h"
 #include "util/alloc.h"
@@ -38,7 +38,7 @@ struct jobq_scan {
     char **names; /* of all queues; loaded when first needed */
     size_t name_count;
     int64_t started_ms, scanned, pages_loaded;
-    bool is_stopped;
+    bool is_stopped, has_read_history;
     int error;
 
     /* The position. The queue "" comes before the first, and `stage` is STAGES at the end. */
@@ -51,8 +51,7 @@ struct jobq_scan {
     jobq_info *job;                     /* the one that jobq_scan_next has returned */
     char before[JOBQ_SCAN_CURSOR_SIZE]; /* the cursor that continues with `job` */
     char after[JOBQ_SCAN_CURSOR_SIZE];  /* the cursor that continues after it */
-    jobq_list *recent;                  /* loaded with the first retained done job */
-    const jobq_info **recent_by_id;
+    jobq__history_index summaries; /* of the queue of the last retained done job that matched */
 };
 
 /* ---- the position ---------------------------------------------------------------------------- */
@@ -134,70 +133,33 @@ void jobq_scan_skip_queue(jobq_scan *scan)
 
 /* ---- recent jobs ----------------------------------------------------------------------------- */
 
-static const char *id_of(const jobq_info *job)
-{
-    return job->record->id.p;
-}
-
-static long long finished_at_ms(const jobq_info *summary)
-{
-    jobq_attempt attempt;
-
-    return jobq_info_attempt(summary, 0, &attempt) ? attempt.ended_at_ms : 0;
-}
-
-/* The summaries are one page, and the cursor is "TIME.ID" of the last one that was visited. If that
- * one has been deleted, the others of its millisecond are visited again. */
 static int load_recent(jobq_scan *scan)
 {
-    const jobq_filter *filter = &scan->selection.filter;
-    const bool is_first_page =
-        scan->options.expected && !scan->store_cursor[0] && !jobq__filter_tests_jobs(filter);
-    char *id;
-    const long long at_ms = strtoll(scan->store_cursor, &id, 10);
-    const jobq_info *job;
-    const int rc =
-        jobq_queue_recent(scan->handle, filter->queue,
-                          is_first_page ? scan->options.expected : JOBQ_RECENT_MAX, &scan->page);
+    const bool is_short = (size_t)scan->scanned < scan->options.expected;
 
-    for (size_t i = 0;
-         *id == '.' && (job = jobq_list_get(scan->page, i)) && finished_at_ms(job) >= at_ms; i++)
-        if (finished_at_ms(job) > at_ms || strcmp(id_of(job), id + 1) == 0)
-            scan->index = i + 1;
-    return rc;
+    scan->has_read_history = true;
+    return jobq__history_list(scan->handle, scan->selection.filter.queue, scan->store_cursor,
+                              is_short, &scan->page);
 }
 
-static int compare_ids(const void *a, const void *b)
+/* Returns 1, 0 for a retained done job whose summary has matched already, or an error code. */
+static int is_new(jobq_scan *scan, const jobq_record *job)
 {
-    return strcmp(id_of(*(const jobq_info *const *)a), id_of(*(const jobq_info *const *)b));
-}
+    jobq__ended_attempt summary;
+    int rc = 0;
 
-static int index_summaries(jobq_scan *scan)
-{
-    const int rc = jobq_queue_recent(scan->handle, scan->selection.filter.queue, JOBQ_RECENT_MAX,
-                                     &scan->recent);
-    const size_t count = jobq_list_count(scan->recent);
+    if (scan->stage <= RECENT_STAGE || scan->selection.omits_summaries)
+        return 1;
+    if (!jobq__slice_equal(scan->summaries.queue, job->queue)) {
+        const bool is_first = !scan->summaries.queue.p;
 
-    if (rc < 0)
-        return rc;
-    scan->recent_by_id = jobq__zalloc((count + 1) * sizeof(jobq_info *));
-    if (!scan->recent_by_id)
-        return jobq__error_nomem();
-    for (size_t i = 0; i < count; i++)
-        scan->recent_by_id[i] = jobq_list_get(scan->recent, i);
-    qsort(scan->recent_by_id, count, sizeof(jobq_info *), compare_ids);
-    return 0;
-}
-
-/* Whether a retained done job has already been returned because its summary matched. */
-static bool was_returned(const jobq_scan *scan, const jobq_info *job)
-{
-    const jobq_info **summary =
-        scan->recent_by_id ? bsearch(&job, scan->recent_by_id, jobq_list_count(scan->recent),
-                                     sizeof(jobq_info *), compare_ids)
-                           : NULL;
-
-    return summary && jobq__selection_matches(&scan->selection, *summary, NULL) > 0;
+        rc = jobq__history_index_load(&scan->summaries, scan->handle, job->queue);
+        if (is_first) /* or a scan that is resumed could spend all its budget on this */
+            scan->started_ms = jobq__clock_mono_ms();
+    }
+    if (rc == 0 && jobq__history_index_find(&scan->summaries, job->id, &summary))
+        rc = jobq__summary_matches(&scan->selection, &summary);
+    return rc < 0 ? rc : !rc;
 }
 
 /* Replaces the current summary with the whole job, if that is retained. */
@@ -257,10 +219,7 @@ static int load_page(jobq_scan *scan)
 
     if (jobq_list_next(scan->page))
         scan->page_size = next_page_size(scan);
-    return state == JOBQ_DONE && !scan->selection.omits_summaries && !scan->recent &&
-                   jobq_list_count(scan->page) > 0
-               ? index_summaries(scan)
-               : rc;
+    return rc;
 }
 
 /* The budget applies only after MIN_PAGES store calls, or after FIRST_PAGE jobs and the expected
@@ -326,9 +285,11 @@ static int test_job(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out
 static void visit(jobq_scan *scan, const jobq_info *job)
 {
     jobq_info *whole = NULL;
-    const int matches = test_job(scan, job, &whole);
+    int matches = test_job(scan, job, &whole);
 
-    if (matches > 0 && !was_returned(scan, job)) {
+    if (matches > 0)
+        matches = is_new(scan, job->record);
+    if (matches > 0) {
         scan->job = whole ? whole : jobq_list_take(scan->page, scan->index);
         write_cursor(scan, scan->before);
     } else {
@@ -338,12 +299,8 @@ static void visit(jobq_scan *scan, const jobq_info *job)
         scan->error = matches;
         return;
     }
-    if (scan->stage == RECENT_STAGE)
-        jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%lld.%s", finished_at_ms(job),
-                     id_of(job));
-    else
-        jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s",
-                     (const char *)job->record->cursor.p);
+    jobq__format(scan->store_cursor, sizeof(scan->store_cursor), "%s",
+                 (const char *)job->record->cursor.p);
     scan->index++;
     scan->scanned++;
 }
@@ -412,7 +369,8 @@ int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out)
     const int rc = scan->error;
 
     if (result_out) {
-        *result_out = (jobq_scan_result){.scanned = scan->scanned - (scan->job != NULL)};
+        *result_out = (jobq_scan_result){.scanned = scan->scanned - (scan->job != NULL),
+                                         .has_read_history = scan->has_read_history};
         if (scan->job)
             memcpy(result_out->next, scan->before, sizeof(scan->before));
         else if (scan->stage < STAGES)
@@ -420,8 +378,7 @@ int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out)
     }
     jobq_info_free(scan->job);
     jobq_list_free(scan->page);
-    jobq_list_free(scan->recent);
-    jobq__free(scan->recent_by_id);
+    jobq__history_index_free(&scan->summaries);
     jobq_names_free(scan->names, scan->name_count);
     jobq__free(scan);
     return rc;

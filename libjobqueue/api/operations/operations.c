@@ -201,6 +201,21 @@ static int note_external_records(call *c)
         c->handle, jobq__external_records_note(c->handle->store, c->name.string, c->reason.string));
 }
 
+/* Returns a queue whose history has evicted a job that finished within the duration, or "". */
+static int find_short_history(call *c)
+{
+    jobq_history history;
+    int64_t now_ms = 0;
+    int rc = jobq_queue_history(c->handle, /* name */ NULL, &history);
+
+    if (rc < 0 || (rc = jobq__store_now(c->handle->store, &now_ms)) < 0)
+        return rc;
+    jobq__emit_string(
+        c->out, NULL,
+        now_ms - history.evicted_until_ms < c->duration.integer ? history.evicted_queue : "");
+    return 0;
+}
+
 /* Returns the "$origin" for the jobs that derive from the job with this id, these arguments as a
  * JSON object, and this origin of its own. It does not use the store. */
 static int format_origin(call *c)
@@ -750,6 +765,7 @@ static const jobq_operation operations[] = {
      {REQUIRED(id, STRING), NULLABLE(reason, STRING)}},
     {"note_external_records", note_external_records, ONE,
      {REQUIRED(name, STRING), NULLABLE(reason, STRING)}},
+    {"find_short_history", find_short_history, ONE, {REQUIRED(duration, DURATION)}},
     {"format_origin", format_origin, ONE,
      {REQUIRED(id, STRING), REQUIRED(arguments, STRING), NULLABLE(origin, STRING)}},
     {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION), FLAG(without_undo)}},

@@ -4,6 +4,7 @@
  * to the right.
  */
 #include <jobqueue/steps.h>
+#include <jobqueue/sys/history.h>
 #include <string.h>
 
 #include "console/cmd/flows.h"
@@ -13,6 +14,25 @@
 #include "console/format/status.h"
 #include "console/format/table.h"
 #include "console/options.h"
+#include "util/str.h"
+
+/* Says how far back done jobs can be found. `queue` is NULL for all. */
+static void print_history_reach(jobq__cli *cli, const char *queue)
+{
+    jobq_history history;
+
+    if (!jobq__cli_prints_text(cli) || jobq_queue_history(cli->queue, queue, &history) < 0)
+        return;
+    if (history.jobs > 0)
+        jobq__cli_notice(cli, "the history has %lld done job%s and reaches back to %s",
+                         (long long)history.jobs, jobq__plural(history.jobs),
+                         jobq__cli_time(cli, history.oldest_at_ms));
+    if (history.evicted_until_ms)
+        jobq__cli_notice(
+            cli,
+            "done jobs of queue \"%s\" up to %s were evicted; raise the option history_size to keep more",
+            history.evicted_queue, jobq__cli_time(cli, history.evicted_until_ms));
+}
 
 /* ---- jobs, dead ------------------------------------------------------------------------------ */
 
@@ -170,13 +190,13 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
         return jobq__cli_fail(cli);
     if (*result.next && !parsed->json)
         jobq__cli_notice(cli, "for the next page, use --after=%s", result.next);
-    if (job)
-        return JOBQ__EXIT_OK;
-    if (jobq__cli_prints_json(cli))
+    if (!job && jobq__cli_prints_json(cli))
         puts("{\"jobs\":[],\"next\":null}");
-    else
+    else if (!job)
         jobq__cli_notice(cli, "%s", empty_notice);
-    return empty_code;
+    if (result.has_read_history)
+        print_history_reach(cli, parsed->filter.queue);
+    return job ? JOBQ__EXIT_OK : empty_code;
 }
 
 int jobq__cmd_jobs(jobq__cli *cli)
@@ -244,6 +264,16 @@ static int export_job(jobq__cli *cli, const char *id, const jobq_info *info)
     return 0;
 }
 
+static int fail_to_find(jobq__cli *cli)
+{
+    const bool is_unknown = jobq_error_code(jobq_error_last()) == JOBQ_ENOTFOUND;
+    const int code = jobq__cli_fail(cli);
+
+    if (is_unknown && !cli->parsed.raw)
+        print_history_reach(cli, /* queue */ NULL);
+    return code;
+}
+
 int jobq__cmd_show(jobq__cli *cli)
 {
     const char *id = cli->parsed.args.items[0];
@@ -257,7 +287,7 @@ int jobq__cmd_show(jobq__cli *cli)
     /* A summary has no payload to export. */
     if ((cli->parsed.raw ? jobq_queue_find(cli->queue, id, strlen(id), &info)
                          : jobq_queue_find_recent(cli->queue, id, strlen(id), &info)) < 0)
-        return jobq__cli_fail(cli);
+        return fail_to_find(cli);
     if (cli->parsed.raw && cli->parsed.json) {
         code = export_job(cli, id, info);
     } else if (cli->parsed.raw && !cli->terminal.tty_out) {

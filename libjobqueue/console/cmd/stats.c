@@ -4,6 +4,7 @@
  */
 #include <jobqueue/control.h>
 #include <jobqueue/sys/array.h>
+#include <jobqueue/sys/history.h>
 #include <string.h>
 
 #include "console/cmd/pauses.h"
@@ -12,6 +13,7 @@
 #include "console/format/status.h"
 #include "console/format/table.h"
 #include "server/snapshot.h"
+#include "util/str.h"
 
 typedef struct {
     const char *queue, *status;
@@ -169,6 +171,51 @@ static void print_names(jobq__cli *cli, const stats_row *row)
     jobq__table_end(&t);
 }
 
+typedef struct {
+    jobq__cli *cli;
+    jobq__table table;
+    size_t count;
+} failing_table;
+
+static void add_failing(void *user_data, const jobq_failing_name *failing)
+{
+    enum { MESSAGE_BYTES = 80 };
+    failing_table *out = user_data;
+    jobq__cli *cli = out->cli;
+    jobq__table *t = &out->table;
+    const jobq_name_metrics *m = failing->metrics;
+    const char *class_name = jobq__cli_sanitize(cli, failing->error_class);
+    const char *message = jobq__cli_sanitize(cli, failing->error_message);
+    const size_t n = jobq__utf8_truncate(message, strlen(message), MESSAGE_BYTES);
+
+    if (out->count++ == 0)
+        jobq__table_begin(t, cli, "NAME", "QUEUE", ">FAILED", ">DONE", "LAST ERROR", (char *)NULL);
+    jobq__table_add(t, m->name ? jobq__cli_sanitize(cli, jobq_display_name(m->name)) : "...");
+    jobq__table_add(t, jobq__cli_sanitize(cli, m->queue));
+    jobq__table_add_int(t, m->failed);
+    jobq__table_add_int(t, m->done);
+    jobq__table_add(t, jobq__cli_format(cli, "%s%s%.*s%s", class_name, *class_name && n ? ": " : "",
+                                        (int)n, message, message[n] ? "..." : ""));
+}
+
+static int print_failing(jobq__cli *cli)
+{
+    enum { NAMES = 5 };
+    const jobq__arg_list *queues = &cli->parsed.args;
+    failing_table out = {.cli = cli};
+    int64_t span_ms = 0;
+
+    for (size_t i = 0; i == 0 || i < queues->count; i++)
+        if (jobq_queue_failing(cli->queue, queues->count ? queues->items[i] : NULL, NAMES,
+                               add_failing, &out, &span_ms) < 0)
+            return jobq__cli_fail(cli);
+    if (out.count > 0) {
+        printf("\nfailing in the last %lld minutes:\n", (long long)(span_ms / 60000));
+        jobq__table_end(&out.table);
+    }
+    return 0;
+}
+
 static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
 {
     if (n)
@@ -202,8 +249,10 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
     }
     if (code == 0 && jobq__cli_prints_json(cli))
         print_json(cli, rows, queues->count);
-    if (code == 0 && jobq__cli_prints_text(cli))
+    if (code == 0 && jobq__cli_prints_text(cli)) {
         print_tables(cli, rows, queues->count);
+        code = print_failing(cli);
+    }
     for (size_t i = 0; i < queues->count; i++) {
         jobq_metrics_free(rows[i].metrics);
         jobq_name_metrics_free(rows[i].names);

@@ -186,7 +186,7 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_SNOOZED] = !is_finished && r->state != JOBQ_RESERVED &&
                               (r->counters.snoozed_since_ms || r->counters.snoozed_for_ms),
         [JOBQ_INFO_CANCEL] = r->cancel,
-        [JOBQ_INFO_PAYLOAD_SIZE] = (int64_t)(r->body.n + r->omitted_bytes),
+        [JOBQ_INFO_PAYLOAD_SIZE] = (int64_t)(r->body.n + r->omitted_bytes + r->former_bytes),
     };
 
     return (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : 0;

@@ -80,6 +80,7 @@ typedef struct {
 typedef struct {
     int64_t scanned;                  /* jobs that were compared with the filter */
     char next[JOBQ_SCAN_CURSOR_SIZE]; /* where to continue; "" if the scan is complete */
+    bool has_read_history;            /* the scan has reached the summaries of done jobs */
 } jobq_scan_result;
 
 /* Starts a scan. Without a state, the filter selects all states, or the dead jobs if it has a

@@ -302,20 +302,19 @@ JOBQ_API int jobq_queue_names_using(jobq_queue *queue, jobq_queue_use use, char 
 
 /* ---- recent activity ------------------------------------------------------------------------- */
 
-/* Workers record the following with their metrics, and the store keeps it for 24 hours. In these
- * functions, `name` is the name of a queue, or NULL for all. They return 0 or an error code. */
+/* Workers record the following with their metrics. The store keeps done jobs for a week, within the
+ * option `history_size`, and the rest for 24 hours. In these functions, `name` is the name of a
+ * queue, or NULL for all. They return 0 or an error code. */
 
-#define JOBQ_RECENT_PER_QUEUE 1000 /* the store keeps at least this many completed jobs */
-#define JOBQ_RECENT_MAX 50000      /* the most that one call reads */
-#define JOBQ_NAMES_PER_QUEUE 200   /* the job names that a worker counts separately */
+#define JOBQ_NAMES_PER_QUEUE 200 /* the job names that a worker counts separately */
 
-/* Lists up to `limit` (1 to JOBQ_RECENT_MAX) recently completed jobs, newest first. Each is a
+/* Lists up to `limit` (1 to 1000000) recently completed jobs, newest first. Each is a
  * summary: it has no payload, result, context or error, and its history has only the last attempt.
  * The list has no further pages. Free *list_out with jobq_list_free. @since 0.1 */
 JOBQ_API int jobq_queue_recent(jobq_queue *queue, const char *name, size_t limit,
                                jobq_list **list_out);
-/* Like jobq_queue_find, but if the job is no longer stored, looks for its summary among the last
- * JOBQ_RECENT_MAX completed jobs. @since 0.1 */
+/* Like jobq_queue_find, but if the job is no longer stored, looks for its summary in the history.
+ * @since 0.1 */
 JOBQ_API int jobq_queue_find_recent(jobq_queue *queue, const char *id, size_t n,
                                     jobq_info **info_out);
 

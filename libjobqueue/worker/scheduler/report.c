@@ -27,6 +27,12 @@ static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *infl
         .name = jobq__slice(delivery->name, delivery->name_n),
         .header = inflight->record ? inflight->record->header : jobq__slice(NULL, 0),
         .body = inflight->record ? inflight->record->body : jobq__slice(NULL, 0),
+        .payload_size = inflight->record ? (int64_t)inflight->record->body.n : 0,
+        .worker = scheduler->id,
+        .error_class = inflight->job_error.n > 0
+                           ? jobq__inflight_error(inflight, &scheduler->arena).class_name
+                           : jobq__slice(NULL, 0),
+        .history_mb = scheduler->worker->queue->conf->s.history_mb,
         .group =
             inflight->record ? jobq__lane_group(inflight->record->group) : jobq__slice(NULL, 0),
         .counters = delivery->counters,

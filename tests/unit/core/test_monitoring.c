@@ -242,7 +242,7 @@ static void expect_recent_count(jobq_queue *queue, const char *name, size_t coun
 {
     jobq_list *list;
 
-    assert_ok(jobq_queue_recent(queue, name, JOBQ_RECENT_MAX, &list));
+    assert_ok(jobq_queue_recent(queue, name, 1000000, &list));
     assert_int_equal(jobq_list_count(list), count);
     jobq_list_free(list);
 }
@@ -281,7 +281,9 @@ static void completed_job_is_listed_without_its_data(void **state)
     assert_in_range(attempt.ended_at_ms - attempt.started_at_ms, 3000, 60000);
     jobq_info_free(info);
 
-    jobq__clock_shift(INT64_C(25) * 3600000, INT64_C(25) * 3600000);
+    jobq__clock_shift(INT64_C(7) * 86400000 - 60000, INT64_C(7) * 86400000 - 60000);
+    expect_recent_count(queue, NULL, 1);
+    jobq__clock_shift(INT64_C(8) * 86400000 + 60000, INT64_C(8) * 86400000 + 60000);
     expect_recent_count(queue, NULL, 0);
 }
 
@@ -292,6 +294,7 @@ static void count_attempt(jobq_queue *queue, const char *queue_name, const char 
                                          .id = jobq__slice_text(name),
                                          .name = jobq__slice_text(name),
                                          .ended_at_ms = jobq__clock_wall_ms(),
+                                         .history_mb = 1,
                                          .run_us = run_us};
 
     jobq__metrics_count_outcome(&queue->metrics, &attempt, outcome, &(jobq__disposition){0});
@@ -300,17 +303,21 @@ static void count_attempt(jobq_queue *queue, const char *queue_name, const char 
 static void flood_keeps_recent_jobs_of_other_queues(void **state)
 {
     jobq_queue *queue = *state;
+    jobq_history history;
     jobq_list *list;
 
     count_attempt(queue, "quiet", "rare", JOBQ_OUTCOME_DONE, 0);
-    for (int i = 1; i <= 9000; i++) {
-        count_attempt(queue, "q", i == 9000 ? "last" : "flood", JOBQ_OUTCOME_DONE, 0);
-        if (i % 3000 == 0) {
+    for (int i = 1; i <= 90000; i++) {
+        count_attempt(queue, "q", i == 90000 ? "last" : "flood", JOBQ_OUTCOME_DONE, 0);
+        if (i % 45000 == 0) {
             assert_ok(jobq__metrics_buffer_flush(&queue->metrics, queue->store));
             jobq__clock_shift(i, i);
         }
     }
-    expect_recent_count(queue, "q", JOBQ_RECENT_PER_QUEUE);
+    assert_ok(jobq_queue_history(queue, "q", &history));
+    assert_in_range(history.bytes, 1000000, 1 << 20);
+    assert_string_equal(history.evicted_queue, "q");
+    expect_recent_count(queue, "q", (size_t)history.jobs);
     expect_recent_count(queue, "quiet", 1);
     assert_ok(jobq_queue_recent(queue, NULL, 1, &list));
     assert_int_equal(jobq_list_count(list), 1);

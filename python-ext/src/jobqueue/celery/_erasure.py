@@ -11,9 +11,8 @@ from ._canvas import Item, embedded_jobs
 from ._inheritance import CHORD_PREFIX, forget_result
 from ._transport import FRAMEWORK, MAPS
 
-# The store keeps at least this many summaries of each queue, for this long (rule N9).
-_SUMMARIES = 1000
-_SUMMARY_SECONDS = 24 * 3600
+# The store keeps summaries for at least this long, unless it evicts them (rule N9).
+_SUMMARY_SECONDS = 7 * 24 * 3600
 _NOTICE = (
     "Celery keeps results and errors in its result backend, which this program cannot reach; "
     'repeat this with "python -m jobqueue forget --app=MODULE:ATTR"'
@@ -53,15 +52,13 @@ def _find_unattributable_results(app: Any) -> str | None:
     if _seconds(app.conf.get("jobqueue_worker", {}).get("keep_done")) >= expiry:
         return None
     if expiry > _SUMMARY_SECONDS:
-        which = "that completed over a day ago"
+        which = "that completed over a week ago"
     elif any(app.queue.jobs(state="done", name=name, newer_than=expiry, limit=1) for name in MAPS):
         which = "in completed chunks and maps"  # their summaries lack the arguments of the calls
+    elif queue := app.queue._administer("find_short_history", expiry):
+        which = f'that exceeded the history_size of queue "{queue}"'
     else:
-        queues = app.queue.all_stats(minutes=math.ceil(expiry / 60)).values()
-        busy = [q.queue for q in queues if sum(m["done"] for m in q.per_minute) > _SUMMARIES]
-        if not busy:
-            return None
-        which = f'before the last {_SUMMARIES} of queue "{busy[0]}"'
+        return None
     return (
         f"the results of tasks {which} cannot be attributed to a person, and stay in Celery's "
         "result backend until result_expires; to erase them in future, set "

@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Lists, finds and filters the summaries of done jobs (see history.h).
+ */
+#include "api/admin/history.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/admin/list.h"
+#include "core/job/info.h"
+#include "core/job/job_error.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { RECENT_MAX = 1000000, CURSOR_SIZE = 64 };
+
+/* Checks the queue's name, which may be NULL, and reads the store's clock. */
+static int begin_reading(jobq_queue *queue, const char *name, int64_t *now_ms_out)
+{
+    jobq__error_clear();
+    if (name && jobq__check_queue(name, strlen(name)) < 0)
+        return JOBQ_EINVAL;
+    return jobq__count_if_failed(queue, jobq__store_now(queue->store, now_ms_out));
+}
+
+static int open_reader(jobq_queue *queue, const char *name, jobq__history_reader *reader_out)
+{
+    int64_t now_ms = 0;
+    const int rc = begin_reading(queue, name, &now_ms);
+
+    *reader_out = (jobq__history_reader){.store = queue->store,
+                                         .queue = jobq__slice_text(name),
+                                         .from_ms = jobq__history_start_ms(now_ms)};
+    return rc;
+}
+
+int jobq_queue_history(jobq_queue *queue, const char *name, jobq_history *history_out)
+{
+    int64_t now_ms = 0;
+    int rc = begin_reading(queue, name, &now_ms);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__history_measure(queue->store, jobq__slice_text(name), now_ms, history_out);
+    if (history_out->queues == 0)
+        history_out->max_bytes = queue->conf->s.history_mb << 20;
+    return jobq__count_if_failed(queue, rc);
+}
+
+/* ---- summaries as jobs ----------------------------------------------------------------------- */
+
+/* Returns false if out of memory. */
+static bool add_record(jobq_batch *out, const jobq__ended_attempt *job, jobq_slice cursor,
+                       jobq__buf *scratch)
+{
+    const jobq__history_entry attempt = {.started_at_ms = job->ended_at_ms - job->run_us / 1000,
+                                         .ended_at_ms = job->ended_at_ms,
+                                         .usage = job->usage,
+                                         .worker = job->worker,
+                                         .outcome = jobq__slice_text("done")};
+    jobq_slice *history = jobq_batch_alloc(out, sizeof(*history));
+    jobq_record *record = history ? jobq_batch_add(out) : NULL;
+
+    jobq__history_entry_write(scratch, &attempt);
+    if (!record || scratch->failed)
+        return false;
+    record->state = JOBQ_DONE;
+    record->version = (int32_t)(job->version & INT32_MAX);
+    record->priority = (uint8_t)job->priority;
+    record->tracked = job->tracked;
+    record->dedup_ms = job->dedup_ms;
+    record->former_bytes = (size_t)job->payload_size;
+    record->counters = job->counters;
+    record->enqueued_at_ms = job->enqueued_at_ms;
+    record->available_at_ms = attempt.started_at_ms - job->wait_ms;
+    record->history = history;
+    record->history_count = 1;
+    return jobq__batch_copy_slice(out, history, jobq__slice(scratch->p, scratch->n)) &&
+           jobq__batch_copy_slice(out, &record->id, job->id) &&
+           jobq__batch_copy_slice(out, &record->queue, job->queue) &&
+           jobq__batch_copy_slice(out, &record->name, job->name) &&
+           jobq__batch_copy_slice(out, &record->header, job->header) &&
+           jobq__batch_copy_slice(out, &record->arguments, job->arguments) &&
+           jobq__batch_copy_slice(out, &record->group, job->group) &&
+           jobq__batch_copy_slice(out, &record->cursor, cursor);
+}
+
+static int describe_summary(const jobq__ended_attempt *job, jobq_info **info_out)
+{
+    jobq__page *page = jobq__page_new();
+    jobq__buf scratch = {0};
+    jobq_info *info = NULL;
+
+    if (page && add_record(&page->batch, job, jobq__slice(NULL, 0), &scratch))
+        info = jobq__info_new(page, page->batch.first);
+    jobq__page_release(page);
+    jobq__buf_free(&scratch);
+    if (!info)
+        return jobq__error_nomem();
+    *info_out = info;
+    return 0;
+}
+
+int jobq__summary_matches(const jobq__selection *selection, const jobq__ended_attempt *job)
+{
+    jobq_info *info = NULL;
+    int rc = describe_summary(job, &info);
+
+    if (rc == 0)
+        rc = jobq__selection_matches(selection, info, /* store */ NULL);
+    jobq_info_free(info);
+    return rc;
+}
+
+/* ---- listing --------------------------------------------------------------------------------- */
+
+/* A cursor is "TIME.KEY.LEFT": a chunk, and how many of its oldest summaries are still to come. A
+ * deletion can therefore make a listing repeat a job, but never skip one. */
+typedef struct {
+    int64_t at_ms, key, left;
+} position;
+
+static int parse_cursor(const char *text, position *out)
+{
+    int64_t *const numbers[] = {&out->at_ms, &out->key, &out->left};
+
+    for (size_t i = 0; i < 3; i++) {
+        const size_t n = strcspn(text, ".");
+
+        if (!jobq__str_int(text, n, numbers[i]) || *numbers[i] < 0)
+            return jobq__error_invalid_cursor();
+        text += n + (text[n] == '.');
+    }
+    return *text || out->at_ms == INT64_MAX ? jobq__error_invalid_cursor() : 0;
+}
+
+static jobq_slice format_cursor(position at, char out[CURSOR_SIZE])
+{
+    jobq__format(out, CURSOR_SIZE, "%lld.%lld.%lld", (long long)at.at_ms, (long long)at.key,
+                 (long long)at.left);
+    return jobq__slice_text(out);
+}
+
+/* Adds the chunk's summaries that follow `after`, newest first, until `out` has `limit` records. */
+static int add_chunk(jobq_batch *out, const jobq_activity *chunk, position after, size_t limit)
+{
+    position at = {chunk->at_ms, jobq__chunk_key(chunk), 0};
+    jobq__buf jobs = {0}, scratch = {0};
+    jobq__ended_attempt job;
+    int64_t wanted = INT64_MAX;
+    char cursor[CURSOR_SIZE];
+    bool ok;
+
+    if (at.at_ms == after.at_ms && at.key >= after.key)
+        wanted = at.key == after.key ? after.left : 0;
+    for (jobq_slice data = chunk->data; at.left < wanted && jobq__summary_read(&data, &job);
+         at.left++) {
+        job.queue = chunk->queue;
+        jobq__buf_add(&jobs, &job, sizeof(job));
+    }
+    for (ok = !jobs.failed; ok && at.left-- > 0 && out->count < limit;) {
+        const jobq__ended_attempt *array = (const void *)jobs.p;
+
+        ok = add_record(out, &array[at.left], format_cursor(at, cursor), &scratch);
+    }
+    jobq__buf_free(&jobs);
+    jobq__buf_free(&scratch);
+    return ok ? 0 : jobq__error_nomem();
+}
+
+static int add_page(jobq_queue *queue, jobq__history_reader *reader, position after, size_t limit,
+                    jobq_batch *out)
+{
+    int rc = jobq__count_if_failed(queue, jobq__history_read(reader));
+
+    for (size_t i = 0; i < reader->count && rc == 0; i++)
+        rc = add_chunk(out, &reader->chunks[i], after, limit);
+    jobq__batch_free(&reader->memory);
+    return rc;
+}
+
+int jobq__history_list(jobq_queue *queue, const char *name, const char *after, bool is_short,
+                       jobq_list **list_out)
+{
+    position start = {.at_ms = -1};
+    jobq__history_reader reader;
+    jobq_batch records = {0};
+    jobq_slice next = {0};
+    char cursor[CURSOR_SIZE];
+    int rc = open_reader(queue, name, &reader);
+
+    if (rc < 0 || (*after && (rc = parse_cursor(after, &start)) < 0))
+        return rc;
+    reader.before_ms = start.at_ms + 1;
+    reader.is_short = is_short;
+    rc = add_page(queue, &reader, start, SIZE_MAX, &records);
+    if (!reader.is_at_end)
+        next = format_cursor((position){reader.before_ms - 1, INT64_MAX, 0}, cursor);
+    rc = rc < 0 ? rc : jobq__list_from_batch(&records, next, list_out);
+    jobq__batch_free(&records);
+    return rc;
+}
+
+int jobq_queue_recent(jobq_queue *queue, const char *name, size_t limit, jobq_list **list_out)
+{
+    jobq__history_reader reader;
+    jobq_batch records = {0};
+    int rc;
+
+    if (limit < 1 || limit > RECENT_MAX)
+        return jobq__error_invalid("limit", "limit must be an integer from 1 to %d, got %zu",
+                                   RECENT_MAX, limit);
+    rc = open_reader(queue, name, &reader);
+    while (rc == 0 && !reader.is_at_end && records.count < limit)
+        rc = add_page(queue, &reader, (position){.at_ms = -1}, limit, &records);
+    rc = rc < 0 ? rc : jobq__list_from_batch(&records, /* next */ jobq__slice(NULL, 0), list_out);
+    jobq__batch_free(&records);
+    return rc;
+}
+
+/* ---- finding --------------------------------------------------------------------------------- */
+
+/* Sets *out to the page's newest summary with this id, if there is one. */
+static void search_page(const jobq__history_reader *reader, jobq_slice id, jobq__ended_attempt *out)
+{
+    jobq__ended_attempt job;
+
+    for (size_t i = 0; i < reader->count && !out->id.p; i++)
+        for (jobq_slice data = reader->chunks[i].data; jobq__summary_read(&data, &job);)
+            if (jobq__slice_equal(job.id, id)) {
+                *out = job;
+                out->queue = reader->chunks[i].queue;
+            }
+}
+
+static int find_summary(jobq_queue *queue, const char *name, jobq_slice id, int64_t budget_ms,
+                        jobq_info **info_out)
+{
+    const int64_t deadline_ms = budget_ms ? jobq__clock_mono_ms() + budget_ms : INT64_MAX;
+    jobq__ended_attempt found = {0};
+    jobq__history_reader reader;
+    int rc = open_reader(queue, name, &reader);
+
+    while (rc == 0 && (rc = jobq__count_if_failed(queue, jobq__history_read(&reader))) == 0) {
+        search_page(&reader, id, &found);
+        if (found.id.p)
+            break;
+        if (reader.is_at_end)
+            rc = jobq__error_job_not_found(id);
+        else if (jobq__clock_mono_ms() >= deadline_ms)
+            rc = jobq__error_set(JOBQ_EINCOMPLETE,
+                                 "job \"%.*s\" is neither stored nor among the newest done jobs; "
+                                 "search the list of jobs for its id",
+                                 (int)id.n, (const char *)id.p);
+    }
+    rc = rc < 0 ? rc : describe_summary(&found, info_out);
+    jobq__batch_free(&reader.memory);
+    return rc;
+}
+
+static int find_job(jobq_queue *queue, const char *name, jobq_slice id, int64_t budget_ms,
+                    jobq_info **info_out)
+{
+    const int rc = jobq_queue_find(queue, id.p, id.n, info_out);
+    const jobq_record *stored = rc == 0 ? (*info_out)->record : NULL;
+    jobq_info *summary = NULL;
+
+    /* Summaries are best effort, so an error only leaves the job without arguments. */
+    if (stored && stored->state == JOBQ_DONE && stored->body.n == 0 &&
+        find_summary(queue, stored->queue.p, id, budget_ms, &summary) == 0)
+        jobq__info_copy_arguments(*info_out, summary);
+    jobq_info_free(summary);
+    if (rc != JOBQ_ENOTFOUND || !id.p)
+        return rc;
+    return jobq__check_id(id.p, id.n) < 0 ? jobq__error_job_not_found(id)
+                                          : find_summary(queue, name, id, budget_ms, info_out);
+}
+
+int jobq_queue_find_recent(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out)
+{
+    return find_job(queue, /* name */ NULL, jobq__slice(id, n), /* budget_ms */ 0, info_out);
+}
+
+int jobq_queue_find_within(jobq_queue *queue, const char *name, const char *id, int64_t budget_ms,
+                           jobq_info **info_out)
+{
+    return find_job(queue, name, jobq__slice_text(id), budget_ms, info_out);
+}
+
+/* ---- the index ------------------------------------------------------------------------------- */
+
+typedef struct {
+    jobq_slice id, data; /* the data begins with the summary */
+} index_item;
+
+static int compare_items(const void *a, const void *b)
+{
+    return jobq__slice_compare(((const index_item *)a)->id, ((const index_item *)b)->id);
+}
+
+static int index_chunk(jobq__history_index *index, const jobq_activity *chunk)
+{
+    jobq_slice rest = jobq__arena_slice(&index->arena, chunk->data.p, chunk->data.n);
+    jobq__ended_attempt job;
+
+    for (jobq_slice data = rest; rest.p && jobq__summary_read(&rest, &job); data = rest)
+        jobq__buf_add(&index->items, &(index_item){job.id, data}, sizeof(index_item));
+    return rest.p && !index->items.failed ? 0 : jobq__error_nomem();
+}
+
+int jobq__history_index_load(jobq__history_index *index, jobq_queue *queue, jobq_slice name)
+{
+    jobq__history_reader reader;
+    int rc;
+
+    jobq__history_index_free(index);
+    index->queue = jobq__arena_slice(&index->arena, name.p, name.n);
+    if (!index->queue.p)
+        return jobq__error_nomem();
+    for (rc = open_reader(queue, index->queue.p, &reader); rc == 0 && !reader.is_at_end;) {
+        rc = jobq__count_if_failed(queue, jobq__history_read(&reader));
+        for (size_t i = 0; i < reader.count && rc == 0; i++)
+            rc = index_chunk(index, &reader.chunks[i]);
+    }
+    if (index->items.n > 0)
+        qsort(index->items.p, index->items.n / sizeof(index_item), sizeof(index_item),
+              compare_items);
+    jobq__batch_free(&reader.memory);
+    return rc;
+}
+
+bool jobq__history_index_find(const jobq__history_index *index, jobq_slice id,
+                              jobq__ended_attempt *summary_out)
+{
+    const size_t count = index->items.n / sizeof(index_item);
+    const index_item *item = count ? bsearch(&(index_item){.id = id}, index->items.p, count,
+                                             sizeof(*item), compare_items)
+                                   : NULL;
+    jobq_slice data;
+
+    if (!item)
+        return false;
+    data = item->data;
+    jobq__summary_read(&data, summary_out);
+    summary_out->queue = index->queue;
+    return true;
+}
+
+void jobq__history_index_free(jobq__history_index *index)
+{
+    jobq__buf_free(&index->items);
+    jobq__arena_free(&index->arena);
+    *index = (jobq__history_index){0};
+}

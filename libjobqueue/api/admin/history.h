@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Lists, finds and filters the summaries of done jobs (core/history.h).
+ */
+#ifndef JOBQ_API_ADMIN_HISTORY_H
+#define JOBQ_API_ADMIN_HISTORY_H
+
+#include "api/admin/filter.h"
+#include "core/history.h"
+
+/* Like jobq__selection_matches. Returns 1, 0 or JOBQ_ENOMEM. */
+int jobq__summary_matches(const jobq__selection *selection, const jobq__ended_attempt *job);
+
+/* Loads a page of summaries, like jobq__list_load. `name` is NULL for all queues, and `after` is ""
+ * for the first page. See jobq__history_reader for `is_short`. */
+int jobq__history_list(jobq_queue *queue, const char *name, const char *after, bool is_short,
+                       jobq_list **list_out);
+
+/* The summaries of one queue, by id. */
+typedef struct {
+    jobq_slice queue; /* absent until they are loaded */
+    jobq__buf items;
+    jobq__arena arena;
+} jobq__history_index; /* zero-initialise */
+
+/* Replaces the contents with the history of the queue `name`. Returns 0 or an error code. */
+int jobq__history_index_load(jobq__history_index *index, jobq_queue *queue, jobq_slice name);
+bool jobq__history_index_find(const jobq__history_index *index, jobq_slice id,
+                              jobq__ended_attempt *summary_out);
+void jobq__history_index_free(jobq__history_index *index);
+
+#endif

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Writes entries to the activity log (see activity_log.h).
+ */
+#include "core/activity_log.h"
+
+#include <stdlib.h>
+
+#include "util/error.h"
+
+enum { ENTRIES_PER_WRITE = 256, BYTES_PER_WRITE = 512 << 10 };
+
+static int compare_entries(const void *left, const void *right)
+{
+    const jobq_activity *a = left, *b = right;
+    int order = a->kind - b->kind;
+
+    order = order ? order : jobq__slice_compare(a->queue, b->queue);
+    order = order ? order : (a->at_ms > b->at_ms) - (a->at_ms < b->at_ms);
+    return order ? order : jobq__slice_compare(a->label, b->label);
+}
+
+void jobq__activity_sort(jobq_activity *entries, size_t count)
+{
+    if (count > 0)
+        qsort(entries, count, sizeof(*entries), compare_entries);
+}
+
+/* Combines equal neighbours as the store would. Returns the new count. */
+static size_t merge_entries(jobq_activity *entries, size_t count)
+{
+    size_t kept = count > 0;
+
+    for (size_t i = 1; i < count; i++) {
+        jobq_activity *last = &entries[kept - 1];
+
+        if (compare_entries(last, &entries[i]) != 0) {
+            entries[kept++] = entries[i];
+            continue;
+        }
+        for (int k = 0; k < JOBQ_ACTIVITY_SUMS; k++)
+            last->sums[k] += entries[i].sums[k];
+        if (last->peak < entries[i].peak)
+            last->peak = entries[i].peak;
+    }
+    return kept;
+}
+
+int jobq__activity_write(jobq__store *store, jobq__buf *entries)
+{
+    jobq_activity *next = (void *)entries->p;
+    size_t left = entries->n / sizeof(*next);
+    int rc = entries->failed ? jobq__error_nomem() : 0;
+
+    jobq__activity_sort(next, left);
+    left = merge_entries(next, left);
+    while (left > 0 && rc == 0) {
+        size_t count = 0, bytes = 0;
+
+        while (count < left && count < ENTRIES_PER_WRITE && bytes < BYTES_PER_WRITE)
+            bytes += next[count++].data.n;
+        rc = jobq__store_add_activity(store, next, count);
+        next += count;
+        left -= count;
+    }
+    jobq__buf_free(entries);
+    return rc;
+}

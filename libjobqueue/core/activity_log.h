@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The kinds of entries in the store's activity log (jobq_activity in driver/interface.h), and the
+ * attempts that they record.
+ */
+#ifndef JOBQ_CORE_ACTIVITY_LOG_H
+#define JOBQ_CORE_ACTIVITY_LOG_H
+
+#include <jobqueue/inspect.h>
+
+#include "driver/common.h"
+
+/* The kinds of entries. */
+enum {
+    /* A chunk of the history (history.h). */
+    JOBQ__ACTIVITY_RECENT,
+    /* The attempts of one job name, which is the label, in the period that starts at the entry's
+     * time. The peak is the longest run time in microseconds. An empty label stands for the names
+     * beyond the limit. */
+    JOBQ__ACTIVITY_NAME,
+    /* The peak is the backlog in the minute that starts at the entry's time. */
+    JOBQ__ACTIVITY_BACKLOG,
+    /* Accompanies a JOBQ__ACTIVITY_NAME entry. The peak is the memory in KB. The kind before this
+     * one is described in metrics.h. */
+    JOBQ__ACTIVITY_USAGE = JOBQ_ACTIVITY_METRICS + 1,
+    /* The totals of a day's chunks (history.c). */
+    JOBQ__ACTIVITY_TOTALS,
+    /* Accompanies a JOBQ__ACTIVITY_NAME entry that has failures. The peak is the time of the last
+     * one. The data is its job's id, a NUL byte and the error's class. The message stays with the
+     * job, so that it is masked and erased like the job. */
+    JOBQ__ACTIVITY_FAILURE,
+    JOBQ__ACTIVITY_KINDS
+};
+/* The sums of a JOBQ__ACTIVITY_NAME entry. */
+enum { JOBQ__SUM_DONE, JOBQ__SUM_FAILED, JOBQ__SUM_RUNS, JOBQ__SUM_RUN_US };
+/* The sums of a JOBQ__ACTIVITY_USAGE entry. */
+enum { JOBQ__SUM_MEASURED, JOBQ__SUM_CPU_US };
+
+/* A backlog stands for this many minutes after its own, unless there is a newer one. */
+enum { JOBQ__BACKLOG_GAP_MINUTES = 5 };
+enum { JOBQ__NAME_PERIOD_MS = 10 * 60000 };
+
+/* An attempt whose outcome the store has confirmed. Without its queue, this is also the summary of
+ * a completed job. */
+typedef struct {
+    jobq_slice queue, id, name, header, group; /* the last two may be absent */
+    /* An attempt has the body, unless that was lost, and a summary has only the arguments, as
+     * jobq__arguments_encode writes them. */
+    jobq_slice body, arguments;
+    jobq_slice worker, error_class; /* the latter may be absent */
+    jobq_counters counters;
+    int64_t version, priority, tracked, dedup_ms, payload_size;
+    int64_t history_mb;                  /* the option `history_size` */
+    int64_t enqueued_at_ms, ended_at_ms; /* on the store's clock */
+    int64_t wait_ms;                     /* how long the job had been ready at the start */
+    int64_t run_us;                      /* -1 if the handler never started */
+    bool has_error;                      /* an error was recorded, whatever the outcome */
+    jobq_usage usage;
+} jobq__ended_attempt;
+
+/* Sorts entries in the order that jobq__store_add_activity requires. */
+void jobq__activity_sort(jobq_activity *entries, size_t count);
+/* Adds an array of entries to the store, and frees it. They may be in any order, and need not be
+ * distinct. Returns 0 or an error code. */
+int jobq__activity_write(jobq__store *store, jobq__buf *entries);
+
+#endif

@@ -1,0 +1,498 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Stores the history of done jobs (see history.h).
+ *
+ * A quiet queue has a chunk per job, so its size is not found by adding them up. Instead, whoever
+ * adds or removes summaries also adds their numbers to an entry of totals for the queue and the
+ * chunk's day. If a process dies between the two writes, the error expires with that day.
+ */
+#include "core/history.h"
+
+#include <jobqueue/sys/array.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "driver/codec.h"
+#include "util/alloc.h"
+#include "util/error.h"
+#include "util/rng.h"
+#include "util/str.h"
+
+enum {
+    DAY_MS = 86400000,
+    MEGABYTE = 1 << 20,
+    CHUNK_BYTES = 15000, /* with the summary that exceeds this, a chunk usually fits into 16 KiB */
+    CHUNK_SPAN_MS = 1000,
+    /* What a chunk counts besides its data, for its row and indexes. It is also the unit of a
+     * chunk's weight. */
+    ROW_BYTES = 128,
+    LABEL_BYTES = 7,
+    SHORT_PAGE_BYTES = 32 << 10,
+    PAGE_BYTES = 256 << 10,
+    /* The size is checked and reduced in steps of one part in this many. Workers that trim at the
+     * same moment thus evict little more than one would. */
+    TRIM_STEPS = 64,
+    TOTALS_MAX = 200000 /* limits the memory of one call */
+};
+/* The sums of a chunk and of the totals. A chunk keeps its bytes when a summary is deleted. */
+enum { JOBS, BYTES, REMOVED_JOBS, REMOVED_BYTES };
+
+typedef struct jobq__chunk {
+    struct jobq__chunk *next;
+    jobq__buf data;
+    int64_t count, first_at_ms, at_ms;
+    unsigned char label[LABEL_BYTES];
+} buffered_chunk;
+
+/* ---- summaries ------------------------------------------------------------------------------- */
+
+#define SUMMARY_NUMBERS(a)                                                                 \
+    {                                                                                      \
+        &(a)->version, &(a)->priority, &(a)->counters.deliveries, &(a)->counters.failures, \
+            &(a)->counters.crashes, &(a)->counters.releases, &(a)->enqueued_at_ms,         \
+            &(a)->ended_at_ms, &(a)->wait_ms, &(a)->run_us, &(a)->tracked, &(a)->dedup_ms, \
+            &(a)->usage.cpu_us, &(a)->usage.peak_kb, &(a)->payload_size                    \
+    }
+#define SUMMARY_STRINGS(a)                                                             \
+    {                                                                                  \
+        &(a)->id, &(a)->name, &(a)->header, &(a)->group, &(a)->arguments, &(a)->worker \
+    }
+
+/* Numbers have seven bits per byte, lowest first. The top bit is set in all bytes but the last. */
+static char *put_number(char *out, int64_t number)
+{
+    uint64_t bits = number > 0 ? (uint64_t)number : 0;
+
+    for (; bits > 0x7f; bits >>= 7)
+        *out++ = (char)(bits | 0x80);
+    *out++ = (char)bits;
+    return out;
+}
+
+static int64_t take_number(jobq__decoder *in)
+{
+    int64_t number = 0;
+
+    for (int shift = 0; shift < 49; shift += 7) { /* small enough that sums cannot overflow */
+        const uint8_t byte = jobq__decode_byte(in);
+
+        number |= (int64_t)(byte & 0x7f) << shift;
+        if (byte < 0x80)
+            return number;
+    }
+    in->failed = true;
+    return 0;
+}
+
+/* Writes the numbers, and then each string after its length. Returns false if out of memory. */
+static bool write_summary(jobq__buf *out, const jobq__ended_attempt *attempt)
+{
+    enum { NUMBER_MAX = 10 };
+    const int64_t *const numbers[] = SUMMARY_NUMBERS(attempt);
+    const jobq_slice *const strings[] = SUMMARY_STRINGS(attempt);
+    size_t size = JOBQ_ARRAY_LENGTH(numbers) * NUMBER_MAX;
+    char *end;
+
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++)
+        size += NUMBER_MAX + strings[i]->n;
+    if (!jobq__buf_reserve(out, size))
+        return false;
+    end = out->p + out->n;
+#pragma GCC unroll 16 /* this runs for every job, and then needs no array of pointers */
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
+        end = put_number(end, *numbers[i]);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
+        end = put_number(end, (int64_t)strings[i]->n);
+        if (strings[i]->n > 0)
+            memcpy(end, strings[i]->p, strings[i]->n);
+        end += strings[i]->n;
+    }
+    out->n = (size_t)(end - out->p);
+    return true;
+}
+
+bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out)
+{
+    int64_t *const numbers[] = SUMMARY_NUMBERS(out);
+    jobq_slice *const strings[] = SUMMARY_STRINGS(out);
+    jobq__decoder in = jobq__decoder_of(*data);
+
+    *out = (jobq__ended_attempt){0};
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
+        *numbers[i] = take_number(&in);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
+        const size_t n = (size_t)take_number(&in);
+
+        if (in.failed || n > in.n)
+            return false;
+        *strings[i] = jobq__slice(n ? in.p : NULL, n);
+        in.p += n;
+        in.n -= n;
+    }
+    *data = jobq__slice(in.p, in.n);
+    return out->id.n > 0;
+}
+
+/* ---- totals ---------------------------------------------------------------------------------- */
+
+int64_t jobq__history_start_ms(int64_t now_ms)
+{
+    return (now_ms / DAY_MS + 1) * DAY_MS - JOBQ__SUMMARY_RETENTION_MS;
+}
+
+/* Returns empty totals for the day of `at_ms`. The data is the writer's `history_size`. The peak
+ * tells where the day's history begins. It is the time of the last evicted job. Before any
+ * eviction, it is the time from the first job to the end of the day, which is always less. */
+static jobq_activity totals_entry(jobq_slice queue, int64_t at_ms, const char *max_text)
+{
+    return (jobq_activity){.kind = JOBQ__ACTIVITY_TOTALS,
+                           .queue = queue,
+                           .label = {"", 0},
+                           .at_ms = at_ms / DAY_MS * DAY_MS,
+                           .weight = 1,
+                           .data = jobq__slice_text(max_text)};
+}
+
+/* Copies the entries to an array in the range's batch. Returns NULL if out of memory. */
+static jobq_activity *copy_entries(const jobq_activity_range *range, size_t *count_out)
+{
+    jobq_activity *array;
+    size_t count = 0;
+
+    for (const jobq_activity *entry = range->entries; entry; entry = entry->next)
+        count++;
+    array = jobq_batch_alloc(range->out, (count + 1) * sizeof(*array));
+    *count_out = 0;
+    for (const jobq_activity *entry = range->entries; entry && array; entry = entry->next)
+        array[(*count_out)++] = *entry;
+    return array;
+}
+
+/* Damaged values must not overflow. */
+static void add_difference(int64_t *sum, int64_t added, int64_t removed)
+{
+    if (llabs(*sum) < INT64_MAX / 4)
+        *sum += (added - removed) % (INT64_MAX / 4);
+}
+
+/* Adds the totals of one queue, which are sorted by time. */
+static void add_queue(jobq_history *sum, const jobq_activity *days, size_t count)
+{
+    int64_t jobs = 0, oldest_at_ms = 0, max_mb = 0;
+
+    for (const jobq_activity *day = days; day < days + count; day++) {
+        add_difference(&jobs, day->sums[JOBS], day->sums[REMOVED_JOBS]);
+        add_difference(&sum->bytes, day->sums[BYTES], day->sums[REMOVED_BYTES]);
+        if (day->label.n > 0 || !jobq__str_int(day->data.p, day->data.n, &max_mb))
+            continue;
+        if (day->peak > DAY_MS)
+            oldest_at_ms = day->peak;
+        else if (oldest_at_ms == 0)
+            oldest_at_ms = day->at_ms + DAY_MS - day->peak;
+        if (day->peak > DAY_MS && day->peak > sum->evicted_until_ms) {
+            sum->evicted_until_ms = day->peak;
+            jobq__str_one_line(sum->evicted_queue, sizeof(sum->evicted_queue), day->queue.p,
+                               day->queue.n);
+        }
+    }
+    sum->queues++;
+    sum->max_bytes += (max_mb & UINT16_MAX) * MEGABYTE;
+    if (jobs <= 0)
+        return;
+    add_difference(&sum->jobs, jobs, 0);
+    if (sum->oldest_at_ms == 0 || oldest_at_ms < sum->oldest_at_ms)
+        sum->oldest_at_ms = oldest_at_ms;
+}
+
+int jobq__history_measure(jobq__store *store, jobq_slice queue, int64_t now_ms, jobq_history *out)
+{
+    jobq_batch batch = {0};
+    jobq_activity_range range = {.kind = JOBQ__ACTIVITY_TOTALS,
+                                 .queue = queue,
+                                 .from_ms = jobq__history_start_ms(now_ms),
+                                 .weight = TOTALS_MAX,
+                                 .out = &batch};
+    jobq_activity *days = NULL;
+    size_t count = 0;
+    int rc = jobq__store_read_activity(store, &range);
+
+    *out = (jobq_history){0};
+    if (rc == 0 && !(days = copy_entries(&range, &count)))
+        rc = jobq__error_nomem();
+    jobq__activity_sort(days, count);
+    for (size_t first = 0, end = 1; end <= count; end++)
+        if (end == count || !jobq__slice_equal(days[end].queue, days[first].queue)) {
+            add_queue(out, days + first, end - first);
+            first = end;
+        }
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static int64_t size_of(const buffered_chunk *chunk)
+{
+    return (int64_t)chunk->data.n + ROW_BYTES;
+}
+
+static void drop_oldest(jobq__history_buffer *buffer)
+{
+    buffered_chunk *chunk = buffer->oldest;
+
+    buffer->oldest = chunk->next;
+    buffer->bytes -= size_of(chunk);
+    buffer->dropped_at_ms = chunk->at_ms;
+    jobq__buf_free(&chunk->data);
+    jobq__free(chunk);
+}
+
+/* Returns NULL if out of memory. */
+static buffered_chunk *add_chunk(jobq__history_buffer *buffer, int64_t at_ms)
+{
+    buffered_chunk *chunk = jobq__zalloc(sizeof(*chunk));
+
+    if (!chunk)
+        return NULL;
+    chunk->first_at_ms = at_ms;
+    if (buffer->newest) {
+        buffer->bytes += size_of(buffer->newest);
+        buffer->newest->next = chunk;
+    } else {
+        buffer->oldest = chunk;
+    }
+    buffer->newest = chunk;
+    while (buffer->oldest != chunk && buffer->bytes > buffer->max_mb * MEGABYTE)
+        drop_oldest(buffer);
+    return chunk;
+}
+
+void jobq__history_add(jobq__history_buffer *buffer, const jobq__ended_attempt *summary)
+{
+    const int64_t at_ms = summary->ended_at_ms;
+    buffered_chunk *chunk = buffer->newest;
+
+    buffer->max_mb = summary->history_mb;
+    if (!chunk || chunk->data.n >= CHUNK_BYTES || at_ms - chunk->first_at_ms > CHUNK_SPAN_MS)
+        chunk = buffer->max_mb > 0 ? add_chunk(buffer, at_ms) : NULL;
+    if (!chunk) {
+        buffer->dropped_at_ms = at_ms;
+        return;
+    }
+    chunk->count += write_summary(&chunk->data, summary);
+    chunk->at_ms = at_ms;
+}
+
+static void collect_chunk(const buffered_chunk *chunk, jobq_activity totals, jobq__buf *out)
+{
+    const jobq_activity entry = {.kind = JOBQ__ACTIVITY_RECENT,
+                                 .queue = totals.queue,
+                                 .label = {chunk->label, LABEL_BYTES},
+                                 .at_ms = chunk->at_ms,
+                                 .weight = size_of(chunk) / ROW_BYTES,
+                                 .sums = {[JOBS] = chunk->count, [BYTES] = size_of(chunk)},
+                                 .data = {chunk->data.p, chunk->data.n}};
+    const int64_t offset_ms = chunk->first_at_ms - totals.at_ms;
+
+    memcpy(totals.sums, entry.sums, sizeof(entry.sums));
+    totals.peak = offset_ms > 0 && offset_ms < DAY_MS ? DAY_MS - offset_ms : DAY_MS;
+    jobq__buf_add(out, &entry, sizeof(entry));
+    jobq__buf_add(out, &totals, sizeof(totals));
+}
+
+void jobq__history_collect(jobq__history_buffer *buffer, jobq_slice queue, jobq__buf *out)
+{
+    uint64_t key;
+
+    if (!buffer->oldest && !buffer->dropped_at_ms)
+        return;
+    /* The keys differ between workers, and order the chunks that end at the same time. */
+    key = jobq__rng_u64();
+    jobq__format(buffer->max_text, sizeof(buffer->max_text), "%d", (int)buffer->max_mb);
+    for (buffered_chunk *chunk = buffer->oldest; chunk; chunk = chunk->next, key++) {
+        for (int i = 0; i < LABEL_BYTES; i++)
+            chunk->label[i] = (unsigned char)(key >> 8 * (LABEL_BYTES - 1 - i));
+        if (chunk->count > 0)
+            collect_chunk(chunk, totals_entry(queue, chunk->at_ms, buffer->max_text), out);
+        buffer->until_trim -= size_of(chunk);
+    }
+    if (buffer->dropped_at_ms) {
+        jobq_activity totals = totals_entry(queue, buffer->dropped_at_ms, buffer->max_text);
+
+        totals.peak = buffer->dropped_at_ms;
+        jobq__buf_add(out, &totals, sizeof(totals));
+        buffer->until_trim -= ROW_BYTES;
+    }
+}
+
+void jobq__history_clear(jobq__history_buffer *buffer)
+{
+    while (buffer->oldest)
+        drop_oldest(buffer);
+    buffer->newest = NULL;
+    buffer->bytes = buffer->dropped_at_ms = 0;
+}
+
+/* Evicts about `bytes` of the oldest chunks. Returns 1, 0 if there are none, or an error code. */
+static int evict(const jobq__history_buffer *buffer, jobq__store *store, jobq_slice queue,
+                 int64_t bytes)
+{
+    jobq_batch batch = {0};
+    jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT,
+                                 .queue = queue,
+                                 .weight = bytes / ROW_BYTES + 1,
+                                 .out = &batch};
+    jobq__buf entries = {0};
+    int rc = jobq__store_pop_activity(store, &range);
+    const bool has_any = range.entries != NULL;
+
+    for (const jobq_activity *chunk = range.entries; chunk && rc == 0; chunk = chunk->next) {
+        jobq_activity totals = totals_entry(queue, chunk->at_ms, buffer->max_text);
+        const int64_t jobs = chunk->sums[JOBS] - chunk->sums[REMOVED_JOBS];
+
+        totals.sums[REMOVED_JOBS] = jobs > 0 ? jobs & INT32_MAX : 0;
+        totals.sums[REMOVED_BYTES] = chunk->sums[BYTES] & INT32_MAX;
+        totals.peak = chunk->at_ms;
+        jobq__buf_add(&entries, &totals, sizeof(totals));
+    }
+    rc = rc < 0 ? rc : jobq__activity_write(store, &entries);
+    jobq__batch_free(&batch);
+    return rc < 0 ? rc : has_any;
+}
+
+int jobq__history_trim(jobq__history_buffer *buffer, jobq__store *store, jobq_slice queue,
+                       int64_t now_ms)
+{
+    const int64_t step = buffer->max_mb * MEGABYTE / TRIM_STEPS + CHUNK_BYTES;
+    int rc = 0;
+
+    /* After `history_size` was lowered, the rest is left to the next flush. */
+    for (int i = 0; i < TRIM_STEPS && buffer->until_trim < 0; i++) {
+        jobq_history size;
+        int64_t excess;
+
+        rc = jobq__history_measure(store, queue, now_ms, &size);
+        excess = size.bytes - buffer->max_mb * MEGABYTE;
+        if (rc == 0 && excess > 0)
+            rc = evict(buffer, store, queue, excess < step ? excess : step);
+        if (rc <= 0)
+            buffer->until_trim = step;
+    }
+    return rc < 0 ? rc : 0;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+int64_t jobq__chunk_key(const jobq_activity *chunk)
+{
+    int64_t key = 0;
+
+    for (size_t i = 0; i < chunk->label.n && i < LABEL_BYTES; i++)
+        key = key << 8 | ((const unsigned char *)chunk->label.p)[i];
+    return key;
+}
+
+static int compare_newest_first(const void *left, const void *right)
+{
+    const jobq_activity *a = left, *b = right;
+    const int64_t order =
+        a->at_ms != b->at_ms ? b->at_ms - a->at_ms : jobq__chunk_key(b) - jobq__chunk_key(a);
+
+    return (order > 0) - (order < 0);
+}
+
+/* The store may have further chunks of the page's last millisecond, so all of those are left to the
+ * next page. */
+static int read_page(jobq__history_reader *reader, int64_t weight)
+{
+    jobq_activity_range range = {.kind = JOBQ__ACTIVITY_RECENT,
+                                 .queue = reader->queue,
+                                 .from_ms = reader->from_ms,
+                                 .before_ms = reader->before_ms,
+                                 .weight = weight,
+                                 .out = &reader->memory};
+    int rc;
+
+    jobq__batch_reset(&reader->memory);
+    if ((rc = jobq__store_read_activity(reader->store, &range)) < 0)
+        return rc;
+    if (!(reader->chunks = copy_entries(&range, &reader->count)))
+        return jobq__error_nomem();
+    qsort(reader->chunks, reader->count, sizeof(jobq_activity), compare_newest_first);
+    for (size_t i = 0; i < reader->count; i++)
+        weight -= reader->chunks[i].weight;
+    reader->is_at_end = weight > 0;
+    if (reader->is_at_end)
+        return 0;
+    reader->before_ms = reader->chunks[reader->count - 1].at_ms + 1;
+    while (reader->count > 0 && reader->chunks[reader->count - 1].at_ms < reader->before_ms)
+        reader->count--;
+    return 0;
+}
+
+int jobq__history_read(jobq__history_reader *reader)
+{
+    int64_t weight = (reader->is_short ? SHORT_PAGE_BYTES : PAGE_BYTES) / ROW_BYTES;
+    int rc = 0;
+
+    for (reader->count = 0; rc == 0 && reader->count == 0 && !reader->is_at_end; weight *= 2)
+        rc = read_page(reader, weight);
+    return rc;
+}
+
+/* ---- deleting -------------------------------------------------------------------------------- */
+
+static int replace_chunk(jobq__store *store, const jobq_activity *chunk, const jobq__buf *kept,
+                         int64_t deleted)
+{
+    jobq_activity entries[] = {*chunk, totals_entry(chunk->queue, chunk->at_ms, "")};
+
+    entries[0].data = jobq__slice(kept->p ? kept->p : "", kept->n);
+    entries[1].label = jobq__slice_text("deleted"); /* so that the workers' data stays */
+    entries[1].sums[REMOVED_JOBS] = deleted;
+    memcpy(entries[0].sums, entries[1].sums, sizeof(entries[0].sums));
+    return jobq__store_add_activity(store, entries, JOBQ_ARRAY_LENGTH(entries));
+}
+
+static int delete_from_chunk(jobq__store *store, const jobq_activity *chunk,
+                             jobq__summary_selector selects, void *context)
+{
+    jobq__ended_attempt job;
+    jobq__buf kept = {0};
+    int64_t deleted = 0;
+    int rc = 0;
+
+    for (jobq_slice data = chunk->data; rc >= 0 && jobq__summary_read(&data, &job);) {
+        job.queue = chunk->queue;
+        rc = selects(context, &job);
+        deleted += rc > 0;
+        if (rc == 0 && !write_summary(&kept, &job))
+            rc = jobq__error_nomem();
+    }
+    if (rc >= 0 && deleted > 0)
+        rc = replace_chunk(store, chunk, &kept, deleted);
+    jobq__buf_free(&kept);
+    return rc;
+}
+
+int jobq__summaries_delete_page(jobq__history_reader *reader, jobq__summary_selector selects,
+                                void *context)
+{
+    int rc = jobq__history_read(reader);
+
+    for (size_t i = 0; i < reader->count && rc == 0; i++)
+        rc = delete_from_chunk(reader->store, &reader->chunks[i], selects, context);
+    return rc;
+}
+
+int jobq__summaries_delete(jobq__store *store, jobq_slice queue, jobq__summary_selector selects,
+                           void *context)
+{
+    jobq__history_reader reader = {.store = store, .queue = queue};
+    int rc = 0;
+
+    while (rc == 0 && !reader.is_at_end)
+        rc = jobq__summaries_delete_page(&reader, selects, context);
+    jobq__batch_free(&reader.memory);
+    return rc;
+}
