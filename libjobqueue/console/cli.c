@@ -5,6 +5,7 @@
  */
 #include "console/cli.h"
 
+#include <jobqueue/sys/short_id.h>
 #include <jobqueue/sys/short_names.h>
 #include <string.h>
 #include <unistd.h>
@@ -12,6 +13,7 @@
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "driver/store.h"
+#include "util/str.h"
 #include "worker/worker.h"
 
 /* Whether the store's file is missing from an existing directory. The driver reports a missing
@@ -97,6 +99,38 @@ static int resolve_name(jobq__cli *cli)
     return rc < 0 ? jobq__cli_fail(cli) : 0;
 }
 
+/* See `arguments` in jobq__command. */
+static bool is_id_argument(const jobq__cli *cli, size_t i)
+{
+    const char *syntax = cli->command->arguments;
+
+    if (strstr(syntax, "FLOW")) /* or a queue */
+        return strncmp(cli->parsed.args.items[i], JOBQ__FLOW_ID_PREFIX,
+                       strlen(JOBQ__FLOW_ID_PREFIX)) == 0;
+    return strstr(syntax, "ID...") || (i == 0 && jobq__str_list_contains(syntax, "ID", 2));
+}
+
+/* All ids are resolved before the command acts, so that an ambiguous one changes nothing. */
+static int resolve_short_ids(jobq__cli *cli)
+{
+    const char **items = cli->parsed.args.items;
+
+    for (size_t i = 0; i < cli->parsed.args.count; i++) {
+        char id[JOBQ_ID_SIZE];
+        const int rc = is_id_argument(cli, i)
+                           ? jobq_queue_resolve_id(cli->queue, items[i], /* budget_ms */ 0, id)
+                           : 0;
+
+        if (rc < 0)
+            return jobq__cli_fail(cli);
+        if (rc > 0) {
+            jobq__cli_notice(cli, "%s is %s", items[i], id);
+            items[i] = jobq__cli_format(cli, "%s", id);
+        }
+    }
+    return 0;
+}
+
 int jobq__cli_open(jobq__cli *cli)
 {
     int code;
@@ -114,7 +148,8 @@ int jobq__cli_open(jobq__cli *cli)
     }
     cli->display_dsn = jobq_queue_dsn(cli->queue);
     code = handle_missing_store(cli);
-    return code ? code : resolve_name(cli);
+    code = code ? code : resolve_name(cli);
+    return code ? code : resolve_short_ids(cli);
 }
 
 int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item)

@@ -79,7 +79,8 @@ typedef struct {
 
 /* These functions return 0, or print an error and return the exit code. */
 
-/* Opens or reopens cli->queue. It connects only to replace a short --name with the full one. */
+/* Opens or reopens cli->queue. It connects only to replace a short --name or short ids in
+ * cli->parsed with the full ones, so read those afterwards. */
 int jobq__cli_open(jobq__cli *cli);
 /* Appends a string to the list without copying it. */
 int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item);

@@ -57,7 +57,9 @@ typedef struct jobq__command {
     jobq__topic topic;
     const char *example;    /* required: a shell command without the program's name */
     const char *aliases[3]; /* NULL-terminated */
-    const char *arguments;  /* syntax for the usage line, or "" */
+    /* The syntax for the usage line, or "". It also tells which arguments may be short ids: all
+     * with "ID...", the first with the word "ID", and those that begin with "flow~" with "FLOW". */
+    const char *arguments;
     const char *summary;
     const char *details; /* additional help text, or NULL */
     unsigned options;    /* JOBQ__OPTS_* in addition to JOBQ__OPTS_GLOBAL */

@@ -3,6 +3,7 @@
  * The handlers for listing and searching jobs, and for one job.
  */
 #include <jobqueue/flow.h>
+#include <jobqueue/sys/short_id.h>
 #include <jobqueue/sys/step_summary.h>
 
 #include <string.h>
@@ -174,6 +175,7 @@ static int list_jobs(jobq__request *request)
     if (filter.search && !options.after &&
         (rc = list_job_with_id(request, filter.search)) != JOBQ_ENOTFOUND)
         return rc;
+    options.matches_short_ids = true;
     if (signal && !filter.state)
         filter.state = "delayed";
     if (!signal && !is_search(&filter) &&
@@ -219,8 +221,12 @@ static int find_job(jobq__request *request, jobq_info **job_out)
 {
     enum { BUDGET_MS = 2000 };
     const char *name = jobq__request_string(request, "queue");
-    int rc = jobq_queue_find_within(request->queue, name, request->segment, BUDGET_MS, job_out);
+    char id[JOBQ_ID_SIZE];
+    int rc = jobq_queue_resolve_id(request->queue, request->segment, BUDGET_MS, id);
 
+    if (rc >= 0)
+        rc = jobq_queue_find_within(request->queue, name, rc ? id : request->segment, BUDGET_MS,
+                                    job_out);
     if (rc == JOBQ_EINCOMPLETE)
         jobq__request_fail(request, 404, "not_found", "%s", jobq_error_message(jobq_error_last()));
     return rc;

@@ -325,6 +325,8 @@ int jobq__selection_matches(const jobq__selection *s, const jobq_info *job, jobq
         return 0;
     if (!s->filter.search || inherits_argument(s, job, jobq__slice(NULL, 0), s->filter.search))
         return 1;
+    if (s->matches_short_ids && jobq__id_is_short_for(s->filter.search, job->record->id.p))
+        return 1;
     return jobq__job_contains(job, &s->filter, store);
 }
 

@@ -25,7 +25,8 @@ typedef struct {
     uint8_t reason;      /* as in jobq_list_params */
     int64_t until_ms;    /* as in jobq_action, and the time at which ages are measured; 0 = none */
     bool needs_only_ids; /* a scan may leave out the parts of a job that the filter does not test */
-    bool omits_summaries; /* of the done jobs, a scan visits only the retained ones */
+    bool matches_short_ids; /* as in jobq_scan_options */
+    bool omits_summaries;   /* of the done jobs, a scan visits only the retained ones */
     /* A member that a flow has enqueued after `until_ms` counts as pushed with that flow. This
      * excludes `needs_only_ids`. */
     bool includes_late_members;

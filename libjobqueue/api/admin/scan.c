@@ -342,6 +342,7 @@ int jobq__scan_open(jobq_queue *queue, const jobq__selection *selection,
                         .is_for_action = is_for_action,
                         .started_ms = jobq__clock_mono_ms(),
                         .page_size = expected && expected < FIRST_PAGE ? expected : FIRST_PAGE};
+    scan->selection.matches_short_ids = options->matches_short_ids;
     start_stage(scan, 0);
     if (options->after)
         scan->error = parse_cursor(scan, options->after);

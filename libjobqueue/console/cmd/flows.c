@@ -119,12 +119,13 @@ static int print_page(jobq__cli *cli, const jobq_flow_members *members)
     return code;
 }
 
-int jobq__flow_list_members(jobq__cli *cli, const char *id)
+int jobq__flow_list_members(jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;
     const size_t limit = (size_t)parsed->limit;
     jobq_flow_members *members;
     int64_t after = -1;
+    const char *id;
     int code, rc;
 
     if (parsed->has_filter)
@@ -134,6 +135,7 @@ int jobq__flow_list_members(jobq__cli *cli, const char *id)
                                jobq__cli_sanitize(cli, parsed->after));
     if ((code = jobq__cli_open(cli)) != 0)
         return code;
+    id = parsed->args.items[0];
     rc = jobq_queue_flow_members(cli->queue, id, strlen(id), parsed->filter.state, after, limit,
                                  &members);
     if (rc < 0) {

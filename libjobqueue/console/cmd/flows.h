@@ -11,6 +11,6 @@
 int jobq__flow_show(jobq__cli *cli, const char *id);
 int jobq__flow_wait(jobq__cli *cli, const char *id, int64_t timeout_ms);
 /* Implements "jobs" for the id of a flow. */
-int jobq__flow_list_members(jobq__cli *cli, const char *id);
+int jobq__flow_list_members(jobq__cli *cli); /* of the flow in the first argument */
 
 #endif

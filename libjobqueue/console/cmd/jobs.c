@@ -7,6 +7,7 @@
 #include <jobqueue/sys/history.h>
 #include <string.h>
 
+#include "config/validate.h"
 #include "console/cmd/flows.h"
 #include "console/format/arguments.h"
 #include "console/format/job.h"
@@ -205,8 +206,8 @@ int jobq__cmd_jobs(jobq__cli *cli)
     jobq_filter *filter = &cli->parsed.filter;
     const char *notice = "no jobs match";
 
-    if (queue && jobq_id_is_flow(queue, strlen(queue)))
-        return jobq__flow_list_members(cli, queue);
+    if (queue && strncmp(queue, JOBQ__FLOW_ID_PREFIX, strlen(JOBQ__FLOW_ID_PREFIX)) == 0)
+        return jobq__flow_list_members(cli);
     if (queue && filter->queue)
         return jobq__cli_usage(cli, "specify either QUEUE or --queue, not both");
     if (queue)
@@ -276,9 +277,9 @@ static int fail_to_find(jobq__cli *cli)
 
 int jobq__cmd_show(jobq__cli *cli)
 {
-    const char *id = cli->parsed.args.items[0];
     jobq_info *info;
     int code = jobq__cli_open(cli);
+    const char *id = cli->parsed.args.items[0];
 
     if (code)
         return code;

@@ -36,10 +36,10 @@ static int report_dead(jobq__cli *cli, const jobq_info *info)
 
 int jobq__cmd_wait(jobq__cli *cli)
 {
-    const char *id = cli->parsed.args.items[0];
     const int64_t timeout_ms = cli->parsed.wait_ms < 0 ? FOREVER_MS : cli->parsed.wait_ms;
     jobq_info *info = NULL;
     int rc, code = jobq__cli_open(cli);
+    const char *id = cli->parsed.args.items[0];
 
     if (code)
         return code;

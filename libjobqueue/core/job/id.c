@@ -7,11 +7,13 @@
  */
 #include "core/job/id.h"
 
+#include <jobqueue/sys/short_id.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "config/validate.h"
 #include "util/clock.h"
 #include "util/fork.h"
 #include "util/hash.h"
@@ -124,4 +126,45 @@ bool jobq__id_matches_worker(const char *id, const char *text)
     if (n >= MIN_WORKER_SUFFIX && n <= id_n && strcmp(id + id_n - n, text) == 0)
         return true;
     return jobq__id_has_host(id, text);
+}
+
+/* ---- short ids ------------------------------------------------------------------------------- */
+
+enum { UUID_LENGTH = JOBQ__UUID_SIZE - 1 };
+
+/* Whether a UUID can have the text at this offset. */
+static bool fits_uuid(const char *text, size_t offset)
+{
+    const char *form = &"xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"[offset];
+
+    for (; *text && *form; text++, form++)
+        if (*form == '-' ? *text != '-' : jobq__hex_digit(*text) < 0)
+            return false;
+    return *text == '\0';
+}
+
+static bool is_short_uuid(const char *text)
+{
+    const size_t n = strlen(text);
+    /* A number may be the application's id of a job that is gone, and must not match by chance. */
+    const size_t min_length = strspn(text, "0123456789") == n ? 8 : 6;
+
+    return n >= min_length && n < UUID_LENGTH &&
+           (fits_uuid(text, 0) || fits_uuid(text, UUID_LENGTH - n));
+}
+
+bool jobq_id_is_short(const char *text)
+{
+    const size_t n = strlen(JOBQ__FLOW_ID_PREFIX);
+
+    return is_short_uuid(strncmp(text, JOBQ__FLOW_ID_PREFIX, n) == 0 ? text + n : text);
+}
+
+bool jobq__id_is_short_for(const char *text, const char *id)
+{
+    const size_t n = strlen(text);
+
+    return n < UUID_LENGTH && strlen(id) == UUID_LENGTH &&
+           (memcmp(id, text, n) == 0 || memcmp(id + UUID_LENGTH - n, text, n) == 0) &&
+           fits_uuid(id, 0) && is_short_uuid(text);
 }

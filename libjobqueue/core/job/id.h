@@ -22,5 +22,7 @@ void jobq__id_format_host(const char *name, char out[JOBQ__HOST_SIZE]);
 bool jobq__id_has_host(const char *id, const char *name);
 /* Whether `text` names the worker or its host, as jobq_filter.worker does. */
 bool jobq__id_matches_worker(const char *id, const char *text);
+/* Whether `id` is a UUID, and `text` is a short id for it (jobqueue/sys/short_id.h). */
+bool jobq__id_is_short_for(const char *text, const char *id);
 
 #endif

@@ -71,6 +71,7 @@ typedef struct {
     /* The jobs may lack payloads and results of more than 4 KiB, which are then not fetched. They
      * still have their arguments and JOBQ_INFO_PAYLOAD_SIZE, and the same jobs match. */
     bool omits_payloads;
+    bool matches_short_ids; /* `search` also matches as a short id (sys/short_id.h) */
     /* For a caller that knows which queues are empty: replaces `queue` with the first name after it
      * that may have jobs in the state, or returns false. */
     bool (*next_queue)(void *user_data, jobq_state state, char queue[JOBQ_SCAN_QUEUE_SIZE]);

@@ -60,13 +60,14 @@ bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue)
     return jobq__id_has_queue_tag(jobq__slice(uuid_of(flow), JOBQ__TAGGED_ID_LENGTH), queue);
 }
 
+/* The numbers begin after that of the flow, so that the ends of their ids tell them apart. */
 void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
                      char out[JOBQ__MEMBER_ID_SIZE])
 {
     memcpy(out, uuid_of(flow), JOBQ__TAG_OFFSET);
     jobq__queue_tag(queue, out + JOBQ__TAG_OFFSET);
     snprintf(out + NUMBER_OFFSET, JOBQ__MEMBER_ID_SIZE - NUMBER_OFFSET, "%08" PRIx32,
-             number_of(uuid_of(flow)) + (uint32_t)index);
+             number_of(uuid_of(flow)) + 1 + (uint32_t)index);
 }
 
 int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
@@ -74,7 +75,7 @@ int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
     if (!jobq_id_is_flow(flow.p, flow.n) || job_id.n != JOBQ__TAGGED_ID_LENGTH ||
         memcmp(job_id.p, uuid_of(flow), JOBQ__TAG_OFFSET) != 0)
         return -1;
-    return (uint32_t)(number_of(job_id.p) - number_of(uuid_of(flow)));
+    return (uint32_t)(number_of(job_id.p) - number_of(uuid_of(flow)) - 1);
 }
 
 jobq_slice jobq__member_default_key(jobq__txn *txn, int64_t index)
