@@ -45,6 +45,7 @@ typedef struct {
     int64_t ttl_ms;            /* 0: none */
     int64_t minutes;           /* 0: not given */
     int64_t wait_ms;           /* -1: not given */
+    const char *to;
     jobq_filter filter;
     bool has_filter;  /* an option other than --state has set a member of `filter` */
     bool has_min_age; /* --older-than or --hours was given, perhaps as 0 */

@@ -191,6 +191,21 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_forget,
     },
     {
+        .name = "move",
+        .topic = JOBQ__TOPIC_CHANGE,
+        .example = "move --queue=emials --to=emails",
+        .arguments = "[ID...] --to=QUEUE",
+        .summary = "move jobs to another queue",
+        .details = "A filter selects waiting jobs, unless it has --state=dead. The jobs keep their "
+                   "ids, due times and order. Jobs that are pushed later, also by a moved job, go "
+                   "to the queue that the application names.",
+        .options = ACTION_OPTIONS | JOBQ__OPTS_TO,
+        .max_args = -1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = action_exit_codes,
+        .run = jobq__cmd_move,
+    },
+    {
         .name = "prune",
         .topic = JOBQ__TOPIC_CHANGE,
         .example = "prune --older-than=7d",

@@ -37,7 +37,8 @@ enum {
     JOBQ__OPTS_FRESH = 1 << 25,
     JOBQ__OPTS_APPLICATION = 1 << 26, /* --app or --bootstrap, outside `work` */
     JOBQ__OPTS_WITHOUT_UNDO = 1 << 27,
-    JOBQ__OPTS_SET = 1 << 28
+    JOBQ__OPTS_SET = 1 << 28,
+    JOBQ__OPTS_TO = 1 << 29
 };
 
 /* The heading under which the help and the manual page list a command. */
@@ -98,6 +99,7 @@ int jobq__cmd_retry(jobq__cli *cli);
 int jobq__cmd_retry_edited(jobq__cli *cli); /* retry with --set; prints no totals */
 int jobq__cmd_rerun(jobq__cli *cli);
 int jobq__cmd_forget(jobq__cli *cli);
+int jobq__cmd_move(jobq__cli *cli);
 int jobq__cmd_prune(jobq__cli *cli);
 int jobq__cmd_cancel(jobq__cli *cli);
 int jobq__cmd_signal(jobq__cli *cli);

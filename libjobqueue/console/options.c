@@ -169,6 +169,7 @@ static int add_list(jobq__cli *cli, const cli_option *option, const char *value)
 
 #define FIELD(member) offsetof(jobq__cli_args, member)
 static const cli_option options[] = {
+    {"to", "QUEUE", "the queue to which the jobs move", JOBQ__OPTS_TO, FIELD(to), set_string},
     {"state", "STATE",
      "ready, delayed, blocked, waiting (those three), retrying (waiting after a failure), "
      "running (including prefetched jobs), done, dead or any",

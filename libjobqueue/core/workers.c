@@ -143,3 +143,23 @@ bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_res
     }
     return false;
 }
+
+const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_slice id)
+{
+    const jobq_worker_info *worker;
+
+    for (size_t i = 0; (worker = jobq_workers_get(workers, i)) != NULL; i++)
+        if (jobq__slice_equal(jobq__slice_text(worker->id), id))
+            return worker;
+    return NULL;
+}
+
+bool jobq__worker_is_running(const jobq_worker_info *worker, const char *job_id)
+{
+    if (!worker->queues[0]) /* a caller of jobq_queue_reserve does not describe its job */
+        return worker->reserved > 0 && worker->running >= worker->reserved;
+    for (size_t i = 0; i < worker->job_count; i++)
+        if (strcmp(worker->jobs[i].id, job_id) == 0)
+            return true;
+    return false;
+}

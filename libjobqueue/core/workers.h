@@ -10,5 +10,9 @@
 /* Returns true if a live worker serves the queue. Callers of jobq_queue_reserve list no queues, so
  * they count only if this queue has reserved jobs. */
 bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_reserved);
+/* Returns the worker with this id, or NULL. */
+const jobq_worker_info *jobq__workers_find(const jobq_workers *workers, jobq_slice id);
+/* Whether the worker has reported the start of a job that it has reserved. */
+bool jobq__worker_is_running(const jobq_worker_info *worker, const char *job_id);
 
 #endif

@@ -71,6 +71,7 @@ int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts
 int jobq__store_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_all_queues(jobq__store *store, jobq_batch *out); /* including internal queues */
 int jobq__store_update_jobs(jobq__store *store, jobq_update_params *m); /* splits batches */
+int jobq__store_change_queue(jobq__store *store, jobq_queue_change *c);
 int jobq__store_control(jobq__store *store, jobq_control *c);
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c);
 /* Cancels the jobs in chunks of the driver's max_batch (see jobq_driver.cancel). */

@@ -98,9 +98,9 @@ typedef struct jobq_record {
     jobq_slice *history;      /* entries, oldest first */
     size_t history_count;
     jobq_slice cursor; /* list only: the value of `after` that continues after this job */
-    /* Set only by list without keys_only and, except for goes_first, by find: */
+    bool goes_first;   /* list only: the job is blocked, and ahead of the rest of its group */
+    /* Set only by find, and by list without keys_only: */
     uint8_t unique_role; /* JOBQ_UNIQUE_* */
-    bool goes_first;     /* the job is blocked, and ahead of the rest of its group */
     /* May also be true if all of them were deleted. Also set with keys_only, and by exchange at
      * least if the job had attachments when its previous delivery ended. */
     bool has_attachments;
@@ -494,6 +494,25 @@ typedef struct {
     int *results;
 } jobq_update_params;
 
+/* Makes waiting or dead jobs of one queue jobs of another, each atomically and in the given order.
+ * The capacity of the target is not checked. doc/internals/driver-contract.md has the details. */
+typedef struct {
+    jobq_slice source, target; /* they differ, and neither is internal */
+    bool dead;                 /* act on dead jobs instead of waiting ones */
+    bool dry_run;              /* compute the results without changing anything */
+    size_t count;              /* 1 to max_batch; each array has one element per job */
+    const jobq_slice *ids;     /* distinct, and of jobs that are not journaled */
+    /* A job that has attachments and a higher fence has run since it was read, and is not found. */
+    const int64_t *fences;
+    /* The available_at_ms of a job that is admitted or blocked is lowered to this time. */
+    const int64_t *available_at_ms;
+    /* Output: 0, or the first of these that applies:
+     *   JOBQ_ENOTFOUND  the source has no such job in that state
+     *   JOBQ_EPENDING   the job is a successor, or has one
+     *   JOBQ_EEXISTS    the job owns a unique key that has an owner in the target */
+    int *results;
+} jobq_queue_change;
+
 /* Deletes the ready, delayed and blocked jobs of a queue, oldest first. */
 typedef struct {
     jobq_slice queue;
@@ -723,7 +742,7 @@ typedef struct {
 /* Makes a peeked job a blocked job of `lane`, at exactly the given position, and writes an arrival.
  * A job that was ready loses its admission, which is reported for its old lane with new flags of 0.
  * Nothing else about the job changes. The move is skipped if the job is locked, or no longer has
- * the state, lane and available_at_ms with which it was peeked. */
+ * the queue, state, lane and available_at_ms with which it was peeked. */
 typedef struct {
     const jobq_peeked_job *job;
     jobq_slice lane; /* may be the job's current lane */
@@ -919,6 +938,7 @@ typedef struct jobq_driver {
     int (*counts)(void *store, jobq_slice queue, jobq_counts *counts_out);
     int (*queues)(void *store, jobq_batch *out);            /* sets only `queue`; sorted by name */
     int (*update_jobs)(void *store, jobq_update_params *m); /* changes nothing on error */
+    int (*change_queue)(void *store, jobq_queue_change *c); /* may be JOBQ_EUNSUPPORTED */
     int (*control)(void *store, jobq_control *c);
     /* Takes 1 to max_batch distinct jobs, which differ only in id, keep_ms and failure_hook. */
     int (*cancel)(void *store, jobq_cancel_params *jobs, size_t n);

@@ -681,6 +681,17 @@ int jobq__store_update_jobs(jobq__store *store, jobq_update_params *m)
     return rc;
 }
 
+int jobq__store_change_queue(jobq__store *store, jobq_queue_change *c)
+{
+    int rc = check_queue(c->source);
+
+    for (size_t i = 0; i < c->count; i++)
+        c->results[i] = JOBQ_ENOTFOUND;
+    rc = rc ? rc : check_queue(c->target);
+    rc = rc ? rc : ensure_ready(store);
+    return rc ? rc : check_write(store, store->driver->change_queue(store->handle, c));
+}
+
 int jobq__store_control(jobq__store *store, jobq_control *c)
 {
     int rc = c->queue.p ? check_length("queue", c->queue, 1, QUEUE_MAX_BYTES) : 0;

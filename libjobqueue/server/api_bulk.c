@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers that cancel, retry or delete the jobs that match a filter. The parameter `until`
- * keeps an action from affecting jobs that have arrived since the user saw the count of a dry run.
+ * The handlers that cancel, retry, delete or move the jobs that match a filter. The parameter
+ * `until` keeps an action from affecting jobs that have arrived since the user saw the count of a
+ * dry run.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -42,6 +43,7 @@ static void write_scan(jobq__request *request, const jobq_scan_result *scan)
 static int apply(jobq__request *request, jobq_action_kind kind)
 {
     jobq_action action = {.kind = kind,
+                          .to = jobq__request_string(request, "to"),
                           .after = jobq__request_string(request, "after"),
                           .budget_ms = JOBQ__API_BUDGET_MS};
     jobq_filter filter;
@@ -80,9 +82,15 @@ static int delete_jobs(jobq__request *request)
     return apply(request, JOBQ_ACTION_DELETE);
 }
 
+static int move_jobs(jobq__request *request)
+{
+    return apply(request, JOBQ_ACTION_MOVE);
+}
+
 const jobq__route jobq__api_bulk_routes[] = {
     {"POST", "/api/bulk/cancel", .handle = cancel_jobs, .parameters = PARAMETERS ", hard"},
     {"POST", "/api/bulk/retry", .handle = retry_jobs, .parameters = PARAMETERS},
     {"POST", "/api/bulk/delete", .handle = delete_jobs, .parameters = PARAMETERS ", without_undo"},
+    {"POST", "/api/bulk/move", .handle = move_jobs, .parameters = PARAMETERS ", to"},
     {0},
 };

@@ -319,6 +319,21 @@ static int delete_job(jobq__request *request)
     return update_job(request, /* retries */ false, /* retry_flags */ 0);
 }
 
+static int move_job(jobq__request *request)
+{
+    const char *id = request->segment;
+    jobq_action move = {.kind = JOBQ_ACTION_MOVE,
+                        .ids = &id,
+                        .id_count = 1,
+                        .to = jobq__request_string(request, "to")};
+    int rc = find_state(request);
+
+    rc = rc < 0 ? rc : jobq_queue_apply(request->queue, NULL, &move);
+    if (rc == JOBQ_EINCOMPLETE)
+        return jobq__request_fail(request, 409, "conflict", "%s", move.skip_reason);
+    return jobq__api_reply_ok(request, rc);
+}
+
 static int cancel_job(jobq__request *request)
 {
     const int state = find_state(request);
@@ -345,5 +360,6 @@ const jobq__route jobq__api_job_routes[] = {
     {"POST", "/api/jobs/{id}/rerun", .handle = jobq__api_rerun},
     {"POST", "/api/jobs/{id}/delete", .handle = delete_job, .parameters = "without_undo"},
     {"POST", "/api/jobs/{id}/cancel", .handle = cancel_job, .parameters = "hard"},
+    {"POST", "/api/jobs/{id}/move", .handle = move_job, .parameters = "to"},
     {0},
 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests that every driver must pass for deleting jobs and running them now by id (rule F4), and for
- * listings that continue while their jobs are changed.
+ * Tests that every driver must pass for deleting jobs and running them now by id (rule F4), for
+ * changing their queue (rule F11), and for listings that continue while their jobs are changed.
  */
 #include "contract/coordination.h"
 
@@ -353,6 +353,185 @@ static void test_update_edits_nothing_in_a_dry_run_or_a_refused_retry(void **sta
     assert_int_equal(find_job("a")->history_count, 1);
 }
 
+/* ---- changing the queue ---------------------------------------------------------------------- */
+
+static int change_with(jobq_queue_change change, const char *id, int64_t fence)
+{
+    const jobq_slice ids[] = {TEXT("unknown"), TEXT(id)};
+    const int64_t fences[] = {0, fence}, times[] = {0, 1000};
+    int results[2], rc;
+
+    change.count = 2;
+    change.ids = ids;
+    change.fences = fences;
+    change.available_at_ms = times;
+    change.results = results;
+    rc = jobq__store_change_queue(store, &change);
+    if (rc == JOBQ_EUNSUPPORTED && strstr(jobq_error_message(jobq_error_last()), "Redis Cluster"))
+        skip_because("a Cluster cannot change the queue of a job");
+    assert_ok(rc);
+    assert_int_equal(results[0], JOBQ_ENOTFOUND);
+    contract_check();
+    return results[1];
+}
+
+static int change_queue(const char *id, const char *source, const char *target)
+{
+    return change_with((jobq_queue_change){TEXT(source), .target = TEXT(target)}, id, INT32_MAX);
+}
+
+/* Each push needs the unique key and the capacity of the previous job. */
+static void test_change_queue_keeps_the_job(void **state)
+{
+    static const int states[] = {JOB_READY, JOB_DELAYED, JOB_BLOCKED, JOB_DEAD, DUE};
+
+    (void)state;
+    set_queue_capacity(1);
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        const char id[] = {(char)('a' + i), '\0'};
+        jobq_queue_change change = {TEXT("q"), TEXT(id), .dead = states[i] != JOB_DEAD};
+        jobq_push item = job_item(id, "q");
+        const jobq_record *job;
+        jobq_record old;
+
+        item.unique = TEXT("key");
+        store_in_state(item, states[i]);
+        old = *find_job(id);
+        assert_int_equal(change_with(change, id, 0), JOBQ_ENOTFOUND);
+        change.dead = !change.dead;
+        change.dry_run = true;
+        assert_int_equal(change_with(change, id, 0), 0);
+        change.dry_run = false;
+        assert_int_equal(change_with(change, id, 0), 0);
+        assert_int_equal(change_with(change, id, 0), JOBQ_ENOTFOUND);
+        job = find_job(id);
+        assert_string_equal(job->queue.p, id);
+        assert_int_equal(job->state, old.state);
+        assert_int_equal(job->available_at_ms,
+                         old.state == JOB_BLOCKED ? 1000 : old.available_at_ms);
+        assert_int_equal(job->enqueued_at_ms, old.enqueued_at_ms);
+        assert_int_equal(job->keep_until_ms, old.keep_until_ms);
+        assert_int_equal(job->history_count, old.history_count);
+        assert_int_equal(job->unique_role, old.unique_role);
+        assert_int_equal(count_all_jobs("q"), 0);
+        assert_int_equal(count_all_jobs(id), 1);
+    }
+}
+
+static void test_change_queue_takes_a_reserved_job_only_after_its_return(void **state)
+{
+    (void)state;
+    for (int rescues = 0; rescues < 2; rescues++) {
+        store_in_state(job_item("a", "q"), JOB_RESERVED);
+        assert_int_equal(change_queue("a", "q", "r"), JOBQ_ENOTFOUND);
+        assert_int_equal(cancel_job("a", 0), JOBQ_EEXISTS);
+        if (rescues) {
+            pass_time(HOUR_MS, HOUR_MS);
+            maintain_all();
+        } else {
+            assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
+        }
+        assert_int_equal(change_queue("a", "q", "r"), 0);
+        assert_int_equal(reserve_one("w", "r", "a")->fence, 2);
+        assert_int_equal(got.first->counters.stalls, rescues);
+        assert_int_not_equal(got.first->cancel, 0);
+        assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
+        contract_check();
+    }
+}
+
+static void test_change_queue_writes_both_journals(void **state)
+{
+    (void)state;
+    push_grouped("a", "g");
+    move_first("g", "g\2x", 0);
+    admit("g\2x", 1, ADMITTED);
+    discard_journal();
+    assert_int_equal(change_queue("a", "q", "r"), 0);
+    expect_journal("", "g\2x:1>0", "");
+    assert_int_equal(find_job("a")->state, JOB_BLOCKED);
+    assert_int_equal(find_job("a")->available_at_ms, 1000);
+    assert_int_equal(change_queue("a", "r", "q"), 0);
+    expect_journal("g:1", "", "");
+}
+
+static void test_change_queue_removes_the_default_group(void **state)
+{
+    (void)state;
+    push_grouped("a", "g");
+    move_first("g", "\1\2x", 0);
+    assert_int_equal(change_queue("a", "q", "r"), 0);
+    assert_null(reserve_one("w", "r", "a")->group.p);
+}
+
+static void test_change_queue_invalidates_a_peek(void **state)
+{
+    jobq_move move;
+
+    (void)state;
+    push_grouped("a", "g");
+    /* Later changes leave its available_at_ms alone. */
+    assert_int_equal(change_queue("a", "q", "r"), 0);
+    assert_int_equal(change_queue("a", "r", "q"), 0);
+    move = move_to(peek_lane("g", 1).jobs, "g\2x", 0);
+    assert_int_equal(change_queue("a", "q", "r"), 0);
+    commit_moves(&move, 1);
+    assert_string_equal(find_job("a")->group.p, "g");
+}
+
+static void test_change_queue_keeps_the_attachments(void **state)
+{
+    jobq_batch out = {0};
+    jobq_attachments signal = {.queue = TEXT("r"),
+                               .id = TEXT("a"),
+                               .writes = &(jobq_kv){TEXT("signal"), TEXT("v")},
+                               .write_count = 1,
+                               .read = true,
+                               .out = &out};
+    const jobq_queue_change change = {.source = TEXT("q"), .target = TEXT("r")};
+
+    (void)state;
+    store_in_state(job_item("a", "q"), JOB_RESERVED);
+    retry_later(got.first, "signal");
+    assert_int_equal(change_with(change, "a", /* fence */ 0), JOBQ_ENOTFOUND);
+    assert_int_equal(change_with(change, "a", /* fence */ 1), 0);
+    assert_ok(jobq__store_attachments(store, &signal));
+    jobq__batch_free(&out);
+    assert_int_equal(signal.item_count, 2);
+    assert_true(reserve_one("w", "r", "a")->has_attachments);
+    assert_int_equal(got.first->counters.failures, 2);
+}
+
+static void test_change_queue_respects_unique_keys(void **state)
+{
+    jobq_push item = job_item("other", "r");
+
+    (void)state;
+    store_owner_and_successor();
+    assert_int_equal(change_queue("owner", "q", "r"), JOBQ_EPENDING);
+    assert_int_equal(change_queue("successor", "q", "r"), JOBQ_EPENDING);
+    assert_int_equal(update(deletion, "successor"), 0);
+    item.unique = TEXT("key");
+    assert_int_equal(push_item(&item), 0);
+    assert_int_equal(change_queue("owner", "q", "r"), JOBQ_EEXISTS);
+    assert_int_equal(update(deletion, "other"), 0);
+    assert_int_equal(change_queue("owner", "q", "r"), 0);
+    assert_int_equal(push_item(&item), ITEM_CONFLICT);
+}
+
+static void test_change_queue_uses_capacity_and_keeps_the_id_in_use(void **state)
+{
+    jobq_push same = job_item("b", "r"), another = job_item("c", "q");
+
+    (void)state;
+    set_queue_capacity(2);
+    push_job("a", "q");
+    push_job("b", "r");
+    assert_int_equal(change_queue("b", "r", "q"), 0);
+    assert_int_equal(push_item(&another), JOBQ_EFULL);
+    assert_int_equal(push_item(&same), JOBQ_EEXISTS);
+}
+
 const struct CMUnitTest update_tests[] = {
     cmocka_unit_test(test_update_deletes_only_in_the_given_states),
     cmocka_unit_test(test_update_deletes_a_reserved_job_only_after_its_return),
@@ -368,5 +547,13 @@ const struct CMUnitTest update_tests[] = {
     cmocka_unit_test(test_update_leaves_a_job_that_has_run_since_it_was_read),
     cmocka_unit_test(test_update_edits_a_dead_or_delayed_job),
     cmocka_unit_test(test_update_edits_nothing_in_a_dry_run_or_a_refused_retry),
+    cmocka_unit_test(test_change_queue_keeps_the_job),
+    cmocka_unit_test(test_change_queue_takes_a_reserved_job_only_after_its_return),
+    cmocka_unit_test(test_change_queue_writes_both_journals),
+    cmocka_unit_test(test_change_queue_removes_the_default_group),
+    cmocka_unit_test(test_change_queue_invalidates_a_peek),
+    cmocka_unit_test(test_change_queue_keeps_the_attachments),
+    cmocka_unit_test(test_change_queue_respects_unique_keys),
+    cmocka_unit_test(test_change_queue_uses_capacity_and_keeps_the_id_in_use),
     {0},
 };

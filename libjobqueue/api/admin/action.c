@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
  * Validates an action on the jobs that a user has selected (see jobqueue/filter.h), and passes it
- * to retry.c, remove.c, erase.c or delete.c.
+ * to retry.c, remove.c, erase.c, delete.c or move.c.
  */
 #include <jobqueue/steps.h>
 #include <string.h>
 
 #include "api/admin/delete.h"
 #include "api/admin/erase.h"
+#include "api/admin/move.h"
 #include "api/admin/remove.h"
 #include "api/admin/retry.h"
 #include "core/queue.h"
@@ -42,6 +43,10 @@ static const char *find_state_error(const jobq_action *action, const jobq__selec
 {
     const unsigned states = selection->states;
 
+    if (action->kind == JOBQ_ACTION_MOVE)
+        return states & (JOBQ__ONLY_RESERVED | JOBQ__ONLY_DONE)
+                   ? "a move needs the state waiting, ready, delayed, blocked, retrying or dead"
+                   : NULL;
     if (action->kind == JOBQ_ACTION_DELETE)
         return states == JOBQ__ONLY_RESERVED ? "a deletion needs another state than running" : NULL;
     if (action->kind == JOBQ_ACTION_CANCEL && action->hard)
@@ -59,6 +64,8 @@ static unsigned default_states(const jobq_action *action)
 {
     if (action->kind == JOBQ_ACTION_CANCEL)
         return JOBQ__ANY_WAITING;
+    if (action->kind == JOBQ_ACTION_MOVE)
+        return JOBQ__ANY_WAITING | (action->ids ? JOBQ__ONLY_DEAD : 0);
     if (!action->ids || action->fresh || action->step)
         return JOBQ__ONLY_DEAD;
     return JOBQ__ONLY_DEAD |
@@ -84,7 +91,7 @@ static int select_jobs(const jobq_filter *filter, const jobq_action *action, job
         return jobq__error_set(JOBQ_EINVAL, "%s", error);
     if ((error = find_state_error(action, out)) != NULL)
         return jobq__error_invalid("state", "%s, got %s", error, f->state ? f->state : "none");
-    return 0;
+    return action->kind == JOBQ_ACTION_MOVE ? jobq__move_check_target(action->to, f->queue) : 0;
 }
 
 /* ---- applying -------------------------------------------------------------------------------- */
@@ -124,7 +131,8 @@ int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *
     action->affected = action->skipped = action->scan.scanned = 0;
     action->skip_reason[0] = action->conflict_id[0] = '\0';
     if (rc == 0 && action->ids)
-        return apply_to_ids(queue, action, run.selection.states);
+        return action->kind == JOBQ_ACTION_MOVE ? jobq__move_ids(&run)
+                                                : apply_to_ids(queue, action, run.selection.states);
     if (rc == 0 && action->until_ms == 0)
         rc = set_until(queue, run.selection.filter.queue, action);
     if (rc < 0)
@@ -133,6 +141,8 @@ int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *
     run.is_erasure = jobq__action_is_erasure(action, &run.selection.filter);
     if (action->kind == JOBQ_ACTION_RETRY)
         rc = jobq__retry_matches(&run);
+    else if (action->kind == JOBQ_ACTION_MOVE)
+        rc = jobq__move_matches(&run);
     else
         rc = run.is_erasure ? jobq__erase_matches(&run) : jobq__remove_matches(&run);
     return rc < 0 ? rc : jobq__action_result(action);

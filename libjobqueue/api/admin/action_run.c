@@ -75,7 +75,8 @@ int jobq__action_result(const jobq_action *action)
 {
     static const char *const participles[] = {[JOBQ_ACTION_CANCEL] = "cancelled",
                                               [JOBQ_ACTION_RETRY] = "retried",
-                                              [JOBQ_ACTION_DELETE] = "deleted"};
+                                              [JOBQ_ACTION_DELETE] = "deleted",
+                                              [JOBQ_ACTION_MOVE] = "moved"};
 
     jobq__error_clear();
     if (action->skipped == 0 || action->dry_run)

@@ -14,7 +14,6 @@
 #include "api/admin/filter.h"
 #include "api/flows/flows.h"
 #include "core/activity.h"
-#include "driver/queue_tag.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
 #include "orchestration/steps/undos.h"
@@ -171,8 +170,9 @@ static int select_summary(void *context, const jobq__ended_attempt *summary)
     return !bulk->update.dry_run;
 }
 
-/* Marks the queues that may have a summary of the job. A generated id shows its queue, and the
- * store knows that of a retained job. Returns 1, 0 if it can be any queue, or an error code. */
+/* Marks the queues that may have a summary of the job. The store knows that of a retained job. The
+ * tag in an id does not tell, because the job may have been moved. Returns 1, 0 if it can be any
+ * queue, or an error code. */
 static int mark_queues(jobq__store *store, jobq_slice id, const jobq_batch *queues, bool *marks)
 {
     jobq_batch found = {0};
@@ -180,13 +180,9 @@ static int mark_queues(jobq__store *store, jobq_slice id, const jobq_batch *queu
     size_t i = 0;
     int rc;
 
-    for (const jobq_record *r = queues->first; r; r = r->next, i++)
-        if (jobq__id_has_queue_tag(id, r->queue))
-            is_known = marks[i] = true;
-    if (is_known || jobq__check_id(id.p, id.n) < 0)
+    if (jobq__check_id(id.p, id.n) < 0)
         return 1;
     rc = jobq__store_find(store, jobq__slice(NULL, 0), id, &found);
-    i = 0;
     for (const jobq_record *r = queues->first; r && rc == 0 && found.first; r = r->next, i++)
         if (jobq__slice_equal(found.first->queue, r->queue))
             is_known = marks[i] = true;

@@ -368,6 +368,7 @@ static void check_flow_messages(doctor *d, const char *name)
 static int check_queue(doctor *d, const char *name)
 {
     int64_t stats[JOBQ_STATS], age, waiting;
+    char advice[300];
     int rc = jobq_queue_stats(d->queue, name, strlen(name), stats);
 
     if (rc < 0)
@@ -382,18 +383,20 @@ static int check_queue(doctor *d, const char *name)
     check_capacity(d, name, stats);
     d->problems += jobq__coordinator_check(d->queue->store, name, d->found, d->user_data);
     check_flow_messages(d, name);
+    jobq__format(advice, sizeof(advice),
+                 "start a worker with this queue in its --queue list, or run \"jobqueue move "
+                 "--queue=%s --to=QUEUE\"",
+                 name);
     if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
         !jobq__is_served(d->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
-        report_finding(d, JOBQ_FINDING_PROBLEM, "workers",
-                       "start a worker with this queue in its --queue list",
+        report_finding(d, JOBQ_FINDING_PROBLEM, "workers", advice,
                        "queue \"%s\" has %" PRId64
                        " ready job%s and no live worker; the oldest has waited %" PRId64 " s",
                        name, stats[JOBQ_STAT_READY], jobq__plural(stats[JOBQ_STAT_READY]),
                        age / 1000);
     else if (stats[JOBQ_STAT_BLOCKED] &&
              !jobq__is_served(d->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
-        report_finding(d, JOBQ_FINDING_PROBLEM, "workers",
-                       "start a worker with this queue in its --queue list",
+        report_finding(d, JOBQ_FINDING_PROBLEM, "workers", advice,
                        "queue \"%s\" has %" PRId64 " blocked job%s and no live worker", name,
                        stats[JOBQ_STAT_BLOCKED], jobq__plural(stats[JOBQ_STAT_BLOCKED]));
     rc = stats[JOBQ_STAT_DELAYED] ? check_handlers(d, name) : 0;

@@ -137,9 +137,11 @@ static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *ho
     if (!jobq__failure_hook_read(hook->body, &p->batch.arena, &dead_job))
         return jobq__error_set(JOBQ_EPAYLOAD, "cannot decode failure hook \"%.*s\"",
                                (int)hook->id.n, (const char *)hook->id.p);
-    rc = jobq__count_if_failed(queue, jobq__store_find(queue->store,
-                                                       jobq__failure_hook_source_queue(hook->queue),
-                                                       dead_job.id, &p->batch));
+    rc = jobq__store_find(queue->store, jobq__failure_hook_source_queue(hook->queue), dead_job.id,
+                          &p->batch);
+    if (rc == JOBQ_ENOTFOUND) /* it may have moved to another queue */
+        rc = jobq__store_find(queue->store, jobq__slice(NULL, 0), dead_job.id, &p->batch);
+    rc = jobq__count_if_failed(queue, rc);
     record = rc == 0 ? p->batch.first : NULL;
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         return rc;

@@ -59,8 +59,7 @@ static int delete_orphans_of_page(void *store, const jobq_batch *page)
         jobq__dead_job dead_job = {0};
 
         if (jobq__failure_hook_read(hook->body, &found.arena, &dead_job))
-            rc = jobq__store_find(store, jobq__failure_hook_source_queue(hook->queue), dead_job.id,
-                                  &found);
+            rc = jobq__store_find(store, jobq__slice(NULL, 0), dead_job.id, &found);
         jobq__batch_free(&found);
         rc = rc == JOBQ_ENOTFOUND ? delete_hook_job(store, hook->id) : rc;
     }

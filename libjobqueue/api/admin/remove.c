@@ -28,6 +28,7 @@
 #include "api/admin/history.h"
 #include "core/job/info.h"
 #include "core/queue.h"
+#include "core/workers.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
 #include "orchestration/steps/request_undo.h"
@@ -270,26 +271,6 @@ static int load_workers(removal *r)
     return r->workers ? 0 : jobq_queue_workers(r->run->queue, &r->workers);
 }
 
-static const jobq_worker_info *find_worker(const removal *r, jobq_slice id)
-{
-    const jobq_worker_info *worker;
-
-    for (size_t i = 0; (worker = jobq_workers_get(r->workers, i)) != NULL; i++)
-        if (jobq__slice_equal(jobq__slice_text(worker->id), id))
-            return worker;
-    return NULL;
-}
-
-static bool is_running(const jobq_worker_info *worker, const jobq_record *job)
-{
-    if (!worker->queues[0]) /* a caller of jobq_queue_reserve does not describe its job */
-        return worker->reserved > 0 && worker->running >= worker->reserved;
-    for (size_t i = 0; i < worker->job_count; i++)
-        if (strcmp(worker->jobs[i].id, job->id.p) == 0)
-            return true;
-    return false;
-}
-
 static void copy_id(char out[JOBQ_ID_SIZE], const jobq_record *job)
 {
     jobq__format(out, JOBQ_ID_SIZE, "%s", (const char *)job->id.p);
@@ -312,8 +293,8 @@ static int visit_reserved(removal *r, const jobq_record *job)
     }
     if ((rc = load_workers(r)) < 0)
         return rc;
-    worker = find_worker(r, job->reserved_by);
-    if (worker && is_running(worker, job)) {
+    worker = jobq__workers_find(r->workers, job->reserved_by);
+    if (worker && jobq__worker_is_running(worker, job->id.p)) {
         r->found.running += must_delete;
         copy_id(r->running_id, job);
     } else if (has_request(r, job) ||

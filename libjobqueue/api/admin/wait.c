@@ -30,6 +30,10 @@ static int poll_job(wait_context *w)
     int rc = jobq__info_find(w->queue, jobq__slice_text(w->queue_name[0] ? w->queue_name : NULL),
                              w->id, w->n, &info);
 
+    if (rc == JOBQ_ENOTFOUND && w->queue_name[0]) { /* it may have moved to another queue */
+        jobq__error_clear();
+        rc = jobq__info_find(w->queue, jobq__slice(NULL, 0), w->id, w->n, &info);
+    }
     if (rc < 0)
         return rc;
     state = jobq_info_number(info, JOBQ_INFO_STATE);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The cancel, retry, forget and prune commands, which select jobs by id or by filter. Skipped and
- * unknown jobs are reported and result in exit code 1.
+ * The cancel, retry, forget, prune and move commands, which select jobs by id or by filter. Skipped
+ * and unknown jobs are reported and result in exit code 1.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/flow.h>
@@ -12,6 +12,7 @@
 #include "api/admin/erase.h"
 #include "console/format/print.h"
 #include "console/options.h"
+#include "core/workers.h"
 #include "util/str.h"
 
 typedef struct {
@@ -26,6 +27,7 @@ static const verb cancel = {JOBQ_ACTION_CANCEL, "cancelled", "cancelling",
 static const verb retry = {JOBQ_ACTION_RETRY, "retried", "retrying", "Run"};
 static const verb forget = {JOBQ_ACTION_DELETE, "forgotten", "forgetting", "Permanently delete"};
 static const verb prune = {JOBQ_ACTION_DELETE, "pruned", "pruning", NULL};
+static const verb move = {JOBQ_ACTION_MOVE, "moved", "moving", "Move"};
 
 /* Ids for which there was nothing to do. */
 typedef struct {
@@ -48,7 +50,7 @@ static int apply(jobq__cli *cli, const verb *v, jobq_action *action, jobq__progr
 
 static bool selects_only_dead(const verb *v, const jobq_filter *filter)
 {
-    return filter->state ? strcmp(filter->state, "dead") == 0 : v != &cancel;
+    return filter->state ? strcmp(filter->state, "dead") == 0 : v != &cancel && v != &move;
 }
 
 /* On a terminal, a dry run provides the total for the progress bar and the confirmation. */
@@ -82,6 +84,8 @@ static int apply_to_ids(jobq__cli *cli, jobq_action *action, unknown_ids *unknow
 
     action->ids = args->items;
     action->id_count = args->count;
+    if (action->kind == JOBQ_ACTION_MOVE)
+        return apply(cli, &move, action, jobq__cli_progress(cli, move.progress_label, 0));
     action->results = jobq__arena_alloc(&cli->arena, args->count * sizeof(int));
     if (!action->results)
         return jobq__cli_out_of_memory(cli);
@@ -111,7 +115,7 @@ static int apply_to_selection(jobq__cli *cli, const verb *v, jobq_action *action
                                   : apply_to_filter(cli, v, action);
 }
 
-/* "3 retried, 1 skipped, 1 unknown". Each explicit id has had its own message. */
+/* "3 retried, 1 skipped, 1 unknown". An id that has a result has had its own message. */
 static void print_totals(jobq__cli *cli, const verb *v, const jobq_action *action,
                          unknown_ids unknown)
 {
@@ -120,7 +124,7 @@ static void print_totals(jobq__cli *cli, const verb *v, const jobq_action *actio
     printf("%lld %s%s", (long long)action->affected, tense, v->done_label);
     if (action->skipped)
         printf(", %lld %sskipped", (long long)action->skipped, tense);
-    if (action->skipped && !action->ids)
+    if (action->skipped && !action->results)
         printf(": %s", jobq__cli_sanitize(cli, action->skip_reason));
     if (unknown.flows)
         printf(", %lld flow%s without dead jobs", (long long)unknown.flows,
@@ -130,11 +134,28 @@ static void print_totals(jobq__cli *cli, const verb *v, const jobq_action *actio
     putchar('\n');
 }
 
+/* The move has succeeded, so a failure to read this is not reported. */
+static void note_idle_target(jobq__cli *cli, const char *to)
+{
+    int64_t stats[JOBQ_STATS];
+    jobq_workers *workers;
+
+    if (jobq_queue_stats(cli->queue, to, strlen(to), stats) < 0 ||
+        jobq_queue_workers(cli->queue, &workers) < 0)
+        return;
+    if (stats[JOBQ_STAT_PAUSED])
+        jobq__cli_notice(cli, "queue \"%s\" is paused", to);
+    if (!jobq__is_served(workers, jobq__slice_text(to), stats[JOBQ_STAT_RESERVED] > 0))
+        jobq__cli_notice(cli, "no worker is known to serve queue \"%s\"", to);
+    jobq_workers_free(workers);
+}
+
 static int run_action(jobq__cli *cli, const verb *v)
 {
     const jobq__cli_args *parsed = &cli->parsed;
     jobq_action action = {.kind = v->kind,
                           .step = parsed->step,
+                          .to = parsed->to,
                           .all = parsed->all || parsed->has_filter,
                           .dry_run = parsed->dry_run,
                           .fresh = parsed->fresh,
@@ -145,11 +166,13 @@ static int run_action(jobq__cli *cli, const verb *v)
 
     if (code || (code = apply_to_selection(cli, v, &action, &unknown)) != 0)
         return code;
+    if (action.to && action.affected)
+        note_idle_target(cli, action.to);
     if (jobq__cli_prints_text(cli))
         print_totals(cli, v, &action, unknown);
     jobq__json_int(cli->json, v->done_label, action.affected);
     jobq__json_int(cli->json, "skipped", action.skipped);
-    if (action.skipped && !action.ids)
+    if (action.skipped && !action.results)
         jobq__json_string(cli->json, "skip_reason", action.skip_reason);
     jobq__json_int(cli->json, "unknown", unknown.jobs + unknown.flows);
     jobq__json_bool(cli->json, "dry_run", action.dry_run);
@@ -204,6 +227,13 @@ int jobq__cmd_prune(jobq__cli *cli)
     if (!cli->parsed.has_min_age)
         return jobq__cli_usage(cli, "prune needs --older-than=DURATION or --hours=N");
     return run_action(cli, &prune);
+}
+
+int jobq__cmd_move(jobq__cli *cli)
+{
+    if (!cli->parsed.to)
+        return jobq__cli_usage(cli, "move needs --to=QUEUE");
+    return run_action(cli, &move);
 }
 
 /* ---- cancel ---------------------------------------------------------------------------------- */

@@ -80,18 +80,32 @@ static int fail_full(jobq_slice name, int64_t capacity)
     return jobq__error_mark_retryable(capacity);
 }
 
-int jobq__capacity_check(jobq__store *store, jobq_slice name, int64_t added)
+static int read_room(jobq__store *store, jobq_capacity_params *params, int64_t *room_out)
 {
-    jobq_capacity_params params = {.queue = name, .read = true};
     jobq_counts counts;
     int rc;
 
-    if ((rc = jobq__store_capacity(store, &params)) < 0 || params.capacity == 0 ||
-        (rc = jobq__store_counts(store, name, &counts)) < 0)
+    *room_out = INT64_MAX;
+    if ((rc = jobq__store_capacity(store, params)) < 0 || params->capacity == 0 ||
+        (rc = jobq__store_counts(store, params->queue, &counts)) < 0)
         return rc;
-    added += counts.ready + counts.delayed + counts.blocked + counts.reserved + counts.dead -
-             counts.cancelled;
-    return added > params.capacity ? fail_full(name, params.capacity) : 0;
+    *room_out = params->capacity - (counts.ready + counts.delayed + counts.blocked +
+                                    counts.reserved + counts.dead - counts.cancelled);
+    return 0;
+}
+
+int jobq__capacity_room(jobq__store *store, jobq_slice name, int64_t *room_out)
+{
+    return read_room(store, &(jobq_capacity_params){.queue = name, .read = true}, room_out);
+}
+
+int jobq__capacity_check(jobq__store *store, jobq_slice name, int64_t added)
+{
+    jobq_capacity_params params = {.queue = name, .read = true};
+    int64_t room;
+    const int rc = read_room(store, &params, &room);
+
+    return rc == 0 && added > room ? fail_full(name, params.capacity) : rc;
 }
 
 int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *cache)

@@ -22,5 +22,8 @@ int jobq__capacity_apply(jobq_queue *queue, jobq_slice name);
 int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *cache);
 /* Returns 0 if the queue has room for `added` jobs at the moment, JOBQ_EFULL or a store error. */
 int jobq__capacity_check(jobq__store *store, jobq_slice name, int64_t added);
+/* Finds how many more jobs fit at the moment: INT64_MAX without a capacity, and less than 0 if it
+ * is exceeded. Returns 0 or a store error. */
+int jobq__capacity_room(jobq__store *store, jobq_slice name, int64_t *room_out);
 
 #endif

@@ -145,7 +145,8 @@ static int lock_candidates(mysql_store *store, admission_call *call)
     int64_t locked[JOBQ_KV_MAX_ITEMS];
     const size_t total = call->count;
     const int locked_count = jobq__mysql_select_ints(
-        store, SQL_BLOCKED_LOCK, ARGS(int_list_arg(call->seqs, total)), locked, total);
+        store, SQL_BLOCKED_LOCK, ARGS(int_list_arg(call->seqs, total), bytes_arg(call->c->queue)),
+        locked, total);
 
     if (locked_count < 0 || (size_t)locked_count == total)
         return locked_count < 0 ? locked_count : 0;
@@ -339,7 +340,7 @@ static int apply_changes(mysql_store *store, const jobq_kv_commit *c)
     rc = rc ? rc : delete_keys(store, c);
     rc = rc ? rc : jobq__mysql_delete_entries(store, c);
     rc = rc ? rc : add_messages(store, c);
-    rc = rc ? rc : jobq__mysql_move_jobs(store, c->moves, c->move_count);
+    rc = rc ? rc : jobq__mysql_move_jobs(store, c->queue, c->moves, c->move_count);
     return rc == 0 && c->admission_count ? admit(store, c) : rc;
 }
 

@@ -131,7 +131,7 @@ static int update_jobs(mysql_store *store, const move_lists *lists)
     return jobq__mysql_run_call(store, &call);
 }
 
-static int move_chunk(mysql_store *store, const jobq_move *moves, size_t count)
+static int move_chunk(mysql_store *store, jobq_slice queue, const jobq_move *moves, size_t count)
 {
     enum { SEQ, AVAILABLE_AT, JOURNAL_COLUMNS };
     int64_t seqs[MOVES_PER_QUERY];
@@ -141,7 +141,8 @@ static int move_chunk(mysql_store *store, const jobq_move *moves, size_t count)
 
     for (size_t i = 0; i < count; i++)
         seqs[i] = moves[i].job->sequence;
-    rc = jobq__mysql_select(store, SQL_MOVABLE_LOCK, ARGS(int_list_arg(seqs, count)), &rows);
+    rc = jobq__mysql_select(store, SQL_MOVABLE_LOCK,
+                            ARGS(int_list_arg(seqs, count), bytes_arg(queue)), &rows);
     while (rc == 0 && lists.count < count && rows->next(rows)) {
         const jobq_move *move = find_move(moves, count, rows->integer(rows, SEQ));
         mysql_journal_job job;
@@ -153,12 +154,13 @@ static int move_chunk(mysql_store *store, const jobq_move *moves, size_t count)
     return rc < 0 || lists.count == 0 ? rc : update_jobs(store, &lists);
 }
 
-int jobq__mysql_move_jobs(mysql_store *store, const jobq_move *moves, size_t count)
+int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move *moves,
+                          size_t count)
 {
     int rc = 0;
 
     for (size_t first = 0; first < count && rc == 0; first += MOVES_PER_QUERY)
-        rc = move_chunk(store, moves + first,
+        rc = move_chunk(store, queue, moves + first,
                         count - first < MOVES_PER_QUERY ? count - first : MOVES_PER_QUERY);
     return rc;
 }

@@ -222,7 +222,8 @@ int jobq__mysql_delete_attachments(mysql_store *store, int64_t seq);
 /* ---- lanes.c --------------------------------------------------------------------------------- */
 
 /* Applies or skips the moves in the current transaction. */
-int jobq__mysql_move_jobs(mysql_store *store, const jobq_move *moves, size_t count);
+int jobq__mysql_move_jobs(mysql_store *store, jobq_slice queue, const jobq_move *moves,
+                          size_t count);
 
 /* ---- journal.c ------------------------------------------------------------------------------- */
 

@@ -107,7 +107,7 @@ static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, 
         int_arg(jobq__sql_rank(item->priority)), bytes_arg(item->header), bytes_arg(item->body),
         int_arg(item->at_ms), int_arg(item->delay_ms > 0 ? item->delay_ms : 0),
         int_arg(item->max_wait_ms), bytes_arg(item->group), int_arg(uses_journal),
-        int_arg(job->has_attachments), int_arg(item->tracked));
+        int_arg(job->has_attachments), int_arg(item->tracked), bytes_arg(item->queue));
     int rc;
 
     yield_to_workers(store, job);
@@ -139,7 +139,9 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
         return 1;
     /* The lock keeps the owner from being acknowledged until its successor is stored. */
     rc = jobq__mysql_begin(store);
-    rc = rc ? rc : jobq__mysql_select_ints(store, SQL_KEY_OWNER_LOCK, owner, &has_started, 1);
+    rc = rc ? rc
+            : jobq__mysql_select_ints(store, SQL_KEY_OWNER_LOCK,
+                                      ARGS(*owner, bytes_arg(item->queue)), &has_started, 1);
     if (rc < 0 || !has_started)
         return rc < 0 ? rc : 0;
     jobq__mysql_job_args(store, item, args);

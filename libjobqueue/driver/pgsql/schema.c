@@ -39,6 +39,7 @@ static const char routines[] =
 #include "driver/pgsql/sql/functions/maintain.sql.inc"
 #include "driver/pgsql/sql/functions/control.sql.inc"
 #include "driver/pgsql/sql/functions/update.sql.inc"
+#include "driver/pgsql/sql/functions/change_queue.sql.inc"
 #include "driver/pgsql/sql/functions/list.sql.inc"
 #include "driver/pgsql/sql/functions/attachments.sql.inc"
 #include "driver/pgsql/sql/functions/stats.sql.inc"

@@ -105,18 +105,19 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
 typedef struct {
     jobq_slice id;
     jobq_batch *out;
-    bool omits_large, found;
+    bool omits_large, is_in_any_queue, found;
 } find_state;
 
 static void add_find_script(const rds_visit *visit)
 {
     const find_state *state = visit->context;
 
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND, /* argc */ 3);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND, /* argc */ 4);
     jobq__redis_add_slice(&visit->store->conn, visit->queues[0]);
     jobq__redis_add_slice(&visit->store->conn, state->id);
     jobq__redis_add_int(&visit->store->conn,
                         state->omits_large ? RDS_FORM_WITHOUT_LARGE : RDS_FORM_WHOLE);
+    jobq__redis_add_int(&visit->store->conn, state->is_in_any_queue);
 }
 
 static int read_find(const rds_visit *visit, const rds_reply *reply)
@@ -135,7 +136,8 @@ int jobq__redis_find(void *store, jobq_slice queue, jobq_slice id, bool omits_la
 {
     static const rds_visitor visitor = {
         .add_script = add_find_script, .read = read_find, .idempotency = RDS_IDEMPOTENT};
-    find_state state = {.id = id, .out = out, .omits_large = omits_large};
+    find_state state = {
+        .id = id, .out = out, .omits_large = omits_large, .is_in_any_queue = !queue.p};
     rds_routes routes = {.queues = {&queue, 1}};
     int rc = jobq__redis_begin_operation(store);
 

@@ -170,7 +170,7 @@ static int apply_changes(sqlite_store *store, int64_t queue, jobq_kv_commit *com
     }
     rc = rc ? rc : jobq__sqlite_update_journal(store, queue, commit);
     for (size_t i = 0; i < commit->move_count && rc == 0; i++)
-        rc = jobq__sqlite_move(store, &commit->moves[i]);
+        rc = jobq__sqlite_move(store, queue, &commit->moves[i]);
     for (size_t i = 0; i < commit->admission_count && rc == 0; i++)
         rc = jobq__sqlite_admit(store, queue, &commit->admissions[i], commit->now_ms);
     return rc;

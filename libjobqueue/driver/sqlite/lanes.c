@@ -33,16 +33,16 @@ int jobq__sqlite_peek(void *store, jobq_peek *peek)
     return jobq__sqlite_leave_transaction(store, rc ? rc : peek_ranges(store, peek));
 }
 
-int jobq__sqlite_move(sqlite_store *store, const jobq_move *move)
+int jobq__sqlite_move(sqlite_store *store, int64_t queue, const jobq_move *move)
 {
     const jobq_peeked_job *job = move->job;
     const jobq_param seq = INTEGER(job->sequence);
     const bool was_ready = job->admission & JOBQ_ADMISSION_ADMITTED;
     int64_t is_as_peeked = false;
-    int rc = jobq__sqlite_select_integer(
-        store, SQL_IS_AS_PEEKED,
-        ARGS(seq, STRING(job->id), STRING(job->lane), INTEGER(job->available_at_ms)),
-        &is_as_peeked);
+    int rc = jobq__sqlite_select_integer(store, SQL_IS_AS_PEEKED,
+                                         ARGS(seq, STRING(job->id), STRING(job->lane),
+                                              INTEGER(job->available_at_ms), INTEGER(queue)),
+                                         &is_as_peeked);
 
     if (rc < 0 || !is_as_peeked)
         return rc;

@@ -277,7 +277,7 @@ int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, i
 /* kv.c. Fills exchange->status. `reserved` is the number of jobs that the exchange has reserved. */
 int jobq__sqlite_report_status(sqlite_store *store, jobq_exchange *exchange, size_t reserved);
 /* lanes.c. Applies or skips a move in the current transaction. */
-int jobq__sqlite_move(sqlite_store *store, const jobq_move *move);
+int jobq__sqlite_move(sqlite_store *store, int64_t queue, const jobq_move *move);
 /* unique.c. Resolves a key conflict for JOBQ_DUPLICATE_REPLACE and sets the item's output. */
 int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms);

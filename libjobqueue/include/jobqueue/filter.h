@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Selects jobs with a filter, to list, cancel, retry or delete them. The stores have no index for
- * filters, so the jobs of the selected queues and states are read page by page, in bounded memory.
- * A listing may miss a job that changes its state meanwhile, or visit it twice. An action repeats
- * its scan to find such jobs.
+ * Selects jobs with a filter, to list, cancel, retry, delete or move them. The stores have no index
+ * for filters, so the jobs of the selected queues and states are read page by page. A listing may
+ * miss a job that changes its state meanwhile, or visit it twice. An action repeats its scan to
+ * find such jobs.
  *
  * A scan belongs to the thread and the process that use its queue handle.
  */
@@ -105,7 +105,8 @@ JOBQ_API int jobq_scan_finish(jobq_scan *scan, jobq_scan_result *result_out);
 typedef enum {
     JOBQ_ACTION_CANCEL, /* waiting jobs */
     JOBQ_ACTION_RETRY,  /* dead jobs; with "delayed" or "retrying", it makes jobs due now */
-    JOBQ_ACTION_DELETE  /* dead jobs, including cancelled ones; running jobs are always skipped */
+    JOBQ_ACTION_DELETE, /* dead jobs, including cancelled ones; running jobs are always skipped */
+    JOBQ_ACTION_MOVE    /* waiting jobs, to the queue `to`; the state may also be "dead" */
 } jobq_action_kind;
 
 #define JOBQ_SKIP_REASON_SIZE 900
@@ -115,11 +116,15 @@ typedef struct {
     jobq_action_kind kind;
     /* Unless NULL, these jobs or flows are retried or deleted, and the filter may have only a
      * state. Without one, dead and delayed jobs are retried, and dead and done jobs are deleted.
-     * `results` receives a code for each id, for jobq_queue_partial_error. */
+     * `results` receives a code for each id, for jobq_queue_partial_error.
+     *
+     * A move takes waiting and dead jobs. It does not use `results`, and reports an id that it
+     * cannot move as a skipped job. */
     const char *const *ids;
     size_t id_count;
     int *results;
     const char *step; /* with one id: see jobq_queue_retry_from_step */
+    const char *to;   /* the target queue of a move */
 
     bool all;          /* allows an empty filter */
     bool dry_run;      /* only count the jobs */
@@ -131,7 +136,8 @@ typedef struct {
     int64_t until_ms;
     const char *after; /* the `scan.next` of an earlier call that used up its budget */
     /* 0: no limit. A retry of jobs that have a group exceeds the budget if it must, because it
-     * reads all selected jobs to find their order. An erasure ignores it. */
+     * reads all selected jobs to find their order. So does a move, for one queue at a time. An
+     * erasure ignores it. */
     int64_t budget_ms;
     /* Called after each batch. A result other than 0 ends the action with JOBQ_ECALLBACK. */
     int (*progress)(void *user_data, int64_t affected);
@@ -139,7 +145,7 @@ typedef struct {
 
     /* Output, also after an error: */
     int64_t affected;
-    /* The rest is set only for a filter. */
+    /* The rest is set only for a filter or a move. */
     int64_t skipped; /* matching jobs on which the action could not take effect */
     char skip_reason[JOBQ_SKIP_REASON_SIZE]; /* an example and the remedy for each cause, or "" */
     char conflict_id[JOBQ_ID_SIZE]; /* one of those, if unique keys were the only cause, or "" */
@@ -151,6 +157,9 @@ typedef struct {
  *
  * Jobs are retried in the order of their pushes. Cancelling or deleting waiting jobs waits up to
  * five seconds for the matching jobs that workers have reserved but may not have started.
+ *
+ * A move waits in the same way, and keeps ids, due times and order (rule F11). It needs about 150
+ * bytes of memory per job of a queue, and returns JOBQ_EUNSUPPORTED on Redis Cluster.
  *
  * A deletion with the state "any" and a tag, argument, group or search is an erasure (rule F10). It
  * also deletes child jobs, failure hooks and what flows keep of the jobs, and triggers no callback.

@@ -29,6 +29,21 @@ bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t ti
     return round.found_lock;
 }
 
+/* Only an admission that finds too few jobs corrects a group's count. */
+void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
+{
+    const int64_t until_ms = jobq__clock_mono_ms() + 5 * JOBQ__CATCH_UP_MS;
+    jobq__round_params round = {.queue = queue, .demand = JOBQ_KV_MAX_ITEMS};
+    jobq_counts counts;
+
+    jobq__coordinator_catch_up(store, queue, JOBQ__CATCH_UP_MS);
+    while (jobq__clock_mono_ms() < until_ms && jobq__store_counts(store, queue, &counts) == 0 &&
+           counts.blocked == 0 && jobq__coordinator_run_round(store, &round) == 0)
+        if (!round.committed || (round.added == 0 && !round.unfinished && !round.has_skipped_jobs))
+            break;
+    jobq__error_clear();
+}
+
 /* ---- deferred pushes and signals (deferred.h) ------------------------------------------------ */
 
 static int apply(jobq__store *store, jobq_slice queue, int lock_retries)

@@ -12,6 +12,9 @@
  * Returns the last round's `found_lock`. */
 bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t timeout_ms);
 enum { JOBQ__CATCH_UP_MS = 1000 };
+/* Catches up. If the queue has no blocked jobs, this also deletes the state of its groups, which
+ * would otherwise keep a queue without workers from disappearing. */
+void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue);
 
 /* For API calls that must see or follow every committed push: applies what is deferred in `queue`,
  * or in all queues if that is absent. Returns 0, or an error code if the store cannot be read. */

@@ -112,7 +112,7 @@ static int try_delivery(jobq__store *store, const jobq_attachments *job, const c
 int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
                          jobq_step_value value, int64_t token, bool no_wait)
 {
-    int rc;
+    int rc, misses = 0; /* the job may move to another queue between two calls */
 
     do {
         jobq_batch batch = {0};
@@ -123,6 +123,6 @@ int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
         if (rc == 0 && (batch.first->state == JOBQ_DEAD || batch.first->state == JOBQ_DONE))
             rc = JOBQ_SIGNAL_JOB_ENDED;
         jobq__batch_free(&batch);
-    } while (rc == JOBQ_EEXISTS);
+    } while (rc == JOBQ_EEXISTS || (rc == JOBQ_ENOTFOUND && misses++ == 0));
     return rc;
 }

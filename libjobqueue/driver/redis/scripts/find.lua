@@ -6,6 +6,7 @@
 --   ARGV[1]  queue name
 --   ARGV[2]  job id
 --   ARGV[3]  RDS_FORM_*
+--   ARGV[4]  1 if the queue came from the routes, so that the job may have left it since
 --
 -- Returns a list with one job description (includes/job_info.lua), or an empty list.
 
@@ -13,12 +14,22 @@
 --- @include "includes/job_info"
 --- @include "includes/locate"
 --- @include "includes/records"
+--- @include "includes/routes"
 --- @include "includes/streams"
 
 local queue, id = KEYS[1], ARGV[2]
 local source = {queue = queue, name = ARGV[1], form = tonumber(ARGV[3]), now = current_time()}
 
 local location = locate(queue, id)
+if not location and ARGV[4] == '1' and not IS_CLUSTER then
+    for name in candidate_queues(id) do
+        queue = queue_key(name)
+        source.queue, source.name, location = queue, name, locate(queue, id)
+        if location then
+            break
+        end
+    end
+end
 -- A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs are
 -- stream entries.
 if location == IN_RECORDS then

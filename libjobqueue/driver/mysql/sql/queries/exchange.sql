@@ -112,10 +112,11 @@ OCTET_LENGTH(body)
 -- Locks the first jobs of a queue that no other transaction has locked. The server merges the
 -- subquery into the join, but FOR UPDATE does not extend to it. The index is therefore read from a
 -- snapshot (try_lock in common.sql gives the reason), and each row is locked by its primary key.
-(SELECT `rank` AS chosen_rank, available_at AS chosen_at, seq AS chosen_seq
+(SELECT `rank` AS chosen_rank, available_at AS chosen_at, seq AS chosen_seq, queue AS chosen_queue
  FROM jobqueue_job candidate FORCE INDEX (jobqueue_job_state)
  WHERE state_or_worker = {state} AND {in_queue({queue})}) chosen
 STRAIGHT_JOIN jobqueue_job FORCE INDEX (PRIMARY) ON seq = chosen_seq AND state_or_worker = {state}
+    AND queue = chosen_queue
 ORDER BY chosen_rank, chosen_at, chosen_seq LIMIT {limit}
 FOR UPDATE SKIP LOCKED
 

@@ -73,9 +73,9 @@ SELECT 0, 0 FROM DUAL WHERE FALSE
 )];
 
 -- name: blocked_lock
--- params: seqs
+-- params: seqs, queue
 SELECT seq FROM jobqueue_job FORCE INDEX (PRIMARY)
-WHERE seq IN (:seqs) AND state_or_worker = {STATE_BLOCKED} ORDER BY seq
+WHERE seq IN (:seqs) AND state_or_worker = {STATE_BLOCKED} AND queue = :queue ORDER BY seq
 FOR UPDATE SKIP LOCKED;
 
 -- name: blocked_admit

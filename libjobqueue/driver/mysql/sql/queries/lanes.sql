@@ -37,9 +37,9 @@ FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
 )] LIMIT :limit;
 
 -- name: movable_lock
--- params: seqs
+-- params: seqs, queue
 SELECT seq, available_at, {journal_columns} FROM jobqueue_job FORCE INDEX (PRIMARY)
-WHERE seq IN (:seqs) AND state_or_worker IN ({STATE_READY}, {STATE_BLOCKED})
+WHERE seq IN (:seqs) AND state_or_worker IN ({STATE_READY}, {STATE_BLOCKED}) AND queue = :queue
 FOR UPDATE SKIP LOCKED;
 
 -- name: jobs_move

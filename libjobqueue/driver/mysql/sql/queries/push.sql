@@ -99,9 +99,10 @@ WHERE queue = :queue AND unique_key = :key AND key_state IN ({KEY_OWNER}, {KEY_S
 ORDER BY key_state;
 
 -- name: key_owner_lock
--- params: seq
+-- params: seq, queue
 SELECT state_or_worker >= {FIRST_WORKER} OR has_attachments
-FROM jobqueue_job WHERE seq = :seq AND key_state = {KEY_OWNER} FOR UPDATE;
+FROM jobqueue_job FORCE INDEX (PRIMARY)
+WHERE seq = :seq AND queue = :queue AND key_state = {KEY_OWNER} FOR UPDATE;
 
 -- name: key_owner_flag_successor
 -- params: seq
@@ -130,19 +131,19 @@ group_name = :group, admission = 0, {reset_counters}
 -- name: key_owner_replace
 -- Matches no row if the owner is no longer waiting.
 -- params: seq, name, version, rank, header, body, at, delay, max_wait, group, uses_journal
--- params: deletes_attachments, tracked
+-- params: deletes_attachments, tracked, queue
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {replace_payload},
     state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
     {match_new_state}
-WHERE seq = :seq AND key_state = {KEY_OWNER} AND state_or_worker < {FIRST_WORKER}
+WHERE seq = :seq AND queue = :queue AND key_state = {KEY_OWNER} AND state_or_worker < {FIRST_WORKER}
     AND {group_is_expected} AND {attachments_are_expected};
 
 -- name: successor_replace
 -- params: seq, name, version, rank, header, body, at, delay, max_wait, group, uses_journal
--- params: deletes_attachments, tracked
+-- params: deletes_attachments, tracked, queue
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {replace_payload}
-WHERE seq = :seq AND key_state = {KEY_SUCCESSOR}
+WHERE seq = :seq AND queue = :queue AND key_state = {KEY_SUCCESSOR}
     AND {group_is_expected} AND {attachments_are_expected};
 
 -- name: successor_get

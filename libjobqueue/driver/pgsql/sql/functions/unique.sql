@@ -71,6 +71,7 @@ BEGIN
         INTO target, owner_due_at, keeps_owner FROM @.job j
         WHERE j.seq = key_owner.seq AND j.state = {LIVE} AND j.predecessor IS NULL
             AND j.successor IS NOT DISTINCT FROM key_owner.successor
+            AND j.queue IS NOT DISTINCT FROM job_queue -- unlike `=`, this selects no index
         FOR NO KEY UPDATE;
         -- Workers skip a locked entry. If this push had to wait for another one that left the job
         -- due, it gives them time to reserve the job before it locks the entry again.

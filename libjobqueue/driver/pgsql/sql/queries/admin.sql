@@ -47,6 +47,10 @@ SELECT * FROM @.deferred_queues();
 SELECT * FROM @.update_jobs(:ids, :action, :states, :only_plain, :dry_run, :fresh, :fences,
     :header, :body, :history);
 
+-- name: change_queue
+-- params: source, target, dead, dry_run, ids, fences, times
+SELECT * FROM @.change_queue(:source, :target, :dead, :dry_run, :ids, :fences, :times);
+
 -- name: set_control
 -- params: action, queue, ttl
 SELECT * FROM @.set_control(:action, :queue, :ttl);

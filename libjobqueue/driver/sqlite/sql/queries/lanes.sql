@@ -27,9 +27,10 @@ WHERE p.priority < :below_priority AND j.group_name IS NOT NULL LIMIT :limit;
 
 -- name: is_as_peeked
 -- The id is compared because a new job can get the seq of a deleted one.
--- params: seq, id, lane, available_at
+-- params: seq, id, lane, available_at, queue
 SELECT 1 FROM jobqueue_job
-WHERE seq = :seq AND id = :id AND group_name = :lane AND available_at = :available_at;
+WHERE seq = :seq AND id = :id AND group_name = :lane AND available_at = :available_at
+    AND queue = :queue;
 
 -- name: move_job
 -- params: seq, lane, available_at, admission

@@ -1,0 +1,473 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Moves jobs to another queue (rule F11), from one source queue at a time.
+ *
+ * A pass collects the matching jobs, and then gives them to the store in the order in which they
+ * would have run, because a worker may start the first before the next has arrived. As in remove.c,
+ * the passes are repeated for the jobs that changed their state or were prefetched. Only the last
+ * pass over a queue reports the jobs that it skips.
+ */
+#include "api/admin/move.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/admin/list.h"
+#include "api/admin/move_check.h"
+#include "core/client/capacity.h"
+#include "core/workers.h"
+#include "orchestration/coordinator/catch_up.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/fd.h"
+#include "util/str.h"
+
+enum {
+    BATCH = 100,        /* jobs per store call; Redis copies their payloads */
+    MAX_WAIT_MS = 5000, /* for held jobs, since the last pass that moved a job */
+    POLL_MS = 100,
+    EMPTY_PASSES = 3 /* in a row; a job that workers keep fetching can escape one */
+};
+
+static const char held_text[] =
+    "a worker has reserved it; if the worker has died, repeat this when another one has rescued it";
+
+typedef struct {
+    const char *id, *queue;
+    const char *group;   /* "" if it has none or is dead */
+    const char *refusal; /* why it stays, or NULL */
+    int64_t available_at_ms, sequence, fence;
+    size_t number; /* the order of collection */
+    bool is_dead, is_cancelled, has_key, has_lane;
+} candidate;
+
+typedef struct {
+    jobq__action_run *run;
+    jobq__store *store;
+    jobq__buf candidates; /* an array */
+    size_t count;
+    jobq__arena strings;
+    jobq_workers *workers;
+    bool sees_whole_groups;      /* the pass reads all unfinished jobs of the groups */
+    jobq__id_set partial_groups; /* those that have a job which must stay */
+    int64_t room;                /* in the target */
+    int64_t moved, held;
+} pass;
+
+int jobq__move_check_target(const char *target, const char *source)
+{
+    if (!target)
+        return jobq__error_invalid("to", "a move needs the option \"to\", the target queue");
+    if (source && strcmp(source, target) == 0)
+        return jobq__error_invalid("to", "to must differ from queue, got \"%.200s\" for both",
+                                   target);
+    return jobq__check_queue(target, strlen(target));
+}
+
+/* ---- candidates ------------------------------------------------------------------------------ */
+
+static candidate *candidates_of(const pass *p)
+{
+    return (void *)p->candidates.p;
+}
+
+/* An admission has replaced the job's due time, and the target does not let it go first. The time
+ * of its push keeps it ahead of the jobs that were behind it. */
+static int64_t position_time(const jobq_record *job)
+{
+    const bool is_ahead = job->admission & JOBQ_ADMISSION_ADMITTED || job->goes_first;
+
+    return is_ahead ? job->enqueued_at_ms : job->available_at_ms;
+}
+
+static int add_candidate(pass *p, const jobq_info *info)
+{
+    const jobq_record *job = info->record;
+    const bool is_dead = job->state == JOBQ_DEAD;
+    const jobq_slice group = info->group.p && !is_dead ? info->group : jobq__slice_text("");
+    candidate item = {.id = jobq__arena_copy(&p->strings, job->id.p, job->id.n),
+                      .queue = jobq__arena_copy(&p->strings, job->queue.p, job->queue.n),
+                      .group = jobq__arena_copy(&p->strings, group.p, group.n),
+                      .available_at_ms = position_time(job),
+                      .sequence = job->sequence,
+                      .fence = job->fence,
+                      .number = p->count++,
+                      .is_dead = is_dead,
+                      .is_cancelled = is_dead && job->reason == JOBQ_REASON_CANCELLED,
+                      .has_key = job->unique.p != NULL,
+                      .has_lane = job->group.p != NULL};
+    const int rc = jobq__move_check_job(p->store, job, &item.refusal);
+
+    jobq__buf_add(&p->candidates, &item, sizeof(item));
+    return item.id && item.queue && item.group && !p->candidates.failed ? rc : jobq__error_nomem();
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return strcmp(((const candidate *)a)->id, ((const candidate *)b)->id);
+}
+
+static int compare_groups(const void *left, const void *right)
+{
+    const candidate *a = left, *b = right;
+    const int order = strcmp(a->queue, b->queue);
+
+    return order ? order : strcmp(a->group, b->group);
+}
+
+static int compare_positions(const void *left, const void *right)
+{
+    const candidate *a = left, *b = right;
+
+    if (a->available_at_ms != b->available_at_ms)
+        return a->available_at_ms < b->available_at_ms ? -1 : 1;
+    if (a->sequence != b->sequence)
+        return a->sequence < b->sequence ? -1 : 1;
+    return (a->number > b->number) - (a->number < b->number);
+}
+
+/* A job that changes its state can be listed twice. */
+static void remove_duplicates(pass *p)
+{
+    candidate *jobs = candidates_of(p);
+    size_t count = 1;
+
+    qsort(jobs, p->count, sizeof(*jobs), compare_ids);
+    for (size_t i = 1; i < p->count; i++)
+        if (compare_ids(&jobs[i], &jobs[count - 1]) != 0)
+            jobs[count++] = jobs[i];
+    p->count = count;
+}
+
+/* Checks the first `count` jobs, which are those of one group. */
+static int check_group(pass *p, candidate *jobs, size_t count)
+{
+    const jobq_slice group = jobq__slice_text(jobs->group);
+    bool is_whole = p->sees_whole_groups && !jobq__id_set_has(&p->partial_groups, group);
+    const char *refusal = NULL;
+    int rc;
+
+    for (size_t i = 0; i < count; i++)
+        is_whole &= !jobs[i].refusal;
+    rc = jobq__move_check_group(p->store, jobs->queue, p->run->action->to, group, is_whole,
+                                &refusal);
+    for (size_t i = 0; i < count; i++)
+        if (!jobs[i].refusal)
+            jobs[i].refusal = refusal;
+    return rc;
+}
+
+static int check_groups(pass *p)
+{
+    candidate *jobs = candidates_of(p);
+    int rc = 0;
+
+    qsort(jobs, p->count, sizeof(*jobs), compare_groups);
+    for (size_t first = 0, end = 0; first < p->count && rc == 0; first = end) {
+        while (end < p->count && compare_groups(&jobs[first], &jobs[end]) == 0)
+            end++;
+        if (*jobs[first].group)
+            rc = check_group(p, jobs + first, end - first);
+    }
+    return rc;
+}
+
+static void skip(jobq__action_run *run, const char *id, const char *reason)
+{
+    jobq__action_skip(run, "cannot move job \"%.200s\": %s", id, reason);
+}
+
+static void end_pass(pass *p, bool reports_refusals)
+{
+    const candidate *jobs = candidates_of(p);
+
+    for (size_t i = 0; reports_refusals && i < p->count; i++)
+        if (jobs[i].refusal)
+            skip(p->run, jobs[i].id, jobs[i].refusal);
+    jobq__buf_free(&p->candidates);
+    jobq__arena_free(&p->strings);
+    jobq__id_set_free(&p->partial_groups);
+    jobq_workers_free(p->workers);
+}
+
+/* ---- moving ---------------------------------------------------------------------------------- */
+
+static const char *explain_result(int result)
+{
+    if (result == JOBQ_EEXISTS)
+        return "a job in the target queue has its unique key; cancel one of them, or repeat this "
+               "when that job has ended";
+    if (result == JOBQ_EPENDING)
+        return "it shares its unique key with a job that must run before or after it; cancel one "
+               "of them, or repeat this when the first has ended";
+    return result < 0 ? held_text : NULL;
+}
+
+/* Takes jobs from *next on, until one needs another store call. Returns their number. */
+static size_t fill_batch(pass *p, size_t *next, candidate *batch[BATCH])
+{
+    size_t n = 0;
+
+    for (; *next < p->count && n < BATCH; ++*next) {
+        candidate *job = &candidates_of(p)[*next];
+        const bool fits = job->is_cancelled || (int64_t)n < p->room;
+
+        if (job->refusal)
+            continue;
+        if (n > 0 && (!fits || job->is_dead != batch[0]->is_dead ||
+                      strcmp(job->queue, batch[0]->queue) != 0))
+            break;
+        if (fits)
+            batch[n++] = job;
+        else
+            job->refusal = "the target queue is full; raise its capacity, or repeat this later";
+    }
+    return n;
+}
+
+static int move_batch(pass *p, candidate *const *batch, size_t n)
+{
+    const int64_t moved_before = p->moved;
+    jobq_slice ids[BATCH];
+    int64_t fences[BATCH], times[BATCH];
+    int results[BATCH] = {0}, rc;
+    jobq_queue_change change = {.source = jobq__slice_text(batch[0]->queue),
+                                .target = jobq__slice_text(p->run->action->to),
+                                .dead = batch[0]->is_dead,
+                                .dry_run = p->run->action->dry_run,
+                                .count = n,
+                                .ids = ids,
+                                .fences = fences,
+                                .available_at_ms = times,
+                                .results = results};
+    /* A dry run asks only whether the store can move jobs, and whether their keys are free. */
+    bool needs_store = !change.dry_run || p->moved == 0;
+
+    for (size_t i = 0; i < n; i++) {
+        ids[i] = jobq__slice_text(batch[i]->id);
+        fences[i] = batch[i]->fence;
+        times[i] = batch[i]->available_at_ms;
+        needs_store |= batch[i]->has_key;
+    }
+    if (needs_store && (rc = jobq__store_change_queue(p->store, &change)) < 0)
+        return jobq__count_if_failed(p->run->queue, rc);
+    for (size_t i = 0; i < n; i++) {
+        /* Otherwise a dry run would report the jobs that workers have just taken. */
+        if (results[i] != JOBQ_ENOTFOUND || !change.dry_run)
+            batch[i]->refusal = explain_result(results[i]);
+        p->held += results[i] == JOBQ_ENOTFOUND;
+        p->moved += results[i] == 0;
+        p->room -= results[i] == 0 && !batch[i]->is_cancelled;
+    }
+    return jobq__action_count(p->run, p->moved - moved_before);
+}
+
+/* A source may have no worker to find out that the jobs of its groups have left. */
+static void update_sources(const pass *p)
+{
+    const candidate *jobs = candidates_of(p);
+    const char *updated = "";
+
+    for (size_t i = 0; i < p->count; i++)
+        if (jobs[i].has_lane && !jobs[i].refusal && strcmp(jobs[i].queue, updated) != 0) {
+            updated = jobs[i].queue;
+            jobq__coordinator_drop_empty_groups(p->store, jobq__slice_text(updated));
+        }
+}
+
+/* Despite a budget, this works for as long as the call has taken to find the jobs, so that reading
+ * them again takes at most half of the time. */
+static int move_candidates(pass *p)
+{
+    const jobq_action *action = p->run->action;
+    const bool may_stop = !action->dry_run && !action->ids;
+    int64_t earliest_end_ms;
+    int rc;
+
+    if (p->count == 0)
+        return 0;
+    remove_duplicates(p);
+    rc = check_groups(p);
+    rc = rc < 0 ? rc : jobq__capacity_room(p->store, jobq__slice_text(action->to), &p->room);
+    p->room -= action->dry_run ? action->affected : 0;
+    qsort(p->candidates.p, p->count, sizeof(candidate), compare_positions);
+    earliest_end_ms = 2 * jobq__clock_mono_ms() - p->run->started_ms;
+    for (size_t next = 0; next < p->count && rc == 0;) {
+        candidate *batch[BATCH];
+        const size_t n = fill_batch(p, &next, batch);
+
+        rc = n > 0 ? move_batch(p, batch, n) : 0;
+        if (may_stop && p->moved > 0 && jobq__action_is_out_of_time(p->run) &&
+            jobq__clock_mono_ms() >= earliest_end_ms)
+            break;
+    }
+    return rc;
+}
+
+static int apply_pass(pass *p)
+{
+    const int rc = move_candidates(p);
+
+    if (rc == 0 && !p->run->action->dry_run)
+        update_sources(p);
+    return rc;
+}
+
+/* ---- by id ----------------------------------------------------------------------------------- */
+
+static int add_by_id(pass *p, const char *id)
+{
+    jobq__action_run *run = p->run;
+    jobq_info *job = NULL;
+    int rc = jobq__info_find(run->queue, jobq__slice(NULL, 0), id, strlen(id), &job);
+
+    if (rc == JOBQ_ENOTFOUND)
+        skip(run, id, "no waiting or dead job has this id");
+    if (rc < 0)
+        return rc == JOBQ_ENOTFOUND ? 0 : rc;
+    if (!(run->selection.states & JOBQ_STATE_BIT(job->record->state)))
+        jobq__action_skip(run, "cannot move job \"%s\": it is %s", id,
+                          jobq_state_name((jobq_state)job->record->state));
+    else if (strcmp(job->record->queue.p, run->action->to) == 0)
+        skip(run, id, "it is in the target queue already");
+    else
+        rc = add_candidate(p, job);
+    jobq_info_free(job);
+    return rc;
+}
+
+int jobq__move_ids(jobq__action_run *run)
+{
+    const jobq_action *action = run->action;
+    pass p = {.run = run, .store = run->queue->store};
+    int rc = 0;
+
+    for (size_t i = 0; i < action->id_count && rc == 0; i++)
+        rc = add_by_id(&p, action->ids[i] ? action->ids[i] : "");
+    rc = rc < 0 ? rc : apply_pass(&p);
+    end_pass(&p, /* reports_refusals */ rc == 0);
+    return rc < 0 ? rc : jobq__action_result(action);
+}
+
+/* ---- by filter ------------------------------------------------------------------------------- */
+
+/* The action's cursor. */
+typedef struct {
+    int64_t empty_passes, waited_ms;
+    char queue[JOBQ_SCAN_CURSOR_SIZE];
+} progress;
+
+/* Applies the filter, and notes the groups of the jobs that must stay. */
+static int select_job(void *context, const jobq_info *info)
+{
+    pass *p = context;
+    const jobq_record *job = info->record;
+    const int matches = jobq__selection_matches(&p->run->selection, info, p->store);
+    const bool has_turn = job->state == JOBQ_RESERVED || job->admission == JOBQ_ADMISSION_ORDERED;
+    const bool is_left = !matches && job->enqueued_at_ms <= p->run->selection.until_ms;
+
+    if (info->group.p && (has_turn || is_left) &&
+        jobq__id_set_add(&p->partial_groups, info->group) < 0)
+        return JOBQ_ENOMEM;
+    return matches;
+}
+
+/* A reserved job that has not started may be back by the time that it is moved. A worker that runs
+ * more jobs than it can report is assumed to run this one. */
+static int visit_job(void *context, const jobq_info *job)
+{
+    pass *p = context;
+    const jobq_worker_info *worker;
+    int rc;
+
+    if (job->record->state != JOBQ_RESERVED)
+        return add_candidate(p, job);
+    if (!p->workers && (rc = jobq_queue_workers(p->run->queue, &p->workers)) < 0)
+        return rc;
+    worker = jobq__workers_find(p->workers, job->record->reserved_by);
+    if (worker && (worker->job_count == JOBQ_MAX_RUNNING_JOBS ||
+                   jobq__worker_is_running(worker, job->record->id.p)))
+        return 0;
+    return add_candidate(p, job);
+}
+
+static int collect_matches(pass *p, const char *queue)
+{
+    jobq__selection selection = p->run->selection;
+    char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
+
+    p->sees_whole_groups = selection.states == JOBQ__ANY_WAITING;
+    if (selection.states & (JOBQ_STATE_BIT(JOBQ_READY) | JOBQ_STATE_BIT(JOBQ_BLOCKED)))
+        selection.states |= JOBQ__ONLY_RESERVED;
+    selection.filter.queue = queue;
+    selection.needs_only_ids = true;
+    selection.selects = select_job;
+    selection.context = p;
+    return jobq__action_scan(p->run, &selection, /* has_budget */ false, cursor, visit_job, p);
+}
+
+static bool needs_another_pass(const pass *p, progress *at, int64_t started_ms)
+{
+    if (p->run->action->dry_run)
+        return false;
+    if (p->moved + p->held == 0)
+        return ++at->empty_passes < EMPTY_PASSES;
+    at->empty_passes = 0;
+    if (p->moved > 0) {
+        at->waited_ms = 0;
+        return true;
+    }
+    if (at->waited_ms >= MAX_WAIT_MS)
+        return false;
+    at->waited_ms += jobq__clock_mono_ms() - started_ms + POLL_MS;
+    jobq__fd_wait(/* only sleep */ -1, POLL_MS);
+    return true;
+}
+
+/* Returns 1 if another call must follow, 0 or an error code. */
+static int move_from_queue(jobq__action_run *run, progress *at)
+{
+    int rc;
+
+    do {
+        const int64_t started_ms = jobq__clock_mono_ms();
+        pass p = {.run = run, .store = run->queue->store};
+
+        rc = collect_matches(&p, at->queue);
+        rc = rc < 0 ? rc : apply_pass(&p);
+        rc = rc < 0 ? rc : needs_another_pass(&p, at, started_ms);
+        end_pass(&p, /* reports_refusals */ rc == 0);
+    } while (rc > 0 && !jobq__action_is_out_of_time(run));
+    if (rc == 0)
+        at->empty_passes = at->waited_ms = 0;
+    return rc;
+}
+
+static bool is_source(const jobq__action_run *run, const char *queue)
+{
+    const char *selected = run->selection.filter.queue;
+
+    return selected ? strcmp(queue, selected) == 0 : strcmp(queue, run->action->to) != 0;
+}
+
+int jobq__move_matches(jobq__action_run *run)
+{
+    progress at = {0};
+    int64_t *const numbers[] = {&at.empty_passes, &at.waited_ms};
+    jobq__names queues = {0};
+    bool has_begun = false;
+    int rc = jobq__action_restore(run, numbers, 2, at.queue);
+
+    rc = rc < 0 ? rc : jobq_queue_names(run->queue, &queues.names, &queues.count);
+    for (size_t i = 0; i < queues.count && rc == 0; i++) {
+        if (strcmp(queues.names[i], at.queue) < 0 || !is_source(run, queues.names[i]))
+            continue;
+        jobq__format(at.queue, sizeof(at.queue), "%s", queues.names[i]);
+        rc = has_begun && jobq__action_is_out_of_time(run) ? 1 : move_from_queue(run, &at);
+        has_begun = true;
+    }
+    if (rc > 0)
+        jobq__action_save(run, numbers, 2, at.queue);
+    jobq_names_free(queues.names, queues.count);
+    return rc < 0 ? rc : 0;
+}

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds the jobs that cannot be moved (see move_check.h).
+ */
+#include "api/admin/move_check.h"
+
+#include "core/pauses.h"
+#include "orchestration/limits/rules.h"
+#include "orchestration/steps/record.h"
+
+static bool is_call(jobq_kv attachment)
+{
+    jobq__stored_step step;
+
+    return (jobq__stored_step_read(attachment, JOBQ__KEY_STEP, &step) ||
+            jobq__stored_step_read(attachment, JOBQ__KEY_DISCARDED, &step)) &&
+           step.record.kind == JOBQ_STEP_KIND_CALL;
+}
+
+int jobq__move_check_job(jobq__store *store, const jobq_record *job, const char **refusal_out)
+{
+    jobq_batch batch = {0};
+    jobq_attachments all = {.queue = job->queue, .id = job->id, .read = true, .out = &batch};
+    const int rc = job->has_attachments ? jobq__store_attachments(store, &all) : 0;
+
+    if (job->journaled)
+        *refusal_out = "it belongs to a flow or a parent job, which expects it in its queue; run "
+                       "it there, or cancel it";
+    for (size_t i = 0; rc == 0 && i < all.item_count; i++)
+        if (is_call(all.items[i]))
+            *refusal_out =
+                "it has child jobs, which report to its queue; run it there, or cancel it";
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+typedef struct {
+    bool is_ordered, is_paused;
+} group_rules;
+
+static int read_rules(jobq__store *store, const char *queue, jobq_slice group, group_rules *out)
+{
+    jobq__shared_rules shared;
+    jobq__rule rule;
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, jobq__slice_text(queue));
+    jobq__shared_rules_load(&txn, &shared);
+    jobq__rule_for_group(&txn, &shared, group, &rule);
+    out->is_ordered = rule.ordered == JOBQ__ORDERED_YES;
+    out->is_paused = jobq__group_is_paused(&txn, &shared, group);
+    rc = txn.error;
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+/* Returns 1, 0 or an error code. */
+static int is_queue_paused(jobq__store *store, const char *queue)
+{
+    jobq_batch batch = {0};
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &batch};
+    int rc = jobq__store_control(store, &control);
+
+    if (rc == 0)
+        rc = jobq__pause_until(control.pauses, jobq__slice_text(queue),
+                               /* ignore_global */ false) != JOBQ__NOT_PAUSED;
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+/* Two queues would run the jobs of an ordered group at the same time. */
+int jobq__move_check_group(jobq__store *store, const char *source, const char *target,
+                           jobq_slice group, bool is_whole, const char **refusal_out)
+{
+    group_rules in_source, in_target;
+    int rc = read_rules(store, source, group, &in_source);
+
+    if (rc < 0 || !in_source.is_ordered)
+        return rc;
+    if ((rc = read_rules(store, target, group, &in_target)) < 0 ||
+        (rc = is_queue_paused(store, source)) < 0)
+        return rc;
+    if (!in_target.is_ordered)
+        *refusal_out = "its group is ordered, but not in the target queue; set that limit there, "
+                       "and pause the group in its present queue";
+    else if (!in_source.is_paused && !rc)
+        *refusal_out = "its group is ordered, and would run in both queues; pause the group in its "
+                       "present queue first";
+    else if (!is_whole)
+        *refusal_out = "its group is ordered, and moves only as a whole; select it by its group, "
+                       "when none of its jobs is running or waiting for a retry";
+    return 0;
+}

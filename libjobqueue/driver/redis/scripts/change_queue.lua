@@ -1,0 +1,170 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Moves jobs to another queue (jobq_queue_change in driver/interface.h). Not for a Cluster.
+--
+--   KEYS[1..2]  "{prefix:queue}", the start of the key names of the source and of the target
+--   ARGV[1]     1 to act on dead jobs instead of waiting ones
+--   ARGV[2]     1 for a dry run
+--   ARGV[3..]   for each job: its id, its highest fence if it has attachments, and its latest
+--               available time if it is admitted or blocked
+--
+-- Returns one result per job: 0 or an error code.
+
+--- @include "includes/attachments"
+--- @include "includes/base"
+--- @include "includes/delete_job"
+--- @include "includes/detail"
+--- @include "includes/job"
+--- @include "includes/journal"
+--- @include "includes/locate"
+--- @include "includes/metadata"
+--- @include "includes/notify"
+--- @include "includes/records"
+--- @include "includes/routes"
+--- @include "includes/store_job"
+--- @include "includes/streams"
+
+local source, target, is_dead, dry_run = KEYS[1], KEYS[2], ARGV[1] == '1', ARGV[2] == '1'
+local DEFAULT_GROUP = '\1' -- in which jobs without a group wait for a limit
+
+-- Returns a stream entry as a record, with what its deliveries have left, unless it is reserved.
+local function read_ready(id, location)
+    local priority, entry_id = split_location(location)
+    local job, encoded_meta = read_entry(source .. ':p' .. priority, entry_id)
+    local consumer, delivery_count = read_pending(source .. ':p' .. priority, entry_id)
+    if not job or worker_of(consumer) then
+        return nil
+    end
+    encoded_meta = redelivery_meta(source, priority, entry_id, job, encoded_meta)
+    local meta = decode_meta(encoded_meta, entry_id, delivery_count)
+    local rescue_counters = call('HGET', source .. ':rescued', location)
+    local progress = call('HGET', source .. ':delivery', PROGRESS_PREFIX .. location)
+    if rescue_counters then
+        merge_rescue_counters(meta, rescue_counters)
+    end
+    meta.has_detail = meta.has_detail or progress
+    meta.has_attachments = meta.fence > 0 and job_has_attachments(source, id)
+    meta = encode_meta(meta, cancel_request(source, location, encoded_meta))
+    return {
+        state = JOBQ_READY, location = location, priority = priority % RDS_PRIORITIES, job = job,
+        meta = with_admission(meta, admission_of(encoded_meta)), progress = progress,
+    }
+end
+
+local function read_job(id)
+    local location = locate(source, id)
+    if is_dead then
+        return read_dead_record(source, id)
+    elseif location ~= IN_RECORDS then
+        return location and read_ready(id, location)
+    end
+    local record = read_record(source, id)
+    return is_waiting(record) and record
+end
+
+-- Returns the job's result, and the unique key that it owns.
+local function check_key(id, job)
+    local key = unique_key_of(job)
+    local is_owner = key and call('HGET', source .. ':unique', key) == id
+    local successor = key and call('HGET', source .. ':successor', key)
+    if successor and (is_owner or successor == id) then
+        return JOBQ_EPENDING
+    elseif is_owner and call('HEXISTS', target .. ':unique', key) == 1 then
+        return JOBQ_EEXISTS
+    end
+    return 0, is_owner and key
+end
+
+-- Returns whether the source had the field.
+local function move_field(hash, field)
+    local value = call('HGET', source .. hash, field)
+    if value then
+        call('HSET', target .. hash, field, value)
+        call('HDEL', source .. hash, field)
+    end
+    return value
+end
+
+local function move_data(id, record, owned_key)
+    for _, field in ipairs({detail_fields(id)}) do
+        move_field(':detail', field)
+    end
+    if record.progress then
+        call('HSET', target .. ':detail', RESULT_PREFIX .. id, record.progress)
+    end
+    if move_field(':attached', id) and key_exists(attachments_key(source, id)) then
+        call('RENAME', attachments_key(source, id), attachments_key(target, id))
+    end
+    if owned_key then
+        move_field(':unique', owned_key)
+    end
+    remove_routes(id)
+    add_route(target, id)
+end
+
+local function with_pushed_group(job, id)
+    local group = (group_of(job) or ''):match('^[^' .. string.char(JOBQ_LANE_SEPARATOR) .. ']*')
+    if group ~= '' and group ~= DEFAULT_GROUP then
+        return with_group(job, id, group)
+    end
+    job = with_group(job, id, '')
+    return job:sub(1, 1) .. string.char(flags_of(job) - RDS_GROUP) .. job:sub(3)
+end
+
+local function move_dead(id, record)
+    local expires_at = tonumber(call('ZSCORE', source .. ':expiry', id)) or record.time
+    store_dead(target, id, record.priority, record.meta, with_pushed_group(record.job, id),
+        record.reason, record.time, expires_at - record.time)
+    delete_finished_record(source, id)
+end
+
+local function move_waiting(id, record, latest_at)
+    local admission, due_at = admission_of(record.meta), available_time_of(record.meta)
+    if record.state == JOBQ_BLOCKED or has_flag(admission, JOBQ_ADMISSION_ADMITTED) then
+        due_at = math.min(due_at, latest_at)
+    end
+    local meta = with_admission(with_available_time(record.meta, due_at), 0)
+    local job = with_pushed_group(record.job, id)
+    if reported_state(record, current_time()) == JOBQ_DELAYED then
+        store_delayed(target, id, record.priority, meta, job, due_at)
+    else
+        store_ready_or_blocked(target, id, record.priority, meta, job)
+    end
+
+    journal_change(source, record.job, admission, 0)
+    if record.location then
+        delete_entry(source, record.location)
+        call('HDEL', source .. ':ids', id)
+    else
+        delete_waiting_record(source, id, record)
+    end
+    if has_waiters(source) then -- they must look for the job again
+        notify_finished(source, record.location or IN_RECORDS, id)
+    end
+end
+
+local function move(id, fence, latest_at)
+    local record = read_job(id)
+    if not record or
+        (decode_meta(record.meta).fence > fence and job_has_attachments(source, id)) then
+        return JOBQ_ENOTFOUND
+    end
+    local result, owned_key = check_key(id, record.job)
+    if result == 0 and not dry_run then
+        allow_writes_at_maxmemory(source) -- the move may be what lets workers drain the server
+        ensure_stream(target, record.priority) -- also registers the queue
+        move_data(id, record, owned_key)
+        if is_dead then
+            move_dead(id, record)
+        else
+            move_waiting(id, record, latest_at)
+        end
+    end
+    return result
+end
+
+local results = {}
+for arg = 3, #ARGV, 3 do
+    results[#results + 1] = move(ARGV[arg], tonumber(ARGV[arg + 1]), tonumber(ARGV[arg + 2]))
+end
+return results
