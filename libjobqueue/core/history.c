@@ -256,6 +256,8 @@ static buffered_chunk *add_chunk(jobq__history_buffer *buffer, int64_t at_ms)
         return NULL;
     chunk->first_at_ms = at_ms;
     if (buffer->newest) {
+        if (buffer->newest->data.n >= CHUNK_BYTES) /* a burst need not grow each chunk in steps */
+            jobq__buf_reserve(&chunk->data, CHUNK_BYTES);
         buffer->bytes += size_of(buffer->newest);
         buffer->newest->next = chunk;
     } else {
