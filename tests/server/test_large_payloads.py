@@ -34,7 +34,7 @@ def test_a_list_shows_and_selects_the_arguments_of_large_payloads(queue, server)
     api, ids = Api(server), push_in_every_state(queue)
     for job in api.get("jobs")["jobs"]:
         assert job["arguments"] == {"html": SHOWN, "customer": 42}
-        assert job["state"] == "done" or job["payload_size"] == len(HTML) + 21
+        assert job["payload_size"] == len(HTML) + 21
     assert sorted(api.job_ids(arg="customer=42")) == sorted(ids)
     assert sorted(api.job_ids(search="needle")) == sorted(ids)
     assert sorted(api.job_ids(larger_than=100_000)) == sorted(ids)

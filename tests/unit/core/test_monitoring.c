@@ -325,6 +325,29 @@ static void flood_keeps_recent_jobs_of_other_queues(void **state)
     jobq_list_free(list);
 }
 
+/* A quiet queue needs a row for each job. The long name gives a summary about 240 bytes. */
+static void default_history_keeps_20000_jobs_of_two_days(void **state)
+{
+    enum { JOBS = 20000, INTERVAL_MS = 47 * 3600000 / JOBS };
+    static const char name[210];
+    jobq_queue *queue = *state;
+    jobq__ended_attempt attempt = {.queue = {"q", 1},
+                                   .id = {"id", 2},
+                                   .name = {name, sizeof(name)},
+                                   .history_mb = queue->conf->s.history_mb};
+    jobq__activity worker = {0};
+    int64_t mono_ms = 1;
+
+    attempt.ended_at_ms = jobq__clock_wall_ms() - (int64_t)JOBS * INTERVAL_MS;
+    for (int i = 0; i < JOBS; i++, attempt.ended_at_ms += INTERVAL_MS)
+        jobq__activity_add(&worker, &attempt, /* is_done */ true, /* is_failure */ false);
+    assert_ok(jobq__activity_flush(&worker, queue->store));
+    for (int i = 0; i < 3; i++) /* this deletes expired entries too */
+        mono_ms = jobq__activity_sample_backlog(&worker, queue->store, attempt.queue, mono_ms);
+    jobq__activity_free(&worker);
+    expect_recent_count(queue, "q", JOBS);
+}
+
 static void metrics_per_name_are_bounded(void **state)
 {
     jobq_queue *queue = *state;
@@ -388,6 +411,7 @@ int main(void)
         on_both(counts_by_minute),
         cmocka_unit_test(flushes_metrics_on_close),
         on_both(completed_job_is_listed_without_its_data),
+        on_memory(default_history_keeps_20000_jobs_of_two_days),
         on_memory(flood_keeps_recent_jobs_of_other_queues),
         on_both(metrics_per_name_are_bounded),
         on_both(backlog_is_recorded_once_per_minute),
