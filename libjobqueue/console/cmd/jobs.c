@@ -29,10 +29,10 @@ static void print_history_reach(jobq__cli *cli, const char *queue)
                          (long long)history.jobs, jobq__plural(history.jobs),
                          jobq__cli_time(cli, history.oldest_at_ms));
     if (history.evicted_until_ms)
-        jobq__cli_notice(
-            cli,
-            "done jobs of queue \"%s\" up to %s were evicted; raise the option history_size to keep more",
-            history.evicted_queue, jobq__cli_time(cli, history.evicted_until_ms));
+        jobq__cli_notice(cli,
+                         "done jobs of queue \"%s\" up to %s were evicted; "
+                         "raise the option history_size to keep more",
+                         history.evicted_queue, jobq__cli_time(cli, history.evicted_until_ms));
 }
 
 /* ---- jobs, dead ------------------------------------------------------------------------------ */
