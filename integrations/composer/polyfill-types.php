@@ -588,6 +588,7 @@ final class Stats implements \JsonSerializable
     public readonly int $reserved;
     public readonly int $dead;
     public readonly int $cancelled;
+    public readonly int $retrying;
     public readonly bool $paused;
     public readonly int $backlog;
     public readonly ?float $oldestReadyAge;

@@ -403,6 +403,8 @@ typedef struct {
     jobq_slice queue;      /* absent = all (dead only) */
     jobq_slice group;      /* blocked only; absent = any */
     uint8_t state, reason; /* reason: 0 = any, JOBQ_REASON_ANY_FAILURE, or one reason */
+    /* With JOBQ_DELAYED: list the jobs of jobq_counts.retrying instead, in any fixed order. */
+    bool retrying;
     int64_t older_than_ms; /* dead: died_at <= now - this; 0 = any */
     size_t limit;
     jobq_slice after; /* cursor from the previous page; absent = first page */
@@ -454,7 +456,10 @@ typedef struct {
 
 typedef struct {
     int64_t ready, delayed, blocked, reserved, dead, capacity;
-    int64_t cancelled;          /* those of the dead jobs that have JOBQ_REASON_CANCELLED */
+    int64_t cancelled; /* those of the dead jobs that have JOBQ_REASON_CANCELLED */
+    /* The ready, delayed and blocked jobs that await no attachment, and that have failures or
+     * crashes, or else are delayed with an error, suspensions and no releases. */
+    int64_t retrying;
     int64_t oldest_ready_at_ms; /* when the oldest ready job became ready; 0 = none */
     int64_t now_ms;
 } jobq_counts;

@@ -257,6 +257,7 @@ void jobq__reply_sanitize_counts(jobq_counts *counts)
     sanitize_count(&counts->blocked);
     sanitize_count(&counts->reserved);
     sanitize_count(&counts->dead);
+    sanitize_count(&counts->retrying);
     clamp(&counts->cancelled, 0, counts->dead);
     clamp(&counts->capacity, 0, INT64_MAX);
     jobq__reply_sanitize_time(&counts->oldest_ready_at_ms);

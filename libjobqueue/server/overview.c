@@ -184,6 +184,7 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
     jobq__json_int(json, "queues", queues);
     jobq__json_int(json, "ready", stats[JOBQ_STAT_READY]);
     jobq__json_int(json, "delayed", stats[JOBQ_STAT_DELAYED]);
+    jobq__json_int(json, "retrying", stats[JOBQ_STAT_RETRYING]);
     jobq__json_int(json, "blocked", stats[JOBQ_STAT_BLOCKED]);
     jobq__json_int(json, "reserved", stats[JOBQ_STAT_RESERVED]);
     jobq__json_int(json, "dead", stats[JOBQ_STAT_DEAD]);

@@ -75,21 +75,36 @@ jobq_scan_options jobq__api_scan_options(const jobq__request *request, size_t ex
                                .omits_payloads = true};
 }
 
-static bool move_to_next_sampled_queue(void *sampler, jobq_state state,
-                                       char name[JOBQ_SCAN_QUEUE_SIZE])
+static bool find_sampled_queue(void *sampler, jobq_state state, bool wants_retries,
+                               char name[JOBQ_SCAN_QUEUE_SIZE])
 {
     const jobq__snapshot *snapshot = jobq__sampler_peek(sampler);
     bool found = false;
 
     for (size_t i = 0; i < snapshot->count && !found; i++) {
         const jobq__queue_sample *queue = snapshot->queues[i];
+        const bool may_have_jobs = wants_retries
+                                       ? !queue->has_stats || queue->stats[JOBQ_STAT_RETRYING] > 0
+                                       : jobq__sample_may_have_jobs(queue, state);
 
-        found = jobq__sample_may_have_jobs(queue, state) && strcmp(queue->name, name) > 0;
+        found = may_have_jobs && strcmp(queue->name, name) > 0;
         if (found)
             snprintf(name, JOBQ_SCAN_QUEUE_SIZE, "%s", queue->name);
     }
     jobq__sampler_unlock(sampler);
     return found;
+}
+
+static bool move_to_next_sampled_queue(void *sampler, jobq_state state,
+                                       char name[JOBQ_SCAN_QUEUE_SIZE])
+{
+    return find_sampled_queue(sampler, state, /* wants_retries */ false, name);
+}
+
+static bool move_to_next_queue_with_retries(void *sampler, jobq_state state,
+                                            char name[JOBQ_SCAN_QUEUE_SIZE])
+{
+    return find_sampled_queue(sampler, state, /* wants_retries */ true, name);
 }
 
 int64_t jobq__api_use_sample(const jobq__request *request, const jobq_filter *filter,
@@ -109,7 +124,9 @@ int64_t jobq__api_use_sample(const jobq__request *request, const jobq_filter *fi
     jobq__sampler_unlock(server->sampler);
     if (at_ms <= server->changed_at_ms) /* it does not show the last change by a request yet */
         return 0;
-    options->next_queue = move_to_next_sampled_queue;
+    options->next_queue = filter->state && strcmp(filter->state, "retrying") == 0
+                              ? move_to_next_queue_with_retries
+                              : move_to_next_sampled_queue;
     options->user_data = server->sampler;
     return at_ms;
 }

@@ -93,7 +93,7 @@ show('done jobs left', array_column($retained(), 'name'));
 ?>
 --EXPECTF--
 open open open
-paused open open {"queue":"mail","ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"paused":true,"backlog":0,"oldest_ready_age":null,"capacity":0,"per_minute":[]}
+paused open open {"queue":"mail","ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"retrying":0,"paused":true,"backlog":0,"oldest_ready_age":null,"capacity":0,"per_minute":[]}
 paused paused paused
 paused paused paused
 open open open

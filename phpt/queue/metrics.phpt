@@ -52,7 +52,7 @@ crashed 0
 released 1
 timedOut 0
 now 7
-queue ready delayed blocked reserved dead cancelled paused backlog oldest_ready_age capacity per_minute
+queue ready delayed blocked reserved dead cancelled retrying paused backlog oldest_ready_age capacity per_minute
 at pushed done failed retried crashed released timed_out runs up_to count
 pushed: 1
 done: 1

@@ -152,6 +152,13 @@ local function check_attachments(id)
     end
 end
 
+local function check_retrying(id)
+    local record = read_record(queue, id)
+    if not (locate(queue, id) or id:find('^malformed%-')) or record and not is_waiting(record) then
+        report(id, NO_STATE)
+    end
+end
+
 local function check_hash(suffix, check)
     local items = call('HGETALL', queue .. suffix)
     for i = 1, #items, 2 do
@@ -176,6 +183,7 @@ check_sorted_set(':expiry', member_check(JOBQ_DONE))
 check_sorted_set(':dead', member_check(JOBQ_DEAD))
 check_sorted_set(':cancelled', member_check(JOBQ_DEAD))
 check_sorted_set(':blocked', check_blocked_member)
+check_sorted_set(':retrying', check_retrying)
 check_hash(':ids', check_location)
 check_hash(':successor', check_successor)
 check_hash(':attached', check_attachments)

@@ -899,7 +899,9 @@ static void test_crash_and_stall(void **state)
     assert_int_equal(count_jobs("q").reserved, 0); /* rule N1: an expired lease counts as ready */
     assert_int_equal(count_jobs("q").ready, 3);
     assert_int_equal(maintain_all().handled, 2);
+    assert_int_equal(count_jobs("q").retrying, 1);
     assert_int_equal(reserve_jobs("w2", "q", 3), 3);
+    assert_int_equal(count_jobs("q").retrying, 0);
     expect_ids("a b c");
     assert_true(got.first->was_rescued);
     assert_int_equal(got.first->counters.crashes, 1);

@@ -377,6 +377,7 @@ static const char *const operations[] = {
      "'{q}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
     "jobqueue_done('reserved', 'w', 2, 1, 60000, 1, 'result', 'history')",
     LIST("0", "'q'"),
+    "jobqueue_list_jobs(-1, 'q', 1, 0, 0, 0, 0, 0, jobqueue_now_ms())",
     "jobqueue_list_jobs(0, 'q', 1, 19, 0, 0, 0, 0, jobqueue_now_ms())",
     LIST("1", "'q'"),
     LIST("2", "'q'"),

@@ -79,16 +79,21 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     jobq__txn txn;
     int rc;
 
-    if (count == 0 || infos[0]->record->state != JOBQ_BLOCKED)
+    for (; count > 0 && infos[0]->record->state != JOBQ_BLOCKED; count--)
+        infos++;
+    if (count == 0)
         return 0;
     jobq__txn_init(&txn, queue->store, infos[0]->record->queue);
     jobq__queue_state_prefetch(&txn);
     for (size_t i = 0; i < count; i++)
-        jobq__group_state_prefetch(&txn, jobq__lane_group(infos[i]->record->group));
+        if (infos[i]->record->state == JOBQ_BLOCKED)
+            jobq__group_state_prefetch(&txn, jobq__lane_group(infos[i]->record->group));
     jobq__queue_state_load(&txn, &state);
     for (size_t i = 0; i < count; i++) {
         const jobq_slice name = jobq__lane_group(infos[i]->record->group);
 
+        if (infos[i]->record->state != JOBQ_BLOCKED)
+            continue;
         if (i == 0 || !jobq__slice_equal(name, group.name))
             group = jobq__group_state_load(&txn, &state, name);
         explain(&txn, &state, &group, infos[i]);

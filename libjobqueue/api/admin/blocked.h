@@ -9,7 +9,7 @@
 #include "core/queue.h"
 
 /* Sets `blocked_by` and `blocked_until_ms` of blocked jobs that are all in the same queue. It takes
- * one read, or none if the first job is not blocked. Returns 0 or an error code. */
+ * one read, or none if no job is blocked. Returns 0 or an error code. */
 int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count);
 
 /* If the queue has blocked jobs and no live worker, raises *age_ms to the time for which the first

@@ -359,6 +359,7 @@ void jobq_stats_fields(const char *name, size_t n, const int64_t *values,
     jobq__emit_int(v, "cancelled", values[JOBQ_STAT_CANCELLED]);
     jobq__emit_int(v, "backlog", values[JOBQ_STAT_BACKLOG]);
     emit_seconds(v, "oldest_ready_age", values[JOBQ_STAT_OLDEST_READY_AGE_MS]);
+    jobq__emit_int(v, "retrying", values[JOBQ_STAT_RETRYING]);
     jobq__emit_bool(v, "paused", values[JOBQ_STAT_PAUSED]);
     JOBQ__EMIT(v, .name = "capacity", .type = JOBQ_FIELD_LIMIT,
                .integer = values[JOBQ_STAT_CAPACITY]);

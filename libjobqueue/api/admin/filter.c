@@ -239,7 +239,8 @@ static bool has_failure_key(const jobq_info *job, const char *key)
 }
 
 /* The failures of a step are not in the job's counters. Its backoff is the only delay of a
- * suspended job that awaits nothing (see jobq__settlement_build). */
+ * suspended job that awaits nothing (see jobq__settlement_build). Stores index the waiting jobs by
+ * the same condition (jobq_counts.retrying). */
 static bool is_retrying(const jobq_record *job)
 {
     const jobq_counters *counters = &job->counters;

@@ -61,8 +61,17 @@ static jobq_state current_state(const jobq_scan *scan)
     return (scan->is_for_action ? action_order : listing_order)[scan->stage];
 }
 
+/* The store lists the retrying jobs of all waiting states together, in the stage of the delayed. */
+static bool lists_retries(const jobq_scan *scan)
+{
+    return (JOBQ_STATE_BIT(current_state(scan)) & JOBQ__ANY_WAITING) && !scan->selection.selects &&
+           jobq__filter_selects_retries(&scan->selection.filter);
+}
+
 static bool is_selected_stage(const jobq_scan *scan)
 {
+    if (lists_retries(scan))
+        return current_state(scan) == JOBQ_DELAYED && (scan->selection.states & JOBQ__ANY_WAITING);
     if (scan->stage == RECENT_STAGE && scan->selection.omits_summaries)
         return false;
     return scan->selection.states & JOBQ_STATE_BIT(current_state(scan));
@@ -208,6 +217,7 @@ static int load_page(jobq_scan *scan)
         .group = jobq__slice_text(state == JOBQ_BLOCKED ? f->group : NULL),
         .state = (uint8_t)state,
         .reason = scan->selection.reason,
+        .retrying = lists_retries(scan),
         .older_than_ms = f->older_than_ms,
         .limit = scan->page_size,
         .after = jobq__slice_text(scan->store_cursor[0] ? scan->store_cursor : NULL),
@@ -268,6 +278,8 @@ static int test_job(jobq_scan *scan, const jobq_info *job, jobq_info **whole_out
     const char *arg = scan->selection.filter.arg;
     int rc;
 
+    if (lists_retries(scan) && !(scan->selection.states & JOBQ_STATE_BIT(job->record->state)))
+        return 0;
     if (!arg || !jobq__info_needs_body(job, arg)) {
         rc = jobq__selection_matches(&scan->selection, job, scan->handle->store);
         if (rc <= 0 || scan->is_for_action || !jobq__info_needs_body(job, NULL))

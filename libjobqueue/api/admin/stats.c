@@ -27,6 +27,7 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
     values_out[JOBQ_STAT_RESERVED] = c.reserved;
     values_out[JOBQ_STAT_DEAD] = c.dead - c.cancelled;
     values_out[JOBQ_STAT_CANCELLED] = c.cancelled;
+    values_out[JOBQ_STAT_RETRYING] = c.retrying;
     values_out[JOBQ_STAT_TOTAL] = c.ready + c.delayed + c.blocked + c.reserved + c.dead;
     values_out[JOBQ_STAT_CAPACITY] = c.capacity;
     values_out[JOBQ_STAT_BACKLOG] = c.ready + c.delayed + c.blocked + c.reserved;

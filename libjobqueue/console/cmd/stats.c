@@ -28,7 +28,7 @@ typedef struct {
 
 static const jobq_stat columns[] = {JOBQ_STAT_READY,    JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
                                     JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD,    JOBQ_STAT_CANCELLED,
-                                    JOBQ_STAT_BACKLOG};
+                                    JOBQ_STAT_BACKLOG,  JOBQ_STAT_RETRYING};
 enum { COLUMN_COUNT = JOBQ_ARRAY_LENGTH(columns) };
 
 static int fetch_row(jobq__cli *cli, stats_row *row)
@@ -87,10 +87,11 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
 
     if (limited)
         jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RUNNING", ">DEAD",
-                          ">CANCELLED", ">BACKLOG", ">CAPACITY", ">OLDEST", "STATUS", (char *)NULL);
+                          ">CANCELLED", ">BACKLOG", ">RETRYING", ">CAPACITY", ">OLDEST", "STATUS",
+                          (char *)NULL);
     else
         jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RUNNING", ">DEAD",
-                          ">CANCELLED", ">BACKLOG", ">OLDEST", "STATUS", (char *)NULL);
+                          ">CANCELLED", ">BACKLOG", ">RETRYING", ">OLDEST", "STATUS", (char *)NULL);
     for (size_t i = 0; i < n; i++) {
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
         for (size_t k = 0; k < COLUMN_COUNT; k++)

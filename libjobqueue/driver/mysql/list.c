@@ -12,7 +12,7 @@ enum { WHOLE_JOBS, KEYS_ONLY, WITHOUT_LARGE, LISTING_FORMS };
     SQL_PAGE_SELECT " " from, SQL_PAGE_SELECT_WITHOUT_PAYLOAD " " from, \
         SQL_PAGE_SELECT_WITHOUT_LARGE " " from
 
-enum { DEAD_IN_ALL_QUEUES = JOBQ_STATES, BLOCKED_IN_GROUP };
+enum { DEAD_IN_ALL_QUEUES = JOBQ_STATES, BLOCKED_IN_GROUP, RETRYING };
 
 static const char *const page_queries[][LISTING_FORMS] = {
     [JOBQ_READY] = {PAGE_QUERIES(SQL_PAGE_FROM_READY)},
@@ -22,6 +22,7 @@ static const char *const page_queries[][LISTING_FORMS] = {
     [JOBQ_DEAD] = {PAGE_QUERIES(SQL_PAGE_FROM_DEAD)},
     [JOBQ_BLOCKED] = {PAGE_QUERIES(SQL_PAGE_FROM_BLOCKED)},
     [BLOCKED_IN_GROUP] = {PAGE_QUERIES(SQL_PAGE_FROM_BLOCKED_IN_GROUP)},
+    [RETRYING] = {PAGE_QUERIES(SQL_PAGE_FROM_RETRYING)},
     [DEAD_IN_ALL_QUEUES] = {PAGE_QUERIES(SQL_PAGE_FROM_DEAD_IN_ALL_QUEUES)},
 };
 
@@ -51,6 +52,8 @@ int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, bool omits_l
 
 static int choose_listing(const jobq_list_params *params)
 {
+    if (params->retrying)
+        return RETRYING;
     if (params->state == JOBQ_DEAD && !params->queue.p)
         return DEAD_IN_ALL_QUEUES;
     return params->state == JOBQ_BLOCKED && params->group.p ? BLOCKED_IN_GROUP : params->state;

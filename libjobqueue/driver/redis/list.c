@@ -190,7 +190,7 @@ static void add_page_script(const rds_visit *visit)
     } else {
         jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST, /* argc */ 6);
         jobq__redis_add_slice(conn, visit->queues[0]);
-        jobq__redis_add_int(conn, params->state);
+        jobq__redis_add_int(conn, params->retrying ? -1 : params->state);
     }
     jobq__redis_add_int(conn, (int64_t)state->limit);
     jobq__redis_add_int(conn, params->keys_only     ? RDS_FORM_KEYS_ONLY

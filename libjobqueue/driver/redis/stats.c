@@ -27,6 +27,7 @@ int jobq__redis_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     counts_out->oldest_ready_at_ms = jobq__redis_next_bounded(&iter);
     counts_out->capacity = jobq__redis_next_int(&iter);
     counts_out->cancelled = jobq__redis_next_bounded(&iter);
+    counts_out->retrying = jobq__redis_next_bounded(&iter);
     return 0;
 }
 

@@ -149,7 +149,7 @@ void jobq__sql_entry_values(const jobq_journal_entry *e, jobq_param out[JOBQ__SQ
 int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out);
 
 /* One row. Columns: now, ready, delayed, reserved, dead, oldest_ready_at, capacity, blocked,
- * cancelled. */
+ * cancelled, retrying. */
 int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out);
 
 /* Columns: id, host, queues, handlers, label, status, schedules, pid, processes, started_at,

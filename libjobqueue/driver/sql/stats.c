@@ -22,7 +22,18 @@ int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out)
 
 int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
 {
-    enum { NOW, READY, DELAYED, RESERVED, DEAD, OLDEST_READY_AT, CAPACITY, BLOCKED, CANCELLED };
+    enum {
+        NOW,
+        READY,
+        DELAYED,
+        RESERVED,
+        DEAD,
+        OLDEST_READY_AT,
+        CAPACITY,
+        BLOCKED,
+        CANCELLED,
+        RETRYING
+    };
     const int rc = rows->next(rows);
 
     if (rc <= 0)
@@ -34,6 +45,7 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
                                 .reserved = rows->integer(rows, RESERVED),
                                 .dead = rows->integer(rows, DEAD),
                                 .cancelled = rows->integer(rows, CANCELLED),
+                                .retrying = rows->integer(rows, RETRYING),
                                 .oldest_ready_at_ms = rows->integer(rows, OLDEST_READY_AT),
                                 .capacity = rows->integer(rows, CAPACITY)};
     return 0;

@@ -30,6 +30,8 @@ static const char *list_query(const jobq_list_params *params)
                                            [JOBQ_DONE] = SQL_LIST_DONE,
                                            [JOBQ_BLOCKED] = SQL_LIST_BLOCKED};
 
+    if (params->retrying)
+        return SQL_LIST_RETRYING;
     if (params->state != JOBQ_DEAD)
         return by_state[params->state];
     return params->queue.p ? SQL_LIST_DEAD : SQL_LIST_DEAD_IN_ALL_QUEUES;

@@ -55,7 +55,7 @@ JOBQ_API void jobq_info_failure_key(const jobq_info *job, char key_out[JOBQ_FAIL
 
 /* An iterator over the jobs that match a filter. It visits the dead jobs, newest first; then the
  * reserved, ready, blocked and delayed jobs, by queue and in the order of execution; and then the
- * done jobs, beginning with the most recent. */
+ * done jobs, beginning with the most recent. Retrying jobs are ordered only by their queue. */
 typedef struct jobq_scan jobq_scan;
 
 #define JOBQ_SCAN_QUEUE_SIZE 129
@@ -73,7 +73,8 @@ typedef struct {
     bool omits_payloads;
     bool matches_short_ids; /* `search` also matches as a short id (sys/short_id.h) */
     /* For a caller that knows which queues are empty: replaces `queue` with the first name after it
-     * that may have jobs in the state, or returns false. */
+     * that may have jobs in the state, or returns false. For the filter "retrying", the state is
+     * JOBQ_DELAYED and stands for all retrying jobs. */
     bool (*next_queue)(void *user_data, jobq_state state, char queue[JOBQ_SCAN_QUEUE_SIZE]);
     void *user_data;
 } jobq_scan_options;

@@ -249,6 +249,7 @@ typedef enum {
     JOBQ_STAT_OLDEST_READY_AGE_MS,
     JOBQ_STAT_CAPACITY, /* 0: no limit */
     JOBQ_STAT_PAUSED,   /* 1 if paused individually or globally */
+    JOBQ_STAT_RETRYING, /* the ready, delayed and blocked jobs that wait after a failed attempt */
     JOBQ_STATS
 } jobq_stat;
 /* Fills `values_out`, an array of JOBQ_STATS elements indexed by jobq_stat. An unknown queue is

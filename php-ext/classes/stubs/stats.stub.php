@@ -31,6 +31,8 @@ final class Stats implements \JsonSerializable
     public readonly int $dead;
     /** Jobs that were cancelled. $dead does not include them. */
     public readonly int $cancelled;
+    /** The ready, delayed and blocked jobs that wait after a failed attempt. */
+    public readonly int $retrying;
     /** Whether this queue, or the whole store, is paused. */
     public readonly bool $paused;
     /** ready + delayed + blocked + reserved */

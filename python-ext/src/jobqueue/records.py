@@ -96,6 +96,7 @@ class Stats:
     cancelled: int
     backlog: int  # ready + delayed + blocked + reserved
     oldest_ready_age: float | None
+    retrying: int = 0  # the ready, delayed and blocked jobs that wait after a failed attempt
     paused: bool = False
     capacity: int = 0  # 0: no limit
     per_minute: list[dict[str, Any]] = field(default_factory=list)

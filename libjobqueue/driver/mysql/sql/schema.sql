@@ -25,6 +25,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     cancel          TINYINT NOT NULL DEFAULT 0,
     -- Why the job is dead. JOBQ__REASON_LIST has the values.
     reason          TINYINT NOT NULL DEFAULT 0,
+    -- One of the CATEGORY_* values in queries/common.sql. It takes the place of partial indexes.
+    category        TINYINT NOT NULL DEFAULT {CATEGORY_OTHER},
     -- The JOBQ_ADMISSION_* flags.
     admission       TINYINT NOT NULL DEFAULT 0 CHECK (admission BETWEEN 0 AND 31),
     -- 1 if the end of the job is reported in jobqueue_journal.
@@ -86,7 +88,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     UNIQUE KEY jobqueue_job_unique (queue, unique_key, key_state),
     KEY jobqueue_job_state (state_or_worker, queue, block_key, `rank`, available_at, seq),
     KEY jobqueue_job_due (due_state, due, seq, reason),
-    KEY jobqueue_job_queue (queue, died_at, seq, reason),
+    KEY jobqueue_job_queue (queue, category, died_at, seq, reason),
     -- A ready job with a block_key would be counted but never found.
     CHECK (state_or_worker > {STATE_RESCUED} OR block_key = '')
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;

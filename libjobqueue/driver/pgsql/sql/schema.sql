@@ -88,6 +88,7 @@ CREATE UNIQUE INDEX jobqueue_job_unique ON @.job (queue, unique_key)
     WHERE unique_key IS NOT NULL AND state = {LIVE} AND predecessor IS NULL;
 CREATE INDEX jobqueue_job_expiry ON @.job (keep_until) WHERE keep_until IS NOT NULL;
 CREATE INDEX jobqueue_job_done_by_queue ON @.job (queue, seq) WHERE state = {DONE};
+CREATE INDEX jobqueue_job_retrying ON @.job (queue, seq) WHERE {may_be_retrying};
 CREATE INDEX jobqueue_job_queue_dead ON @.job (queue, died_at, seq) INCLUDE (reason)
     WHERE died_at IS NOT NULL;
 -- The conditions `state = DEAD` and `enqueued_at >= 0` exclude no rows. They keep the planner from

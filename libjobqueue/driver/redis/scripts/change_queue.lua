@@ -20,6 +20,7 @@
 --- @include "includes/metadata"
 --- @include "includes/notify"
 --- @include "includes/records"
+--- @include "includes/retrying"
 --- @include "includes/routes"
 --- @include "includes/store_job"
 --- @include "includes/streams"
@@ -129,6 +130,9 @@ local function move_waiting(id, record, latest_at)
         store_delayed(target, id, record.priority, meta, job, due_at)
     else
         store_ready_or_blocked(target, id, record.priority, meta, job)
+    end
+    if call('ZREM', source .. ':retrying', id) == 1 then
+        update_retrying(target, id, decode_meta(meta))
     end
 
     journal_change(source, record.job, admission, 0)

@@ -52,6 +52,7 @@ local function finish_deletion(location, id, job, admission)
     journal_change(queue, job, admission, 0, JOBQ_JOB_EVENT_CLEARED)
     release_unique_key(queue, unique_key_of(job), id)
     delete_job_data(queue, id)
+    call('ZREM', queue .. ':retrying', id)
     if must_notify then
         notify_finished(queue, location, id)
     end

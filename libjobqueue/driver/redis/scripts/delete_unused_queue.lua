@@ -25,5 +25,6 @@ for priority = 0, RDS_STREAMS - 1 do
     end
 end
 call('DEL', queue .. ':priorities', queue .. ':has_large_jobs', queue .. ':ids',
-    queue .. ':coordinator', queue .. ':journal', queue .. ':next_due', unpack(streams))
+    queue .. ':coordinator', queue .. ':journal', queue .. ':next_due', queue .. ':retrying',
+    unpack(streams))
 return 0

@@ -5,7 +5,7 @@
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  queue name
---   ARGV[2]  state: 0 ready, 1 delayed, 2 reserved, 3 done, 5 blocked
+--   ARGV[2]  state: 0 ready, 1 delayed, 2 reserved, 3 done, 5 blocked, or -1 for the retrying jobs
 --   ARGV[3]  page size
 --   ARGV[4]  RDS_FORM_*
 --   ARGV[5]  cursor of the previous job, "rank.section.position" (see below), or '' to start
@@ -103,10 +103,9 @@ local function list_new(rank, priority, after)
     end
 end
 
--- Lists the records of a state whose score is above `min_time` and at most `max_time`, optionally
--- only those of one priority. `after` is a position of the form "time.id".
-local function list_records(record_state, min_time, max_time, after, rank, section, priority)
-    local key = queue .. INDEX_OF_STATE[record_state]
+-- Until the page is full, calls visit(id, position) for the members of a sorted set whose score is
+-- above `min_time` and at most `max_time`. A position, such as `after`, has the form "time.id".
+local function visit_members(key, min_time, max_time, after, visit)
     local after_time, after_id = (after or ''):match('^(%d+)%.(.*)$')
     local first = math.max(min_time and call('ZCOUNT', key, '-inf', min_time) or 0,
         after_time and count_before(key, after_time, after_id .. '\0') or 0)
@@ -115,16 +114,42 @@ local function list_records(record_state, min_time, max_time, after, rank, secti
         local last = math.min(first + SCAN_SIZE, total) - 1
         local page = call('ZRANGE', key, first, last, 'WITHSCORES')
         for i = 1, #page, 2 do
-            local id, time = page[i], page[i + 1]
-            local record = #infos < limit and read_record(queue, id)
-            -- The state is checked because :expiry also contains dead jobs.
-            if record and not record.is_corrupt and record.state == record_state and
-                (not priority or record.priority == priority) then
-                local cursor = make_cursor(rank, section, time .. '.' .. id)
-                infos[#infos + 1] = record_info(source, cursor, id, record)
+            if #infos < limit then
+                visit(page[i], page[i + 1] .. '.' .. page[i])
             end
         end
         first = first + SCAN_SIZE
+    end
+end
+
+-- Lists the records of a state, optionally only those of one priority.
+local function list_records(record_state, min_time, max_time, after, rank, section, priority)
+    local key = queue .. INDEX_OF_STATE[record_state]
+    visit_members(key, min_time, max_time, after, function(id, position)
+        local record = read_record(queue, id)
+        -- The state is checked because :expiry also contains dead jobs.
+        if record and not record.is_corrupt and record.state == record_state and
+            (not priority or record.priority == priority) then
+            local cursor = make_cursor(rank, section, position)
+            infos[#infos + 1] = record_info(source, cursor, id, record)
+        end
+    end)
+end
+
+local function add_unless_reserved(id, position)
+    local cursor, location = make_cursor(0, 0, position), call('HGET', queue .. ':ids', id)
+    if not location then
+        local record = read_record(queue, id)
+        infos[#infos + 1] = record and record_info(source, cursor, id, record) or nil
+        return
+    end
+    local priority, entry_id = split_location(location)
+    local stream = queue .. ':p' .. priority
+    local consumer, count = read_pending(stream, entry_id)
+    if not has_valid_lease(consumer) then
+        local job, encoded_meta = read_entry(stream, entry_id)
+        infos[#infos + 1] = job and
+            entry_info(source, cursor, priority, entry_id, consumer, count, job, encoded_meta)
     end
 end
 
@@ -205,7 +230,9 @@ local function list_blocked(group)
     end)
 end
 
-if state == JOBQ_READY then
+if state < 0 then
+    visit_members(queue .. ':retrying', now, '+inf', after_position, add_unless_reserved)
+elseif state == JOBQ_READY then
     list_ready()
 elseif state == JOBQ_DELAYED then
     list_records(JOBQ_DELAYED, now, '+inf', after_position, 0, 0)

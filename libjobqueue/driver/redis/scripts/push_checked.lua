@@ -120,6 +120,7 @@ local function replace(item, owner)
     local job = with_id(inherit_retention(old_job, item.job), id)
     journal_change(queue, old_job, admission, 0)
     reset_attempts(meta, now, due_at)
+    call('ZREM', queue .. ':retrying', id)
     call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)
     delete_attachments(queue, id)
     if successor_record then

@@ -19,6 +19,7 @@
 --- @include "includes/leases"
 --- @include "includes/metadata"
 --- @include "includes/notify"
+--- @include "includes/retrying"
 --- @include "includes/streams"
 
 local queue, worker, limit = KEYS[1], ARGV[1], tonumber(ARGV[2])
@@ -59,7 +60,10 @@ local function rescue_job(priority, entry_id, delivery_count)
     end
     -- RESCUED is a pseudo-consumer that holds the entry until another worker reserves it.
     call('XCLAIM', stream, GROUP, RESCUED, 0, entry_id, 'JUSTID')
-    call('HSET', queue .. ':rescued', location, struct.pack('<i8i8', crashes, stalls))
+    rescue_counters = struct.pack('<i8i8', crashes, stalls)
+    call('HSET', queue .. ':rescued', location, rescue_counters)
+    merge_rescue_counters(meta, rescue_counters)
+    update_retrying(queue, id_and_key(job, priority, entry_id), meta)
 end
 
 allow_writes_at_maxmemory(queue)

@@ -20,6 +20,7 @@
 --- @include "includes/job"
 --- @include "includes/metadata"
 --- @include "includes/records"
+--- @include "includes/retrying"
 --- @include "includes/routes"
 --- @include "includes/store_job"
 --- @include "includes/streams"
@@ -92,5 +93,8 @@ if awaited ~= '' or ARGV[FIRST_ENTRY + entry_count] then
     append_pair(ARGV, AWAITED_FIELD, awaited)
     call_in_chunks('HSET', attachments_key(queue, id), ARGV, FIRST_ENTRY + entry_count)
     call('HSET', queue .. ':attached', id, '')
+end
+if state ~= JOBQ_DONE and state ~= JOBQ_DEAD then
+    update_retrying(queue, id, meta)
 end
 return 0

@@ -38,6 +38,7 @@
 --- @include "includes/notify"
 --- @include "includes/push_item"
 --- @include "includes/records"
+--- @include "includes/retrying"
 --- @include "includes/routes"
 --- @include "includes/store_job"
 --- @include "includes/streams"
@@ -163,6 +164,7 @@ if #deleted_ids > 0 then
 end
 if #routed_ids > 0 then
     remove_routes(unpack(routed_ids))
+    call('ZREM', queue .. ':retrying', unpack(routed_ids))
     call('HDEL', queue .. ':detail', unpack(stale_details))
 end
 
@@ -200,6 +202,7 @@ local now, has_requeued = reply[1], false
 local has_rescued_jobs = has_extras and call('EXISTS', queue .. ':rescued') == 1
 local records, unreserved, completed_ids, completed_details = new_record_batch(), {}, {}, {}
 local details, history_fields, history_entries, merged_fields = {}, {}, {}, {}
+local retried = {} -- maps ids to metadata
 
 skip_journal_wakeup(queue) -- the caller runs the coordinator's next round itself
 
@@ -318,6 +321,7 @@ local function retry(settlement, meta, delay_ms, revision)
     -- A job with a cancel request skips the delay, so that a worker cancels it promptly.
     local cancel = current_cancel_request(settlement)
     meta.available_at = cancel > 0 and now or now + math.max(delay_ms, 0)
+    retried[settlement.id] = meta
     local encoded_meta, admission = encode_meta(meta, cancel), current_admission(settlement)
     if revision ~= '' then
         admission = revise(settlement, revision, admission)
@@ -402,12 +406,16 @@ end
 call_in_chunks('HSET', queue .. ':detail', details)
 call_in_chunks('HDEL', queue .. ':detail', merged_fields)
 store_records(queue, records)
+for id, meta in pairs(retried) do
+    update_retrying(queue, id, meta)
+end
 if #unreserved > 0 then
     promote_earlier_jobs(queue)
     make_ready_or_block(queue, unreserved)
 end
 if #completed_ids > 0 then
     remove_routes(unpack(completed_ids))
+    call('ZREM', queue .. ':retrying', unpack(completed_ids))
     call('HDEL', queue .. ':ids', unpack(completed_ids))
     call('HDEL', queue .. ':detail', unpack(completed_details))
 end

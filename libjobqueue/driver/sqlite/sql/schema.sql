@@ -93,6 +93,7 @@ CREATE INDEX jobqueue_job_queue_done ON jobqueue_job(queue) WHERE state = {DONE}
 CREATE INDEX jobqueue_job_queue_dead ON jobqueue_job(queue, died_at, seq, state, reason)
     WHERE state = {DEAD};
 CREATE INDEX jobqueue_job_dead ON jobqueue_job(died_at, seq, state, reason) WHERE state = {DEAD};
+CREATE INDEX jobqueue_job_retrying ON jobqueue_job(queue) WHERE {may_be_retrying};
 CREATE INDEX jobqueue_job_expiry ON jobqueue_job(keep_until) WHERE keep_until IS NOT NULL;
 
 -- A live job that is not a successor has a row in exactly one of the next five tables.

@@ -18,6 +18,11 @@
 -- constant: STATE_BLOCKED = 6
 -- constant: FIRST_WORKER = 16
 
+-- The values of jobqueue_job.category. Every job of jobq_counts.retrying has CATEGORY_RETRY, which
+-- it keeps while it is reserved.
+-- constant: CATEGORY_OTHER = 0
+-- constant: CATEGORY_RETRY = 1
+
 -- The values of jobqueue_job.key_state: the job owns its unique key, or waits for it.
 -- constant: KEY_OWNER = 1
 -- constant: KEY_SUCCESSOR = 2
@@ -47,7 +52,8 @@ IFNULL((SELECT capacity FROM jobqueue_capacity WHERE queue = ''), 0)
 -- fragment: count_cancelled(name)
 -- The dead jobs of a queue that were cancelled. They occupy no capacity.
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
- WHERE queue = {name} AND died_at > 0 AND reason = {REASON_CANCELLED})
+ WHERE queue = {name} AND category = {CATEGORY_OTHER} AND died_at > 0
+    AND reason = {REASON_CANCELLED})
 
 -- fragment: lease_expiry(worker)
 -- When the worker's jobs may be rescued. After the server starts, every worker gets a full lease
@@ -65,6 +71,18 @@ GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
 CASE j.state_or_worker WHEN {STATE_DELAYED} THEN IF(j.available_at > {now}, {DELAYED}, {READY})
     WHEN {STATE_SUCCESSOR} THEN {DELAYED} WHEN {STATE_BLOCKED} THEN {BLOCKED}
     WHEN {STATE_DONE} THEN {DONE} WHEN {STATE_DEAD} THEN {DEAD} ELSE {READY} END
+
+-- fragment: category_of_waiting_job
+IF(failures > 0 OR crashes > 0 OR suspensions > 0 AND awaited IS NULL AND error IS NOT NULL,
+    {CATEGORY_RETRY}, {CATEGORY_OTHER})
+
+-- fragment: retrying_jobs
+-- The jobs j of jobq_counts.retrying.
+jobqueue_job j FORCE INDEX (jobqueue_job_queue)
+WHERE queue = :queue AND category = {CATEGORY_RETRY} AND died_at = 0 AND awaited IS NULL
+    AND (failures > 0 OR crashes > 0 OR releases = 0 AND {unreserved_state} = {DELAYED})
+    AND (state_or_worker < {FIRST_WORKER} OR (SELECT 1 FROM jobqueue_worker w
+        WHERE w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}) IS NULL)
 
 -- fragment: key_has_owner(job)
 ((SELECT 1 FROM jobqueue_job o FORCE INDEX (jobqueue_job_unique)
@@ -84,7 +102,7 @@ enqueued_at, deadline_base, suspensions
 -- fragment: reset_counters
 deadline_base = {now}, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
 snoozes = 0, snoozed_since = 0, snoozed_for = 0, suspensions = 0, rescued = 0, cancel = 0,
-awaited = NULL
+awaited = NULL, category = {CATEGORY_OTHER}
 
 -- fragment: in_queue(queue)
 -- Selects a queue's jobs that are not blocked. The server can only read them in the order of
@@ -138,7 +156,7 @@ CASE seq [ WHEN :seqs THEN {list}] END
 -- A :retention of 0 keeps the job forever. Otherwise the caller must also run expiry_add.
 reason = IF(cancel, {REASON_CANCELLED}, :reason),
 state_or_worker = {STATE_DEAD}, key_state = NULL, rescued = 0, cancel = 0,
-admission = 0, block_key = X'', awaited = NULL,
+admission = 0, block_key = X'', awaited = NULL, category = {CATEGORY_OTHER},
 died_at = {now}, due = {now}, due_state = {STATE_DEAD},
 keep_until = IF(:retention > 0, {now} + :retention, NULL)
 

@@ -154,6 +154,12 @@ FROM (
     ORDER BY seq LIMIT :limit
 ) page {join_page_jobs};
 
+-- name: page_from_retrying
+-- params: server_start, queue, limit, after_rank, after_time, after_seq
+FROM (
+    SELECT {sort_key(0, 0, seq)} FROM {retrying_jobs} AND seq > :after_seq ORDER BY seq LIMIT :limit
+) page {join_page_jobs};
+
 -- name: page_from_done
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
@@ -173,7 +179,8 @@ FROM (
 
 -- name: page_from_dead
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
-FROM ({dead(jobqueue_job_queue, queue = :queue AND died_at > 0, died_at)}) page {join_page_jobs};
+FROM ({dead(jobqueue_job_queue, queue = :queue AND category = {CATEGORY_OTHER} AND died_at > 0,
+    died_at)}) page {join_page_jobs};
 
 -- name: page_from_dead_in_all_queues
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age

@@ -81,7 +81,8 @@ WHERE seq IN (:seqs);
 -- name: crashed_job_rescue
 -- params: seq, history
 UPDATE jobqueue_job
-SET {mark_rescued}, stalls = 0, {increment(crashes)}, history = IFNULL(:history, history)
+SET {mark_rescued}, stalls = 0, {increment(crashes)}, category = {CATEGORY_RETRY},
+    history = IFNULL(:history, history)
 WHERE seq = :seq;
 
 -- name: worker_flag_rescued

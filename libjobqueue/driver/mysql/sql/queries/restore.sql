@@ -15,7 +15,7 @@ INSERT INTO jobqueue_job (
     queue, id, name, unique_key, group_name, header, body, awaited, error, result, history,
     {counter_columns}, `rank`, version, available_at, died_at, reason, rescued, cancel, admission,
     journaled, tracked, dedup_ms, has_attachments, key_state, has_successor, state_or_worker, due,
-    due_state, keep_until, block_key
+    due_state, keep_until, block_key, category
 ) VALUES [(
     :queue, :id, :name, :unique_key, :group_name, :header, :body, :awaited, :error, :result,
     :history, :deliveries, :failures, :crashes, :releases, :stalls, :snoozes, :snoozed_since,
@@ -32,7 +32,8 @@ INSERT INTO jobqueue_job (
         WHEN {STATE_DEAD} THEN died_at END,
     IF(due IS NULL, {STATE_DELAYED}, state_or_worker),
     IF(state_or_worker = {STATE_DEAD} AND :keep_until > 0, :keep_until, NULL),
-    IF(state_or_worker = {STATE_BLOCKED}, CONCAT(group_name, IF(:goes_first, X'', X'00')), X'')
+    IF(state_or_worker = {STATE_BLOCKED}, CONCAT(group_name, IF(:goes_first, X'', X'00')), X''),
+    IF(:state IN ({DONE}, {DEAD}), {CATEGORY_OTHER}, {category_of_waiting_job})
 ),];
 
 -- name: restored_seqs_get

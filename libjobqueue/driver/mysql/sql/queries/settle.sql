@@ -103,7 +103,7 @@ UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {requeue}, {end_delivery} WHERE se
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = {STATE_DONE}, due = {now} + :retention, due_state = {STATE_DONE},
     key_state = NULL, rescued = 0, cancel = 0, {set_result}, body = IF(:drop_body, '', body),
-    admission = 0, {end_delivery}
+    admission = 0, category = {CATEGORY_OTHER}, {end_delivery}
 WHERE seq IN (:seqs);
 
 -- name: jobs_retry
@@ -112,7 +112,7 @@ WHERE seq IN (:seqs);
 -- params: awaits
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET {set_counters}, {end_delivery}, rescued = 0, admission = admission & {ADMISSION_ORDERED},
-    awaited = IF(:awaits, awaited, NULL),
+    awaited = IF(:awaits, awaited, NULL), category = {category_of_waiting_job},
     available_at = {now} + CAST({of_this_job(:delays)} AS SIGNED),
     state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {ready_or_blocked}),
     {match_new_state}

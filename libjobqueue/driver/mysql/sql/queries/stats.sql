@@ -29,7 +29,8 @@ SELECT {now},
     NULL, -- filled in by oldest_ready
     (SELECT capacity FROM jobqueue_capacity WHERE queue = :queue),
     (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker = {STATE_BLOCKED}),
-    {count_cancelled(:queue)}
+    {count_cancelled(:queue)},
+    (SELECT COUNT(*) FROM {retrying_jobs})
 FROM (SELECT COUNT(*) AS total FROM {reserved_jobs} WHERE {lease_expiry(w)} > {now}) leased;
 
 -- fragment: oldest_of(state, rank)

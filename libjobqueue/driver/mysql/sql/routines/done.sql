@@ -67,7 +67,7 @@ BEGIN
         SET state_or_worker = {STATE_DONE}, key_state = NULL, rescued = 0, cancel = 0, nonce = 0,
             due = v_now + p_keep_ms, due_state = {STATE_DONE}, result = IFNULL(p_result, result),
             admission = 0, history = v_history, body = IF(p_drop_body, '', body),
-            has_attachments = v_has_attachments
+            has_attachments = v_has_attachments, category = {CATEGORY_OTHER}
         WHERE seq = p_seq;
     ELSE
         DELETE FROM jobqueue_job WHERE seq = p_seq;

@@ -96,7 +96,8 @@ store: BEGIN
             -- Cancelled jobs occupy no capacity.
             SELECT v_capacity - COUNT(*) + (
                 SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
-                WHERE queue = p_queue AND died_at > 0 AND reason = {REASON_CANCELLED}
+                WHERE queue = p_queue AND category = {CATEGORY_OTHER} AND died_at > 0
+                    AND reason = {REASON_CANCELLED}
             ) INTO v_remaining
             FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
             WHERE queue = p_queue AND (state_or_worker >= {FIRST_WORKER} OR state_or_worker IN (

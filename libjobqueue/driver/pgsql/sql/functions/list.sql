@@ -72,7 +72,7 @@ END $$;
 
 -- Returns one page of jobs whose sort key is greater than (after_rank, after_time, after_seq).
 -- Dead jobs are listed newest first, so their keys are negated. The filters apply only to dead
--- jobs, for which queue_name may also be NULL.
+-- jobs, for which queue_name may also be NULL. A negative state selects the retrying jobs.
 CREATE OR REPLACE FUNCTION @.list_jobs(
     wanted_state bigint, queue_name text, max_jobs bigint,
     after_rank bigint, after_time bigint, after_seq bigint,
@@ -131,6 +131,10 @@ BEGIN
                 CASE WHEN after_time > now_ms THEN after_seq ELSE 0 END)
             ORDER BY e.queue, e.due, e.seq LIMIT max_jobs)
         ORDER BY 2, 3 LIMIT max_jobs;
+    ELSIF wanted_state < 0 THEN
+        RETURN QUERY SELECT 0, 0::bigint, j.seq FROM @.job j
+        WHERE (j.queue, j.seq) > (queue_name, after_seq) AND j.queue <= queue_name AND {is_retrying}
+        ORDER BY j.queue, j.seq LIMIT max_jobs;
     ELSIF wanted_state = {RESERVED} THEN
         RETURN QUERY SELECT 0, 0::bigint, r.seq FROM @.queue_reservations(queue_name) r
         WHERE r.lease_expires_at > now_ms AND r.seq > after_seq ORDER BY r.seq LIMIT max_jobs;

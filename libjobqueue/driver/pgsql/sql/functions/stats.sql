@@ -8,7 +8,7 @@
 CREATE OR REPLACE FUNCTION @.queue_counts(
     queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint,
     OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint, OUT blocked bigint,
-    OUT cancelled bigint
+    OUT cancelled bigint, OUT retrying bigint
 ) LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
     now_ms := @.now_ms();
@@ -32,6 +32,7 @@ BEGIN
     SELECT count(*), count(*) FILTER (WHERE j.reason = {REASON_CANCELLED}) INTO dead, cancelled
     FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL;
     SELECT count(*) INTO blocked FROM @.blocked e WHERE e.queue = queue_name;
+    SELECT count(*) INTO retrying FROM @.job j WHERE j.queue = queue_name AND {is_retrying};
     capacity := @.get_capacity(queue_name);
 END $$;
 

@@ -40,6 +40,18 @@ CASE WHEN j.state <> {LIVE} THEN j.state
     THEN {BLOCKED}
     ELSE {READY} END
 
+-- fragment: may_be_retrying
+-- The condition of the index jobqueue_job_retrying.
+(failures > 0 OR crashes > 0 OR suspensions > 0) AND state = {LIVE} AND awaited IS NULL
+
+-- fragment: is_retrying
+-- Whether the job j of the queue queue_name belongs to jobq_counts.retrying at the time now_ms.
+{may_be_retrying} AND CASE WHEN j.failures > 0 OR j.crashes > 0
+    THEN j.seq NOT IN (
+        SELECT r.seq FROM @.queue_reservations(queue_name) r WHERE r.lease_expires_at > now_ms)
+    ELSE coalesce(j.releases, 0) = 0 AND j.available_at > now_ms
+        AND (SELECT d.error IS NOT NULL FROM @.job_detail d WHERE d.seq = j.seq) END
+
 -- fragment: lane_separator
 set_byte(' ', 0, {LANE_SEPARATOR})
 

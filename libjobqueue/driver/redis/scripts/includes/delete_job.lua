@@ -14,6 +14,7 @@
 --- @include "includes/metadata"
 --- @include "includes/notify"
 --- @include "includes/records"
+--- @include "includes/retrying"
 --- @include "includes/routes"
 --- @include "includes/store_job"
 --- @include "includes/streams"
@@ -31,9 +32,10 @@ end
 -- Makes a delayed job ready or blocked.
 local function end_delay(queue, id, record)
     local due_at = math.min(current_time(), available_time_of(record.meta))
+    local encoded_meta = with_available_time(record.meta, due_at)
     delete_waiting_record(queue, id, record)
-    store_ready_or_blocked(queue, id, record.priority, with_available_time(record.meta, due_at),
-        record.job)
+    store_ready_or_blocked(queue, id, record.priority, encoded_meta, record.job)
+    update_retrying(queue, id, decode_meta(encoded_meta))
 end
 
 -- Releases a unique key (which may be nil) if the job owns it or is waiting for it. A successor
@@ -145,7 +147,7 @@ local function delete_jobs(queue, jobs)
         call('XACK', queue .. ':p' .. priority, GROUP, unpack(list))
         call('XDEL', queue .. ':p' .. priority, unpack(list))
     end
-    for _, index in ipairs({':delayed', ':expiry', ':dead', ':cancelled'}) do
+    for _, index in ipairs({':delayed', ':retrying', ':expiry', ':dead', ':cancelled'}) do
         call('ZREM', queue .. index, unpack(ids))
     end
     call('HDEL', queue .. ':jobs', unpack(ids))

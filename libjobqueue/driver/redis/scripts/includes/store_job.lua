@@ -111,7 +111,10 @@ end
 -- A record batch collects delayed, done and dead jobs of one queue, so that store_records() writes
 -- each key with one command. A job may be in a batch only once.
 local function new_record_batch()
-    return {ids = {}, fields = {}, delayed = {}, dead = {}, cancelled = {}, expiry = {}}
+    return {
+        ids = {}, finished_ids = {}, fields = {},
+        delayed = {}, dead = {}, cancelled = {}, expiry = {},
+    }
 end
 
 local function add_record(batch, id, ...)
@@ -136,12 +139,14 @@ end
 
 local function add_done(batch, id, priority, encoded_meta, job, expires_at)
     add_record(batch, id, encoded_meta, priority, JOBQ_DONE, 0, expires_at, job)
+    table.insert(batch.finished_ids, id)
     add_member(batch.expiry, expires_at, id)
 end
 
 -- A retention of 0 keeps the job until it is deleted.
 local function add_dead(batch, id, priority, encoded_meta, job, reason, now, retention_ms)
     add_record(batch, id, encoded_meta, priority, JOBQ_DEAD, reason, now, job)
+    table.insert(batch.finished_ids, id)
     add_member(reason == JOBQ_REASON_CANCELLED and batch.cancelled or batch.dead, now, id)
     if retention_ms > 0 then
         add_member(batch.expiry, now + retention_ms, id)
@@ -165,6 +170,7 @@ local function store_records(queue, batch)
         announce_due_time(queue, batch.delayed.lowest)
         call_in_chunks('ZADD', queue .. ':delayed', batch.delayed)
     end
+    call_in_chunks('ZREM', queue .. ':retrying', batch.finished_ids)
     for _, index in ipairs({'dead', 'cancelled'}) do
         call_in_chunks('ZADD', queue .. ':' .. index, batch[index])
         for i = 2, #batch[index], 2 do

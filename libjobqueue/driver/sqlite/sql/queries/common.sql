@@ -65,6 +65,18 @@ CASE WHEN j.state <> {LIVE} THEN j.state
     WHEN j.group_name IS NOT NULL AND {has_blocked_entry} THEN {BLOCKED}
     ELSE {READY} END
 
+-- fragment: may_be_retrying
+-- The condition of the index jobqueue_job_retrying.
+failures + crashes + suspensions > 0 AND state = {LIVE} AND awaited IS NULL
+
+-- fragment: retrying_jobs
+-- The jobs j of jobq_counts.retrying.
+jobqueue_job j INDEXED BY jobqueue_job_retrying
+WHERE j.queue = :queue AND {may_be_retrying}
+    AND (failures + crashes > 0 OR releases = 0 AND {unreserved_state} = {DELAYED}
+        AND EXISTS (SELECT 1 FROM jobqueue_error WHERE seq = j.seq))
+    AND j.seq NOT IN (SELECT r.seq FROM {queue_reservations} WHERE {is_alive(w)})
+
 -- fragment: future_of_group(job, now)
 -- The latest available_at of the blocked jobs with the job's group and rank, or NULL unless that is
 -- in the future, which means that the clock has stepped back.

@@ -112,6 +112,13 @@ WITH keys (rank, time, tiebreaker, seq) AS (
     ORDER BY 2, 3 LIMIT :limit
 ) {page};
 
+-- name: list_retrying
+-- params: boot, uptime, now, keys_only, omits_large, queue, limit
+-- params: after_rank, after_time, after_seq
+WITH keys (rank, time, tiebreaker, seq) AS (
+    SELECT 0, 0, seq, seq FROM {retrying_jobs} AND seq > :after_seq ORDER BY seq LIMIT :limit
+) {page};
+
 -- name: list_reserved
 -- params: boot, uptime, now, keys_only, omits_large, queue, limit
 -- params: after_rank, after_time, after_seq

@@ -42,7 +42,8 @@ SELECT :now,
     (SELECT capacity FROM jobqueue_queue WHERE id = :queue) AS capacity,
     (SELECT count(*) FROM jobqueue_blocked WHERE queue = :queue) AS blocked,
     (SELECT count(*) FROM jobqueue_job
-     WHERE queue = :queue AND state = {DEAD} AND reason = {REASON_CANCELLED}) AS cancelled;
+     WHERE queue = :queue AND state = {DEAD} AND reason = {REASON_CANCELLED}) AS cancelled,
+    (SELECT count(*) FROM {retrying_jobs}) AS retrying;
 
 -- name: get_capacity
 -- `remaining` is a lower bound of the free capacity. The jobs are counted again when it is 0.
