@@ -46,12 +46,11 @@ end
 local function indexed_states(id, record)
     local mask = 0
     for state, index in pairs(INDEX_OF_STATE) do
-        -- A dead job with limited retention is also in :expiry.
-        local is_retention = state == JOBQ_DONE and record.state == JOBQ_DEAD
+        local never_expires = state == JOBQ_DONE and not call('ZSCORE', queue .. ':expiry', id)
         if state == JOBQ_DEAD and record.reason == JOBQ_REASON_CANCELLED then
             index = ':cancelled'
         end
-        if not is_retention and call('ZSCORE', queue .. index, id) then
+        if not never_expires and call('ZSCORE', queue .. index, id) then
             mask = mask + 2 ^ state
         end
     end
@@ -180,6 +179,7 @@ end
 check_hash(':jobs', check_record)
 check_sorted_set(':delayed', member_check(JOBQ_DELAYED))
 check_sorted_set(':expiry', member_check(JOBQ_DONE))
+check_sorted_set(':done', member_check(JOBQ_DONE))
 check_sorted_set(':dead', member_check(JOBQ_DEAD))
 check_sorted_set(':cancelled', member_check(JOBQ_DEAD))
 check_sorted_set(':blocked', check_blocked_member)

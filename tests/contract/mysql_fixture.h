@@ -200,7 +200,9 @@ static inline void check_job_states(void)
         "OR (state_or_worker>=16 AND w.worker IS NULL) OR (state_or_worker>=16)<>(nonce<>0) "
         /* Exactly the delayed, done and dead jobs have a due time, and due_state tells which. */
         "OR (state_or_worker IN (2, 3, 4))<>(due IS NOT NULL) "
-        "OR due_state<>IF(due IS NULL, 2, state_or_worker) "
+        "OR due_state<>IF(due IS NULL, 2, IF(category=2, 7, state_or_worker)) "
+        "OR (category=2)<>(state_or_worker=4 AND reason=11) "
+        "OR (category=1 AND state_or_worker IN (3, 4)) "
         "OR (state_or_worker=4)<>(died_at<>0) "
         "OR (state_or_worker=1 AND j.rescued=0) "
         /* Finished jobs own no unique key, and every successor waits for an owner. */

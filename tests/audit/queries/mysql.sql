@@ -23,7 +23,7 @@ SELECT j.seq, j.id,
                  WHEN j.state_or_worker = {STATE_DEAD} THEN {DEAD} END, 0)
              | IFNULL(1 << CASE
                  WHEN j.due IS NULL THEN NULL
-                 WHEN j.due_state = {STATE_DEAD} THEN {DEAD}
+                 WHEN j.due_state IN ({STATE_DEAD}, {DUE_CANCELLED}) THEN {DEAD}
                  WHEN j.due_state = {STATE_DELAYED} THEN {DELAYED}
                  WHEN j.due_state = {STATE_DONE} THEN {DONE} END, 0)
     END,

@@ -58,7 +58,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     deadline_base   BIGINT NOT NULL,
     -- When a delayed job becomes ready, a done job expires, or a dead job died. NULL in all other
     -- states. due_state is that state, or STATE_DELAYED if `due` is NULL. The index has it instead
-    -- of state_or_worker, so that reserving a job does not change the index.
+    -- of state_or_worker, so that reserving a job does not change the index. A cancelled job has
+    -- DUE_CANCELLED instead of STATE_DEAD.
     due             BIGINT CHECK (due >= 0),
     due_state       TINYINT NOT NULL DEFAULT {STATE_DELAYED},
     -- 0 unless the job is dead.

@@ -89,12 +89,12 @@ CREATE UNIQUE INDEX jobqueue_job_unique ON @.job (queue, unique_key)
 CREATE INDEX jobqueue_job_expiry ON @.job (keep_until) WHERE keep_until IS NOT NULL;
 CREATE INDEX jobqueue_job_done_by_queue ON @.job (queue, seq) WHERE state = {DONE};
 CREATE INDEX jobqueue_job_retrying ON @.job (queue, seq) WHERE {may_be_retrying};
-CREATE INDEX jobqueue_job_queue_dead ON @.job (queue, died_at, seq) INCLUDE (reason)
+CREATE INDEX jobqueue_job_queue_dead ON @.job (queue, reason, died_at, seq)
     WHERE died_at IS NOT NULL;
 -- The conditions `state = DEAD` and `enqueued_at >= 0` exclude no rows. They keep the planner from
 -- choosing these two indexes for other queries, because a partial index is used only if the query
 -- repeats its condition.
-CREATE INDEX jobqueue_job_dead ON @.job (died_at, seq)
+CREATE INDEX jobqueue_job_dead ON @.job (reason, died_at, seq)
     WHERE died_at IS NOT NULL AND state = {DEAD};
 CREATE INDEX jobqueue_job_queue ON @.job (queue, seq) WHERE enqueued_at >= 0;
 

@@ -127,7 +127,6 @@ local function list_records(record_state, min_time, max_time, after, rank, secti
     local key = queue .. INDEX_OF_STATE[record_state]
     visit_members(key, min_time, max_time, after, function(id, position)
         local record = read_record(queue, id)
-        -- The state is checked because :expiry also contains dead jobs.
         if record and not record.is_corrupt and record.state == record_state and
             (not priority or record.priority == priority) then
             local cursor = make_cursor(rank, section, position)

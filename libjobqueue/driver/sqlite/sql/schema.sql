@@ -90,9 +90,9 @@ CREATE UNIQUE INDEX jobqueue_job_unique ON jobqueue_job(queue, key_state, unique
     WHERE unique_key IS NOT NULL AND state = {LIVE} AND key_state <> {KEY_RELEASED};
 CREATE INDEX jobqueue_job_queue ON jobqueue_job(queue);
 CREATE INDEX jobqueue_job_queue_done ON jobqueue_job(queue) WHERE state = {DONE};
-CREATE INDEX jobqueue_job_queue_dead ON jobqueue_job(queue, died_at, seq, state, reason)
+CREATE INDEX jobqueue_job_queue_dead ON jobqueue_job(queue, reason, died_at, seq, state)
     WHERE state = {DEAD};
-CREATE INDEX jobqueue_job_dead ON jobqueue_job(died_at, seq, state, reason) WHERE state = {DEAD};
+CREATE INDEX jobqueue_job_dead ON jobqueue_job(reason, died_at, seq, state) WHERE state = {DEAD};
 CREATE INDEX jobqueue_job_retrying ON jobqueue_job(queue) WHERE {may_be_retrying};
 CREATE INDEX jobqueue_job_expiry ON jobqueue_job(keep_until) WHERE keep_until IS NOT NULL;
 

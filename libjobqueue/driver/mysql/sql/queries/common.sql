@@ -22,6 +22,10 @@
 -- it keeps while it is reserved.
 -- constant: CATEGORY_OTHER = 0
 -- constant: CATEGORY_RETRY = 1
+-- constant: CATEGORY_CANCELLED = 2
+
+-- jobqueue_job.due_state of a cancelled job.
+-- constant: DUE_CANCELLED = 7
 
 -- The values of jobqueue_job.key_state: the job owns its unique key, or waits for it.
 -- constant: KEY_OWNER = 1
@@ -52,8 +56,7 @@ IFNULL((SELECT capacity FROM jobqueue_capacity WHERE queue = ''), 0)
 -- fragment: count_cancelled(name)
 -- The dead jobs of a queue that were cancelled. They occupy no capacity.
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
- WHERE queue = {name} AND category = {CATEGORY_OTHER} AND died_at > 0
-    AND reason = {REASON_CANCELLED})
+ WHERE queue = {name} AND category = {CATEGORY_CANCELLED})
 
 -- fragment: lease_expiry(worker)
 -- When the worker's jobs may be rescued. After the server starts, every worker gets a full lease
@@ -156,8 +159,10 @@ CASE seq [ WHEN :seqs THEN {list}] END
 -- A :retention of 0 keeps the job forever. Otherwise the caller must also run expiry_add.
 reason = IF(cancel, {REASON_CANCELLED}, :reason),
 state_or_worker = {STATE_DEAD}, key_state = NULL, rescued = 0, cancel = 0,
-admission = 0, block_key = X'', awaited = NULL, category = {CATEGORY_OTHER},
-died_at = {now}, due = {now}, due_state = {STATE_DEAD},
+admission = 0, block_key = X'', awaited = NULL,
+category = IF(reason = {REASON_CANCELLED}, {CATEGORY_CANCELLED}, {CATEGORY_OTHER}),
+died_at = {now}, due = {now},
+due_state = IF(reason = {REASON_CANCELLED}, {DUE_CANCELLED}, {STATE_DEAD}),
 keep_until = IF(:retention > 0, {now} + :retention, NULL)
 
 -- fragment: last_boundary

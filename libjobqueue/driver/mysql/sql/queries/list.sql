@@ -179,9 +179,19 @@ FROM (
 
 -- name: page_from_dead
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
-FROM ({dead(jobqueue_job_queue, queue = :queue AND category = {CATEGORY_OTHER} AND died_at > 0,
-    died_at)}) page {join_page_jobs};
+FROM (
+    {dead(jobqueue_job_queue, :reason <> {REASON_CANCELLED}
+        AND queue = :queue AND category = {CATEGORY_OTHER} AND died_at > 0, died_at)}
+    UNION ALL
+    {dead(jobqueue_job_queue, :reason IN (0, {REASON_CANCELLED})
+        AND queue = :queue AND category = {CATEGORY_CANCELLED}, died_at)}
+) page {join_page_jobs};
 
 -- name: page_from_dead_in_all_queues
 -- params: server_start, queue, limit, after_rank, after_time, after_seq, reason, min_age
-FROM ({dead(jobqueue_job_due, due_state = {STATE_DEAD}, due)}) page {join_page_jobs};
+FROM (
+    {dead(jobqueue_job_due, :reason <> {REASON_CANCELLED} AND due_state = {STATE_DEAD}, due)}
+    UNION ALL
+    {dead(jobqueue_job_due, :reason IN (0, {REASON_CANCELLED}) AND due_state = {DUE_CANCELLED},
+        due)}
+) page {join_page_jobs};

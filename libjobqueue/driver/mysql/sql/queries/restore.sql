@@ -30,10 +30,13 @@ INSERT INTO jobqueue_job (
         WHEN {BLOCKED} THEN {STATE_BLOCKED} WHEN {DONE} THEN {STATE_DONE} ELSE {STATE_DEAD} END,
     CASE state_or_worker WHEN {STATE_DELAYED} THEN available_at WHEN {STATE_DONE} THEN :keep_until
         WHEN {STATE_DEAD} THEN died_at END,
-    IF(due IS NULL, {STATE_DELAYED}, state_or_worker),
+    CASE WHEN due IS NULL THEN {STATE_DELAYED}
+        WHEN :state = {DEAD} AND reason = {REASON_CANCELLED} THEN {DUE_CANCELLED}
+        ELSE state_or_worker END,
     IF(state_or_worker = {STATE_DEAD} AND :keep_until > 0, :keep_until, NULL),
     IF(state_or_worker = {STATE_BLOCKED}, CONCAT(group_name, IF(:goes_first, X'', X'00')), X''),
-    IF(:state IN ({DONE}, {DEAD}), {CATEGORY_OTHER}, {category_of_waiting_job})
+    CASE due_state WHEN {DUE_CANCELLED} THEN {CATEGORY_CANCELLED}
+        WHEN {STATE_DELAYED} THEN {category_of_waiting_job} ELSE {CATEGORY_OTHER} END
 ),];
 
 -- name: restored_seqs_get

@@ -96,8 +96,7 @@ store: BEGIN
             -- Cancelled jobs occupy no capacity.
             SELECT v_capacity - COUNT(*) + (
                 SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
-                WHERE queue = p_queue AND category = {CATEGORY_OTHER} AND died_at > 0
-                    AND reason = {REASON_CANCELLED}
+                WHERE queue = p_queue AND category = {CATEGORY_CANCELLED}
             ) INTO v_remaining
             FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
             WHERE queue = p_queue AND (state_or_worker >= {FIRST_WORKER} OR state_or_worker IN (
@@ -144,7 +143,8 @@ store: BEGIN
             deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, snoozes = 0,
             snoozed_since = 0, snoozed_for = 0, rescued = 0, cancel = 0, result = NULL,
             suspensions = 0, awaited = NULL, fence = 0, nonce = 0, reason = 0, died_at = 0,
-            keep_until = NULL, error = NULL, history = NULL, due_state = {STATE_DELAYED}
+            keep_until = NULL, error = NULL, history = NULL, due_state = {STATE_DELAYED},
+            category = {CATEGORY_OTHER}
         WHERE seq = v_seq;
     END IF;
     IF v_capacity > 0 THEN

@@ -70,6 +70,25 @@ BEGIN
     ) w ON true;
 END $$;
 
+-- The reasons that dead jobs have and that the filter selects. A listing reads each separately, so
+-- that the jobs of other reasons cost nothing.
+CREATE OR REPLACE FUNCTION @.dead_reasons(reason_filter bigint) RETURNS SETOF smallint
+LANGUAGE plpgsql STABLE ROWS 1 AS $$
+DECLARE
+    code smallint := -32768;
+BEGIN
+    LOOP
+        SELECT j.reason INTO code FROM @.job j
+        WHERE j.state = {DEAD} AND j.died_at IS NOT NULL AND j.reason > code
+        ORDER BY j.reason LIMIT 1;
+        EXIT WHEN NOT FOUND;
+        IF reason_filter IN (0, code)
+            OR reason_filter = {REASON_ANY_FAILURE} AND code <> {REASON_CANCELLED} THEN
+            RETURN NEXT code;
+        END IF;
+    END LOOP;
+END $$;
+
 -- Returns one page of jobs whose sort key is greater than (after_rank, after_time, after_seq).
 -- Dead jobs are listed newest first, so their keys are negated. The filters apply only to dead
 -- jobs, for which queue_name may also be NULL. A negative state selects the retrying jobs.
@@ -144,19 +163,21 @@ BEGIN
             AND j.queue <= queue_name
         ORDER BY j.queue, j.seq LIMIT max_jobs;
     ELSIF queue_name IS NULL THEN
-        RETURN QUERY SELECT 0, -j.died_at, -j.seq FROM @.job j
-        WHERE j.state = {DEAD} AND j.died_at IS NOT NULL
-            AND (j.died_at, j.seq) < (-after_time, -after_seq)
-            AND (reason_filter IN (0, j.reason)
-                OR reason_filter = {REASON_ANY_FAILURE} AND j.reason <> {REASON_CANCELLED})
-        ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
+        RETURN QUERY SELECT 0, -k.died_at, -k.seq FROM @.dead_reasons(reason_filter) code, LATERAL (
+            -- Unlike `reason = code`, these conditions leave the reason in the sort order, which
+            -- only the index job_dead has.
+            SELECT j.died_at, j.seq FROM @.job j
+            WHERE j.state = {DEAD} AND j.died_at IS NOT NULL AND j.reason >= code
+                AND (j.reason, j.died_at, j.seq) < (code, -after_time, -after_seq)
+            ORDER BY j.reason DESC, j.died_at DESC, j.seq DESC LIMIT max_jobs) k
+        ORDER BY 2, 3 LIMIT max_jobs;
     ELSE
-        RETURN QUERY SELECT 0, -j.died_at, -j.seq FROM @.job j
-        WHERE j.queue = queue_name AND j.died_at IS NOT NULL
-            AND (j.died_at, j.seq) < (-after_time, -after_seq)
-            AND (reason_filter IN (0, j.reason)
-                OR reason_filter = {REASON_ANY_FAILURE} AND j.reason <> {REASON_CANCELLED})
-        ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
+        RETURN QUERY SELECT 0, -k.died_at, -k.seq FROM @.dead_reasons(reason_filter) code, LATERAL (
+            SELECT j.died_at, j.seq FROM @.job j
+            WHERE j.queue = queue_name AND j.died_at IS NOT NULL AND j.reason = code
+                AND (j.died_at, j.seq) < (-after_time, -after_seq)
+            ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs) k
+        ORDER BY 2, 3 LIMIT max_jobs;
     END IF;
 END $$;
 

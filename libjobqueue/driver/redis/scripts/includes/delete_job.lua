@@ -79,8 +79,10 @@ end
 
 local function delete_finished_record(queue, id)
     call('ZREM', queue .. ':expiry', id)
-    call('ZREM', queue .. ':dead', id)
-    call('ZREM', queue .. ':cancelled', id)
+    if call('ZREM', queue .. ':done', id) == 0 then
+        call('ZREM', queue .. ':dead', id)
+        call('ZREM', queue .. ':cancelled', id)
+    end
     call('HDEL', queue .. ':jobs', id)
 end
 
@@ -147,7 +149,7 @@ local function delete_jobs(queue, jobs)
         call('XACK', queue .. ':p' .. priority, GROUP, unpack(list))
         call('XDEL', queue .. ':p' .. priority, unpack(list))
     end
-    for _, index in ipairs({':delayed', ':retrying', ':expiry', ':dead', ':cancelled'}) do
+    for _, index in ipairs({':delayed', ':retrying', ':expiry', ':done', ':dead', ':cancelled'}) do
         call('ZREM', queue .. index, unpack(ids))
     end
     call('HDEL', queue .. ':jobs', unpack(ids))

@@ -20,7 +20,7 @@ local IN_RECORDS = 'r'
 -- The sorted set that indexes the records of each state by id. Blocked jobs have another kind of
 -- index (includes/blocked.lua). Dead jobs that were cancelled are in :cancelled instead of :dead.
 local INDEX_OF_STATE = {
-    [JOBQ_DELAYED] = ':delayed', [JOBQ_DONE] = ':expiry', [JOBQ_DEAD] = ':dead',
+    [JOBQ_DELAYED] = ':delayed', [JOBQ_DONE] = ':done', [JOBQ_DEAD] = ':dead',
 }
 
 local function encode_record(encoded_meta, priority, state, reason, time, job)

@@ -113,7 +113,7 @@ end
 local function new_record_batch()
     return {
         ids = {}, finished_ids = {}, fields = {},
-        delayed = {}, dead = {}, cancelled = {}, expiry = {},
+        delayed = {}, done = {}, dead = {}, cancelled = {}, expiry = {},
     }
 end
 
@@ -140,6 +140,7 @@ end
 local function add_done(batch, id, priority, encoded_meta, job, expires_at)
     add_record(batch, id, encoded_meta, priority, JOBQ_DONE, 0, expires_at, job)
     table.insert(batch.finished_ids, id)
+    add_member(batch.done, expires_at, id)
     add_member(batch.expiry, expires_at, id)
 end
 
@@ -178,6 +179,7 @@ local function store_records(queue, batch)
         end
     end
     if batch.expiry.lowest then
+        call_in_chunks('ZADD', queue .. ':done', batch.done)
         call_in_chunks('ZADD', queue .. ':expiry', batch.expiry)
         schedule_maintenance(queue, batch.expiry.lowest)
     end

@@ -151,13 +151,23 @@ WHERE b.queue = :queue AND b.group_name < ifnull(:group_name || char({LANE_SEPAR
 ORDER BY b.group_name, b.rank, b.available_at, b.seq LIMIT :limit;
 
 -- fragment: dead_page(queue_condition)
--- The sort key is negated to list the newest job first.
-WITH keys (rank, time, tiebreaker, seq) AS (
-    SELECT 0, -died_at, -seq, seq FROM jobqueue_job
-    WHERE state = {DEAD} AND {queue_condition} AND (died_at, seq) < (-:after_time, -:after_seq)
-        AND :reason IN (0, reason, iif(reason = {REASON_CANCELLED}, 0, {REASON_ANY_FAILURE}))
-        AND (:min_age <= 0 OR died_at <= :now - :min_age)
-    ORDER BY died_at DESC, seq DESC LIMIT :limit
+-- Each reason is read separately, so that the jobs of other reasons cost nothing. The sort key is
+-- negated to list the newest job first.
+WITH RECURSIVE reasons (code) AS (
+    SELECT min(reason) FROM jobqueue_job WHERE state = {DEAD} AND {queue_condition}
+    UNION ALL
+    SELECT (SELECT min(reason) FROM jobqueue_job
+        WHERE state = {DEAD} AND {queue_condition} AND reason > code)
+    FROM reasons WHERE code IS NOT NULL
+), keys (rank, time, tiebreaker, seq) AS (
+    SELECT 0, -j.died_at, -j.seq, j.seq FROM reasons CROSS JOIN jobqueue_job j ON j.seq IN (
+        SELECT seq FROM jobqueue_job
+        WHERE state = {DEAD} AND {queue_condition} AND reason = code
+            AND (died_at, seq) < (-:after_time, -:after_seq)
+            AND (:min_age <= 0 OR died_at <= :now - :min_age)
+        ORDER BY died_at DESC, seq DESC LIMIT :limit)
+    WHERE :reason IN (0, code, iif(code = {REASON_CANCELLED}, 0, {REASON_ANY_FAILURE}))
+    ORDER BY 2, 3 LIMIT :limit
 ) {page}
 
 -- name: list_dead
