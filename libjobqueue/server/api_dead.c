@@ -8,7 +8,7 @@
 #include "server/background.h"
 #include "server/scan.h"
 
-enum { NAME_SIZE = 256, REASON_SIZE = 32 };
+enum { NAME_SIZE = 256, REASON_SIZE = 32, MAX_JOBS = 10000 /* per request */ };
 
 /* All fields but `count` describe the group's latest job. "" stands for a missing string. */
 typedef struct {
@@ -111,7 +111,7 @@ int jobq__api_write_dead_groups(jobq__request *request)
         free(table);
         return rc;
     }
-    while ((job = jobq_scan_next(scan)) != NULL && count_job(table, job))
+    for (int i = 0; (job = jobq_scan_next(scan)) && i < MAX_JOBS && count_job(table, job); i++)
         continue;
     rc = jobq_scan_finish(scan, &result);
     jobq__api_write_scan(request->json, &result);

@@ -8,7 +8,8 @@
 
 #include "server/scan.h"
 
-enum { JOBS_PER_LISTING = 1000 };
+/* After this many jobs of a state, each further queue contributes only one page. */
+enum { JOBS_PER_STATE = 1000 };
 
 typedef struct {
     int64_t enqueued_at_ms;
@@ -84,14 +85,15 @@ static int add_unfinished(jobq_scan *scan, newest_jobs *list)
 {
     char previous[JOBQ_SCAN_QUEUE_SIZE] = "";
     const jobq_info *job;
-    int count = 0, rc = 0;
+    size_t count = 0, total = 0;
+    int rc = 0;
 
     while (rc == 0 && (job = jobq_scan_next(scan)) != NULL) {
         const char *queue = jobq_info_text(job, JOBQ_INFO_QUEUE, NULL);
 
         count = strcmp(previous, queue) == 0 ? count + 1 : 1;
         snprintf(previous, sizeof(previous), "%s", queue);
-        if (count > JOBS_PER_LISTING) {
+        if (++total > JOBS_PER_STATE && count > list->limit) {
             list->is_complete = false;
             jobq_scan_skip_queue(scan);
             continue;

@@ -283,7 +283,11 @@ static void run_pass(jobq__sampler *sampler)
     const bool is_complete =
         read_all_queues(sampler, sampler->is_inline ? start_ms + REQUEST_WAIT_MS : INT64_MAX);
     const int64_t end_ms = jobq__clock_mono_ms();
-    const int64_t saved_since_ms = start_ms - (int64_t)SAVED_BUDGET_MS * BUDGET_DIVISOR;
+    /* The requests of one screen would otherwise each count a large store again. */
+    const bool saves_budget =
+        !sampler->is_inline || !is_complete || !jobq__sampler_is_store_large(sampler);
+    const int64_t saved_since_ms =
+        start_ms - (saves_budget ? (int64_t)SAVED_BUDGET_MS * BUDGET_DIVISOR : 0);
 
     sampler->pass_started_at_ms = started_at_ms;
     sampler->pass_spent_ms = (is_resumed ? sampler->pass_spent_ms : 0) + end_ms - start_ms;

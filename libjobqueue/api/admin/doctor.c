@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <jobqueue/flow.h>
 #include <jobqueue/schedule.h>
+#include <jobqueue/sys/admin.h>
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/history.h>
 #include <stdarg.h>
@@ -34,6 +35,7 @@ enum {
 typedef struct {
     jobq_queue *queue;
     void (*found)(void *user_data, const jobq_finding *finding);
+    bool (*get_stats)(void *user_data, const char *name, int64_t *values_out);
     void *user_data;
     int problems, flow_findings;
     int64_t slowest_us, skew_ms, uncertainty_ms;
@@ -365,11 +367,18 @@ static void check_flow_messages(doctor *d, const char *name)
                        health.undelivered_ms / 1000);
 }
 
+static int read_stats(const doctor *d, const char *name, int64_t *stats_out)
+{
+    if (d->get_stats && d->get_stats(d->user_data, name, stats_out))
+        return 0;
+    return jobq_queue_stats(d->queue, name, strlen(name), stats_out);
+}
+
 static int check_queue(doctor *d, const char *name)
 {
     int64_t stats[JOBQ_STATS], age, waiting;
     char advice[300];
-    int rc = jobq_queue_stats(d->queue, name, strlen(name), stats);
+    int rc = read_stats(d, name, stats);
 
     if (rc < 0)
         return report_error(d, "workers", rc);
@@ -459,8 +468,7 @@ static void report_overdue(doctor *d, const jobq_schedule_info *schedule)
                        "see \"When a schedule does not run\" in the guide to periodic jobs",
                        "schedule \"%s\" of queue \"%s\" is overdue (held: %s)", schedule->name,
                        schedule->queue, held);
-    else if (jobq_queue_stats(d->queue, schedule->queue, strlen(schedule->queue), stats) == 0 &&
-             stats[JOBQ_STAT_PAUSED])
+    else if (read_stats(d, schedule->queue, stats) == 0 && stats[JOBQ_STAT_PAUSED])
         report_finding(d, JOBQ_FINDING_NOTE, "schedules",
                        "run \"jobqueue resume\" with the queue's name or with --all",
                        "schedule \"%s\" is overdue, because queue \"%s\" is paused", schedule->name,
@@ -584,10 +592,11 @@ static int check_contents(doctor *d)
     return rc < 0 ? rc : check_flows(d);
 }
 
-int jobq_queue_doctor(jobq_queue *queue,
-                      void (*found)(void *user_data, const jobq_finding *finding), void *user_data)
+int jobq_queue_doctor_with_stats(
+    jobq_queue *queue, bool (*get_stats)(void *user_data, const char *name, int64_t *values_out),
+    void (*found)(void *user_data, const jobq_finding *finding), void *user_data)
 {
-    doctor d = {.queue = queue, .found = found, .user_data = user_data};
+    doctor d = {.queue = queue, .found = found, .get_stats = get_stats, .user_data = user_data};
     struct jobq_error connection_error;
     char drivers[256];
     int rc;
@@ -612,4 +621,10 @@ int jobq_queue_doctor(jobq_queue *queue,
     if (rc == 0)
         jobq__error_clear();
     return rc < 0 ? rc : d.problems;
+}
+
+int jobq_queue_doctor(jobq_queue *queue,
+                      void (*found)(void *user_data, const jobq_finding *finding), void *user_data)
+{
+    return jobq_queue_doctor_with_stats(queue, /* get_stats */ NULL, found, user_data);
 }

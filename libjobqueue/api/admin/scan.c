@@ -136,6 +136,8 @@ void jobq_scan_skip_queue(jobq_scan *scan)
 {
     free_page(scan);
     scan->store_cursor[0] = '\0';
+    if (scan->page_size > FIRST_PAGE) /* the next queue may have larger jobs, or be skipped */
+        scan->page_size = FIRST_PAGE;
     if (!iterates_queues(scan) || !move_to_next_queue(scan))
         start_stage(scan, scan->stage + 1);
 }

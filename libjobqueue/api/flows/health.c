@@ -70,20 +70,46 @@ static jobq_kv_range read_ids(jobq__txn *txn, jobq__key_kind kind)
 
 /* ---- stalled flows --------------------------------------------------------------------------- */
 
+static bool has_job(jobq__txn *txn, jobq_slice queue, jobq_state state)
+{
+    jobq_list_params list = {
+        .queue = queue, .state = (uint8_t)state, .limit = 1, .keys_only = true, .out = &txn->batch};
+
+    if (!txn->error)
+        jobq__txn_fail(txn, jobq__store_list(txn->store, &list));
+    return list.last.p != NULL;
+}
+
+/* The counts tell only whether there are reserved jobs, and any unfinished ones. A queue is counted
+ * only if it seems empty, because a job that changes its state can escape the listings. */
+static jobq_counts probe_jobs(jobq__txn *txn, jobq_slice queue)
+{
+    jobq_counts counts = {0};
+
+    if (has_job(txn, queue, JOBQ_RESERVED))
+        counts.reserved = 1;
+    else if (has_job(txn, queue, JOBQ_READY) || has_job(txn, queue, JOBQ_DELAYED) ||
+             has_job(txn, queue, JOBQ_BLOCKED))
+        counts.ready = 1;
+    else if (!txn->error)
+        jobq__txn_fail(txn, jobq__store_counts(txn->store, queue, &counts));
+    return counts;
+}
+
 /* A job that ends leaves a journal entry, so the journal is read after the counts. Returns NULL
  * after an error. */
 static const queue_state *read_queue(check *c, jobq_slice name)
 {
     jobq__txn *txn = &c->txn;
     jobq_kv_read read = {.queue = name, .max_entries = 1, .max_bytes = 1, .out = &txn->batch};
-    jobq_counts counts = {0};
+    jobq_counts counts;
     queue_state *state = c->queues;
 
     while (state && !jobq__slice_equal(state->name, name))
         state = state->next;
     if (state || txn->error)
         return state;
-    jobq__txn_fail(txn, jobq__store_counts(txn->store, name, &counts));
+    counts = probe_jobs(txn, name);
     if (!txn->error)
         jobq__txn_fail(txn, jobq__store_kv_read(txn->store, &read));
     if (txn->error || !(state = jobq__txn_alloc(txn, sizeof(*state))))

@@ -114,5 +114,11 @@ typedef struct {
 /* Replaces the handle's eraser with a copy of `eraser`, which may be NULL. @since 0.1 */
 JOBQ_API void jobq_queue_set_eraser(jobq_queue *queue, const jobq_eraser *eraser);
 
+/* Like jobq_queue_doctor, for a caller that has counted the queues recently. `get_stats` fills the
+ * JOBQ_STATS values of a queue, or returns false to have it counted. It may be NULL. @since 0.1 */
+JOBQ_API int jobq_queue_doctor_with_stats(
+    jobq_queue *queue, bool (*get_stats)(void *user_data, const char *name, int64_t *values_out),
+    void (*found)(void *user_data, const jobq_finding *finding), void *user_data);
+
 JOBQ_END_DECLS
 #endif
