@@ -88,7 +88,7 @@ def test_artisan_call_does_not_drop_an_option(pool):
 
 
 def test_the_worker_accepts_units_in_the_options_of_laravel(pool):
-    pool.php(r"dispatch(new Fixtures\SleepingJob(1500000)); dispatch(new Fixtures\EmptyJob);")
+    pool.php(r"dispatch(fn () => usleep(1500000)); dispatch(new Fixtures\EmptyJob);")
     work = ("jobqueue:work", "--stop-when-empty", "--processes=0", "--sleep=10ms")
     assert pool.artisan(*work, "--max-time=1h", "--timeout=1m").count("DONE") == 2
     assert '"--max-time" must be' in pool.start(*work, "--max-time=1y").output(2)
