@@ -26,7 +26,8 @@ final class ConsoleCommand extends Command
     private const WORK_COMMAND = '/^(queue:)?(work|listen)$/';
     private const HELP_EDITS = [
         '/jobqueue work .*/' => 'jobqueue:work async',
-        '/^Global options:$/m' => "$0\n  --transport=NAME             use the store of this transport (default: the first)",
+        '/^Global options:$/m' =>
+            "$0\n  --transport=NAME             use the store of this transport (default: the first)",
     ];
     private const FRAMEWORK_OPTION = '/^(-[nv]+$|-e|--(transport|env|ansi|no-interaction|no-debug|verbose)(=|$))/';
 
@@ -79,7 +80,11 @@ final class ConsoleCommand extends Command
     public static function replaceHelp(ConsoleCommandEvent $event): void
     {
         $input = $event->getInput();
-        if ($event->getCommand()?->getName() !== 'help' || !($input instanceof ArgvInput) || !extension_loaded('jobqueue')) {
+        if (
+            $event->getCommand()?->getName() !== 'help' ||
+            !($input instanceof ArgvInput) ||
+            !extension_loaded('jobqueue')
+        ) {
             return;
         }
         if ($input->getFirstArgument() === 'jobqueue' || $input->getRawTokens() === ['help', 'jobqueue']) {
