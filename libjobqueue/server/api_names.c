@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "server/api.h"
 #include "server/sampler.h"
+#include "server/scan.h"
 #include "util/clock.h"
 
 enum { FAILING_NAMES = 10, HISTORY_CACHE_MS = 30000 };
@@ -135,15 +135,17 @@ static int list_names(jobq__request *request)
 static int get_series(jobq__request *request)
 {
     jobq__json *json = request->json;
+    const char *queue = jobq__request_string(request, "queue");
+    const char *name = jobq__request_string(request, "name");
     jobq_name_series series;
     int64_t minutes = 60;
     int rc;
 
     if (jobq__request_required(request, "name") < 0 ||
-        jobq__request_int(request, "minutes", 1, 1440, &minutes) < 0)
+        jobq__request_minutes(request, &minutes) < 0 ||
+        jobq__api_resolve_name(request, queue, JOBQ_NAME_FOR_LIST, &name) < 0)
         return JOBQ_EINVAL;
-    rc = jobq_queue_name_series(request->queue, jobq__request_string(request, "queue"),
-                                jobq__request_string(request, "name"), minutes, &series);
+    rc = jobq_queue_name_series(request->queue, queue, name, minutes, &series);
     if (rc < 0)
         return rc;
     jobq__json_seconds(json, "step", series.step_ms);

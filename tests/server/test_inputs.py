@@ -58,3 +58,10 @@ def test_a_continued_action_keeps_the_meaning_of_its_name(server, queue):
     while reply["next"]:
         reply = server.post("/api/bulk/cancel", name="send", after=reply["next"])
     assert listed(server, state="ready") == ["send"]
+
+
+def test_a_series_takes_a_short_name_and_a_duration(server, queue):
+    queue.push("mail.send")
+    assert len(server.get("/api/names/series", name="send", minutes="2h")["points"]) >= 12
+    queue.push("sms.send")
+    assert "ambiguous" in server.request("GET", "/api/names/series", name="send").text
