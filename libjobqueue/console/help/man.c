@@ -151,7 +151,7 @@ static void print_wrapped(const char *text)
             fputs("\\&", stdout); /* otherwise roff would treat the line as a macro */
         print_escaped(text, n);
         column += n + (column != 0);
-        sentence_ended = n > 3 && text[n - 1] == '.' && text[n - 2] != '.';
+        sentence_ended = n > 1 && text[n - 1] == '.' && text[n - 2] != '.';
         text += n + strspn(text + n, " ");
     }
     putchar('\n');
