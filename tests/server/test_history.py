@@ -190,3 +190,10 @@ def test_message_of_a_failing_name_is_hidden_and_deleted_with_its_job(dsn, queue
     queue.forget(id)
     (row,) = Api(serve()).get("failing")["names"]
     assert (row["job_id"], row["error_class"], row["error_message"]) == (None, "OSError", None)
+
+
+def test_failing_name_keeps_its_message_when_the_job_is_moved(dsn, queue):
+    id = queue.push("laravel:Mail", "raise", queue="a", backoff=600)
+    drain(queue, fail_as_told)
+    assert run(dsn, "move", id, "--to=b").returncode == 0
+    assert "no mail for ada" in run(dsn, "stats").stdout

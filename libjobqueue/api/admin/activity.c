@@ -256,7 +256,8 @@ static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
     failing.failed_at_ms = entry->peak;
     if (strlen(id) + 1 < entry->data.n)
         failing.error_class = id + strlen(id) + 1;
-    rc = jobq__store_find_brief(queue->store, entry->queue, jobq__slice_text(id), &found);
+    /* The job may have been moved to another queue since. */
+    rc = jobq__store_find_brief(queue->store, jobq__slice(NULL, 0), jobq__slice_text(id), &found);
     if (rc == 0 && found.first) {
         failing.job_id = id;
         if (jobq__job_error_read(found.first->error, &found.arena, &error)) {
