@@ -278,6 +278,10 @@ class TestRetries:
     def test_the_job_keeps_its_tags(self, given, kind):
         assert given(three_attempts, kind).select("--tag=customer:42") == {(kind, ADA)}
 
+    def test_its_name_is_listed_as_failing(self, given, kind):
+        [name] = given(three_attempts, kind).dashboard.get("/api/failing")["names"]
+        assert name["failed"] == 3 and "the supplier is down" in name["error_message"]
+
     def test_the_metrics_count_one_job(self, given, kind):
         shop = given(three_attempts, kind)
         expected = {"pushed": 1, "failed": 3, "retried": 2, "done": 0}

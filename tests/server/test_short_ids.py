@@ -35,8 +35,8 @@ def test_start_or_end_finds_a_waiting_or_done_job(dsn, queue, server, run):
 
 
 def test_every_command_takes_a_short_id(dsn, queue, run):
-    queue.push("mail", id=SECOND, queue="a", track=True)
-    for command, *rest in ["signal", "go"], ["cancel"], ["retry"]:
+    queue.push("mail", id=SECOND, queue="b", track=True)
+    for command, *rest in ["signal", "go"], ["cancel"], ["rerun"], ["retry"], ["move", "--to=a"]:
         assert run(command, "bbbbbb", *rest).returncode == 0, command
     work(dsn, "a", "true")
     for command in "wait", "forget":
