@@ -1081,3 +1081,27 @@ def test_arguments_are_named_after_parameters(project):  # rule A10
         assert backend.queue.find(result.id).arguments == {"0": 1, "to": ["é"], "1.id": 7}
         """
     )
+
+
+@on_sqlite
+def test_a_rerun_and_a_retry_get_edited_arguments(project):
+    project.run(
+        """
+        def run(*arguments):
+            command = [sys.executable, sys.argv[0], "jobqueue", *arguments]
+            output = subprocess.check_output(command, text=True).strip()
+            work()
+            return output
+
+        old = note.enqueue(None)
+        work()
+        assert refreshed(old).status == "FAILED"
+        run("retry", old.id, "--set=text=01234")
+        new = note.get_result(run("rerun", old.id, "--set=text=5"))
+        old = note.get_result(old.id)
+        assert (old.args, old.attempts, len(old.errors)) == (["01234"], 2, 1)
+        assert (new.args, new.attempts, new.status) == (["5"], 1, SUCCESSFUL)
+        assert new.enqueued_at > old.finished_at
+        assert notes() == ["01234", "5"]
+        """
+    )

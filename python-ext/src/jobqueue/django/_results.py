@@ -159,7 +159,7 @@ def _errors(info: JobInfo) -> list[Any]:
     failures = [
         e
         for e in info.history
-        if e["outcome"] not in ("done", "released", "stopped")
+        if e["outcome"] not in ("done", "released", "stopped", "edited")
         or (info.reason == "cancelled" and e is info.history[-1] and e["message"] == message)
     ]
     if failures and info.last_error and info.last_error["trace"]:
