@@ -54,7 +54,7 @@ final class Connector implements ConnectorInterface
     {
         [$options, $queue] = [$config['options'] ?? [], $config['queue'] ?? null];
         $defaults = ['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES];
-        $defaults += Arr::whereNotNull(Arr::only($config, ['history_size', 'keep_dead', 'job_log']));
+        $defaults += Arr::whereNotNull(Arr::only($config, ['history_size', 'keep_dead', 'keep_done', 'job_log']));
         if (str_starts_with($dsn, 'sqlite:')) {
             $defaults['read_timeout'] = 60;
         }
