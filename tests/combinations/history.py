@@ -82,7 +82,7 @@ class History:
         self.hooks = index_by(lambda hook: hook["id"], self.events["hook"])
         self.killed_at = {kill["pool"]: kill["at"] for kill in self.events["kill"]}
         self.specs, self.created_after = {}, {}  # by token
-        for op in self.events["op"]:
+        for op in self.events["op"] + self.events["rerun"]:
             for spec in find_specs(op["arguments"]):
                 self.specs[spec["token"]] = spec
                 self.created_after.setdefault(spec["token"], op["began"])

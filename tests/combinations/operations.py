@@ -5,12 +5,15 @@ Each method `do_NAME` returns a value that is equal on every store in lockstep, 
 its token and not by its id. Conclusions are left to checks/.
 """
 import contextlib
+import json
+import os
+import subprocess
 import time
 from functools import partial
 
 from history import is_erasure
 from jobqueue import ActionIncomplete, DuplicateJob, NotFound, QueueError, QueueFull
-from workload import has_undos, matches, message
+from workload import has_undos, matches, message, with_new_tokens
 
 PAGE = 200
 
@@ -339,6 +342,54 @@ class Operator:
             return [job for job in self.jobs("dead") if job.flow_id == id]
 
         return self.act("retry", select, lambda: self.queue.retry(id), {}, "flow")
+
+    def run_with_edits(self, *arguments, **values):
+        """Runs a command with --set, and returns its output. Raises ValueError for a refusal."""
+        command = [os.environ["JOBQUEUE_BIN"], *arguments, f"--dsn={self.store.dsn}"]
+        command += [f"--set={name}:={json.dumps(value)}" for name, value in values.items()]
+        done = subprocess.run(command, capture_output=True, text=True)
+        if done.returncode not in (0, 1):
+            self.ledger.report("unexpected_error", f"{arguments}: {done.stderr}")
+        if done.returncode:
+            raise ValueError(done.stderr)
+        return done.stdout.strip()
+
+    def do_rerun(self, pick):
+        """The new job gets its own token, so that the checks treat it like any other push."""
+        kept = [job for job in map(self.queue.find, self.singles) if job and job.payload]
+        job = pick_from(self.jobs("dead") + [job for job in kept if job.state == "done"], pick)
+        spec = with_new_tokens(job.payload, f"r{self.ledger.count('reruns')}")
+        spec["options"].update(delay=0, id=None, idempotent=False, on_duplicate="error")
+        changes = {key: value for key, value in spec.items() if value != job.payload[key]}
+        began = time.monotonic()
+        try:
+            id = self.run_with_edits("rerun", job.id, **changes)
+        except ValueError as refusal:
+            if "is full" in str(refusal):
+                return self.record_push(spec, QueueFull(str(refusal)), began)
+            has_key = job.unique and "unique key" in str(refusal)
+            if not (job.flow_id or has_key) and self.queue.find(job.id):
+                raise
+            return token_of(job), "refused"
+        if job.flow_id:
+            self.ledger.report("rerun_in_flow", token_of(job))
+        self.ledger.write("rerun", arguments=spec, began=began)
+        return token_of(job), self.record_push(spec, id, began)
+
+    def do_edit(self, pick, state, fresh):
+        job = pick_from([job for job in self.jobs(state) if "edition" in job.payload], pick)
+        edition = self.ledger.count("editions") + 1
+
+        def edit(*options):
+            began = time.monotonic()
+            self.run_with_edits("retry", job.id, *options, edition=edition)
+            self.ledger.write("edit", id=job.id, token=token_of(job), edition=edition, began=began)
+            return 1
+
+        if state == "dead":
+            return self.act_on_job("retry", job, partial(edit, "--fresh") if fresh else edit)
+        with contextlib.suppress(ValueError):  # for its steps, unique key or flow
+            return token_of(job), edit()
 
     def do_run_now(self, filter):
         try:

@@ -79,6 +79,11 @@ SCENARIOS = {
     ],
     "full": [CAPACITY, push("x"), push("y"), CANCEL, push("z")],
     "retry": [push("x", does=FAILS), work(), RETRY_ALL],
+    "rerun": [push("x", track=True, **SHOP), work(), ("rerun", {"pick": 0}), COPY],
+    "edit": [
+        push("x", does={**FAILS, "edition": 0}, **SHOP),
+        *(work(), ("edit", {"pick": 0, "state": "dead", "fresh": False}), COPY),
+    ],
     "due_retry": [push("x", does=RAISES, tries=2), work(1), push("y", tags=["red"]), work()],
     "timeout": [push("x", does={"hangs": True}, timeout=0.03, tries=2)],
     "unique": [*(push(token, **KEY, on_duplicate="keep") for token in "xy"), RESERVE],
@@ -245,6 +250,7 @@ def test_difference_between_stores_is_noticed(tmp_path):
 # No client can cause these defects. Each is a second run with these changes in the ledger.
 REPEATED_RUNS = {
     "completes_once": {},
+    "edits": {"spec": job("x", does={"edition": 1})},
     "ticks": {"id": "other"},
     "revisions": {"spec": job("x", does={"revisions": 1})},
 }

@@ -14,6 +14,7 @@ A *spec* describes a job, and is also its payload. It has the first three of the
     seconds      how long a run takes
     release_for  the delay of a release
     revisions    how many runs with the outcome "revise" have replaced this payload
+    edition      a number that the operator edits
     hangs        every run lasts until its timeout
     steps        functions, sleeps, waits, commits, and calls with the specs of their `children`;
                  `faults` and `undo` say how the first tries of a step and of its undo fail
@@ -41,7 +42,7 @@ HOUR = 3600
 # The chance that a seed uses each feature. Without some features, the others meet more often.
 COMMON_FEATURES = """priority delay groups ordered tags unique idempotent expiry failures crashes
     timeouts throttle keep_dead keep_done steps calls flows schedules transactions limits rates
-    pauses cancel bulk_cancel retry delete restart arguments undos""".split()
+    pauses cancel bulk_cancel retry delete restart arguments undos reruns edits""".split()
 RARE_FEATURES = {"kill": 0.15, "clear": 0.3, "capacity": 0.3, "copy": 0.5}
 FEATURES = dict.fromkeys(COMMON_FEATURES, 0.75) | RARE_FEATURES
 # These need child processes, or their result depends on the time.
@@ -50,6 +51,16 @@ LIVE_FEATURES = {"crashes", "throttle", "keep_dead", "expiry", "restart", "kill"
 
 def message(spec):
     return spec["name"], spec, spec["options"]
+
+
+def with_new_tokens(value, suffix):
+    """Returns a copy of a spec, in which the job and its child jobs have other tokens."""
+    if isinstance(value, dict):
+        return {
+            key: item + suffix if key in ("token", "parent") else with_new_tokens(item, suffix)
+            for key, item in value.items()
+        }
+    return [with_new_tokens(item, suffix) for item in value] if isinstance(value, list) else value
 
 
 def tags_of(spec):
@@ -142,6 +153,8 @@ class Workload:
         options = self.options(may_be_ordered="parent" not in fields)  # rule S11
         name = SHORT_LIVED if self.maybe("keep_dead", 0.1) else self.one_of(*NAMES)
         spec = {"token": f"t{next(self.serial)}", "name": name, "options": options, **fields}
+        if "edits" in self.features:
+            spec["edition"] = 0
         if self.maybe("arguments", 0.6):
             spec["customer"] = self.one_of(*CUSTOMERS)
         if self.maybe("timeouts", 0.04):
@@ -304,6 +317,7 @@ class Workload:
             return lambda: dict(choose(**choices)(), filter=self.filter())
 
         hard = (False, False, self.is_live)
+        editable = ("dead",) if self.is_live else ("dead", "dead", "delayed")
         controls = ("pause", "resume", "run", "run", "remove")
         table = [  # name, the feature that it needs, weight, a function that returns its arguments
             ("push", None, 18, lambda: dict(spec=self.single())),
@@ -330,6 +344,8 @@ class Workload:
             ("cancel_saga", "undos", 3, pick(hard=hard)),
             ("retry_saga", "undos", 3, pick(how=("plain", "fresh", "step0", "step1"))),
             ("retry_all", "retry", 2, filtered(reason=(None, "any"))),
+            ("rerun", "reruns", 3, pick()),
+            ("edit", "edits", 2, pick(state=editable, fresh=(False, True))),
             ("run_now", "retry", 1, filtered()),
             ("forget", "delete", 2, pick()),
             ("forget_all", "delete", 1, filtered(state=(None, "dead", "waiting", "any"))),

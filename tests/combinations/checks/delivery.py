@@ -113,6 +113,15 @@ def check_revisions(history):
                 yield later.spec.get("revisions", 0) == expected, token
 
 
+def check_edits(history):
+    """A job runs with the arguments of its last successful edit (rule F13)."""
+    edits = index_by(lambda edit: (edit["id"], edit["token"]), history.events["edit"])
+    for run in history.runs:
+        earlier = [edit for edit in edits[run.id, run.token] if edit["began"] < run.started]
+        last = earlier[-1] if earlier else history.specs[run.token]
+        yield run.spec.get("edition") == last.get("edition"), run.token
+
+
 def check_timeouts(history):
     """Only jobs that hang time out, and each timeout is one failed attempt (rules I1, I2, F2)."""
     for job in (job for listing in history.events["dead"] for job in listing["jobs"]):

@@ -6,7 +6,7 @@ from collections import Counter
 
 def fresh_retries(history):
     """Returns the tokens of the jobs that were retried without their steps (rules S16, S20)."""
-    retries = [op for op in history.ops("retry") if op["arguments"]["fresh"]]
+    retries = [op for op in history.ops("retry", "edit") if op["arguments"]["fresh"]]
     retries += [op for op in history.ops("retry_saga") if op["arguments"]["how"] != "plain"]
     undone = {
         run.token
