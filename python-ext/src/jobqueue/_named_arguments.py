@@ -58,10 +58,10 @@ def named_arguments(
 
 
 def apply_edits(
-    names: Sequence[str], args: Sequence[Any], kwargs: Mapping[str, Any], edits: Mapping[str, Any]
+    names: Sequence[str], args: list[Any], kwargs: dict[str, Any], edits: Mapping[str, Any]
 ) -> tuple[list[Any], dict[str, Any]]:
     """Returns the call with the new values of "$edits". Raises ValueError if one does not fit."""
-    args, kwargs = deepcopy(list(args)), deepcopy(dict(kwargs))
+    args, kwargs = deepcopy(args), deepcopy(kwargs)
     # A producer that lacks the task has named the arguments by their positions.
     places: dict[str, tuple[Any, Any]] = {
         name: (args, i) for each in (POSITIONS, names) for i, name in enumerate(each[: len(args)])
