@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Reruns and edited retries, on the command line and over HTTP."""
+"""Reruns and edited retries (rules F12, F13), on the command line and over HTTP."""
 import json
 import subprocess
 from datetime import UTC, datetime, timedelta
