@@ -3,6 +3,8 @@
 
 celery_project/programs/retries.py compares what the task sees with Celery's own worker.
 """
+import os
+import subprocess
 import time
 
 import pytest
@@ -10,6 +12,7 @@ from celery.contrib.testing.worker import start_worker
 from celery.exceptions import SoftTimeLimitExceeded
 from jobqueue.celery import Celery
 from jobqueue.celery.testing import JobTester
+from kombu import Exchange, Queue
 
 HOUR = 3600
 
@@ -93,6 +96,16 @@ def test_a_retry_in_another_queue_links_to_the_old_job(app):
     work(app)
     [job] = app.queue.jobs("slow", tag="a")
     assert job.context["retry_of"] == job.context["$origin"].split()[0] == id
+
+
+@pytest.mark.parametrize("kind", ["direct", "topic"])
+def test_a_moved_task_is_retried_in_its_new_queue(app, kind):
+    app.conf.task_queues = [Queue("celery"), Queue("typo", Exchange("mail", kind), "mail.new")]
+    id = app.invoice.apply_async([1], queue="typo").id
+    move = [os.environ["JOBQUEUE_BIN"], "move", "--queue=typo", "--to=celery"]
+    subprocess.run([*move, f"--dsn={app.conf.jobqueue_dsn}"], check=True, stdin=subprocess.DEVNULL)
+    work(app)
+    assert [(job.id, job.queue, job.attempt) for job in app.queue.jobs()] == [(id, "celery", 2)]
 
 
 def test_a_soft_time_limit_can_be_retried(app):

@@ -603,6 +603,20 @@ def test_flush_keeps_the_jobs(project):
     project.run("assert backend.queue.stats('default').ready == 1")
 
 
+def test_a_result_follows_its_moved_task(project):
+    project.run(
+        """
+        import os, subprocess
+        result = echo.enqueue()
+        move = [os.environ["JOBQUEUE_BIN"], "move", result.id, "--to=slow"]
+        subprocess.run([*move, f"--dsn={backend.queue.dsn}"], check=True)
+        backend.create_worker().run("slow", stop_when_empty=True, processes=0)
+        assert refreshed(result).status == SUCCESSFUL
+        """
+    )
+
+
+@on_sqlite
 def test_a_stored_result_equals_the_enqueued_one(project):
     project.run("result = echo.enqueue(1); assert echo.get_result(result.id) == result")
 

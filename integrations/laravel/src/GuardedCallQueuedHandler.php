@@ -64,6 +64,10 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
     {
         $command = $this->restoreCommand($data, $arguments);
         Arguments::maskSensitive($this->job->native(), $command);
+        // If the job was moved out of its chain's queue, the rest of the chain follows it.
+        if (isset($command->chainQueue, $command->queue) && $command->chainQueue === $command->queue) {
+            $command->chainQueue = $command->queue = $this->job->getQueue();
+        }
 
         return $command;
     }

@@ -47,6 +47,9 @@ final class Job extends Base implements JobContract
      */
     public const DEAD_ID_FIELD = 'jobqueueDeadId';
 
+    /** The field beside it that holds the queue in which the job failed. The dead job may be moved later. */
+    public const DEAD_QUEUE_FIELD = 'jobqueueDeadQueue';
+
     /** @internal What handle() has returned, if this job is the child of a call(). */
     public mixed $result = null;
 
@@ -657,6 +660,7 @@ final class Job extends Base implements JobContract
         $fields = $this->decoded + [Payload::ARGUMENTS_FIELD => $this->native->payload['$arguments'] ?? []];
         if ($this->needsDeadJob()) {
             $fields[self::DEAD_ID_FIELD] = $this->native->id;
+            $fields[self::DEAD_QUEUE_FIELD] = $this->queue;
         }
 
         return json_encode($fields, JSON_UNESCAPED_UNICODE);

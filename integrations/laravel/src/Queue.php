@@ -245,7 +245,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             throw new \ValueError("cannot retry job \"$id\": a worker has not finished it yet");
         }
         $data = json_decode(Payload::envelopeOf($info) ?? '', true)['data'] ?? null;
-        $isChanged = $queue !== $info->queue || ($fields['data'] ?? null) !== $data;
+        $failedIn = $fields[Job::DEAD_QUEUE_FIELD] ?? $info->queue;
+        $isChanged = $queue !== $failedIn || ($fields['data'] ?? null) !== $data;
         if ($isChanged && $info->flowId === null && !Job::hasSteps($data['commandName'] ?? null)) {
             return !$this->forgetDead($id);
         }

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """A failed message has one record: a dead job, which a jobqueue failure transport lists, or a copy in another failure transport."""
+import os
 import subprocess
 
 import pytest
@@ -44,6 +45,15 @@ def test_the_failure_transport_lists_the_dead_job(app):
     assert "1 message pending" in output and "Error boom" in output and "Transport async" in output
     app.run(f"{STORE}->forget('{id}')")
     assert app.failed_ids() == []
+
+
+def test_a_moved_message_is_retried_in_its_new_transport(app):
+    [id] = app.send("if ($this->first()) throw new \\RuntimeException(); $this->note('retried')")
+    move = [os.environ["JOBQUEUE_BIN"], "move", id, "--to=high", f"--dsn={app.store}"]
+    subprocess.run(move, check=True)
+    app.work("high", stop_after=2).output()
+    assert app.notes() == ["retried"]
+    assert_nothing_is_left(app)
 
 
 def test_a_message_with_pending_undos_is_not_removed(app):

@@ -21,7 +21,7 @@ from kombu.utils import json
 from .._reporting import log
 from ._call import HIDDEN, REPRS, Call
 from ._revocation import job_ids
-from ._transport import push
+from ._transport import push, with_queue
 
 CHECK_SECONDS = 10
 _REPEAT_SECONDS = 60
@@ -72,6 +72,7 @@ def store_message(app: Any, queue: str, message: Any) -> bool:
     call.add_headers(headers)
     job = app.queue.find(job_ids(headers["id"])[0])
     stored = job.payload if job and job.queue == queue and isinstance(job.payload, dict) else {}
+    envelope = with_queue(envelope, queue)
     # An interrupted move may have stored it already.
     if (stored.get("body"), stored.get("envelope")) != (body, json.dumps(envelope)):
         push(app, queue, body, envelope, call, id_was_known=True)

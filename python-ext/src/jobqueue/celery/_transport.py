@@ -129,6 +129,12 @@ def _note_chord_member(app: Any, call: Call, envelope: dict[str, Any]) -> None:
         add_chord_member(app, chord.id, Inheritance(headers.get(TAGS, []), origin))
 
 
+def with_queue(envelope: dict[str, Any], queue: str) -> dict[str, Any]:
+    """Notes the queue for read_envelope(), unless the routing key names it."""
+    is_named = envelope["delivery_info"]["routing_key"] == queue
+    return envelope if is_named else {**envelope, "queue": queue}
+
+
 def push(
     app: Any,
     queue: str,
@@ -141,6 +147,7 @@ def push(
     """Stores a task message. As in Celery, it runs even if another message has its task id."""
     headers = envelope["headers"]
     name = headers["task"]
+    envelope = with_queue(envelope, queue)
     payload = build_payload(call, body, envelope, id_was_known, rate_limited)
     options = _build_options(app, queue, body, envelope, rate_limited)
     if (run := current_run.get()) and run.is_retry(headers):
@@ -148,7 +155,7 @@ def push(
             if options["group"] == job_group(run.headers, run.job.payload["rate_limited"]):
                 del options["group"]  # naming it would cost the job its turn in an ordered group
             return run.revise(payload, options)
-        options["context"] = {"retry_of": run.job.id}  # a job cannot change its queue
+        options["context"] = {"retry_of": run.job.id}  # a revision cannot change the queue
     if context := _build_context(call, body, headers):
         options["context"] = {**options.get("context", {}), **context}
     # A revoked task is due at once, so that a worker discards it while the revocation is known.
@@ -182,8 +189,13 @@ def was_dead(job: Job) -> bool:
 
 
 def read_envelope(job: Job | JobInfo) -> dict[str, Any]:
-    """A task that a user has retried no longer expires. It would be discarded without running."""
+    """A task that a user has retried no longer expires. It would be discarded without running.
+
+    A task that a user has moved is routed to its new queue, because retry() repeats the route.
+    """
     envelope: dict[str, Any] = json.loads(job.payload["envelope"])
+    if envelope.pop("queue", envelope["delivery_info"]["routing_key"]) != job.queue:
+        envelope["delivery_info"] = {"exchange": "", "routing_key": job.queue}
     if isinstance(job, Job) and was_dead(job):
         envelope["headers"]["expires"] = None
     if "$rerun_of" in job.context and envelope["headers"]["id"] != job.id:
