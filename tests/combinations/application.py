@@ -11,7 +11,7 @@ import time
 
 from jobqueue import ChildFailed, Queue, Step, Suspended, Worker
 from ledger import Ledger
-from workload import ALL_NAMES, FAILS_ON_TIMEOUT, HOUR, SHORT_LIVED, has_undos, message
+from workload import ALL_NAMES, FAILS_ON_TIMEOUT, HOUR, SHORT_LIVED, has_undos, in_queue, message
 
 HANDLER_OPTIONS = {SHORT_LIVED: {"keep_dead": 1}, FAILS_ON_TIMEOUT: {"fail_on_timeout": True}}
 
@@ -46,6 +46,7 @@ class Application:
     def record_start(self, job, spec):
         """Returns the key of the run, for record_end()."""
         run, tick = os.urandom(8).hex(), job.context.get("scheduled_at")
+        spec = in_queue(spec, job.queue)
         fields = dict(token=spec["token"], id=job.id, run=run, pool=self.pool, tick=tick, spec=spec)
         self.ledger.write("start", **fields, is_undoing=has_undos(spec) and job.is_undoing())
         return run

@@ -4,7 +4,7 @@ import math
 from collections import defaultdict
 from dataclasses import dataclass
 
-from workload import group_of, matches
+from workload import group_of, in_queue, matches
 
 WAITING = ("ready", "delayed", "blocked")
 
@@ -68,6 +68,11 @@ def index_by(key, items):
 def was_revived(job):
     """Whether a job that an action selected was dead, and has been retried since."""
     return job["state"] == "dead" and (job["after"] or {}).get("died_at") != job["died_at"]
+
+
+def was_moved(job):
+    """Takes one of the jobs that were listed before a move."""
+    return any(after["queue"] != job["queue"] for after in job["after"])
 
 
 def is_erasure(action):
@@ -150,7 +155,7 @@ class History:
         An erasure also selects done jobs, and members that are not enqueued yet (rule F10).
         """
         if is_erasure(action) or self.is_live and action["filter"] is not None:
-            return matches(self.specs[token], action["filter"])
+            return self.may_match(self.specs[token], action["filter"])
         return any(job["token"] == token for job in action["jobs"])
 
     def may_have(self, verbs, token, after=0, before=math.inf):
@@ -170,6 +175,25 @@ class History:
         )
 
     # ---- jobs
+
+    def moves_of(self, token, after=0, before=math.inf):
+        """Returns the times of the job's moves. While workers run, it may not have made all."""
+        after = max(after, self.created_after[token])
+        return tuple(
+            move["at"]
+            for move in self.events["move"]
+            if move["at"] > after and move["began"] < before
+            if any(job["token"] == token and was_moved(job) for job in move["jobs"])
+            or (self.is_live and matches(self.specs[token], {**move["filter"], "queue": None}))
+        )
+
+    def may_match(self, spec, filter):
+        """Whether the filter selects the job in a queue in which it may have been."""
+        return matches(spec, {**filter, "queue": None} if self.moves_of(spec["token"]) else filter)
+
+    def spec_of(self, job):
+        """Returns the spec of a listed job, with the queue in which it was."""
+        return in_queue(self.specs[job["token"]], job["queue"])
 
     def lineage(self, token):
         """Returns the specs of the job, its parent, and so on."""

@@ -11,7 +11,7 @@ from trial import Trial
 from workload import HOUR, QUEUES, group_of, is_ordered
 
 # The operations after which the stores' lists of jobs are compared.
-LISTED_AFTER = ("work", "cancel", "retry", "forget", "clear", "transaction")
+LISTED_AFTER = ("work", "cancel", "retry", "forget", "clear", "move", "transaction")
 
 
 def await_next_millisecond():

@@ -13,7 +13,7 @@ from functools import partial
 
 from history import is_erasure
 from jobqueue import ActionIncomplete, DuplicateJob, NotFound, QueueError, QueueFull
-from workload import has_undos, matches, message, with_new_tokens
+from workload import QUEUES, has_undos, in_queue, matches, message, with_new_tokens
 
 PAGE = 200
 
@@ -26,7 +26,12 @@ def token_of(job):
 def describe(job):
     """Returns the part of a JobInfo that the ledger keeps."""
     fields = ("id", "state", "reason", "cancel", "attempt", "deliveries", "died_at", "blocked_by")
+    fields += ("queue", "available_at")
     return {"token": token_of(job), **{field: getattr(job, field) for field in fields}}
+
+
+def is_selected(job, filter):
+    return matches(in_queue(job.payload, job.queue), filter)
 
 
 def pick_from(items, pick):
@@ -302,7 +307,7 @@ class Operator:
         def select():
             """Applies the filter here, so that the library's filter is tested too."""
             states = ("waiting", "reserved", "dead") if state == "any" else (state,)
-            jobs = [job for job in self.jobs(*states) if matches(job.payload, filter)]
+            jobs = [job for job in self.jobs(*states) if is_selected(job, filter)]
             return [job for job in jobs if with_cancelled or job.reason != "cancelled"]
 
         return self.act(verb, select, call, filter, state)
@@ -359,6 +364,7 @@ class Operator:
         kept = [job for job in map(self.queue.find, self.singles) if job and job.payload]
         job = pick_from(self.jobs("dead") + [job for job in kept if job.state == "done"], pick)
         spec = with_new_tokens(job.payload, f"r{self.ledger.count('reruns')}")
+        spec = in_queue(spec, job.queue)
         spec["options"].update(delay=0, id=None, idempotent=False, on_duplicate="error")
         changes = {key: value for key, value in spec.items() if value != job.payload[key]}
         began = time.monotonic()
@@ -416,3 +422,27 @@ class Operator:
     def do_clear(self, queue):
         call = partial(self.queue.clear, queue)
         return self.act_on_filter("delete", {"queue": queue}, "waiting", call)
+
+    # ---- moving
+
+    def run_move(self, **options):
+        """Returns the result of `jobqueue move`."""
+        command = [os.environ["JOBQUEUE_BIN"], "move", "--json", "--force"]
+        command += [f"--{k}={v}" for k, v in dict(options, dsn=self.store.dsn).items()]
+        output = subprocess.run(command, capture_output=True, text=True)
+        if "moved" not in (result := json.loads(output.stdout or "{}")):
+            raise ValueError(output.stdout + output.stderr)
+        return result
+
+    def do_move(self, filter, state, to):
+        """Records all jobs in the state, so that a check notices one that moves unselected."""
+        began, jobs = time.monotonic(), []
+        for job in self.jobs(state):
+            selected = is_selected(job, filter) and job.queue != to and job.reason != "cancelled"
+            jobs.append({**describe(job), "is_selected": selected})
+        result = self.run_move(**filter, state=state, to=to)
+        after = [describe(job) for queue in QUEUES for job in self.jobs(state, queue=queue)]
+        for job in jobs:
+            job["after"] = [each for each in after if each["id"] == job["id"]]
+        self.ledger.write("move", filter=filter, to=to, began=began, result=result, jobs=jobs)
+        return result["moved"], result["skipped"]

@@ -53,6 +53,7 @@ SHOP, ACCOUNT = {"group": "shop:1", "tags": ["red", "blue"]}, {"group": "account
 KEY = {"unique": "k2", "unique_scope": "until_done"}
 RESERVE, COPY = ("reserve", {"count": 4}), ("copy", {})
 CAPACITY = "capacity", {"queue": "a", "n": 1}
+MOVE = "move", {"filter": {"queue": "a"}, "state": "waiting", "to": "b"}
 CANCEL = "cancel", {"pick": 0, "hard": False}
 RETRY_ALL = "retry_all", {"filter": {}, "reason": None}
 CALL = {"kind": "call", "children": [job("y", does={"parent": "x"}, delay=HOUR)], "catches": False}
@@ -63,6 +64,15 @@ FAULTY = {**UNDOABLE, "faults": ["raise after"], "undo": ["raise before"]}
 
 SCENARIOS = {
     "plain": [push("x"), work()],
+    "move": [push("x"), push("y"), push("z", delay=HOUR), MOVE, work()],
+    "move_held": [
+        limit({"concurrency": 1}, tag="red"),
+        *(push(token, **SHOP) for token in "wxy"),
+        push("z", does={"steps": [UNDOABLE, WAIT]}, **KEY),
+        work(2),
+        MOVE,
+        work(),
+    ],
     "revise": [push("x", does={"plan": ["revise", "revise"]}, **SHOP), work(1), COPY, work()],
     "cancel": [push("x"), CANCEL, work()],
     "cancel_paused": [
@@ -266,5 +276,39 @@ def test_check_notices_repeated_run(check, tmp_path):
     assert not all(holds for holds, _ in CHECKS[check](history))
 
 
+def push_again(queue, ids):
+    jobs = list(map(queue.find, ids))
+    queue.forget(ids, state="waiting")
+    for each in jobs:
+        queue.push(each.name, each.payload, id=each.id, queue="b")
+
+
+# Each follows a correct move, and gets the ids of the ready jobs.
+MOVE_DEFECTS = [
+    ("not_lost", lambda queue, ids: queue.forget(ids, state="waiting")),
+    ("move_is_complete", lambda queue, ids: queue.forget(ids[0], state="waiting")),
+    ("move_keeps_jobs", lambda queue, ids: queue.retry(state="delayed")),
+    ("due_order", lambda queue, ids: push_again(queue, ids[::-1])),
+]
+
+
+@pytest.mark.parametrize("check, defect", MOVE_DEFECTS)
+def test_check_notices_defective_move(check, defect, tmp_path, monkeypatch):
+    def run_move(trial, run_correctly=Lockstep.run_move, **options):
+        result = run_correctly(trial, **options)
+        defect(trial.queue, [each.id for each in trial.jobs("ready")])
+        return result
+
+    monkeypatch.setattr(Lockstep, "run_move", run_move)
+    assert check in Verdict(run("move", tmp_path)).violations
+
+
+def test_check_notices_early_start(tmp_path):
+    """A trial in lockstep ends the remaining delays without an operation in the ledger."""
+    history = History(run("move", tmp_path).ledger.read(), is_live=True)
+    assert not all(holds for holds, _ in CHECKS["moved_job_is_not_early"](history))
+
+
 def test_every_check_has_a_negative_control():
-    assert CHECKS.keys() - {check for check, _, _ in CONTROLS} - REPEATED_RUNS.keys() == set()
+    controlled = {check for check, *_ in CONTROLS + MOVE_DEFECTS} | {"moved_job_is_not_early"}
+    assert CHECKS.keys() - controlled - REPEATED_RUNS.keys() == set()

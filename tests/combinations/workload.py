@@ -43,7 +43,7 @@ HOUR = 3600
 COMMON_FEATURES = """priority delay groups ordered tags unique idempotent expiry failures crashes
     timeouts throttle keep_dead keep_done steps calls flows schedules transactions limits rates
     pauses cancel bulk_cancel retry delete restart arguments undos reruns edits""".split()
-RARE_FEATURES = {"kill": 0.15, "clear": 0.3, "capacity": 0.3, "copy": 0.5}
+RARE_FEATURES = {"kill": 0.15, "clear": 0.3, "capacity": 0.3, "copy": 0.5, "move": 0.5}
 FEATURES = dict.fromkeys(COMMON_FEATURES, 0.75) | RARE_FEATURES
 # These need child processes, or their result depends on the time.
 LIVE_FEATURES = {"crashes", "throttle", "keep_dead", "expiry", "restart", "kill"}
@@ -61,6 +61,11 @@ def with_new_tokens(value, suffix):
             for key, item in value.items()
         }
     return [with_new_tokens(item, suffix) for item in value] if isinstance(value, list) else value
+
+
+def in_queue(spec, queue):
+    """Returns the spec of a job that may have been moved to this queue."""
+    return {**spec, "options": {**spec["options"], "queue": queue}}
 
 
 def tags_of(spec):
@@ -300,6 +305,11 @@ class Workload:
         name, every = self.one_of(*SCHEDULES), 1 if self.is_live else HOUR
         return dict(name=name, spec=spec, every=every, overlap=self.one_of("allow", "skip"))
 
+    def move(self):
+        filter, state = self.filter(), self.one_of("waiting", "waiting", "waiting", "dead")
+        source = filter.get("queue") or self.queue()
+        return dict(filter=filter, state=state, to=next(q for q in QUEUES if q != source))
+
     def work(self):
         meanwhile = [self.operation(in_handler=True) for _ in range(self.one_of(0, 1, 3))]
         return dict(count=self.one_of(1, 1, 2, None, None), meanwhile=meanwhile)
@@ -349,6 +359,7 @@ class Workload:
             ("run_now", "retry", 1, filtered()),
             ("forget", "delete", 2, pick()),
             ("forget_all", "delete", 1, filtered(state=(None, "dead", "waiting", "any"))),
+            ("move", "move", 4, self.move),
             ("clear", "clear", 0.5, choose(queue=QUEUES)),
             ("schedule", "schedules", 1, self.schedule),
             ("control_schedule", "schedules", 1, choose(name=SCHEDULES, action=controls)),

@@ -114,9 +114,13 @@ def names_what_an_erasure_left(history, action):
     """Whether the error names a flow, schedule, parent or child job that may stay (rule F10)."""
     if not is_erasure(action):
         return False
-    selected = [spec for spec in history.specs.values() if matches(spec, action["filter"])]
+    selected = [
+        spec for spec in history.specs.values() if history.may_match(spec, action["filter"])
+    ]
     erasures = filter(is_erasure, history.actions("delete", before=action["at"]))
-    erased = [s for e in erasures for s in history.specs.values() if matches(s, e["filter"])]
+    erased = [
+        s for e in erasures for s in history.specs.values() if history.may_match(s, e["filter"])
+    ]
     causes = {
         "will not run": history.may_have_erased_member(action["named_flow"] or ""),
         "followed a deleted job": history.may_have_erased_member(action["named_flow"] or ""),
@@ -222,9 +226,10 @@ def check_erasure_leaves_no_derived_job(history):
     """No child job of an erased job remains, unless the erasure fails (rule F10)."""
     for erasure in history.events["erased"]:
         for token in erasure["remaining"]:
-            yield not any(
-                matches(spec, erasure["filter"]) for spec in history.lineage(token)
-            ), token
+            lineage = history.lineage(token)
+            if "queue" in erasure["filter"]:
+                lineage = [spec for spec in lineage if not history.moves_of(spec["token"])]
+            yield not any(matches(spec, erasure["filter"]) for spec in lineage), token
 
 
 def check_cancelling_makes_room(history):

@@ -3,7 +3,7 @@
 from collections import Counter
 
 from history import index_by
-from workload import FAILS_ON_TIMEOUT, SHORT_LIVED, matches
+from workload import FAILS_ON_TIMEOUT, SHORT_LIVED
 
 FAILURES = ("raise", "crash", "JobTimeout")
 
@@ -49,7 +49,7 @@ def may_have_reused_id(history, push):
     return earlier["options"].get("idempotent") and (
         earlier["name"] == SHORT_LIVED
         or history.may_have(["delete"], earlier["token"], before=push["at"])
-        or any(matches(earlier, action["filter"]) for action in erasures)
+        or any(history.may_match(earlier, action["filter"]) for action in erasures)
     )
 
 
@@ -68,7 +68,9 @@ def check_unique_key_is_held(history):
         if (key := lasting_key(spec)) and push["verdict"] == "stored":
             if key in owners and spec["options"]["on_duplicate"] != "replace":
                 later = [run for run in history.runs_by_id[owners[key]] if run.started > push["at"]]
-                yield not later or history.hooks[owners[key]], push["token"]
+                tokens = [p["token"] for p in history.events["push"] if p["id"] == owners[key]]
+                has_left = any(history.moves_of(token, before=push["at"]) for token in tokens)
+                yield not later or has_left or history.hooks[owners[key]], push["token"]
             owners[key] = push["id"]
 
 

@@ -72,7 +72,7 @@ def check_only_held_jobs_wait(history):
         at, free = idle["began"], []
         stopped = {group_of(run.spec) for run in history.runs if run.started < at < run.ended}
         for job in idle["jobs"]:
-            spec = history.specs[job["token"]]
+            spec = history.spec_of(job)
             if is_due(history, job, at) and not history.may_be_held(spec, at):
                 free.append((job, spec))
             else:
@@ -83,7 +83,7 @@ def check_only_held_jobs_wait(history):
 
 def may_reveal_queue_pause(history, job, at):
     """reserve() learns of a paused queue when it next fetches a job, and returns that job."""
-    queue = {"queue": history.specs[job["token"]]["options"]["queue"]}
+    queue = {"queue": job["queue"]}
     pauses = [p for p in history.pauses if p.subject == queue and at < p.last]
     return any(p.first < op["began"] < at for p in pauses for op in history.ops("reserve"))
 
@@ -91,7 +91,9 @@ def may_reveal_queue_pause(history, job, at):
 def check_held_job_costs_nothing(history):
     """A held job has no timer, and is not fetched again until something changes (rule U8)."""
     changes = [
-        entry["at"] for event in ("rule", "action", "store") for entry in history.events[event]
+        entry["at"]
+        for event in ("rule", "action", "move", "store")
+        for entry in history.events[event]
     ]
     first_seen = {}
     for idle in history.events["idle"]:

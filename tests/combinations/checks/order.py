@@ -33,14 +33,19 @@ def joined_at(history, push, before):
 def check_ordered_groups(history):
     """An ordered group runs in push order. Retried jobs join at the back, in push order.
 
-    No pause, limit or copy changes that (rules U5, F4, K13).
+    No pause, limit or copy changes that (rules U5, F4, K13). Jobs that have moved together keep
+    their order (rule F11).
     """
     pushes, latest = plain_pushes(history), {}
     for run in history.runs:
         if is_ordered(run.spec) and run.token in pushes:
             number, push = pushes[run.token]
+            moves = history.moves_of(run.token, before=run.started)
+            if history.is_live and len(moves) > 1:
+                continue  # the ledger does not show with which jobs it has moved
             if joined := joined_at(history, push, run.started):
-                position, group = (joined, number, run.token), group_of(run.spec)
+                position = joined, number, run.token
+                group = group_of(run.spec), group_of(history.specs[run.token]), moves
                 latest[group] = max(latest.get(group, position), position)
                 yield position == latest[group], f"{run.token} after {latest[group][2]} in {group}"
 
@@ -54,11 +59,18 @@ def due_times(history):
         for run in history.runs_by_token[token]:
             reviving = ["retry", "cancel"] if run.is_undoing else ["retry"]  # rule S19
             if since and not history.may_have(reviving, token, since, run.started):
-                if not is_ordered(spec) and not spec.get("hangs"):
+                # Rule F11: if it was admitted again, it has the time of its push.
+                is_unknown = since != push["at"] and history.moves_of(token, since, run.started)
+                if not is_ordered(spec) and not spec.get("hangs") and not is_unknown:
                     due[run] = since, number
             is_retried = run.outcome in ("raise", "revise") and not spec["options"]["backoff"]
             since = run.ended if is_retried or run.outcome == "release" else None
     return due
+
+
+def arrived_at(history, run, since):
+    """Returns from when a job that was due at `since` waited in the queue of its run."""
+    return max([since, *history.moves_of(run.token, before=run.started)])
 
 
 def admitted_with(history, run, runs):
@@ -72,7 +84,7 @@ def admitted_with(history, run, runs):
 
 def overtakers(history, waiting, since):
     """Returns the runs of its queue that started while the job of `waiting` could have."""
-    queue = waiting.spec["options"]["queue"]
+    queue, since = waiting.spec["options"]["queue"], arrived_at(history, waiting, since)
     runs = [run for run in history.runs if run.spec["options"]["queue"] == queue]
 
     def had_no_slot(run):
@@ -93,6 +105,7 @@ def may_need_admission(history, run):
 
 def needs_admission(history, run, since):
     """Returns None if the ledger cannot tell, because the job's rules changed while it waited."""
+    since = arrived_at(history, run, since)
     is_limited = any(
         limit.first < since and run.started < limit.last and run in limit.runs
         for limit in history.limits
@@ -156,14 +169,16 @@ def check_priority(history):
 def check_due_order(history):
     """Equally urgent jobs of a group, or without one, start as they became due (rules C1, U2).
 
-    Jobs that need an admission take turns with those that do not.
+    Jobs that need an admission take turns with those that do not. Moved jobs keep their order among
+    themselves (rule F11).
     """
     if history.is_live:
         return
     due = due_times(history)
     admission = {run: needs_admission(history, run, due[run][0]) for run in due}
     due = {run: due[run] for run in due if admission[run] is not None}
-    kind = {run: (group_of(run.spec), priority(run), admission[run]) for run in due}
+    moves = {run: history.moves_of(run.token, due[run][0], run.started) for run in due}
+    kind = {run: (group_of(run.spec), priority(run), admission[run], moves[run]) for run in due}
     for waiting, (since, _) in due.items():
         runs = [
             run for run in overtakers(history, waiting, since) if kind.get(run) == kind[waiting]
