@@ -364,7 +364,7 @@ static const char *const operations[] = {
     "jobqueue_change_queue('q', 'r', false, false, '{later,reserved}', '{0,0}', '{0,0}')",
     "jobqueue_attachments('q', 'later', NULL, 0, 0, '{a,b}', '{x,NULL}', true, NULL, true)",
     "jobqueue_push_single('x', 'q', 'n', 1, 19, 0, 'k', NULL, '1', 0)",
-    "jobqueue_clear('q', 100)",
+    "jobqueue_clear('q', 100, false)",
     "jobqueue_queue_counts('q')",
     "jobqueue_get_activity(3, 'q', 0, 1000, 9000000000000)",
     "jobqueue_worker_reservations('w')",
@@ -373,7 +373,7 @@ static const char *const operations[] = {
     "jobqueue_rescue_orphans(100, 0)",
     "jobqueue_poll('{q}', '{}', '{}', '{}', '{}', NULL, 0, -1)",
     ("jobqueue_exchange('w', 3600000, '{2}', '{1}', NULL, NULL, NULL, NULL, NULL, NULL, "
-     "NULL, NULL, "
+     "NULL, NULL, NULL, NULL, "
      "'{q}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
     "jobqueue_done('reserved', 'w', 2, 1, 60000, 1, 'result', 'history')",
     LIST("0", "'q'"),
