@@ -150,7 +150,7 @@ class ServerMeter:
     """Counts the traffic through `dsn`, and asks the server for its work."""
 
     QUERIES = {
-        "redis": """EVAL "return redis.call('INFO', 'stats'):match('commands_processed:(%d+)')" 0""",
+        "redis": """EVAL "return redis.call('INFO'):match('commands_processed:(%d+)')" 0""",
         "postgres": "SELECT sum(shared_blks_hit + shared_blks_read) FROM pg_stat_statements;",
         # HANDLER_READ_RND_NEXT includes the rows of this query, which `overhead` removes.
         "mariadb": "SELECT SUM(variable_value) FROM information_schema.global_status "

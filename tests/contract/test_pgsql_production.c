@@ -359,7 +359,8 @@ static const char *const operations[] = {
     "jobqueue_has_ended('later')",
     "jobqueue_cancel('{later}', 1, 11, NULL, NULL, NULL, '{0}', false, false, false, false, false)",
     "jobqueue_update_jobs('{dead}', 0, 16, false, false, true, NULL, NULL, NULL, NULL)",
-    "jobqueue_update_jobs('{dead,later,reserved}', 1, 63, false, false, false, NULL, NULL, NULL, NULL)",
+    "jobqueue_update_jobs('{dead,later,reserved}', 1, 63, false, false, false, "
+    "NULL, NULL, NULL, NULL)",
     "jobqueue_update_jobs('{later}', 2, 2, false, false, false, NULL, NULL, NULL, NULL)",
     "jobqueue_change_queue('q', 'r', false, false, '{later,reserved}', '{0,0}', '{0,0}')",
     "jobqueue_attachments('q', 'later', NULL, 0, 0, '{a,b}', '{x,NULL}', true, NULL, true)",

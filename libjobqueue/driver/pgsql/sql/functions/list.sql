@@ -22,7 +22,8 @@ END $$;
 -- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the current
 -- reservation, so it is added here.
 CREATE OR REPLACE FUNCTION @.job_info(
-    seqs bigint[], ranks int[], times bigint[], keys_only boolean, omits_large boolean, now_ms bigint
+    seqs bigint[], ranks int[], times bigint[], keys_only boolean, omits_large boolean,
+    now_ms bigint
 ) RETURNS TABLE (
     queue text, state int, rank smallint, available_at bigint, id text, name text, version int,
     unique_key bytea, deliveries bigint, failures bigint, crashes bigint, releases bigint,
