@@ -8,12 +8,14 @@
 #include <jobqueue/sys/array.h>
 #include <string.h>
 
+#include "core/backlog.h"
 #include "core/job/job_error.h"
 #include "core/job/origin.h"
 #include "payload/arguments.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/rng.h"
 #include "util/str.h"
 
 enum {
@@ -21,8 +23,13 @@ enum {
     HEADER_MAX = 8192,
     ARGUMENTS_MAX_BYTES = 2048,
     KEPT_NAMES = (JOBQ_NAMES_PER_QUEUE + 1) * (JOBQ__ACTIVITY_RETENTION_MS / JOBQ__NAME_PERIOD_MS),
+    /* In a process that uses more queues than this, almost every job could cause a first trim. That
+     * of each further queue follows a random number of its attempts instead. */
+    PROMPTLY_TRIMMED_QUEUES = 16,
+    FIRST_TRIM_MAX_ATTEMPTS = 200,
     /* A process that ends sooner never counts its queues. */
     FIRST_SAMPLE_MS = 5000,
+    SAMPLE_PAUSE_FACTOR = 4, /* the pause after a step of counting, relative to the step */
     /* Counting takes time in proportion to the backlog, and may use one part in this many. */
     SAMPLE_BUDGET_DIVISOR = 200
 };
@@ -39,6 +46,14 @@ typedef struct {
     char failure[JOBQ_ID_SIZE + JOBQ__JOB_ERROR_CLASS_MAX + 1];
 } name_entries;
 
+/* The current or latest sample of a queue's backlog. */
+typedef struct {
+    jobq__backlog_count count;
+    bool is_counting;
+    bool was_empty;                         /* according to a recent entry */
+    int64_t started_ms, store_ms, spent_us; /* the start on both clocks, and the time used */
+} backlog_sample;
+
 struct jobq__queue_activity {
     jobq_slice name;
     jobq__history_buffer history;
@@ -49,6 +64,8 @@ struct jobq__queue_activity {
     jobq__arena labels;
     /* The weight of each kind that may still be written before the queue is trimmed again. */
     int64_t until_trim[JOBQ_ARRAY_LENGTH(kept_weight)];
+    int64_t attempts_before_trim;
+    backlog_sample sample;
     int64_t sample_at_ms; /* monotonic; 0 if the backlog is not sampled */
 };
 
@@ -160,6 +177,8 @@ static jobq__queue_activity *find_queue(jobq__activity *activity, jobq_slice nam
     memmove(queues + i + 1, queues + i, (activity->count++ - i) * size);
     queue->name = jobq__slice(memcpy(queue + 1, name.p, name.n), name.n);
     queues[i] = queue;
+    if (activity->count > PROMPTLY_TRIMMED_QUEUES)
+        queue->attempts_before_trim = (int64_t)(jobq__rng_u64() % FIRST_TRIM_MAX_ATTEMPTS);
     return queue;
 }
 
@@ -242,6 +261,7 @@ void jobq__activity_add(jobq__activity *activity, const jobq__ended_attempt *att
     if (!queue)
         return;
     activity->now_ms = attempt->ended_at_ms;
+    queue->attempts_before_trim--;
     count_name(queue, attempt, is_done, is_failure);
     if (is_done) {
         const jobq__ended_attempt summary = summarize(activity, attempt);
@@ -359,7 +379,8 @@ int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
         collect_entries(activity->queues[i], &entries);
     rc = jobq__activity_write(store, &entries);
     for (size_t i = 0; i < activity->count && rc == 0; i++)
-        rc = trim_queue(activity->queues[i], store, activity->now_ms);
+        if (activity->queues[i]->attempts_before_trim <= 0)
+            rc = trim_queue(activity->queues[i], store, activity->now_ms);
     /* record_backlog does this too, but not in a process that ends within seconds. */
     if (rc == 0 && activity->period != activity->now_ms / JOBQ__NAME_PERIOD_MS)
         for (size_t i = 0; i < sizeof(untrimmed) && rc == 0; i++)
@@ -381,32 +402,72 @@ void jobq__activity_free(jobq__activity *activity)
 
 /* ---- backlog --------------------------------------------------------------------------------- */
 
-/* Of a queue's workers, only the first in each minute counts the jobs. It also deletes expired
- * entries, including those of queues that no longer have a worker. An empty queue is cheap to count
- * again, so it is recorded only as often as readers need. */
-static void record_backlog(jobq__store *store, jobq_slice queue, jobq_batch *batch)
+/* Of a queue's workers, only the first in each minute counts the jobs. */
+static void begin_sample(backlog_sample *sample, jobq__store *store, jobq_slice queue,
+                         int64_t mono_ms)
 {
-    jobq_activity entry = {.kind = JOBQ__ACTIVITY_BACKLOG,
-                           .queue = queue,
-                           .label = {"", 0},
-                           .weight = 1,
-                           .data = {"", 0}};
-    jobq_activity_range range = {.kind = entry.kind, .queue = queue, .weight = 1, .out = batch};
-    jobq_counts counts = {0};
-    int rc = jobq__store_now(store, &entry.at_ms);
+    jobq_batch batch = {0};
+    jobq_activity_range range = {
+        .kind = JOBQ__ACTIVITY_BACKLOG, .queue = queue, .weight = 1, .out = &batch};
+    int64_t minute_ms;
 
-    entry.at_ms = entry.at_ms / MINUTE_MS * MINUTE_MS;
-    range.from_ms = entry.at_ms - (int64_t)(JOBQ__BACKLOG_GAP_MINUTES - 1) * MINUTE_MS;
-    if (rc < 0 || jobq__store_read_activity(store, &range) < 0 ||
-        (range.entries && range.entries->at_ms == entry.at_ms) ||
-        jobq__store_counts(store, queue, &counts) < 0)
+    *sample = (backlog_sample){.started_ms = mono_ms};
+    if (jobq__store_now(store, &sample->store_ms) < 0)
         return;
-    entry.peak = counts.ready + counts.delayed + counts.blocked + counts.reserved;
-    if (entry.peak == 0 && range.entries && range.entries->peak == 0)
+    minute_ms = sample->store_ms / MINUTE_MS * MINUTE_MS;
+    range.from_ms = minute_ms - (int64_t)(JOBQ__BACKLOG_GAP_MINUTES - 1) * MINUTE_MS;
+    if (jobq__store_read_activity(store, &range) == 0) {
+        sample->was_empty = range.entries && range.entries->peak == 0;
+        sample->is_counting = !range.entries || range.entries->at_ms != minute_ms;
+        sample->count.total = sample->is_counting ? 0 : range.entries->peak;
+    }
+    jobq__batch_free(&batch);
+}
+
+/* An empty queue is cheap to count again, so it is recorded only as often as readers need. This
+ * also deletes expired entries, including those of queues without a worker. */
+static void record_backlog(jobq__store *store, const jobq__queue_activity *queue, int64_t mono_ms)
+{
+    const backlog_sample *sample = &queue->sample;
+    const int64_t store_ms = sample->store_ms + (mono_ms - sample->started_ms);
+    const jobq_activity entry = {.kind = JOBQ__ACTIVITY_BACKLOG,
+                                 .queue = queue->name,
+                                 .label = {"", 0},
+                                 .at_ms = store_ms / MINUTE_MS * MINUTE_MS,
+                                 .weight = 1,
+                                 .peak = sample->count.total,
+                                 .data = {"", 0}};
+    int rc;
+
+    if (entry.peak == 0 && sample->was_empty)
         return;
     rc = jobq__store_add_activity(store, &entry, 1);
     for (int kind = 0; kind < JOBQ__ACTIVITY_KINDS && rc == 0; kind++)
         rc = delete_expired(store, (uint8_t)kind, entry.at_ms);
+}
+
+/* A caller that comes late, such as a worker between two long jobs, takes several steps. */
+static void continue_sample(jobq__queue_activity *queue, jobq__store *store, int64_t mono_ms)
+{
+    const int64_t late_ms = mono_ms > queue->sample.started_ms ? mono_ms - queue->sample_at_ms : 0;
+    const int64_t end_ms = jobq__clock_mono_ms() + late_ms / SAMPLE_BUDGET_DIVISOR;
+    int rc;
+
+    do
+        rc = jobq__backlog_count_step(&queue->sample.count, store, queue->name);
+    while (rc > 0 && jobq__clock_mono_ms() < end_ms);
+    queue->sample.is_counting = rc > 0;
+    if (rc == 0)
+        record_backlog(store, queue, mono_ms);
+}
+
+static int64_t next_sample_ms(const backlog_sample *sample, int64_t mono_ms, int64_t step_us)
+{
+    const int64_t pause_ms = sample->spent_us * SAMPLE_BUDGET_DIVISOR / 1000;
+
+    if (sample->is_counting)
+        return mono_ms + 1 + (1 + SAMPLE_PAUSE_FACTOR) * step_us / 1000;
+    return sample->started_ms + (pause_ms > MINUTE_MS ? pause_ms : MINUTE_MS);
 }
 
 int64_t jobq__activity_sample_backlog(jobq__activity *activity, jobq__store *store,
@@ -414,8 +475,7 @@ int64_t jobq__activity_sample_backlog(jobq__activity *activity, jobq__store *sto
 {
     jobq__queue_activity *state = find_queue(activity, queue);
     struct jobq_error saved;
-    jobq_batch batch = {0};
-    int64_t start_ms, pause_ms;
+    int64_t start_us, step_us;
 
     if (!state)
         return mono_ms + MINUTE_MS;
@@ -423,12 +483,24 @@ int64_t jobq__activity_sample_backlog(jobq__activity *activity, jobq__store *sto
         state->sample_at_ms = mono_ms + FIRST_SAMPLE_MS;
     if (mono_ms < state->sample_at_ms)
         return state->sample_at_ms;
-    start_ms = jobq__clock_mono_ms();
+    start_us = jobq__clock_mono_us();
     jobq__error_save(&saved);
-    record_backlog(store, queue, &batch);
+    if (!state->sample.is_counting)
+        begin_sample(&state->sample, store, queue, mono_ms);
+    if (state->sample.is_counting)
+        continue_sample(state, store, mono_ms);
     jobq__error_restore(&saved);
-    jobq__batch_free(&batch);
-    pause_ms = (jobq__clock_mono_ms() - start_ms) * SAMPLE_BUDGET_DIVISOR;
-    state->sample_at_ms = mono_ms + (pause_ms > MINUTE_MS ? pause_ms : MINUTE_MS);
+    step_us = jobq__clock_mono_us() - start_us;
+    activity->sample_steps++;
+    state->sample.spent_us += step_us;
+    state->sample_at_ms = next_sample_ms(&state->sample, mono_ms, step_us);
     return state->sample_at_ms;
+}
+
+bool jobq__activity_has_backlog(const jobq__activity *activity, jobq_slice queue)
+{
+    size_t i;
+
+    return search(activity->queues, activity->count, queue_name_at, queue, &i) &&
+           activity->queues[i]->sample.count.total > 0;
 }

@@ -199,17 +199,19 @@ int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms)
 }
 
 int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store *store,
-                                      const jobq_slice *queues, size_t count)
+                                      const jobq_slice *queues, size_t count, bool one_step)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
     int64_t next_ms = now_ms + MINUTE_MS;
 
     reset_after_fork(buffer);
     for (size_t i = 0; i < count; i++) {
+        const int64_t steps = buffer->activity.sample_steps;
         const int64_t due_ms =
             jobq__activity_sample_backlog(&buffer->activity, store, queues[i], now_ms);
 
-        if (jobq__clock_mono_ms() - now_ms > SAMPLING_MAX_MS)
+        if (buffer->activity.sample_steps > steps &&
+            (one_step || jobq__clock_mono_ms() - now_ms > SAMPLING_MAX_MS))
             return now_ms;
         next_ms = due_ms < next_ms ? due_ms : next_ms;
     }

@@ -43,9 +43,10 @@ void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
 void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended_attempt *attempt,
                                  jobq_outcome outcome, const jobq__disposition *disposition);
 /* Calls jobq__activity_sample_backlog for each queue, and returns the earliest result. It stops
- * after a queue that took long, so that the caller is not held up for all of them in a row. */
+ * after a queue that took long, or with `one_step` after the first that was due, so that the caller
+ * is not held up for all of them in a row. */
 int64_t jobq__metrics_sample_backlogs(jobq__metrics_buffer *buffer, jobq__store *store,
-                                      const jobq_slice *queues, size_t count);
+                                      const jobq_slice *queues, size_t count, bool one_step);
 /* Returns how long a job had been ready when it was delivered at `now_ms`. */
 int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms);
 /* Returns the monotonic time of the next flush, or 0 if the buffer is empty. */

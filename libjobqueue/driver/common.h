@@ -69,6 +69,7 @@ static inline jobq_slice jobq__running_bytes(const jobq_exchange *x)
     X(driver, list_reserved, void *store, jobq_slice worker, jobq_batch *out)        \
     X(driver, workers, void *store, jobq_batch *out)                                 \
     X(driver, wait, void *store, const jobq_wait *params)                            \
+    X(driver, watch, void *store, jobq_watch *watch)                                 \
     X(driver, maintain, void *store, jobq_maintenance *params)                       \
     X(driver, find, void *store, jobq_slice queue, jobq_slice id, bool omits_large,  \
       jobq_batch *out)                                                               \

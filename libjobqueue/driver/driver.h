@@ -61,6 +61,7 @@ int jobq__store_workers(jobq__store *store, jobq_batch *out); /* live workers */
 /* Live workers, and workers whose lease has expired but which still hold jobs. */
 int jobq__store_leases(jobq__store *store, jobq_batch *out);
 int jobq__store_wait(jobq__store *store, const jobq_wait *w);
+int jobq__store_watch(jobq__store *store, jobq_watch *w);
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *m);
 /* Searches all queues if `queue` is absent. */
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
@@ -88,6 +89,7 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r);
 /* Requires a driver whose tx_dialect has `identify`. */
 int jobq__store_identify(jobq__store *store, jobq_database *database);
 int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out);
+int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page); /* optional */
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r);
 /* Each job has an id, a name and a lane, which are followed by a NUL. */
 int jobq__store_peek(jobq__store *store, jobq_peek *p);

@@ -364,6 +364,19 @@ enum {
     JOBQ_WAIT_CONTROL = 3 /* the control version may have changed */
 };
 
+/* Finds those of many queues that have work, at a cost that does not grow with the number of idle
+ * ones. driver/watch.h has the functions that set the output. */
+typedef struct {
+    jobq_slice worker;
+    const jobq_slice *queues; /* distinct, and sorted by jobq__slice_compare */
+    size_t count;
+    uint64_t hash; /* of the names; a driver may keep state for the latest list */
+    /* Output: */
+    bool *has_work;   /* per queue: it has a ready job, or needs a round now or soon */
+    bool is_due;      /* some of that work can be done now */
+    int64_t timer_ms; /* monotonic time at which further work can be done; 0 = not known */
+} jobq_watch;
+
 /* Blocks until one of the queues may have a ready job, or for another JOBQ_WAIT_* reason. */
 typedef struct {
     const jobq_slice *queues;
@@ -376,6 +389,9 @@ typedef struct {
      * queue_count is 0, other jobs do not end the wait, and `queues` points to this job's queue or
      * is NULL if that is unknown. */
     jobq_slice job;
+    /* Unless NULL, the wait is for these queues, and has neither `queues` nor `job`. If it sets
+     * `is_due`, the output is as current as after a call of `watch`. */
+    jobq_watch *watch;
 } jobq_wait;
 
 /* Makes due delayed jobs ready, rescues jobs of expired workers and purges expired data. */
@@ -463,6 +479,27 @@ typedef struct {
     int64_t oldest_ready_at_ms; /* when the oldest ready job became ready; 0 = none */
     int64_t now_ms;
 } jobq_counts;
+
+enum {
+    JOBQ_BACKLOG_READY,
+    JOBQ_BACKLOG_DELAYED,
+    JOBQ_BACKLOG_BLOCKED,
+    JOBQ_BACKLOG_OTHER, /* reserved and rescued jobs, which are few and form a single page */
+    JOBQ_BACKLOG_PARTS
+};
+
+/* Counts the next page of one part of a queue's waiting and reserved jobs. */
+typedef struct {
+    jobq_slice queue;
+    int part; /* JOBQ_BACKLOG_* */
+    int64_t limit;
+    /* The position after which the page starts, initially -1 and an empty lane. The driver moves it
+     * to the page's last job, and allocates the lane in `out`. */
+    int64_t rank, time, seq;
+    jobq_slice lane;
+    jobq_batch *out;
+    int64_t count; /* output */
+} jobq_backlog_page;
 
 enum {
     JOBQ_UPDATE_RETRY,  /* dead jobs become ready or blocked, with reset counters */
@@ -936,6 +973,7 @@ typedef struct jobq_driver {
     /* Lists the workers that are alive or still have reserved jobs (jobq_batch_add_worker). */
     int (*workers)(void *store, jobq_batch *out);
     int (*wait)(void *store, const jobq_wait *w); /* JOBQ_WAIT_* or an error */
+    int (*watch)(void *store, jobq_watch *w);
     int (*maintain)(void *store, jobq_maintenance *m);
     /* Finds a job in `queue`, or in any queue if that is absent. May return JOBQ_ENOTFOUND. */
     int (*find)(void *store, jobq_slice queue, jobq_slice id, bool omits_large, jobq_batch *out);
@@ -982,6 +1020,8 @@ typedef struct jobq_driver {
     /* Required with tx_statement: lists the queues whose journal has a message with an id. Sets
      * only `queue`. */
     int (*deferred_queues)(void *store, jobq_batch *out);
+    /* Required if `counts` takes longer the more jobs there are. */
+    int (*count_backlog)(void *store, jobq_backlog_page *page);
 } jobq_driver;
 
 #endif

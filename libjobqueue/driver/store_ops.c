@@ -586,6 +586,14 @@ int jobq__store_wait(jobq__store *store, const jobq_wait *w)
     return rc ? rc : store->driver->wait(store->handle, w);
 }
 
+int jobq__store_watch(jobq__store *store, jobq_watch *w)
+{
+    const int rc = CALL_DRIVER(store, watch, w);
+
+    store->cache.key = jobq__slice(NULL, 0); /* as in jobq__store_wait */
+    return rc;
+}
+
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *m)
 {
     const int rc = CALL_DRIVER(store, maintain, m);
@@ -802,6 +810,12 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r)
 int jobq__store_identify(jobq__store *store, jobq_database *database)
 {
     return CALL_DRIVER(store, tx_dialect->identify, database);
+}
+
+int jobq__store_count_backlog(jobq__store *store, jobq_backlog_page *page)
+{
+    page->count = 0;
+    return CALL_DRIVER(store, count_backlog, page);
 }
 
 int jobq__store_deferred_queues(jobq__store *store, jobq_batch *out)

@@ -751,21 +751,37 @@ static void register_handlers(const pool *p)
     jobq_conf_free(conf);
 }
 
+enum { IDLE_QUEUES = 100 };
+
+/* The idle queues come first, because a worker fetches from its first queue if none has work. */
+static size_t list_queues(const pool *p, const char **queues)
+{
+    static char idle[IDLE_QUEUES][16];
+    size_t count = 0;
+
+    for (int i = 0; p->has_idle_queues && i < IDLE_QUEUES; i++) {
+        snprintf(idle[i], sizeof(idle[i]), "idle%d", i);
+        queues[count++] = idle[i];
+    }
+    for (size_t i = 0; i < 4 && p->queues[i]; i++)
+        queues[count++] = p->queues[i];
+    if (!p->queues[0])
+        queues[count++] = "default";
+    return count;
+}
+
 /* Returns the worker's exit code, 99 if it cannot be created, or 100 minus a negative error
  * code. */
 static int run_worker(const pool *p, const char *options)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
     jobq_worker_hooks hooks = {.size = sizeof(hooks), .after_fork_child = startup_hook(p)};
-    const char *default_queues[] = {"default"}, *const *queues = default_queues;
-    size_t count = 1;
+    const char *queues[4 + IDLE_QUEUES];
+    const size_t count = list_queues(p, queues);
     int code;
 
     jobq_queue *queue = p->queue;
 
-    if (p->queues[0])
-        for (queues = p->queues, count = 0; count < 4 && queues[count]; count++)
-            ;
     set_options(conf, "output=jobs timeout=3600");
     set_options(conf, options);
     current_pool = p;

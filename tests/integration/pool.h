@@ -41,6 +41,7 @@ typedef struct {
     jobq_queue *queue;              /* the test's own handle */
     int64_t clock_skew_ms;          /* offset added to the worker's wall clock */
     const char *queues[4];          /* queues to serve; "default" if empty */
+    bool has_idle_queues;           /* serve 100 further queues (rule C15) */
     pid_t pid;                      /* the master, which leads its own process group */
     pid_t known[64];                /* every process of the pool seen so far */
     size_t known_count;

@@ -83,6 +83,15 @@ static void test_grouped_jobs_run_once_during_slot_migration(void **state)
     expect_jobs_run_once_during_slot_migration(*state, "group=tenant");
 }
 
+/* Rules K2, C15. */
+static void test_worker_with_many_queues_follows_slot_migration(void **state)
+{
+    fixture *f = *state;
+
+    f->pool.has_idle_queues = true;
+    expect_jobs_run_once_during_slot_migration(f, NULL);
+}
+
 /* The node that owns the queue is killed and restarts with all acknowledged writes. Rule K2. */
 static void test_jobs_survive_node_restart(void **state)
 {
@@ -131,6 +140,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_jobs_run_once_during_slot_migration, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_grouped_jobs_run_once_during_slot_migration, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_worker_with_many_queues_follows_slot_migration, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_jobs_survive_node_restart, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_control_reaches_workers, set_up, tear_down),

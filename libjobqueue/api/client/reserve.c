@@ -477,7 +477,7 @@ static int reserve_job(reserve_context *ctx)
     jobq__queue_flush_due_metrics(ctx->queue);
     if (rc == 0 && jobq__store_is_open(ctx->queue->store))
         jobq__metrics_sample_backlogs(&ctx->queue->metrics, ctx->queue->store, ctx->queues,
-                                      ctx->count);
+                                      ctx->count, /* one_step */ false);
     ctx->maintained = jobq__clock_mono_ms() >= ctx->queue->maintain_at_mono_ms;
     rc = rc == 0 && ctx->maintained ? run_maintenance(ctx) : rc;
     rc = rc < 0 ? rc : fetch_deliverable_job(ctx);

@@ -56,5 +56,6 @@ const jobq_driver jobq__mysql_driver = {
     .tx_statement = jobq__mysql_tx_statement,
     .tx_dialect = &jobq__mysql_tx_dialect,
     .deferred_queues = jobq__mysql_deferred_queues,
+    .count_backlog = jobq__mysql_count_backlog,
     JOBQ__OPERATION_LIST(JOBQ__OPERATION_MEMBER, mysql) /* push, exchange, ... */
 };

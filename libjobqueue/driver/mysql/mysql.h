@@ -299,6 +299,8 @@ typedef struct {
 } mysql_poll;
 int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t queue_count,
                             mysql_poll *out);
+/* watch.c: sets the output of `context`, a jobq_watch. */
+int jobq__mysql_find_work(mysql_store *store, void *context);
 
 /* Makes the status say that the coordinator has work now. */
 static inline void mark_due(jobq_queue_status *status, int64_t now_ms)
@@ -325,6 +327,7 @@ void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int
 extern const jobq_driver jobq__mysql_driver;
 
 int jobq__mysql_diagnose(void *handle, jobq_diagnose_params *report);
+int jobq__mysql_count_backlog(void *handle, jobq_backlog_page *page);
 int jobq__mysql_deferred_queues(void *handle, jobq_batch *out);
 extern const jobq_tx_dialect jobq__mysql_tx_dialect;
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params);

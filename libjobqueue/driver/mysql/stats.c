@@ -3,6 +3,7 @@
  * Counts the jobs of a queue and lists the queues.
  */
 #include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/stats.sql.inc"
 
 /* Fetching the next queue name is one index lookup. Fetching a page of names saves round trips, but
@@ -34,6 +35,26 @@ int jobq__mysql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 {
     return jobq__mysql_run_operation(handle, MYSQL_NEEDS_SERVER_START, count_jobs,
                                      &(count_call){queue, counts_out});
+}
+
+static int count_backlog(mysql_store *store, void *context)
+{
+    static const int states[JOBQ_BACKLOG_PARTS] = {SQL_STATE_READY, SQL_STATE_DELAYED,
+                                                   SQL_STATE_BLOCKED};
+    jobq_backlog_page *page = context;
+    jobq__sql_rows *rows;
+    const int rc = jobq__mysql_select(
+        store, page->part == JOBQ_BACKLOG_OTHER ? SQL_BACKLOG_OTHER : SQL_BACKLOG_PAGE,
+        ARGS(bytes_arg(page->queue), int_arg(states[page->part]), int_arg(page->limit),
+             bytes_arg(page->lane), int_arg(page->rank), int_arg(page->time), int_arg(page->seq)),
+        &rows);
+
+    return rc ? rc : jobq__sql_read_backlog_page(rows, page);
+}
+
+int jobq__mysql_count_backlog(void *handle, jobq_backlog_page *page)
+{
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, count_backlog, page);
 }
 
 int jobq__mysql_queues(void *handle, jobq_batch *out)

@@ -27,12 +27,31 @@ typedef struct {
     int result;        /* JOBQ_WAIT_TIMEOUT if there is no reason to end the wait */
 } poll_state;
 
+static bool has_queues(const jobq_wait *w)
+{
+    return w->queue_count > 0 || w->watch;
+}
+
+static int poll_watch(mysql_store *store, jobq_watch *watch, mysql_poll *found)
+{
+    int rc = jobq__mysql_poll_queues(store, NULL, 0, found);
+    int64_t timer_in_ms;
+
+    rc = rc ? rc : jobq__mysql_find_work(store, watch);
+    found->any_ready = watch->is_due;
+    timer_in_ms = watch->timer_ms - jobq__clock_mono_ms();
+    if (watch->timer_ms && (found->due_in_ms < 0 || timer_in_ms < found->due_in_ms))
+        found->due_in_ms = timer_in_ms > 0 ? timer_in_ms : 0;
+    return rc;
+}
+
 static int poll_once(mysql_store *store, void *context)
 {
     poll_state *state = context;
     const jobq_wait *w = state->w;
     mysql_poll found = {0};
-    int rc = jobq__mysql_poll_queues(store, w->queues, w->queue_count, &found);
+    int rc = w->watch ? poll_watch(store, w->watch, &found)
+                      : jobq__mysql_poll_queues(store, w->queues, w->queue_count, &found);
     bool has_jobs = found.any_ready || found.any_needs_round;
 
     if (rc == 0 && !has_jobs && w->job.p) {
@@ -41,7 +60,7 @@ static int poll_once(mysql_store *store, void *context)
     }
     if (rc < 0)
         return rc;
-    state->due_in_ms = w->queue_count > 0 ? found.due_in_ms : -1;
+    state->due_in_ms = has_queues(w) ? found.due_in_ms : -1;
     if (has_jobs || state->due_in_ms == 0)
         state->result = JOBQ_WAIT_JOBS;
     else if (w->control_version && found.control_version != *w->control_version)
@@ -84,9 +103,9 @@ static bool is_known_empty(const mysql_store *store, const jobq_wait *w)
     const int64_t age_us = jobq__clock_mono_us() - store->found_empty.at_us;
 
     return !w->job.p && store->found_empty.at_us != 0 && age_us <= EMPTY_RESULT_VALID_US &&
-           store->found_empty.queues_hash ==
-               (uint64_t)jobq__sql_hash_queues(w->queues, w->queue_count,
-                                               /* include_internal */ false) &&
+           (w->watch || store->found_empty.queues_hash ==
+                            (uint64_t)jobq__sql_hash_queues(w->queues, w->queue_count,
+                                                            /* include_internal */ false)) &&
            (!w->control_version || *w->control_version == store->found_empty.control_version);
 }
 
@@ -134,7 +153,7 @@ int jobq__mysql_wait(void *handle, const jobq_wait *w)
     const int64_t deadline_us = jobq__clock_mono_us() + timeout_ms * 1000;
     /* The last exchange reserved nothing although jobs were ready or due. A poll would report them
      * again at once, so the wait sleeps first. */
-    const bool contended = store->contended && w->queue_count > 0;
+    const bool contended = store->contended && has_queues(w);
     bool known_empty = !contended && is_known_empty(store, w);
 
     for (bool skip_poll = contended || known_empty;; skip_poll = known_empty = false) {

@@ -77,5 +77,6 @@ const jobq_driver jobq__pgsql_driver = {
     .tx_statement = jobq__pgsql_tx_statement,
     .tx_dialect = &jobq__pgsql_tx_dialect,
     .deferred_queues = jobq__pgsql_deferred_queues,
+    .count_backlog = jobq__pgsql_count_backlog,
     JOBQ__OPERATION_LIST(JOBQ__OPERATION_MEMBER, pgsql) /* push, exchange, ... */
 };

@@ -24,7 +24,7 @@ enum {
     PG_QUEUE_MAX = 129, /* bytes in a queue name, including the prefix of an internal queue */
     PG_SCHEMA_MAX = 63,
     PG_CACHED_QUEUES = 64,
-    PG_MAX_STATEMENTS = 64, /* more than the number of queries */
+    PG_MAX_STATEMENTS = 80, /* more than the number of queries */
     PG_MAX_WAKEUPS = 32
 };
 
@@ -133,6 +133,8 @@ typedef struct pgsql_store {
     int64_t listener_hash;       /* of the registered queues */
     int64_t registered_us;
     int64_t wait_ended_us;
+    uint64_t watch_hash;    /* of the watch whose queues are registered */
+    int64_t watch_renew_us; /* when to register them again; 0 = not registered */
     /* wait.c: when the last exchange found its queues empty, a hash of their names, and when their
      * next delayed job is due. The queues count as empty until a notification arrives. */
     int64_t empty_us; /* 0 = not known */
@@ -337,6 +339,7 @@ void jobq__pgsql_add_running(pgsql_params *args, const jobq_lease_token *running
 /* ---- the operations of jobq_driver ----------------------------------------------------------- */
 
 int jobq__pgsql_diagnose(void *store, jobq_diagnose_params *report);
+int jobq__pgsql_count_backlog(void *store, jobq_backlog_page *page);
 int jobq__pgsql_deferred_queues(void *store, jobq_batch *out);
 extern const jobq_tx_dialect jobq__pgsql_tx_dialect;
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params);

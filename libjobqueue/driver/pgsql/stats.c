@@ -16,6 +16,24 @@ int jobq__pgsql_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_counts(&rows.base, counts_out));
 }
 
+int jobq__pgsql_count_backlog(void *store, jobq_backlog_page *page)
+{
+    static const char *const parts[JOBQ_BACKLOG_PARTS] = {"ready", "delayed", "blocked", "other"};
+    pgsql_params args = {0};
+    pgsql_rows rows;
+    int rc;
+
+    jobq__pgsql_add_text(&args, page->queue);
+    jobq__pgsql_add_text(&args, jobq__slice_text(parts[page->part]));
+    jobq__pgsql_add_int(&args, page->limit);
+    jobq__pgsql_add_bytes(&args, page->lane);
+    jobq__pgsql_add_int(&args, page->rank);
+    jobq__pgsql_add_int(&args, page->time);
+    jobq__pgsql_add_int(&args, page->seq);
+    rc = jobq__pgsql_call(store, SQL_COUNT_BACKLOG, &args, PG_SAFE_TO_RETRY, &rows);
+    return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_backlog_page(&rows.base, page));
+}
+
 static int list_queues(pgsql_store *store, const char *sql, jobq_batch *out)
 {
     pgsql_rows rows;

@@ -19,6 +19,7 @@
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
+#include "driver/watch.h"
 #include "util/clock.h"
 #include "util/hash.h"
 #include "util/platform.h"
@@ -27,6 +28,7 @@ enum { JOB_PREFIX = '\x02' };    /* no queue name starts with this byte */
 enum { JOB_CHECK_US = 1000000 }; /* an awaited job can finish without a notification */
 enum {
     REGISTRATION_TTL_MS = 60000,      /* lifetime of a registration */
+    WATCH_TTL_MS = 600000,            /* likewise for the queues of a watch */
     RENEW_MARGIN_US = 35000000,       /* renew it when less than this remains */
     MAX_CHECK_INTERVAL_US = 30000000, /* maximum interval between checks */
     EMPTY_VALID_US = 20000000,        /* how long an exchange's "empty" result is trusted */
@@ -72,6 +74,72 @@ void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *exchan
     store->empty_hash = jobq__sql_hash_queues(exchange->queues, exchange->queue_count,
                                               /* include_internal */ false);
     store->empty_due_us = to_monotonic_us(next_delayed_ms, exchange->now_ms);
+}
+
+/* ---- watches --------------------------------------------------------------------------------- */
+
+static bool must_register_watch(const pgsql_store *store, const jobq_watch *watch)
+{
+    return watch && store->listening &&
+           (store->watch_hash != watch->hash || jobq__clock_mono_us() >= store->watch_renew_us);
+}
+
+static int register_watch(pgsql_store *store, const jobq_watch *watch)
+{
+    pgsql_params args = {0};
+    int rc;
+
+    jobq__pgsql_add_text_array(&args, watch->queues, watch->count);
+    jobq__pgsql_add_int(&args, store->listener_key);
+    jobq__pgsql_add_int(&args, WATCH_TTL_MS);
+    rc = jobq__pgsql_run_integers(store, SQL_REGISTER_WATCH, &args, PG_SAFE_TO_RETRY, NULL, 0);
+    if (rc < 0)
+        return rc;
+    store->registered_us = jobq__clock_mono_us();
+    store->watch_hash = watch->hash;
+    store->watch_renew_us = store->registered_us + (int64_t)WATCH_TTL_MS / 2 * 1000;
+    return 0;
+}
+
+static int find_work(pgsql_store *store, jobq_watch *watch)
+{
+    pgsql_params args = {0};
+    pgsql_rows rows;
+    PGresult *res;
+    int rc;
+
+    jobq__pgsql_add_int(&args, MAX_CHECK_INTERVAL_US / 1000);
+    rc = jobq__pgsql_run(store, SQL_FIND_WORK, &args, PG_SAFE_TO_RETRY, &res);
+    if (rc < 0)
+        return rc;
+    rows = jobq__pgsql_rows(res);
+    return jobq__pgsql_free_rows(&rows, jobq__sql_read_work(&rows.base, watch));
+}
+
+int jobq__pgsql_watch(void *store, jobq_watch *watch)
+{
+    const int rc = jobq__pgsql_enter(store);
+
+    return rc ? rc : jobq__pgsql_leave(store, find_work(store, watch));
+}
+
+/* Returns 1 if there is a watch and it has work now. */
+static int check_watch(pgsql_store *store, jobq_watch *watch)
+{
+    int rc;
+
+    if (!watch)
+        return 0;
+    rc = must_register_watch(store, watch) ? register_watch(store, watch) : 0;
+    rc = rc ? rc : find_work(store, watch);
+    return rc ? rc : watch->is_due;
+}
+
+static void set_timer(wait_state *state, int64_t due_us)
+{
+    const jobq_watch *watch = state->params->watch;
+
+    state->due_us = watch && watch->timer_ms ? jobq__min(due_us, watch->timer_ms * 1000) : due_us;
 }
 
 /* ---- checking for jobs ----------------------------------------------------------------------- */
@@ -148,12 +216,15 @@ static int check_store(pgsql_store *store, wait_state *state)
         return rc;
     if (registering)
         record_registration(store, state);
+    if ((rc = check_watch(store, state->params->watch)) < 0)
+        return rc;
+    row[POLL_READY] |= rc;
 
     due_ms = state->params->queue_count > 0 ? row[POLL_NEXT_DELAYED] : 0;
     /* A worker is also needed when one of the queues needs a round of the coordinator. */
     if (row[POLL_ROUND_AT] > 0 && (due_ms == 0 || row[POLL_ROUND_AT] < due_ms))
         due_ms = row[POLL_ROUND_AT];
-    state->due_us = to_monotonic_us(due_ms, row[POLL_NOW]);
+    set_timer(state, to_monotonic_us(due_ms, row[POLL_NOW]));
     jobq__pgsql_advance_due_mark(store, due_mark, row[POLL_ELAPSED_US], /* all_handled */ false,
                                  row[POLL_NOW]);
     store->control_version = row[POLL_CONTROL_VERSION];
@@ -199,6 +270,8 @@ static bool is_awaited(const wait_state *state, const char *payload)
 
     if (payload[0] == JOB_PREFIX)
         return strcmp(state->job, payload) == 0;
+    if (params->watch)
+        return jobq__watch_find(params->watch, jobq__slice_text(payload)) < params->watch->count;
     for (size_t i = 0; i < params->queue_count; i++)
         if (jobq__slice_equal(params->queues[i], jobq__slice_text(payload)))
             return true;
@@ -307,6 +380,15 @@ static int sleep_once(pgsql_store *store, const wait_state *state)
     return now_us >= state->end_us ? SLEEP_TIMEOUT : SLEEP_AGAIN;
 }
 
+/* With a watch, the caller fetches from all ordinary queues that have work, if from any. */
+static bool were_queues_fetched(const pgsql_store *store, const jobq_wait *params)
+{
+    if (params->watch)
+        return store->empty_hash != jobq__sql_hash_queues(NULL, 0, /* include_internal */ false);
+    return store->empty_hash ==
+           jobq__sql_hash_queues(params->queues, params->queue_count, /* include_internal */ false);
+}
+
 /* The first check can be skipped if an exchange has just found the queues empty and any later push
  * would have sent a notification. */
 static bool can_skip_first_check(pgsql_store *store, wait_state *state)
@@ -314,14 +396,12 @@ static bool can_skip_first_check(pgsql_store *store, wait_state *state)
     int64_t now_us = jobq__clock_mono_us();
 
     if (state->job[0] || must_register(store, state) || !store->listening || store->empty_us == 0 ||
-        has_control_changed(store, state->params) ||
-        store->empty_hash != jobq__sql_hash_queues(state->params->queues,
-                                                   state->params->queue_count,
-                                                   /* include_internal */ false) ||
+        has_control_changed(store, state->params) || !were_queues_fetched(store, state->params) ||
+        must_register_watch(store, state->params->watch) ||
         now_us - store->registered_us < 2 * recheck_us[RECHECKS - 1] ||
         now_us - store->empty_us > EMPTY_VALID_US || now_us >= store->empty_due_us)
         return false;
-    state->due_us = store->empty_due_us;
+    set_timer(state, store->empty_due_us);
     return true;
 }
 
@@ -347,6 +427,8 @@ static int report_ready(pgsql_store *store, wait_state *state)
             jobq__poll_backoff(&store->locked_backoff_ms, max_poll_interval_ms(state->params)) *
                 1000;
         state->next_check_us = INT64_MAX;
+        if (state->params->watch)
+            state->params->watch->is_due = false; /* the output will be stale */
         do
             rc = sleep_once(store, state);
         while (rc == SLEEP_AGAIN || rc == SLEEP_CHECK);
@@ -384,9 +466,8 @@ static void set_awaited_job(wait_state *state)
     }
 }
 
-int jobq__pgsql_wait(void *handle, const jobq_wait *params)
+static int run_wait(pgsql_store *store, const jobq_wait *params)
 {
-    pgsql_store *store = handle;
     wait_state state = {.params = params, .end_us = INT64_MAX, .due_us = INT64_MAX};
     int rc = jobq__pgsql_enter(store);
 
@@ -411,4 +492,17 @@ int jobq__pgsql_wait(void *handle, const jobq_wait *params)
     store->empty_us = 0;
     store->wait_ended_us = jobq__clock_mono_us();
     return jobq__pgsql_leave(store, rc);
+}
+
+/* With a watch, the worker listens to the queue "" (register_watch() in notify.sql). */
+int jobq__pgsql_wait(void *store, const jobq_wait *params)
+{
+    static const jobq_slice unnamed = {"", 0};
+    jobq_wait wait = *params;
+
+    if (wait.watch) {
+        wait.queues = &unnamed;
+        wait.queue_count = 1;
+    }
+    return run_wait(store, &wait);
 }

@@ -127,6 +127,7 @@ void jobq__redis_close(void *handle)
     jobq__redis_free_conn(&store->conn);
     jobq__redis_free_conn(&store->finished_reader.conn);
     jobq__redis_waiter_free(store->waiter);
+    jobq__redis_watcher_free(store->watcher);
     jobq__redis_sentinels_free(store->sentinel);
     jobq__redis_free_local_workers(&store->local);
     jobq__redis_cluster_free(store->cluster);

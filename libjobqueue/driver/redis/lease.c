@@ -7,6 +7,7 @@
  * jobs count as crashed.
  */
 #include "driver/redis/exchange.h"
+#include "driver/watch.h"
 #include "util/error.h"
 
 /* ---- the running list ------------------------------------------------------------------------ */
@@ -70,14 +71,14 @@ void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease
         jobq__redis_add_slice(&store->conn, queues->names[i]);
 }
 
-/* Pipelines `command {prefix}<suffix><worker>`. */
+/* Pipelines `command {prefix}<suffix><worker>`. The key is the first of `argc` arguments. */
 static void add_worker_command(rds_store *store, const char *command, const char *suffix,
-                               jobq_slice worker)
+                               jobq_slice worker, size_t argc)
 {
     jobq__buf *key = jobq__redis_prefix_key(store, suffix);
 
     jobq__buf_add(key, worker.p, worker.n);
-    jobq__redis_begin_command(&store->conn, command, 1);
+    jobq__redis_begin_command(&store->conn, command, argc);
     jobq__redis_add_buf(&store->conn, key);
 }
 
@@ -89,7 +90,7 @@ static int load_worker_queues(rds_store *store, jobq_slice worker)
     rds_names queues = {0};
     int rc;
 
-    add_worker_command(store, "SMEMBERS", ":worker_queues:", worker);
+    add_worker_command(store, "SMEMBERS", ":worker_queues:", worker, /* argc */ 1);
     rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
     rc = rc ? rc : jobq__redis_copy_names(store, reply, &queues);
     return rc ? rc : jobq__redis_track_queues(store, queues.names, queues.count);
@@ -221,8 +222,8 @@ static int deregister(rds_store *store, jobq_slice worker)
     jobq__redis_begin_command(&store->conn, "ZREM", 2);
     jobq__redis_add_buf(&store->conn, jobq__redis_prefix_key(store, ":workers"));
     jobq__redis_add_slice(&store->conn, worker);
-    add_worker_command(store, "DEL", ":worker:", worker);
-    add_worker_command(store, "DEL", ":worker_queues:", worker);
+    add_worker_command(store, "DEL", ":worker:", worker, /* argc */ 1);
+    add_worker_command(store, "DEL", ":worker_queues:", worker, /* argc */ 1);
     jobq__redis_end_idle(store);
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
@@ -251,6 +252,44 @@ int jobq__redis_deregister(void *handle, jobq_slice worker)
     if (local) /* a later reservation starts a new lease */
         local->lease_ms = local->until_ms = 0;
     return deregister(store, worker);
+}
+
+static bool is_idle(const jobq_watch *watch, jobq_slice queue)
+{
+    const size_t i = jobq__watch_find(watch, queue);
+
+    return i < watch->count && !watch->has_work[i];
+}
+
+int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
+{
+    const rds_names *queues = &store->local.queues;
+    bool *leaves = RDS_NEW_ARRAY(store, bool, queues->count);
+    rds_reply **has_jobs;
+    int rc;
+
+    if (!leaves)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < queues->count; i++) {
+        if (!is_idle(watch, queues->names[i]))
+            continue;
+        jobq__redis_begin_script(store, RDS_SCRIPT_DEREGISTER, &queues->names[i], 1, /* argc */ 3);
+        jobq__redis_add_slice(&store->conn, watch->worker);
+        jobq__redis_add_int(&store->conn, /* dry run */ false);
+        jobq__redis_add_int(&store->conn, /* rescued jobs count */ true);
+    }
+    if ((rc = jobq__redis_flush(store, &has_jobs, RDS_IDEMPOTENT)) < 0)
+        return rc;
+    for (size_t i = 0; i < queues->count; i++)
+        leaves[i] = is_idle(watch, queues->names[i]) && (*has_jobs++)->integer == 0;
+    for (size_t i = queues->count; i-- > 0;) {
+        if (!leaves[i])
+            continue;
+        add_worker_command(store, "SREM", ":worker_queues:", watch->worker, /* argc */ 2);
+        jobq__redis_add_slice(&store->conn, queues->names[i]);
+        jobq__redis_untrack_queue(store, i);
+    }
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
 /* ---- listing reserved jobs ------------------------------------------------------------------- */

@@ -32,6 +32,7 @@ static int track_queue(rds_local_workers *local, jobq_slice queue)
 {
     rds_names *queues = &local->queues;
     jobq_slice *names;
+    char *copy;
 
     for (size_t i = 0; i < queues->count; i++)
         if (jobq__slice_equal(queues->names[i], queue))
@@ -40,9 +41,9 @@ static int track_queue(rds_local_workers *local, jobq_slice queue)
     if (!names)
         return jobq__error_nomem();
     queues->names = names;
-    if (jobq__redis_copy_slice(&local->arena, queue, &names[queues->count]) < 0)
-        return JOBQ_ENOMEM;
-    queues->count++;
+    if (!(copy = jobq__zalloc(queue.n + 1)))
+        return jobq__error_nomem();
+    names[queues->count++] = jobq__slice(memcpy(copy, queue.p, queue.n), queue.n);
     return 0;
 }
 
@@ -55,10 +56,24 @@ int jobq__redis_track_queues(rds_store *store, const jobq_slice *queues, size_t 
     return rc;
 }
 
+void jobq__redis_untrack_queue(rds_store *store, size_t index)
+{
+    rds_local_workers *local = &store->local;
+
+    jobq__free((void *)local->queues.names[index].p);
+    local->queues.names[index] = local->queues.names[--local->queues.count];
+    store->direct.known = false; /* the next exchange must track its queues again */
+    for (size_t i = 0; i < RDS_LOCAL_WORKERS; i++) {
+        local->workers[i].knows_all_queues = false;
+        local->workers[i].recorded_queues = 0;
+    }
+}
+
 void jobq__redis_free_local_workers(rds_local_workers *local)
 {
     for (size_t i = 0; i < RDS_LOCAL_WORKERS; i++)
         jobq__free(local->workers[i].id);
+    for (size_t i = 0; i < local->queues.count; i++)
+        jobq__free((void *)local->queues.names[i].p);
     jobq__free(local->queues.names);
-    jobq__arena_free(&local->arena);
 }

@@ -285,7 +285,9 @@ static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed
     iter = (rds_iter){reply, 0};
     params->now_ms = claimed->now_ms = jobq__redis_next_bounded(&iter);
     claimed->claimed_until_ms = jobq__redis_next_bounded(&iter);
-    params->next_due_ms = jobq__earliest(params->next_due_ms, jobq__redis_next_bounded(&iter));
+    /* A watcher leaves an entry in :due for almost every job, and has timers for its own queues. */
+    if (!store->watcher)
+        params->next_due_ms = jobq__earliest(params->next_due_ms, jobq__redis_next_bounded(&iter));
     for (size_t i = 0; i < SCHEDULE_COUNT && rc == 0; i++) {
         rc = jobq__redis_copy_names(store, reply->item[3 + i], &claimed->members[i]);
         params->more |= claimed->members[i].count == MEMBERS_PER_CALL;

@@ -56,7 +56,6 @@ typedef struct {
     rds_worker workers[RDS_LOCAL_WORKERS]; /* a further worker replaces the oldest */
     size_t added;                          /* workers added so far */
     rds_names queues;
-    jobq__arena arena; /* holds the queue names */
 } rds_local_workers;
 
 /* The stream that the next exchange reads directly, with a plain XREADGROUP instead of a script. */
@@ -82,6 +81,7 @@ typedef struct {
 } rds_finished_reader;
 
 typedef struct rds_waiter rds_waiter;
+typedef struct rds_watcher rds_watcher;
 typedef struct rds_cluster rds_cluster;
 typedef struct rds_sentinels rds_sentinels;
 
@@ -90,6 +90,7 @@ typedef struct {
     jobq__buf base;       /* "{prefix}" */
     rds_conn conn;        /* for commands; on a Cluster it only buffers the pipeline */
     rds_waiter *waiter;   /* wait.c */
+    rds_watcher *watcher; /* watch.c */
     rds_cluster *cluster; /* NULL for a single server */
     rds_local_workers local;
     rds_tls_settings *tls;   /* NULL without TLS */
@@ -263,6 +264,8 @@ void jobq__redis_schedule_maintenance(rds_store *store, jobq_slice queue);
 
 /* Returns NULL if the worker is unknown and `create` is false, or if memory runs out. */
 rds_worker *jobq__redis_local_worker(rds_store *store, jobq_slice id, bool create);
+/* Removes a queue from store->local.queues. The last one takes its place. */
+void jobq__redis_untrack_queue(rds_store *store, size_t index);
 /* Adds queues to store->local.queues. */
 int jobq__redis_track_queues(rds_store *store, const jobq_slice *queues, size_t n);
 void jobq__redis_free_local_workers(rds_local_workers *local);
@@ -409,6 +412,12 @@ int jobq__redis_query_schema(rds_store *store, bool migrate, jobq__schema *schem
 size_t jobq__redis_end_idle(rds_store *store);
 void jobq__redis_waiter_free(rds_waiter *waiter);
 int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params); /* wait_job.c */
+/* watch.c */
+int jobq__redis_wait_for_watch(rds_store *store, const jobq_wait *params, int64_t end_ms);
+void jobq__redis_watcher_free(rds_watcher *watcher);
+/* lease.c: ends the worker's lease in the watched queues that have neither work nor jobs of the
+ * worker, and removes them from store->local.queues. */
+int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch);
 
 /* ---- driver operations (see driver.c) -------------------------------------------------------- */
 

@@ -59,6 +59,7 @@ typedef enum {
     RDS_SCRIPT_TRACK_WORKER,
     RDS_SCRIPT_TRIM_ACTIVITY,
     RDS_SCRIPT_UPDATE_JOBS,
+    RDS_SCRIPT_WATCH,
     RDS_SCRIPTS
 } rds_script_id;
 

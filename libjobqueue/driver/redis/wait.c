@@ -12,40 +12,15 @@
  * PUBLISH counts only the subscribers of its own server, so on a Cluster the handle subscribes on
  * each Redis master that has one of its queues.
  */
+#include "driver/redis/wait.h"
+
 #include <inttypes.h>
 #include <poll.h>
 
-#include "driver/redis/redis.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/rng.h"
-
-enum {
-    POLL_MS = 2000,
-    UNSUBSCRIBED_POLL_MS = 100, /* for an account that may not subscribe */
-    MAX_SUBSCRIPTIONS = 32,     /* the Cluster forwards messages from any further masters */
-};
-
-typedef struct {
-    rds_conn conn;
-    rds_address address;
-    int64_t ping_sent_ms; /* monotonic clock */
-    bool awaiting_pong;
-} subscription;
-
-struct rds_waiter {
-    subscription subscriptions[MAX_SUBSCRIPTIONS];
-    size_t count;
-    bool denied;               /* the server rejected SUBSCRIBE */
-    uint32_t connection_count; /* the store's value when the subscriptions were made */
-    jobq__buf channel, control_channel;
-    jobq__arena arena;          /* holds `queues` */
-    rds_names queues;           /* of the last wait */
-    bool idle;                  /* the channel may be listed in those queues */
-    int64_t interval_ms;        /* between polls */
-    int64_t poll_at_ms, due_ms; /* next poll and next due job (0 = none); monotonic clock */
-};
 
 void jobq__redis_waiter_free(rds_waiter *waiter)
 {
@@ -59,23 +34,22 @@ void jobq__redis_waiter_free(rds_waiter *waiter)
     jobq__free(waiter);
 }
 
-static int create_waiter(rds_store *store)
+rds_waiter *jobq__redis_waiter_new(const rds_store *store, uint64_t id)
 {
     rds_waiter *waiter = jobq__zalloc(sizeof(*waiter));
     const int n = (int)store->base.n;
 
     if (!waiter)
-        return jobq__error_nomem();
+        return NULL;
     for (size_t i = 0; i < MAX_SUBSCRIPTIONS; i++)
         waiter->subscriptions[i].conn.fd = -1;
-    jobq__buf_addf(&waiter->channel, "%.*s:wake:%016" PRIx64, n, store->base.p, jobq__rng_u64());
+    jobq__buf_addf(&waiter->channel, "%.*s:wake:%016" PRIx64, n, store->base.p, id);
     jobq__buf_addf(&waiter->control_channel, "%.*s:control", n, store->base.p);
     if (waiter->channel.failed || waiter->control_channel.failed) {
         jobq__redis_waiter_free(waiter);
-        return jobq__error_nomem();
+        return NULL;
     }
-    store->waiter = waiter;
-    return 0;
+    return waiter;
 }
 
 /* ---- subscriptions --------------------------------------------------------------------------- */
@@ -88,9 +62,9 @@ static void close_subscriptions(rds_waiter *waiter)
     waiter->poll_at_ms = 0;
 }
 
-static int open_subscription(rds_store *store, subscription *sub, int64_t deadline_ms)
+static int open_subscription(rds_store *store, rds_waiter *waiter, subscription *sub,
+                             int64_t deadline_ms)
 {
-    rds_waiter *waiter = store->waiter;
     const jobq__buf *channels[] = {&waiter->channel, &waiter->control_channel};
     rds_reply *replies[2];
     int rc = jobq__redis_connect_to(store, &sub->conn, /* check_server */ false, &sub->address,
@@ -106,15 +80,15 @@ static int open_subscription(rds_store *store, subscription *sub, int64_t deadli
     if (rc != 0)
         return rc;
     waiter->denied = replies[0]->type == RDS_ERROR || replies[1]->type == RDS_ERROR;
+    waiter->has_subscribed = true;
     sub->awaiting_pong = false;
     sub->ping_sent_ms = jobq__clock_mono_ms();
     return 0;
 }
 
 /* Subscribes on the server that has `key`, unless that is done already. */
-static int subscribe(rds_store *store, const jobq__buf *key)
+static int subscribe(rds_store *store, rds_waiter *waiter, const jobq__buf *key)
 {
-    rds_waiter *waiter = store->waiter;
     const int64_t deadline_ms = jobq__redis_connect_deadline(store);
     rds_address address;
     int rc;
@@ -128,7 +102,7 @@ static int subscribe(rds_store *store, const jobq__buf *key)
         if (jobq__redis_same_address(&waiter->subscriptions[i].address, &address))
             return 0;
     waiter->subscriptions[waiter->count].address = address;
-    return open_subscription(store, &waiter->subscriptions[waiter->count++], deadline_ms);
+    return open_subscription(store, waiter, &waiter->subscriptions[waiter->count++], deadline_ms);
 }
 
 /* Sends a PING at most every POLL_MS. Returns false if the previous one was not answered. */
@@ -147,9 +121,8 @@ static bool keep_alive(subscription *sub)
     return jobq__redis_send(&sub->conn, now_ms + POLL_MS) == 0;
 }
 
-static int ensure_subscriptions(rds_store *store)
+int jobq__redis_ensure_subscriptions(rds_store *store, rds_waiter *waiter)
 {
-    rds_waiter *waiter = store->waiter;
     /* Whatever broke the command connection has probably broken the subscriptions too. */
     bool healthy = waiter->connection_count == store->connection_count;
     int rc = 0;
@@ -162,9 +135,9 @@ static int ensure_subscriptions(rds_store *store)
     }
     waiter->connection_count = store->connection_count;
     for (size_t i = 0; store->cluster && i < waiter->queues.count && rc == 0; i++)
-        rc = subscribe(store, jobq__redis_queue_key(store, waiter->queues.names[i], ""));
+        rc = subscribe(store, waiter, jobq__redis_queue_key(store, waiter->queues.names[i], ""));
     if (rc == 0 && waiter->count == 0)
-        rc = subscribe(store, &store->base);
+        rc = subscribe(store, waiter, &store->base);
     if (rc < 0) {
         close_subscriptions(waiter);
         jobq__redis_disconnect(store); /* the master may have changed */
@@ -172,8 +145,24 @@ static int ensure_subscriptions(rds_store *store)
     return rc;
 }
 
-/* Reads the messages that have arrived. Returns true if one says that a job is ready. */
-static bool read_messages(rds_waiter *waiter)
+/* The reply is "message", the channel and the payload, or else the answer to a PING. */
+static bool read_message(rds_waiter *waiter, const rds_reply *reply)
+{
+    rds_iter iter = {reply, 1};
+    const jobq_slice channel = jobq__redis_next_string(&iter);
+
+    if (!jobq__redis_has_next(&iter))
+        return false;
+    if (waiter->on_message &&
+        jobq__slice_equal(channel, jobq__slice(waiter->channel.p, waiter->channel.n))) {
+        waiter->on_message(waiter->context, jobq__redis_next_string(&iter));
+        return false;
+    }
+    waiter->poll_at_ms = 0;
+    return jobq__slice_equal(jobq__redis_next_string(&iter), jobq__slice_text("ready"));
+}
+
+bool jobq__redis_read_messages(rds_waiter *waiter)
 {
     bool ready = false;
 
@@ -183,13 +172,8 @@ static bool read_messages(rds_waiter *waiter)
         int rc;
 
         while ((rc = jobq__redis_try_receive(&sub->conn, &reply)) > 0) {
-            rds_iter payload = {reply, 2}; /* "message", channel, payload */
-
             sub->awaiting_pong = false;
-            if (jobq__redis_has_next(&payload))
-                waiter->poll_at_ms = 0;
-            ready |=
-                jobq__slice_equal(jobq__redis_next_string(&payload), jobq__slice_text("ready"));
+            ready |= read_message(waiter, reply);
             jobq__arena_reset(&sub->conn.arena);
         }
         if (rc < 0) {
@@ -237,26 +221,31 @@ static bool has_same_queues(const rds_waiter *waiter, const jobq_wait *params)
     return true;
 }
 
+int jobq__redis_waiter_set_queues(rds_waiter *waiter, const jobq_slice *queues, size_t count)
+{
+    jobq_slice *names;
+
+    waiter->queues.count = 0;
+    jobq__arena_reset(&waiter->arena);
+    names = jobq__arena_alloc(&waiter->arena, (count + 1) * sizeof(*names));
+    if (!names)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < count; i++)
+        if (jobq__redis_copy_slice(&waiter->arena, queues[i], &names[i]) < 0)
+            return JOBQ_ENOMEM;
+    waiter->queues = (rds_names){names, count};
+    return 0;
+}
+
 static int change_queues(rds_store *store, const jobq_wait *params)
 {
-    rds_waiter *waiter = store->waiter;
-    jobq_slice *names;
     int rc = jobq__redis_begin_operation(store);
 
     if (rc == 0 && jobq__redis_end_idle(store) > 0)
         rc = jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
-    waiter->queues.count = 0;
-    jobq__arena_reset(&waiter->arena);
-    names = jobq__arena_alloc(&waiter->arena, (params->queue_count + 1) * sizeof(*names));
-    if (!names)
-        return jobq__error_nomem();
-    for (size_t i = 0; i < params->queue_count; i++)
-        if (jobq__redis_copy_slice(&waiter->arena, params->queues[i], &names[i]) < 0)
-            return JOBQ_ENOMEM;
-    waiter->queues = (rds_names){names, params->queue_count};
-    return 0;
+    return jobq__redis_waiter_set_queues(store->waiter, params->queues, params->queue_count);
 }
 
 /* Reads the control version (a counter that changes with every pause, resume, restart or cancel
@@ -269,7 +258,7 @@ static int poll_queues(rds_store *store)
     size_t scripts;
     int rc = jobq__redis_begin_operation(store);
 
-    rc = rc ? rc : ensure_subscriptions(store);
+    rc = rc ? rc : jobq__redis_ensure_subscriptions(store, waiter);
     if (rc < 0)
         return rc;
     waiter->idle = true;
@@ -290,9 +279,7 @@ static int poll_queues(rds_store *store)
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-/* Sleeps until a message, the timer, the next poll or end_ms. Returns JOBQ_WAIT_TIMEOUT if there is
- * nothing to report yet. */
-static int sleep_once(rds_waiter *waiter, int wake_fd, int64_t end_ms)
+int jobq__redis_sleep(rds_waiter *waiter, int wake_fd, int64_t end_ms)
 {
     struct pollfd fds[1 + MAX_SUBSCRIPTIONS] = {{.fd = wake_fd, .events = POLLIN}};
     const int64_t until_ms =
@@ -307,21 +294,21 @@ static int sleep_once(rds_waiter *waiter, int wake_fd, int64_t end_ms)
         return jobq__error_wait_failed("redis");
     if (fds[0].revents)
         return JOBQ_WAIT_WOKEN;
-    return n > 0 && read_messages(waiter) ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
+    return n > 0 && jobq__redis_read_messages(waiter) ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
 }
 
 /* A failover must not wait for the next regular poll, because the subscription is useless then. */
-static bool must_poll(const rds_store *store)
+bool jobq__redis_must_poll(const rds_store *store, const rds_waiter *waiter)
 {
-    return jobq__clock_mono_ms() >= store->waiter->poll_at_ms ||
-           store->waiter->connection_count != store->connection_count ||
+    return jobq__clock_mono_ms() >= waiter->poll_at_ms ||
+           waiter->connection_count != store->connection_count ||
            (store->sentinel && jobq__redis_sentinels_have_event(store->sentinel));
 }
 
 static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
 {
     rds_waiter *waiter = store->waiter;
-    int rc = must_poll(store) ? poll_queues(store) : 0;
+    int rc = jobq__redis_must_poll(store, waiter) ? poll_queues(store) : 0;
 
     if (rc < 0)
         return rc;
@@ -332,7 +319,8 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
         return JOBQ_WAIT_JOBS;
     }
     /* The sentinels' events do not end the sleep. */
-    return sleep_once(waiter, params->wake_fd, jobq__min(end_ms, jobq__clock_mono_ms() + POLL_MS));
+    return jobq__redis_sleep(waiter, params->wake_fd,
+                             jobq__min(end_ms, jobq__clock_mono_ms() + POLL_MS));
 }
 
 int jobq__redis_wait(void *handle, const jobq_wait *params)
@@ -344,13 +332,16 @@ int jobq__redis_wait(void *handle, const jobq_wait *params)
 
     if (params->job.p && params->queue_count == 0)
         return jobq__redis_wait_for_job(store, params);
-    rc = store->waiter ? 0 : create_waiter(store);
-    if (rc == 0 && !has_same_queues(store->waiter, params))
-        rc = change_queues(store, params);
+    if (params->watch)
+        return jobq__redis_wait_for_watch(store, params, end_ms);
+    if (!store->waiter && !(store->waiter = jobq__redis_waiter_new(store, jobq__rng_u64())))
+        return jobq__error_nomem();
+    rc = has_same_queues(store->waiter, params) ? 0 : change_queues(store, params);
     if (rc < 0)
         return rc;
     store->waiter->interval_ms = params->poll_ms > POLL_MS ? params->poll_ms : POLL_MS;
-    read_messages(store->waiter); /* older messages may be stale, so they only trigger a poll */
+    /* Older messages may be stale, so they only trigger a poll. */
+    jobq__redis_read_messages(store->waiter);
     do
         rc = wait_once(store, params, end_ms);
     while (rc == JOBQ_WAIT_TIMEOUT && jobq__clock_mono_ms() < end_ms);

@@ -152,6 +152,12 @@ int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out);
  * cancelled, retrying. */
 int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out);
 
+/* Columns: the count, and the last job's lane, rank, time and seq. An empty page needs no row. */
+int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page);
+
+/* Replaces the output of the watch. The columns are the arguments of jobq__watch_report. */
+int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch);
+
 /* Columns: id, host, queues, handlers, label, status, schedules, pid, processes, started_at,
  * lease_expires_at, lease, running_count, reserved_count. */
 int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);

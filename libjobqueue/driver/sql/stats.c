@@ -5,6 +5,7 @@
  * version counts pauses, restarts and cancel requests; the generation counts only restarts.
  */
 #include "driver/sql/sql.h"
+#include "driver/watch.h"
 #include "util/error.h"
 
 int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out)
@@ -49,6 +50,35 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
                                 .oldest_ready_at_ms = rows->integer(rows, OLDEST_READY_AT),
                                 .capacity = rows->integer(rows, CAPACITY)};
     return 0;
+}
+
+int jobq__sql_read_backlog_page(jobq__sql_rows *rows, jobq_backlog_page *page)
+{
+    enum { COUNT, LANE, RANK, TIME, SEQ };
+    const int rc = rows->next(rows);
+
+    if (rc <= 0)
+        return rc;
+    page->count = rows->integer(rows, COUNT);
+    page->rank = rows->integer(rows, RANK);
+    page->time = rows->integer(rows, TIME);
+    page->seq = rows->integer(rows, SEQ);
+    return rows->copy(rows, LANE, page->out, &page->lane) ? 0 : jobq__error_nomem();
+}
+
+int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch)
+{
+    enum { QUEUE, DUE_IN, CLAIMED_FOR };
+    jobq_batch names = {0};
+    jobq_slice queue;
+    int rc;
+
+    jobq__watch_clear(watch);
+    while ((rc = rows->next(rows)) > 0 && rows->copy(rows, QUEUE, &names, &queue))
+        jobq__watch_report(watch, queue, rows->integer(rows, DUE_IN),
+                           rows->integer(rows, CLAIMED_FOR));
+    jobq__batch_free(&names);
+    return rc > 0 ? jobq__error_nomem() : rc;
 }
 
 int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)

@@ -160,6 +160,7 @@ const jobq_driver jobq__sqlite_driver = {
     .diagnose = jobq__sqlite_diagnose,
     .tx_statement = jobq__sqlite_tx_statement,
     .deferred_queues = jobq__sqlite_deferred_queues,
+    .count_backlog = jobq__sqlite_count_backlog,
     .tx_dialect = &jobq__sqlite_tx_dialect,
     .can_persist = jobq__sqlite_can_persist,
     COMMON_MEMBERS /* ends with a comma */

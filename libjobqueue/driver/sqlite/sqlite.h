@@ -329,6 +329,7 @@ int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t coun
 /* ---- the operations of jobq_driver ----------------------------------------------------------- */
 
 bool jobq__sqlite_can_persist(void *store);
+int jobq__sqlite_count_backlog(void *store, jobq_backlog_page *page);
 int jobq__sqlite_deferred_queues(void *store, jobq_batch *out);
 int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report);
 int jobq__sqlite_label_writes(void *store, int64_t label);

@@ -23,6 +23,27 @@ int jobq__sqlite_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     return jobq__sqlite_leave(store, rc);
 }
 
+int jobq__sqlite_count_backlog(void *store, jobq_backlog_page *page)
+{
+    static const char *const queries[JOBQ_BACKLOG_PARTS] = {
+        SQL_COUNT_READY_PAGE, SQL_COUNT_DELAYED_PAGE, SQL_COUNT_BLOCKED_PAGE, SQL_COUNT_OTHER_PAGE};
+    int64_t queue_id;
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__sqlite_queue_id(store, page->queue, /* create */ false, &queue_id);
+    if (rc == 0) {
+        sqlite_rows rows =
+            jobq__sqlite_query(store, queries[page->part],
+                               ARGS(INTEGER(queue_id), INTEGER(page->limit), INTEGER(page->time),
+                                    INTEGER(page->seq), INTEGER(page->rank), STRING(page->lane)));
+
+        rc = jobq__sqlite_end_query(&rows, jobq__sql_read_backlog_page(&rows.base, page));
+    }
+    return jobq__sqlite_leave(store, rc);
+}
+
 static int list_queues(sqlite_store *store, const char *sql, jobq_batch *out)
 {
     sqlite_rows rows;

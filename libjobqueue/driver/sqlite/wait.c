@@ -5,6 +5,7 @@
  */
 #include "driver/sqlite/sql/queries/wait.sql.inc"
 #include "driver/sqlite/sqlite.h"
+#include "driver/watch.h"
 #include "util/fd.h"
 
 enum {
@@ -56,6 +57,33 @@ static int check_job(sqlite_store *store, jobq_slice id)
     return rc < 0 ? rc : !rc;
 }
 
+static int find_work(sqlite_store *store, jobq_watch *watch)
+{
+    sqlite_rows rows = jobq__sqlite_query(
+        store, SQL_FIND_WORK,
+        ARGS(INTEGER(jobq__sqlite_clock_ms(store)), INTEGER(JOBQ__WATCH_AHEAD_MS)));
+
+    return jobq__sqlite_end_query(&rows, jobq__sql_read_work(&rows.base, watch));
+}
+
+int jobq__sqlite_watch(void *store, jobq_watch *watch)
+{
+    const int rc = jobq__sqlite_enter(store);
+
+    return rc ? rc : jobq__sqlite_leave(store, find_work(store, watch));
+}
+
+/* Returns 1 if a watched queue has work now. Brings *due_ms forward to the watch's timer. */
+static int check_watch(sqlite_store *store, jobq_watch *watch, int64_t *due_ms)
+{
+    const int rc = find_work(store, watch);
+
+    if (watch->timer_ms)
+        jobq__keep_earliest(due_ms,
+                            jobq__sqlite_clock_ms(store) + watch->timer_ms - jobq__clock_mono_ms());
+    return rc ? rc : watch->is_due;
+}
+
 /* ---- the wait -------------------------------------------------------------------------------- */
 
 typedef struct {
@@ -73,6 +101,8 @@ static int check_store(sqlite_store *store, wait_state *state)
     int rc = jobq__sqlite_poll(store, params->queues, params->queue_count,
                                /* include_rounds */ true, &state->due_ms, &control_version);
 
+    if (rc == 0 && params->watch)
+        rc = check_watch(store, params->watch, &state->due_ms);
     rc = rc ? rc : check_job(store, params->job);
     if (rc != 0)
         return rc < 0 ? rc : JOBQ_WAIT_JOBS;

@@ -9,7 +9,7 @@
 #include "worker/dispatcher/autoscale.h"
 
 #include "util/str.h"
-#include "worker/scheduler/control.h"
+#include "worker/scheduler/active.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/demand.h"
 #include "worker/scheduler/event_queue.h"
@@ -87,8 +87,8 @@ static bool are_jobs_waiting(jobq__scheduler *scheduler)
 {
     int rc = has_prefetched_jobs(scheduler);
 
-    for (size_t i = 0; i < scheduler->control->served_count && rc == 0; i++)
-        rc = has_startable_job(scheduler, scheduler->control->served_queues[i]);
+    for (size_t i = 0; i < scheduler->active->queue_count && rc == 0; i++)
+        rc = has_startable_job(scheduler, scheduler->active->queues[i]);
     /* This error must not hold up the jobs. The worker's other store calls detect an outage. */
     if (rc < 0 && jobq__scheduler_should_log(scheduler, "autoscale", scheduler->id))
         jobq__logger_warning(scheduler->logger, "cannot check whether to add processes: %s",

@@ -14,6 +14,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
+#include "worker/scheduler/active.h"
 #include "worker/scheduler/event_queue.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/members.h"
@@ -34,8 +35,8 @@ static void update_served_queues(jobq__scheduler *scheduler)
 
     control->served_count = 0;
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
-        if (!control->paused[i])
-            control->served_queues[control->served_count++] = scheduler->queues[i];
+        control->served_count += !control->paused[i];
+    jobq__active_set_pauses(scheduler, control->paused);
     scheduler->input.control.all_paused =
         control->served_count == 0 && scheduler->worker->queue_count > 0;
     /* Fetches normally report when maintenance is due. With the last queue paused there are no more
@@ -52,8 +53,7 @@ int jobq__control_init(jobq__scheduler *scheduler)
     control->seen_version = control->pauses_version = control->cancels_version = -1;
     control->until_ms = jobq__zalloc(n * sizeof(*control->until_ms));
     control->paused = jobq__zalloc(n * sizeof(*control->paused));
-    control->served_queues = jobq__zalloc(n * sizeof(*control->served_queues));
-    if (!control->until_ms || !control->paused || !control->served_queues)
+    if (!control->until_ms || !control->paused)
         return jobq__error_nomem();
     for (size_t i = 0; i < n; i++)
         control->until_ms[i] = JOBQ__NOT_PAUSED;
@@ -66,7 +66,6 @@ void jobq__control_free(jobq__scheduler *scheduler)
     jobq__batch_free(&scheduler->control->batch);
     jobq__free(scheduler->control->until_ms);
     jobq__free(scheduler->control->paused);
-    jobq__free(scheduler->control->served_queues);
 }
 
 /* ---- control version ------------------------------------------------------------------------- */

@@ -21,8 +21,7 @@ typedef struct jobq__control {
     /* Per queue: the end of its pause on the store's clock; 0 = until resumed. */
     int64_t *until_ms;
     bool *paused;
-    jobq_slice *served_queues; /* unpaused queues, in priority order */
-    size_t served_count;
+    size_t served_count; /* of the queues that are not paused */
     jobq_batch batch;
 } jobq__control;
 

@@ -10,6 +10,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "worker/scheduler/active.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
@@ -25,7 +26,8 @@ enum {
     MAX_AWAITED_FAILURES = 3, /* after more, stop_when_empty no longer waits for a queue's round */
     /* See timer_round_at. */
     MAX_TIMER_WAIT_MS = 60000,
-    MAX_PAUSED_WAIT_MS = 5000
+    MAX_PAUSED_WAIT_MS = 5000,
+    MAX_REGULAR_ROUNDS = 8 /* in a row, so that jobs are dispatched in between */
 };
 
 int jobq__coordination_init(jobq__scheduler *scheduler)
@@ -38,8 +40,6 @@ int jobq__coordination_init(jobq__scheduler *scheduler)
     state->demands = jobq__zalloc(count * sizeof(*state->demands));
     if (!state->queues || !state->reports || !state->demands)
         return jobq__error_nomem();
-    for (size_t i = 0; i < count; i++)
-        state->queues[i].reported_ms = scheduler->now_ms;
     return 0;
 }
 
@@ -57,6 +57,12 @@ static jobq__coordinated_queue *find_queue(jobq__scheduler *scheduler, jobq_slic
     jobq__coordination *state = scheduler->coordination;
     const size_t count = scheduler->worker->queue_count;
 
+    if (scheduler->active->is_watching &&
+        !jobq__slice_equal(scheduler->queues[state->last_found], name)) {
+        const size_t watched = jobq__active_find(scheduler, name);
+
+        state->last_found = watched < count ? watched : 0;
+    }
     for (size_t step = 0; step < count; step++) {
         const size_t i = (state->last_found + step) % count;
 
@@ -123,6 +129,15 @@ bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler)
            scheduler->jobs->prefetched.count > 0 && !scheduler->coordination->expects_urgent_job;
 }
 
+/* A queue had no work before it became active, however old its status is. */
+static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
+{
+    const int64_t reported_ms = scheduler->coordination->queues[i].reported_ms;
+    const int64_t active_ms = scheduler->active->since_ms[i];
+
+    return (reported_ms > active_ms ? reported_ms : active_ms) + STATUS_POLL_MS;
+}
+
 void jobq__coordination_update_input(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
@@ -130,7 +145,8 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
 
     input->deadlines.round_at_ms = input->deadlines.status_at_ms = 0;
     input->fetch.round_pending = false;
-    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+    for (size_t k = 0; k < scheduler->active->count; k++) {
+        const size_t i = scheduler->active->indexes[k];
         const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
         const int64_t at_ms = next_round_at(scheduler, i, now_ms);
         const int64_t earliest_ms = queue->round_ended_ms + 2 * queue->round_duration_ms;
@@ -141,14 +157,27 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
         if (at_ms > 0)
             jobq__keep_earliest(&input->deadlines.round_at_ms, at_mono_ms);
         if (!scheduler->control->paused[i])
-            jobq__keep_earliest(&input->deadlines.status_at_ms,
-                                queue->reported_ms + STATUS_POLL_MS);
+            jobq__keep_earliest(&input->deadlines.status_at_ms, status_poll_at(scheduler, i));
         input->fetch.round_pending |=
             queue->failures <= MAX_AWAITED_FAILURES && has_work(scheduler, i, now_ms);
     }
 }
 
 /* ---- exchanges ------------------------------------------------------------------------------- */
+
+void jobq__coordination_keep_active(jobq__scheduler *scheduler)
+{
+    const int64_t now_ms = jobq__scheduler_store_now(scheduler);
+
+    for (size_t k = 0; k < scheduler->active->count; k++) {
+        const size_t i = scheduler->active->indexes[k];
+        const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
+
+        scheduler->active->kept[i] |= queue->has_unadmitted_backlog ||
+                                      queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE ||
+                                      next_round_at(scheduler, i, now_ms) == now_ms;
+    }
+}
 
 bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name)
 {
@@ -189,8 +218,8 @@ void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *excha
             }
     } else if (exchange->want == 0 && poll_at_ms > 0 && scheduler->now_ms >= poll_at_ms) {
         exchange->status = state->reports;
-        exchange->queues = scheduler->control->served_queues;
-        exchange->queue_count = scheduler->control->served_count;
+        exchange->queues = scheduler->active->queues;
+        exchange->queue_count = scheduler->active->queue_count;
         state->last_fetch_ms = 0;
     }
 }
@@ -206,6 +235,7 @@ void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
      * next round, even if the exchange did not report the queue's status. */
     if (!queue)
         return;
+    jobq__active_add(scheduler, (size_t)(queue - scheduler->coordination->queues));
     queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
     if (queue->status.flags & JOBQ_QUEUE_SELECTIVE && inflight->record &&
         inflight->record->priority > 0 && !jobq__group_is_visible(inflight->record->group))
@@ -330,6 +360,8 @@ static void record_commit(jobq__scheduler *scheduler, jobq__coordinated_queue *q
     if (round->added > 0 || round->status.flags & JOBQ_QUEUE_HAS_RUNNABLE ||
         round->min_priority > 0)
         queue->demand = queue->min_priority = 0; /* the next fetch measures them again */
+    if (round->added > 0)
+        scheduler->active->reuse_until_ms = 0;
     requeue_less_urgent_jobs(scheduler, round->queue, round->admitted_priority);
     queue->status = round->status;
     if (queue->has_unadmitted_backlog)
@@ -380,15 +412,19 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
 
 void jobq__coordination_run(jobq__scheduler *scheduler)
 {
-    int rc = 0;
+    int rc = 0, regular_rounds = 0;
 
     scheduler->coordination->expects_urgent_job = false;
-    for (size_t i = 0; i < scheduler->worker->queue_count && rc == 0; i++) {
+    for (size_t k = 0; k < scheduler->active->count && rc == 0; k++) {
+        const size_t i = scheduler->active->indexes[k];
         const int64_t now_ms = jobq__scheduler_store_now(scheduler);
 
         if (scheduler->coordination->queues[i].has_unadmitted_backlog)
             rc = block_backlog(scheduler, i);
-        if (rc == 0 && next_round_at(scheduler, i, now_ms) == now_ms && !run_round(scheduler, i))
+        if (rc < 0 || next_round_at(scheduler, i, now_ms) != now_ms ||
+            (!has_work(scheduler, i, now_ms) && ++regular_rounds > MAX_REGULAR_ROUNDS))
+            continue;
+        if (!run_round(scheduler, i))
             return; /* in an outage, each further round could wait for a timeout */
     }
     if (rc < 0)

@@ -46,6 +46,8 @@ void jobq__coordination_free(jobq__scheduler *scheduler);
 /* Tells the scheduling policy (scheduler->input) when the coordinator needs attention. */
 void jobq__coordination_update_input(jobq__scheduler *scheduler);
 
+/* Keeps the queues that need a round active (active.h). */
+void jobq__coordination_keep_active(jobq__scheduler *scheduler);
 /* Makes the exchange report the status of its queues. If a queue has blocked jobs that only await
  * an admission, the queues after it are omitted, because they must not overtake those jobs. */
 void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange);

@@ -11,6 +11,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/scheduler/accept.h"
+#include "worker/scheduler/active.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/failure_hooks.h"
@@ -105,6 +106,25 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
     return n;
 }
 
+/* Selects the active queues if the exchange will fetch or report their status. Its settlements can
+ * create work that the store does not know of yet, so their queues are kept. */
+static int select_queues(jobq__scheduler *scheduler, int64_t want)
+{
+    const int64_t status_at_ms = scheduler->input.deadlines.status_at_ms;
+
+    if (want <= 0 && (status_at_ms == 0 || scheduler->now_ms < status_at_ms))
+        return 0;
+    for (const jobq__inflight *job = scheduler->jobs->ended.first; job; job = job->next) {
+        const size_t i =
+            jobq__active_find(scheduler, jobq__slice(job->delivery->queue, job->delivery->queue_n));
+
+        if (i != SIZE_MAX)
+            scheduler->active->kept[i] = true;
+    }
+    jobq__coordination_keep_active(scheduler);
+    return jobq__active_select(scheduler, want > 0 && !scheduler->input.hooks.fetched);
+}
+
 /* Fetches up to `want` jobs, of which `want_rescued` may have been requeued after their worker
  * died. input.hooks.fetched selects the hook queues instead of the ordinary ones. */
 static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want,
@@ -123,10 +143,10 @@ static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t
     exchange->settle_count = jobq__progress_add_settlements(scheduler, exchange->settle_count);
     if (want <= 0 || (!scheduler->input.hooks.fetched && scheduler->control->served_count == 0))
         return;
-    exchange->queues = scheduler->input.hooks.fetched ? scheduler->hooks->queues
-                                                      : scheduler->control->served_queues;
-    exchange->queue_count = scheduler->input.hooks.fetched ? scheduler->worker->queue_count
-                                                           : scheduler->control->served_count;
+    exchange->queues =
+        scheduler->input.hooks.fetched ? scheduler->active->hook_queues : scheduler->active->queues;
+    exchange->queue_count = scheduler->input.hooks.fetched ? scheduler->active->hook_count
+                                                           : scheduler->active->queue_count;
     exchange->want = (size_t)want < max ? (size_t)want : max;
     exchange->want_rescued = want_rescued > 0 ? (size_t)want_rescued : 0;
     exchange->want_bytes = JOBQ__PREFETCH_BYTES;
@@ -188,7 +208,7 @@ static void promote_before_starting(jobq__scheduler *scheduler)
         jobq__jobs_requeue_prefetched(scheduler);
 }
 
-int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued)
+static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued)
 {
     jobq__fetch_batch *fetch = jobq__jobs_acquire_batch(scheduler);
     const bool resends = scheduler->now_ms >= scheduler->input.deadlines.resend_at_ms;
@@ -227,18 +247,29 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
             fetched == 0 && (scheduler->input.fetch.may_have_jobs || !scheduler->hooks->polled_ms);
         jobq__scheduler_record_fetch(scheduler, fetched == 0 || exchange.exhausted,
                                      exchange.skipped_locked);
+        jobq__active_record_fetch(scheduler, fetched);
         if (more_queues)
             jobq__scheduler_request_fetch(scheduler);
         jobq__peers_record_fetch(scheduler, fetched, jobq__jobs_count(scheduler) == 0);
         jobq__reconcile_request_if_idle(scheduler);
     }
-    if (requeued) /* requeued jobs are ready again */
+    if (requeued) { /* requeued jobs are ready again */
         scheduler->input.fetch.store_empty = false;
+        scheduler->active->reuse_until_ms = 0;
+    }
     if (fetched > 0 && reveals_overdue_jobs(scheduler, &exchange))
         promote_before_starting(scheduler);
     else
         jobq__maintenance_reschedule(scheduler, &exchange);
     return 0;
+}
+
+int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued)
+{
+    const int rc = scheduler->active->is_watching ? select_queues(scheduler, want) : 0;
+
+    return rc < 0 ? jobq__outage_record_failure(scheduler, rc)
+                  : settle_and_fetch(scheduler, want, want_rescued);
 }
 
 bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *inflight)

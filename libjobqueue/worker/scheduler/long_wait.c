@@ -8,6 +8,7 @@
 #include "orchestration/coordinator/txn/index.h"
 #include "util/alloc.h"
 #include "util/error.h"
+#include "worker/scheduler/active.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/event_queue.h"
@@ -17,6 +18,7 @@ enum {
     CHECKS_PER_PERIOD = 4,
     PERIODS_PER_REPORT = 5,
     CHECK_INTERVAL_MAX_MS = 15000,
+    QUEUES_PER_ROUND = 8, /* jobs are dispatched between rounds */
     CLAIM_MS = 1000,
     SPARE_CHILD_AFTER_MS = 1000
 };
@@ -189,27 +191,53 @@ static void record_pauses(jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
 
+    if (scheduler->control->served_count == scheduler->worker->queue_count &&
+        !input->control.paused && !input->fetch.vetoed)
+        return;
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
         if (scheduler->control->paused[i] || input->control.paused || input->fetch.vetoed)
             scheduler->long_wait->queues[i] = (jobq__watched_queue){
                 .quiet_until_ms = scheduler->now_ms + scheduler->settings->long_wait_ms};
 }
 
+/* A queue that is not active has no job that could start. */
+static int continue_pass(jobq__scheduler *scheduler)
+{
+    jobq__long_wait *state = scheduler->long_wait;
+    int rc = 0;
+
+    for (int checked = 0; state->unchecked > 0 && checked < QUEUES_PER_ROUND && rc >= 0;) {
+        const size_t i = scheduler->worker->queue_count - state->unchecked--;
+
+        if (scheduler->active->since_ms[i]) {
+            rc = check_queue(scheduler, i);
+            checked++;
+        } else {
+            state->queues[i].runnable_since_ms = 0;
+        }
+    }
+    if (rc < 0)
+        state->unchecked = 0;
+    return rc;
+}
+
 void jobq__long_wait_tick(jobq__scheduler *scheduler)
 {
     const int64_t period_ms = scheduler->settings->long_wait_ms,
                   elapsed_ms = scheduler->now_ms - scheduler->long_wait->checked_ms;
-    int rc = 0;
+    int rc;
 
     if (period_ms == 0 || scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
         return;
     request_spare_child(scheduler);
     record_pauses(scheduler);
-    if (elapsed_ms < period_ms / CHECKS_PER_PERIOD && elapsed_ms < CHECK_INTERVAL_MAX_MS)
-        return;
-    scheduler->long_wait->checked_ms = scheduler->now_ms;
-    for (size_t i = 0; i < scheduler->worker->queue_count && rc >= 0; i++)
-        rc = check_queue(scheduler, i);
+    if (scheduler->long_wait->unchecked == 0) {
+        if (elapsed_ms < period_ms / CHECKS_PER_PERIOD && elapsed_ms < CHECK_INTERVAL_MAX_MS)
+            return;
+        scheduler->long_wait->checked_ms = scheduler->now_ms;
+        scheduler->long_wait->unchecked = scheduler->worker->queue_count;
+    }
+    rc = continue_pass(scheduler);
     /* This error must not hold up the jobs. The worker's other store calls detect an outage. */
     if (rc < 0 && jobq__scheduler_should_log(scheduler, "long_wait", scheduler->id))
         jobq__logger_warning(scheduler->logger, "cannot check for long waits: %s",

@@ -16,14 +16,15 @@ typedef struct {
 } jobq__watched_queue;
 
 typedef struct jobq__long_wait {
-    jobq__watched_queue *queues; /* parallel to scheduler->queues */
-    int64_t checked_ms;
+    jobq__watched_queue *queues;  /* parallel to scheduler->queues */
+    int64_t checked_ms;           /* when the latest pass over the queues began */
+    size_t unchecked;             /* the number of queues that it has not reached */
     int64_t undelivered_since_ms; /* an event has been waiting for a child since then, or 0 */
 } jobq__long_wait;
 
 int jobq__long_wait_init(jobq__scheduler *scheduler);
 void jobq__long_wait_free(jobq__scheduler *scheduler);
-/* Call in each round. Makes store calls only when a check is due. */
+/* Call in each round. Makes store calls only when a check is due, and only for a few queues. */
 void jobq__long_wait_tick(jobq__scheduler *scheduler);
 
 #endif

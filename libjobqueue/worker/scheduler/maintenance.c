@@ -9,6 +9,7 @@
  */
 #include "worker/scheduler/maintenance.h"
 
+#include "worker/scheduler/active.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/failure_hooks.h"
 #include "worker/scheduler/outage.h"
@@ -92,6 +93,7 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
     }
     jobq__scheduler_set_clock(scheduler, params.now_ms);
     if (params.handled > 0) {
+        scheduler->active->reuse_until_ms = 0;
         jobq__scheduler_request_fetch(scheduler);
         /* The retry of a failure-hook job (a `failed` callback) may have been promoted. */
         scheduler->input.hooks.poll |= scheduler->hooks->retry_pending;

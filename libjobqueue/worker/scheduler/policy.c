@@ -334,6 +334,7 @@ static void wait_for_calls(const jobq__policy_input *input, int64_t *wait)
         wake_by(wait, input, input->deadlines.resend_at_ms);
     wake_by(wait, input, input->deadlines.progress_at_ms);
     wake_by(wait, input, input->deadlines.metrics_at_ms);
+    wake_by(wait, input, input->deadlines.backlogs_at_ms);
 }
 
 /* Limits the wait to the time when a stopping worker gives up on the store. */

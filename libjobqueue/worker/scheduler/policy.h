@@ -86,7 +86,7 @@ typedef struct {
 
     /* When periodic work is due. */
     struct {
-        int64_t renew_at_ms, maintain_at_ms, progress_at_ms, metrics_at_ms;
+        int64_t renew_at_ms, maintain_at_ms, progress_at_ms, metrics_at_ms, backlogs_at_ms;
         int64_t resend_at_ms;   /* the postponed settlements */
         int64_t round_at_ms;    /* the coordinator's next round (coordination.h) */
         int64_t status_at_ms;   /* when to ask the store whether a round is due */

@@ -143,14 +143,3 @@ void jobq__report_flush_metrics(jobq__scheduler *scheduler)
         jobq__logger_error(scheduler->logger, "cannot write queue metrics: %s",
                            jobq_error_message(jobq_error_last()));
 }
-
-/* This needs no timer, because even an idle worker wakes up to renew its lease. */
-void jobq__report_backlogs(jobq__scheduler *scheduler)
-{
-    if (scheduler->now_ms < scheduler->backlogs_at_ms || scheduler->input.outage.failures > 0 ||
-        scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
-        return;
-    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    scheduler->backlogs_at_ms = jobq__metrics_sample_backlogs(
-        scheduler->metrics, scheduler->store, scheduler->queues, scheduler->worker->queue_count);
-}

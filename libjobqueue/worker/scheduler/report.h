@@ -11,7 +11,5 @@
 
 void jobq__report_settlement(jobq__scheduler *scheduler, const jobq__inflight *inflight);
 void jobq__report_flush_metrics(jobq__scheduler *scheduler);
-/* Records the backlogs of the worker's queues, if that is due. */
-void jobq__report_backlogs(jobq__scheduler *scheduler);
 
 #endif

@@ -10,6 +10,8 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fd.h"
+#include "worker/scheduler/active.h"
+#include "worker/scheduler/backlogs.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/declarations.h"
@@ -38,6 +40,8 @@ enum { POLL_MIN_MS = 10, BACKOFF_POLL_MS = 100 };
 /* The common state and the state of each module, in one allocation. */
 typedef struct {
     jobq__scheduler common;
+    jobq__active active;
+    jobq__backlogs backlogs;
     jobq__control control;
     jobq__coordination coordination;
     jobq__declarations declarations;
@@ -64,6 +68,8 @@ static jobq__scheduler *allocate(void)
 
     if (!all)
         return NULL;
+    all->common.active = &all->active;
+    all->common.backlogs = &all->backlogs;
     all->common.control = &all->control;
     all->common.coordination = &all->coordination;
     all->common.declarations = &all->declarations;
@@ -116,8 +122,9 @@ static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, 
     scheduler->outage->ever_connected = atomic_load(&scheduler->control_block->registered);
     jobq__heartbeat_init(scheduler);
     jobq__weights_init(scheduler);
-    if ((rc = jobq__hooks_init(scheduler)) < 0 || (rc = jobq__control_init(scheduler)) < 0 ||
-        (rc = jobq__coordination_init(scheduler)) < 0 ||
+    if ((rc = jobq__hooks_init(scheduler)) < 0 ||
+        (rc = jobq__active_init(scheduler, scheduler->hooks->queues)) < 0 ||
+        (rc = jobq__control_init(scheduler)) < 0 || (rc = jobq__coordination_init(scheduler)) < 0 ||
         (rc = jobq__long_wait_init(scheduler)) < 0 ||
         (rc = jobq__settlements_init(scheduler, n)) < 0)
         return rc;
@@ -157,6 +164,7 @@ void jobq__scheduler_free(jobq__scheduler *scheduler)
         return;
     jobq__jobs_free(scheduler);
     jobq__settlements_free(scheduler);
+    jobq__active_free(scheduler);
     jobq__control_free(scheduler);
     jobq__coordination_free(scheduler);
     jobq__hooks_free(scheduler);
@@ -169,6 +177,7 @@ void jobq__scheduler_free(jobq__scheduler *scheduler)
     jobq__free(scheduler->write_ahead->running);
     jobq__batch_free(&scheduler->scratch);
     jobq__arena_free(&scheduler->arena);
+    jobq__buf_free(&scheduler->backlogs->queues);
     jobq__buf_free(&scheduler->buf);
     jobq__free(scheduler->queues);
     jobq__free(scheduler->children);
@@ -262,8 +271,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
  * version changes, which happens with every pause, restart or cancel request. */
 void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, int wake_fd)
 {
-    jobq_wait params = {.queue_count = scheduler->control->served_count,
-                        .timeout_ms = timeout_ms,
+    jobq_wait params = {.timeout_ms = timeout_ms,
                         .wake_fd = wake_fd,
                         .control_version = scheduler->control->seen_version < 0
                                                ? NULL
@@ -281,12 +289,17 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
         jobq__scheduler_request_fetch(scheduler);
         return;
     }
-    params.queues =
-        jobq__hooks_watch(scheduler, scheduler->control->served_queues, &params.queue_count);
     params.poll_ms =
         scheduler->settings->sleep_ms > POLL_MIN_MS ? scheduler->settings->sleep_ms : POLL_MIN_MS;
     jobq__scheduler_extend_watchdog(scheduler, timeout_ms);
-    rc = jobq__store_wait(scheduler->store, &params);
+    if (scheduler->active->is_watching) {
+        rc = jobq__active_wait(scheduler, params);
+    } else {
+        params.queue_count = scheduler->active->queue_count;
+        params.queues =
+            jobq__hooks_watch(scheduler, scheduler->active->queues, &params.queue_count);
+        rc = jobq__store_wait(scheduler->store, &params);
+    }
     if (rc == JOBQ_WAIT_JOBS)
         jobq__scheduler_request_fetch(scheduler);
     else if (rc == JOBQ_WAIT_CONTROL)
@@ -315,6 +328,8 @@ static void renew(jobq__scheduler *scheduler)
 
     if (jobq__heartbeat_send(scheduler, scheduler->settings->lease_ms, /* current */ NULL) == 0)
         scheduler->input.hooks.poll |= registered;
+    if (scheduler->active->is_watching) /* idle queues get their turn only in a fetch */
+        jobq__scheduler_request_fetch(scheduler);
     if (!registered && scheduler->registered && scheduler->logger &&
         jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_EVICTION)
         warn_about_eviction(scheduler);
@@ -356,7 +371,7 @@ static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
         settle_and_fetch(scheduler, actions, want_rescued);
     if (actions->flush_metrics && !jobq__outage_is_backing_off(scheduler))
         jobq__report_flush_metrics(scheduler);
-    jobq__report_backlogs(scheduler);
+    jobq__backlogs_tick(scheduler);
 }
 
 static void apply_stop(jobq__scheduler *scheduler, const jobq__actions *actions)

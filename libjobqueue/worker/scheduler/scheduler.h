@@ -8,9 +8,9 @@
  *
  * - store calls: exchange, heartbeat, maintenance, reconcile
  * - from a fetched job to its acknowledgement: accept, assign, progress, settlement
- * - features with their own state: control, coordination, failure_hooks, long_wait, outage,
- *   weights, write_ahead
- * - helpers for the above: demand, encode, event_queue, report, resolve
+ * - features with their own state: backlogs, control, coordination, failure_hooks, long_wait,
+ *   outage, weights, write_ahead
+ * - helpers for the above: active, demand, encode, event_queue, report, resolve
  * - data: job_table, peers, inflight, children, state
  * - pure functions: policy, prefetch
  */

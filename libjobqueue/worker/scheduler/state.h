@@ -18,7 +18,6 @@ typedef struct {
     jobq__logger *logger;
     const jobq__settings *settings;
     jobq__metrics_buffer *metrics;      /* not written to the store yet */
-    int64_t backlogs_at_ms;             /* when to record the backlogs next */
     jobq_slice id;                      /* of the worker */
     jobq_slice *queues;                 /* including paused queues */
     bool registered;                    /* the worker has a record in the store */
@@ -29,6 +28,8 @@ typedef struct {
     jobq__policy_input input;        /* for policy.c; each module updates its own fields */
     jobq__prefetch prefetch;
 
+    struct jobq__active *active;
+    struct jobq__backlogs *backlogs;
     struct jobq__control *control;
     struct jobq__coordination *coordination;
     struct jobq__declarations *declarations;

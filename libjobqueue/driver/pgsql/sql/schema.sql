@@ -198,6 +198,7 @@ CREATE TABLE @.worker (
 
 -- Connections that wait for a queue, or for the end of a job (`queue` is chr(2) and the job's id).
 -- `busy` is a hint for choosing which of them to wake.
+-- A negative key marks a watched queue; see register_watch() in functions/notify.sql.
 CREATE UNLOGGED TABLE @.listener (
     key bigint NOT NULL,
     expires_at bigint NOT NULL,

@@ -5,6 +5,7 @@
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
 --   ARGV[2]  1 for a dry run
+--   ARGV[3]  if present, rescued jobs that renew.lua has not reported yet count as reserved
 --
 -- Returns 1 if the worker has reserved jobs, otherwise 0.
 
@@ -14,6 +15,9 @@
 local queue, worker, dry_run = KEYS[1], ARGV[1], ARGV[2] == '1'
 local consumer, streams = consumer_of(worker), {}
 
+if ARGV[3] and call('HEXISTS', queue .. ':worker:' .. worker, 'rescued') == 1 then
+    return 1
+end
 for _, priority in ipairs(priorities(queue)) do
     local stream = queue .. ':p' .. priority
     local pending = pending_of(stream, consumer, 1)

@@ -26,6 +26,8 @@ CREATE TABLE jobqueue_queue(
     flags INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX jobqueue_queue_check ON jobqueue_queue(check_at);
+-- When each queue needs a round, apart from its journal. Flag 1 is JOBQ_QUEUE_HAS_RUNNABLE.
+CREATE INDEX jobqueue_queue_round ON jobqueue_queue(CASE WHEN flags & 1 THEN 1 ELSE wake_at END);
 
 CREATE TABLE jobqueue_job(
     seq INTEGER PRIMARY KEY,

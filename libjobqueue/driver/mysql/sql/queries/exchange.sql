@@ -136,6 +136,38 @@ SELECT listed.number - 1 FROM {listed_queues}
 WHERE {listed_has_jobs({STATE_READY})} OR :any_rescued AND {listed_has_jobs({STATE_RESCUED})}
 ORDER BY listed.number;
 
+-- constant: WORK_PAGE_ROWS = 32
+
+-- fragment: queues_of_first_jobs(state, source)
+(SELECT queue, 0, 0, {source} FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+ WHERE state_or_worker = {state} AND queue > :after ORDER BY queue LIMIT {WORK_PAGE_ROWS})
+
+-- fragment: due_coordinators
+SELECT queue, IF(flags & {QUEUE_HAS_RUNNABLE}, 0, wake_at - {now}), claimed_until - {now}, 3
+FROM jobqueue_coordinator
+WHERE LENGTH(:after) = 0 AND (flags & {QUEUE_HAS_RUNNABLE} OR wake_at BETWEEN 1 AND {now} + :ahead)
+
+-- name: work_page_get
+-- Returns the arguments of jobq__watch_report, and the number of the row's source (watch.c).
+-- params: after, ahead
+{queues_of_first_jobs({STATE_READY}, 0)}
+UNION ALL {queues_of_first_jobs({STATE_RESCUED}, 1)}
+UNION ALL (
+    SELECT queue, 0,
+        (SELECT claimed_until - {now} FROM jobqueue_coordinator c WHERE c.queue = entry.queue), 2
+    FROM jobqueue_journal entry FORCE INDEX (jobqueue_journal_queue)
+    WHERE queue > :after ORDER BY queue LIMIT {WORK_PAGE_ROWS})
+UNION ALL ({due_coordinators});
+
+-- name: listed_work_get
+-- Like work_page_get, but without the coordinators' timers.
+-- params: queue_list
+SELECT UNHEX(listed.hex_name), 0, 0, 3 FROM {listed_queues}
+WHERE {listed_has_jobs({STATE_READY})} OR {listed_has_jobs({STATE_RESCUED})}
+UNION ALL
+SELECT UNHEX(listed.hex_name), 0, c.claimed_until - {now}, 3 FROM {coordinators}
+WHERE {listed_has_journal};
+
 -- name: ready_lock
 -- params: queue, limit
 {lock_jobs({STATE_READY})};

@@ -33,6 +33,22 @@ SELECT {now},
     (SELECT COUNT(*) FROM {retrying_jobs})
 FROM (SELECT COUNT(*) AS total FROM {reserved_jobs} WHERE {lease_expiry(w)} > {now}) leased;
 
+-- name: backlog_page
+-- Returns the row for jobq__sql_read_backlog_page. A comparison of rows would not use the index.
+-- params: queue, state, limit, lane, rank, time, seq
+SELECT COUNT(*) OVER (), page.* FROM (
+    SELECT block_key, `rank`, available_at, seq FROM {queue_jobs} AND state_or_worker = :state
+        AND (block_key > :lane OR block_key = :lane AND (`rank` > :rank OR `rank` = :rank
+            AND (available_at > :time OR available_at = :time AND seq > :seq)))
+    ORDER BY block_key, `rank`, available_at, seq LIMIT :limit
+) page ORDER BY block_key DESC, `rank` DESC, available_at DESC, seq DESC LIMIT 1;
+
+-- name: backlog_other
+-- params: queue
+SELECT COUNT(*), '', 0, 0, 0 FROM {queue_jobs}
+    AND (state_or_worker IN ({STATE_RESCUED}, {STATE_SUCCESSOR})
+        OR state_or_worker >= {FIRST_WORKER});
+
 -- fragment: oldest_of(state, rank)
 SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `rank` = {rank}
     AND state_or_worker = {state}

@@ -62,7 +62,7 @@ BEGIN
         -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so
         -- it stays one index lookup per row.
         AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.worker = w.key OFFSET 0);
-    DELETE FROM @.listener l WHERE l.key = listener_key;
+    DELETE FROM @.listener l WHERE l.key IN (listener_key, ~listener_key);
 END $$;
 
 -- The fence is a delivery count that is never reset. Its stored value excludes the current

@@ -31,6 +31,15 @@ DECLARE
         SELECT l.key FROM @.listener l WHERE l.queue = queue_name AND l.expires_at > now_ms
         ORDER BY l.busy, random());
 BEGIN
+    IF 0 > ANY (listeners) THEN -- see register_watch()
+        listeners := ARRAY(
+            SELECT l.key FROM unnest(listeners) k, LATERAL (
+                SELECT * FROM @.listener x
+                WHERE x.key = greatest(k, ~k) AND x.expires_at > now_ms
+                    AND x.queue = CASE WHEN k < 0 THEN '' ELSE queue_name END
+                OFFSET 0) l
+            ORDER BY l.busy, random());
+    END IF;
     IF listeners = '{}' AND NOT always THEN
         RETURN;
     ELSIF due_at > now_ms THEN
@@ -134,6 +143,61 @@ BEGIN
     WHERE NOT d.is_successor AND d.due > due_mark ORDER BY d.due LIMIT 1;
     SELECT c.version INTO control_version FROM @.control c;
     elapsed_us := @.microseconds_since(started);
+END $$;
+
+-- A worker with many queues cannot change a row for each whenever it becomes busy or idle. It lists
+-- them once, under the complement of its key. These rows count only while the worker is also a
+-- listener of the queue ''.
+CREATE OR REPLACE FUNCTION @.register_watch(queues text[], listener_key bigint, ttl bigint)
+RETURNS void LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    now_ms bigint := @.now_ms();
+BEGIN
+    SET LOCAL synchronous_commit = off;
+    DELETE FROM @.listener l WHERE l.key = ~listener_key;
+    INSERT INTO @.listener (key, expires_at, queue)
+    SELECT ~listener_key, now_ms + ttl, q FROM unnest(queues) q
+    ON CONFLICT DO NOTHING;
+END $$;
+
+-- Returns the rows for jobq__sql_read_work. The recursive queries read one index entry for each
+-- queue that has rows.
+CREATE OR REPLACE FUNCTION @.find_work(ahead_ms bigint)
+RETURNS TABLE (queue_name text, due_in bigint, claimed_for bigint)
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+DECLARE
+    now_ms bigint := @.now_ms();
+BEGIN
+    RETURN QUERY WITH RECURSIVE in_ready(queue) AS (
+        SELECT '' COLLATE "C"
+        UNION ALL
+        SELECT n.queue FROM in_ready previous, LATERAL (
+            SELECT e.queue FROM @.ready e WHERE e.queue > previous.queue
+            ORDER BY e.queue LIMIT 1) n
+    ), in_rescued(queue) AS (
+        SELECT '' COLLATE "C"
+        UNION ALL
+        SELECT n.queue FROM in_rescued previous, LATERAL (
+            SELECT e.queue FROM @.rescued e WHERE e.queue > previous.queue
+            ORDER BY e.queue LIMIT 1) n
+    ), in_journal(queue) AS (
+        SELECT '' COLLATE "C"
+        UNION ALL
+        SELECT n.queue FROM in_journal previous, LATERAL (
+            SELECT e.queue FROM @.journal e WHERE e.queue > previous.queue
+            ORDER BY e.queue LIMIT 1) n
+    )
+    SELECT q.queue, 0::bigint, 0::bigint FROM (TABLE in_ready UNION ALL TABLE in_rescued) q
+    WHERE q.queue <> ''
+    UNION ALL
+    SELECT q.queue, 0, c.claimed_until - now_ms FROM in_journal q, @.get_coordinator(q.queue) c
+    WHERE q.queue <> ''
+    UNION ALL
+    SELECT c.queue, r.due_at - now_ms, c.claimed_until - now_ms
+    FROM @.coordinator c, LATERAL (
+        SELECT least(nullif(c.wake_at, 0), c.recount_at,
+            CASE WHEN c.flags & {QUEUE_HAS_RUNNABLE} <> 0 THEN now_ms END)) r(due_at)
+    WHERE r.due_at <= now_ms + ahead_ms;
 END $$;
 
 CREATE OR REPLACE FUNCTION @.has_ended(job_id text) RETURNS boolean

@@ -36,6 +36,38 @@ BEGIN
     capacity := @.get_capacity(queue_name);
 END $$;
 
+-- Returns the row for jobq__sql_read_backlog_page.
+CREATE OR REPLACE FUNCTION @.count_backlog(
+    queue_name text, part text, max_jobs bigint,
+    after_lane bytea, after_rank bigint, after_time bigint, after_seq bigint,
+    OUT total bigint, OUT last_lane bytea, OUT last_rank bigint, OUT last_time bigint,
+    OUT last_seq bigint
+) LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+BEGIN
+    IF part = 'other' THEN
+        total := (SELECT count(*) FROM @.rescued e WHERE e.queue = queue_name)
+            + (SELECT count(*) FROM @.queue_reservations(queue_name));
+        RETURN;
+    END IF;
+    SELECT count(*) OVER (), page.* INTO total, last_lane, last_rank, last_time, last_seq FROM (
+        (SELECT ''::bytea, e.rank, e.available_at, e.seq FROM @.ready e
+            WHERE part = 'ready' AND e.queue = queue_name
+                AND (e.rank, e.available_at, e.seq) > (after_rank, after_time, after_seq)
+            ORDER BY e.rank, e.available_at, e.seq LIMIT max_jobs)
+        UNION ALL
+        (SELECT ''::bytea, 0::smallint, e.due, e.seq FROM @.delayed e
+            WHERE part = 'delayed' AND e.queue = queue_name
+                AND (e.due, e.seq) > (after_time, after_seq)
+            ORDER BY e.due, e.seq LIMIT max_jobs)
+        UNION ALL
+        (SELECT e.group_name, e.place, e.available_at, e.seq FROM @.blocked e
+            WHERE part = 'blocked' AND e.queue = queue_name
+                AND (e.group_name, e.place, e.available_at, e.seq)
+                    > (after_lane, after_rank, after_time, after_seq)
+            ORDER BY e.group_name, e.place, e.available_at, e.seq LIMIT max_jobs)
+    ) page ORDER BY 2 DESC, 3 DESC, 4 DESC, 5 DESC LIMIT 1;
+END $$;
+
 -- A queue exists while it has jobs, current metrics, a capacity, or keys or journal entries of the
 -- coordinator. The recursive queries read one index entry per queue.
 CREATE OR REPLACE FUNCTION @.list_queues() RETURNS SETOF text

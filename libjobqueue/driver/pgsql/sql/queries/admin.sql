@@ -39,6 +39,10 @@ SELECT * FROM @.queue_counts(:queue);
 -- name: list_queues
 SELECT * FROM @.list_queues();
 
+-- name: count_backlog
+-- params: queue, part, limit, lane, rank, time, seq
+SELECT * FROM @.count_backlog(:queue, :part, :limit, :lane, :rank, :time, :seq);
+
 -- name: deferred_queues
 SELECT * FROM @.deferred_queues();
 

@@ -50,6 +50,14 @@ SELECT * FROM @.list_workers();
 SELECT * FROM @.poll(
     :queues, :epochs, :scan_modes, :marks_at, :marks_seq, :listener_key, :listener_ttl, :due_mark);
 
+-- name: register_watch
+-- params: queues, listener_key, ttl
+SELECT @.register_watch(:queues, :listener_key, :ttl);
+
+-- name: find_work
+-- params: ahead
+SELECT * FROM @.find_work(:ahead);
+
 -- name: has_ended
 -- params: id
 SELECT @.has_ended(:id);

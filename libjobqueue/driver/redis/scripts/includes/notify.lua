@@ -6,12 +6,15 @@
 
 -- Wakes up to `count` of a queue's most recently idle workers, skipping those that have
 -- disconnected. The message is 'ready' (reserve now) or 'poll' (run poll.lua again). Returns
--- whether there were that many.
+-- whether there were that many. The entry of watch.lua comes first and does not count.
 local function wake_workers(queue, message, count)
     while count > 0 do
-        local channel = call('ZPOPMAX', queue .. ':idle')[1]
+        local entry = call('ZPOPMAX', queue .. ':idle')
+        local channel = entry[1]
         if not channel then
             return false
+        elseif entry[2] == 'inf' then
+            redis.pcall('PUBLISH', channel, queue)
         elseif redis.pcall('PUBLISH', channel, message) ~= 0 then
             count = count - 1
         end

@@ -45,6 +45,39 @@ SELECT :now,
      WHERE queue = :queue AND state = {DEAD} AND reason = {REASON_CANCELLED}) AS cancelled,
     (SELECT count(*) FROM {retrying_jobs}) AS retrying;
 
+-- fragment: page_summary
+-- The row for jobq__sql_read_backlog_page.
+SELECT (SELECT count(*) FROM page), * FROM page ORDER BY 2 DESC, 3 DESC, 4 DESC, 5 DESC LIMIT 1
+
+-- name: count_ready_page
+-- params: queue, limit, time, seq, rank
+WITH page AS (
+    SELECT '', rank, available_at, seq FROM jobqueue_ready
+    WHERE queue = :queue AND (rank, available_at, seq) > (:rank, :time, :seq)
+    ORDER BY rank, available_at, seq LIMIT :limit)
+{page_summary};
+
+-- name: count_delayed_page
+-- params: queue, limit, time, seq
+WITH page AS (
+    SELECT '', 0, due, seq FROM jobqueue_delayed
+    WHERE queue = :queue AND (due, seq) > (:time, :seq) ORDER BY due, seq LIMIT :limit)
+{page_summary};
+
+-- name: count_blocked_page
+-- params: queue, limit, time, seq, rank, lane
+WITH page AS (
+    SELECT group_name, rank, available_at, seq FROM jobqueue_blocked
+    WHERE queue = :queue AND (group_name, rank, available_at, seq) > (:lane, :rank, :time, :seq)
+    ORDER BY group_name, rank, available_at, seq LIMIT :limit)
+{page_summary};
+
+-- name: count_other_page
+-- params: queue
+SELECT (SELECT count(*) FROM jobqueue_rescued WHERE queue = :queue)
+    + (SELECT count(*) FROM {queue_reservations})
+    + (SELECT count(*) FROM jobqueue_job j WHERE queue = :queue AND {is_successor(j)}), '', 0, 0, 0;
+
 -- name: get_capacity
 -- `remaining` is a lower bound of the free capacity. The jobs are counted again when it is 0.
 -- params: queue

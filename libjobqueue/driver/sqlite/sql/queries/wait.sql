@@ -26,6 +26,36 @@ SELECT (
         WHERE :include_rounds AND q.name = :queue_name AND q.wake_at > :now
     ) AS next_round;
 
+-- fragment: queues_in(table)
+-- Reads one index entry for each queue that has rows in the table.
+in_{table} (id) AS (
+    SELECT min(queue) FROM jobqueue_{table}
+    UNION ALL
+    SELECT (SELECT min(queue) FROM jobqueue_{table} WHERE queue > previous.id)
+    FROM in_{table} previous WHERE previous.id IS NOT NULL)
+
+-- fragment: claimed_for
+CASE WHEN {is_claimed(q)} THEN q.claimed_until - :now ELSE 0 END
+
+-- fragment: round_at
+-- The expression of the index jobqueue_queue_round.
+CASE WHEN flags & 1 THEN 1 ELSE wake_at END
+
+-- name: find_work
+-- Returns the rows for jobq__sql_read_work.
+-- params: now, ahead
+WITH RECURSIVE {queues_in(ready)}, {queues_in(rescued)}, {queues_in(journal)}, {queues_in(arrival)}
+SELECT q.name, 0, 0 FROM in_ready CROSS JOIN jobqueue_queue q USING (id)
+UNION ALL
+SELECT q.name, 0, 0 FROM in_rescued CROSS JOIN jobqueue_queue q USING (id)
+UNION ALL
+SELECT q.name, 0, {claimed_for} FROM in_journal CROSS JOIN jobqueue_queue q USING (id)
+UNION ALL
+SELECT q.name, 0, {claimed_for} FROM in_arrival CROSS JOIN jobqueue_queue q USING (id)
+UNION ALL
+SELECT q.name, {round_at} - :now, {claimed_for} FROM jobqueue_queue q
+WHERE {round_at} BETWEEN 1 AND :now + :ahead;
+
 -- name: is_job_live
 -- Returns a row if the job is neither done nor dead.
 -- params: id

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Counts a queue's waiting and reserved jobs in steps (backlog.h).
+ */
+#include "core/backlog.h"
+
+#include <string.h>
+
+/* Returns 1 if the page was full. */
+static int count_page(jobq__backlog_count *count, jobq__store *store, jobq_slice queue)
+{
+    jobq_batch batch = {0};
+    jobq_backlog_page page = {.queue = queue,
+                              .part = count->part,
+                              .limit = JOBQ__BACKLOG_PAGE_JOBS,
+                              .rank = count->has_position ? count->rank : -1,
+                              .time = count->has_position ? count->time : -1,
+                              .seq = count->has_position ? count->seq : -1,
+                              .lane = {count->lane, count->has_position ? count->lane_size : 0},
+                              .out = &batch};
+    const int rc = jobq__store_count_backlog(store, &page);
+
+    count->total += page.count;
+    count->has_position = rc == 0 && page.part != JOBQ_BACKLOG_OTHER && page.count == page.limit &&
+                          page.lane.n <= sizeof(count->lane);
+    count->rank = page.rank;
+    count->time = page.time;
+    count->seq = page.seq;
+    count->lane_size = page.lane.n;
+    if (count->has_position && page.lane.n > 0)
+        memcpy(count->lane, page.lane.p, page.lane.n);
+    jobq__batch_free(&batch);
+    return rc < 0 ? rc : count->has_position;
+}
+
+int jobq__backlog_count_step(jobq__backlog_count *count, jobq__store *store, jobq_slice queue)
+{
+    int rc = 0;
+
+    if (!jobq__store_driver(store)->count_backlog) {
+        jobq_counts counts = {0};
+
+        rc = jobq__store_counts(store, queue, &counts);
+        count->total = counts.ready + counts.delayed + counts.blocked + counts.reserved;
+        return rc;
+    }
+    while (count->part < JOBQ_BACKLOG_PARTS && (rc = count_page(count, store, queue)) == 0)
+        count->part++;
+    return rc;
+}

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds the queues that have work. A page holds the first index entries of the ready jobs, the
+ * rescued jobs and the journal. The next page skips the rest of the queue in which this one ended.
+ * The server can skip like that for DISTINCT, but with stale statistics it reads every entry.
+ */
+#include "driver/watch.h"
+
+#include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/exchange.sql.inc"
+
+enum {
+    PAGED_SOURCES = 3,   /* sources with a higher number are always complete */
+    QUEUES_PER_PAGE = 32 /* looking up this many queues by name costs about as much as a page */
+};
+
+/* Sets *after_out to the queue after which the next page starts. It is absent after the last. */
+static int read_page(mysql_store *store, jobq__sql_rows *rows, jobq_watch *watch,
+                     jobq_slice *after_out)
+{
+    enum { QUEUE, DUE_IN, CLAIMED_FOR, SOURCE };
+    jobq_slice last[PAGED_SOURCES] = {{0}}, queue;
+    size_t counts[PAGED_SOURCES] = {0};
+
+    while (rows->next(rows)) {
+        const size_t source = (size_t)rows->integer(rows, SOURCE);
+
+        if (!rows->copy(rows, QUEUE, &store->scratch, &queue))
+            return jobq__error_nomem();
+        jobq__watch_report(watch, queue, rows->integer(rows, DUE_IN),
+                           rows->integer(rows, CLAIMED_FOR));
+        if (source < PAGED_SOURCES &&
+            (counts[source]++ == 0 || jobq__slice_compare(queue, last[source]) > 0))
+            last[source] = queue;
+    }
+    *after_out = jobq__slice(NULL, 0);
+    for (size_t i = 0; i < PAGED_SOURCES; i++)
+        if (counts[i] == SQL_WORK_PAGE_ROWS &&
+            (!after_out->p || jobq__slice_compare(last[i], *after_out) < 0))
+            *after_out = last[i];
+    return 0;
+}
+
+int jobq__mysql_find_work(mysql_store *store, void *context)
+{
+    jobq_watch *watch = context;
+    jobq_slice after = {"", 0}, list;
+    jobq__sql_rows *rows = NULL;
+    int rc;
+
+    jobq__watch_clear(watch);
+    for (size_t page = 0; page <= watch->count / QUEUES_PER_PAGE; page++) {
+        rc = jobq__mysql_select(store, SQL_WORK_PAGE_GET,
+                                ARGS(bytes_arg(after), int_arg(JOBQ__WATCH_AHEAD_MS)), &rows);
+        rc = rc ? rc : read_page(store, rows, watch, &after);
+        if (rc < 0 || !after.p)
+            return rc;
+    }
+    /* So many queues have a backlog that it is cheaper to look up the watched ones. */
+    rc = jobq__mysql_format_queue_list(store, watch->queues, watch->count, &list);
+    rc = rc ? rc : jobq__mysql_select(store, SQL_LISTED_WORK_GET, ARGS(bytes_arg(list)), &rows);
+    return rc ? rc : read_page(store, rows, watch, &after);
+}
+
+int jobq__mysql_watch(void *handle, jobq_watch *watch)
+{
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, jobq__mysql_find_work, watch);
+}

@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds the queues that have work. A queue is checked (watch.lua) until it has none. It is checked
+ * again when its next timer is due, or when a script that would wake one of its workers publishes
+ * its key. That happens only once after each check, so pushes to a busy queue cost nothing extra.
+ *
+ * A new subscription may have missed messages, so all queues are checked then. In case a message is
+ * lost in another way, each queue is also checked at least every RECHECK_SECONDS.
+ */
+#include "driver/watch.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "driver/redis/wait.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/rng.h"
+
+enum {
+    SHARED_CHANNEL_ID = 0,
+    RECHECK_SECONDS = 60,
+    RESCUE_RETRY_MS = 1000, /* the caller may defer a rescue, so it is reported only this often */
+    /* Renewals and maintenance visit each queue that the handle has fetched from. It leaves the
+     * idle ones whenever this many have been added. */
+    LEAVE_AFTER_QUEUES = 8
+};
+
+typedef struct {
+    jobq_slice key; /* first, for jobq__compare_slices */
+    size_t index;
+} queue_key;
+
+/* The arrays have an element per queue, and are in the waiter's arena. Times are monotonic. */
+struct rds_watcher {
+    rds_waiter *waiter;
+    uint64_t hash;
+    size_t count;
+    queue_key *keys; /* sorted */
+    int64_t *check_at_ms;
+    bool has_message;     /* since the queues to check were last selected */
+    size_t joined_queues; /* that remained when the idle ones were last left */
+};
+
+void jobq__redis_watcher_free(rds_watcher *watcher)
+{
+    if (watcher)
+        jobq__redis_waiter_free(watcher->waiter);
+    jobq__free(watcher);
+}
+
+static void on_message(void *context, jobq_slice key)
+{
+    rds_watcher *watcher = context;
+    const queue_key *found =
+        bsearch(&key, watcher->keys, watcher->count, sizeof(*found), jobq__compare_slices);
+
+    if (!found)
+        return;
+    watcher->check_at_ms[found->index] = 0;
+    watcher->has_message = true;
+}
+
+static bool init_watcher(rds_store *store, rds_watcher *watcher, const jobq_watch *watch)
+{
+    rds_waiter *waiter = jobq__redis_waiter_new(store, SHARED_CHANNEL_ID);
+
+    *watcher = (rds_watcher){.waiter = waiter, .hash = watch->hash, .count = watch->count};
+    if (!waiter || jobq__redis_waiter_set_queues(waiter, watch->queues, watch->count) < 0)
+        return false;
+    waiter->on_message = on_message;
+    waiter->context = watcher;
+    watcher->keys = jobq__arena_alloc(&waiter->arena, watch->count * sizeof(queue_key));
+    watcher->check_at_ms = jobq__arena_alloc(&waiter->arena, watch->count * sizeof(int64_t));
+    if (!watcher->keys || !watcher->check_at_ms)
+        return false;
+    for (size_t i = 0; i < watch->count; i++) {
+        const jobq__buf *key = jobq__redis_queue_key(store, watch->queues[i], "");
+
+        watcher->keys[i] = (queue_key){jobq__arena_slice(&waiter->arena, key->p, key->n), i};
+        if (key->failed || !watcher->keys[i].key.p)
+            return false;
+    }
+    qsort(watcher->keys, watch->count, sizeof(queue_key), jobq__compare_slices);
+    return true;
+}
+
+/* Returns NULL if out of memory. */
+static rds_watcher *get_watcher(rds_store *store, const jobq_watch *watch)
+{
+    if (store->watcher && store->watcher->hash == watch->hash)
+        return store->watcher;
+    jobq__redis_watcher_free(store->watcher);
+    store->watcher = jobq__zalloc(sizeof(*store->watcher));
+    if (store->watcher && !init_watcher(store, store->watcher, watch)) {
+        jobq__redis_watcher_free(store->watcher);
+        store->watcher = NULL;
+    }
+    return store->watcher;
+}
+
+/* ---- checking -------------------------------------------------------------------------------- */
+
+static void add_watch_script(const rds_visit *visit)
+{
+    const jobq_watch *watch = visit->context;
+    rds_store *store = visit->store;
+
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_WATCH, /* argc */ 4);
+    jobq__redis_add_int(&store->conn, (int64_t)visit->count);
+    jobq__redis_add_buf(&store->conn, &store->watcher->waiter->channel);
+    jobq__redis_add_slice(&store->conn, watch->worker);
+    jobq__redis_add_int(&store->conn, store->started_at_ms);
+}
+
+/* The checks are spread over time, but those of one second share a round trip. */
+static int64_t recheck_at_ms(int64_t now_ms)
+{
+    return (now_ms / 1000 + RECHECK_SECONDS - (int64_t)(jobq__rng_u64() % (RECHECK_SECONDS / 2))) *
+           1000;
+}
+
+static int read_watch_reply(const rds_visit *visit, const rds_reply *reply)
+{
+    const int64_t now_ms = jobq__clock_mono_ms();
+    jobq_watch *watch = visit->context;
+    rds_iter iter = {reply, 0};
+
+    if (reply->count != 3 * visit->count)
+        return jobq__redis_protocol_error(visit->store);
+    for (size_t i = 0; i < visit->count; i++) {
+        const int64_t due_in_ms = jobq__redis_next_bounded(&iter);
+        const int64_t claimed_ms = jobq__redis_next_bounded(&iter);
+        int64_t rescue_in_ms = jobq__redis_next_bounded(&iter);
+
+        jobq__watch_report(watch, visit->queues[i], due_in_ms, claimed_ms);
+        if (rescue_in_ms == 0) {
+            jobq__watch_report(watch, visit->queues[i], 0, 0);
+            rescue_in_ms = RESCUE_RETRY_MS;
+        }
+        visit->store->watcher->check_at_ms[jobq__watch_find(watch, visit->queues[i])] =
+            jobq__min(now_ms + jobq__min(due_in_ms - JOBQ__WATCH_AHEAD_MS, rescue_in_ms),
+                      recheck_at_ms(now_ms));
+    }
+    return 0;
+}
+
+static void read_control_version(rds_store *store, rds_reply **replies, void *context)
+{
+    (void)context;
+    store->control_version = jobq__redis_to_int(replies[0]);
+}
+
+/* Checks the queues whose time has come. */
+static int check_queues(rds_store *store, jobq_watch *watch)
+{
+    static const rds_visitor visitor = {.add_script = add_watch_script,
+                                        .read = read_watch_reply,
+                                        .read_earlier = read_control_version,
+                                        .multi_queue = true,
+                                        .idempotency = RDS_IDEMPOTENT};
+    const int64_t now_ms = jobq__clock_mono_ms();
+    jobq__buf names = {0};
+    int rc;
+
+    store->watcher->has_message = false;
+    for (size_t i = 0; i < watch->count; i++)
+        if (store->watcher->check_at_ms[i] <= now_ms)
+            jobq__buf_add(&names, &watch->queues[i], sizeof(jobq_slice));
+    jobq__redis_add_get(store, ":control");
+    rc = names.failed
+             ? jobq__error_nomem()
+             : jobq__redis_visit_queues(store, &visitor,
+                                        &(rds_names){(void *)names.p, names.n / sizeof(jobq_slice)},
+                                        watch);
+    jobq__buf_free(&names);
+    return rc;
+}
+
+static int find_work(rds_store *store, jobq_watch *watch)
+{
+    rds_waiter *waiter = store->watcher->waiter;
+    int rc = jobq__redis_begin_operation(store);
+
+    jobq__redis_read_messages(waiter);
+    if (rc == 0 && jobq__redis_must_poll(store, waiter) &&
+        (rc = jobq__redis_ensure_subscriptions(store, waiter)) == 0)
+        waiter->poll_at_ms =
+            jobq__clock_mono_ms() + (waiter->denied ? UNSUBSCRIBED_POLL_MS : POLL_MS);
+    if (rc < 0)
+        return rc;
+    if (waiter->has_subscribed || waiter->denied)
+        memset(store->watcher->check_at_ms, 0, watch->count * sizeof(int64_t));
+    waiter->has_subscribed = false;
+    jobq__watch_clear(watch);
+    return check_queues(store, watch);
+}
+
+int jobq__redis_watch(void *handle, jobq_watch *watch)
+{
+    rds_store *store = handle;
+    rds_watcher *watcher = get_watcher(store, watch);
+    int rc;
+
+    if (!watcher)
+        return jobq__error_nomem();
+    if ((rc = find_work(store, watch)) < 0)
+        return rc;
+    /* The server has sent the messages of all earlier pushes only by the time of that reply. */
+    jobq__redis_read_messages(watcher->waiter);
+    if (watcher->has_message)
+        rc = check_queues(store, watch);
+    if (rc == 0 && store->local.queues.count >= watcher->joined_queues + LEAVE_AFTER_QUEUES) {
+        rc = jobq__redis_leave_idle_queues(store, watch);
+        watcher->joined_queues = store->local.queues.count;
+    }
+    return rc;
+}
+
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+/* Returns the earliest check after `after_ms`. */
+static int64_t next_check_ms(const rds_watcher *watcher, int64_t after_ms)
+{
+    int64_t next_ms = INT64_MAX;
+
+    for (size_t i = 0; i < watcher->count; i++)
+        if (watcher->check_at_ms[i] < next_ms && watcher->check_at_ms[i] > after_ms)
+            next_ms = watcher->check_at_ms[i];
+    return next_ms;
+}
+
+static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
+{
+    const int64_t now_ms = jobq__clock_mono_ms();
+    rds_watcher *watcher = store->watcher;
+    rds_waiter *waiter = watcher->waiter;
+
+    if (watcher->has_message || waiter->due_ms <= now_ms || jobq__redis_must_poll(store, waiter)) {
+        const int rc = find_work(store, params->watch);
+
+        if (rc < 0 || params->watch->is_due)
+            return rc < 0 ? rc : JOBQ_WAIT_JOBS;
+        /* The timer covers the queues whose check is still due, because their work is near. */
+        waiter->due_ms = jobq__earliest(params->watch->timer_ms, next_check_ms(watcher, now_ms));
+    }
+    if (params->control_version && *params->control_version != store->control_version)
+        return JOBQ_WAIT_CONTROL;
+    return jobq__redis_sleep(waiter, params->wake_fd, end_ms);
+}
+
+int jobq__redis_wait_for_watch(rds_store *store, const jobq_wait *params, int64_t end_ms)
+{
+    rds_watcher *watcher = get_watcher(store, params->watch);
+    int rc;
+
+    if (!watcher)
+        return jobq__error_nomem();
+    jobq__redis_read_messages(watcher->waiter);
+    watcher->waiter->due_ms = next_check_ms(watcher, INT64_MIN);
+    do
+        rc = wait_once(store, params, end_ms);
+    while (rc == JOBQ_WAIT_TIMEOUT && jobq__clock_mono_ms() < end_ms);
+    return rc;
+}

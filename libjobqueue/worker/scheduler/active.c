@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Selects the queues that the worker fetches from, coordinates and checks (active.h).
+ */
+#include "worker/scheduler/active.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "driver/watch.h"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/hash.h"
+
+enum {
+    MAX_UNWATCHED_QUEUES = 64,
+    /* While fetches are full, an answer this slow is reused for a multiple of its time. */
+    SLOW_ANSWER_MS = 2,
+    REUSE_FACTOR = 10,
+    MAX_REUSE_MS = 100,
+    TURN_MS = 1000, /* see keep_next_in_turn */
+    MAX_TURNS_PER_FETCH = 10
+};
+_Static_assert((int)JOBQ__WEIGHTS_MAX <= (int)MAX_UNWATCHED_QUEUES, "weights.c uses all queues");
+
+int jobq__active_init(jobq__scheduler *scheduler, const jobq_slice *hook_queues)
+{
+    const size_t n = scheduler->worker->queue_count + 1; /* never 0 */
+    jobq__active *active = scheduler->active;
+
+    *active =
+        (jobq__active){.indexes = jobq__zalloc(n * sizeof(size_t)),
+                       .since_ms = jobq__zalloc(n * sizeof(int64_t)),
+                       .queues = jobq__zalloc(n * sizeof(jobq_slice)),
+                       .hook_queues = jobq__zalloc(n * sizeof(jobq_slice)),
+                       .is_watching = scheduler->worker->queue_count > MAX_UNWATCHED_QUEUES,
+                       .watch = {.worker = scheduler->id,
+                                 .queues = jobq__zalloc(2 * n * sizeof(jobq_slice)),
+                                 .has_work = jobq__zalloc(2 * n * sizeof(bool))},
+                       .owners = jobq__zalloc(2 * n * sizeof(size_t)),
+                       .kept = jobq__zalloc(n * sizeof(bool)),
+                       .all_hook_queues = hook_queues,
+                       .next_in_turn = (size_t)scheduler->now_ms, /* differs after a restart */
+                       .turn_ms = scheduler->now_ms};
+    if (!active->indexes || !active->since_ms || !active->queues || !active->hook_queues ||
+        !active->watch.queues || !active->watch.has_work || !active->owners || !active->kept)
+        return jobq__error_nomem();
+    return 0;
+}
+
+void jobq__active_free(jobq__scheduler *scheduler)
+{
+    jobq__active *active = scheduler->active;
+
+    jobq__free(active->indexes);
+    jobq__free(active->since_ms);
+    jobq__free(active->queues);
+    jobq__free(active->hook_queues);
+    jobq__free((void *)active->watch.queues);
+    jobq__free(active->watch.has_work);
+    jobq__free(active->owners);
+    jobq__free(active->kept);
+}
+
+/* ---- the lists ------------------------------------------------------------------------------- */
+
+/* Returns the first position from `start` on that has the value, or `count`. */
+static size_t find_flag(const bool *flags, bool value, size_t start, size_t count)
+{
+    const bool *found = memchr(flags + start, value, count - start);
+
+    return found ? (size_t)(found - flags) : count;
+}
+
+size_t jobq__active_find(const jobq__scheduler *scheduler, jobq_slice name)
+{
+    const jobq__active *active = scheduler->active;
+    const size_t k = jobq__watch_find(&active->watch, name);
+
+    return k < active->watch.count ? active->owners[k] : SIZE_MAX;
+}
+
+void jobq__active_add(jobq__scheduler *scheduler, size_t index)
+{
+    jobq__active *active = scheduler->active;
+    size_t k;
+
+    if (active->since_ms[index])
+        return;
+    active->since_ms[index] = scheduler->now_ms > 0 ? scheduler->now_ms : 1;
+    for (k = active->count++; k > 0 && active->indexes[k - 1] > index; k--)
+        active->indexes[k] = active->indexes[k - 1];
+    active->indexes[k] = index;
+}
+
+static void list_names(jobq__scheduler *scheduler)
+{
+    jobq__active *active = scheduler->active;
+
+    active->queue_count = active->hook_count = 0;
+    for (size_t k = 0; k < active->count; k++) {
+        const size_t i = active->indexes[k];
+
+        if (!active->paused[i])
+            active->queues[active->queue_count++] = scheduler->queues[i];
+        active->hook_queues[active->hook_count++] = active->all_hook_queues[i];
+    }
+}
+
+/* Adds the kept queues, and updates the lists for a fetch. A fetch needs at least one queue. */
+static void add_kept(jobq__scheduler *scheduler)
+{
+    jobq__active *active = scheduler->active;
+    const size_t n = scheduler->worker->queue_count;
+    const size_t first_served = find_flag(active->paused, false, 0, n);
+
+    for (size_t i = 0; (i = find_flag(active->kept, true, i, n)) < n; i++) {
+        active->kept[i] = false;
+        jobq__active_add(scheduler, i);
+    }
+    list_names(scheduler);
+    if (active->queue_count == 0 && first_served < n) {
+        jobq__active_add(scheduler, first_served);
+        list_names(scheduler);
+    }
+}
+
+static void remove_unkept(jobq__active *active)
+{
+    size_t count = 0;
+
+    for (size_t k = 0; k < active->count; k++) {
+        const size_t i = active->indexes[k];
+
+        if (active->kept[i] || active->paused[i])
+            active->indexes[count++] = i;
+        else
+            active->since_ms[i] = 0;
+    }
+    active->count = count;
+}
+
+static void build_watch(jobq__scheduler *scheduler)
+{
+    jobq__active *active = scheduler->active;
+    jobq_watch *watch = &active->watch;
+    jobq_slice *names = (jobq_slice *)watch->queues;
+
+    watch->count = 0;
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+        names[watch->count++] = active->all_hook_queues[i];
+        if (!active->paused[i])
+            names[watch->count++] = scheduler->queues[i];
+    }
+    qsort(names, watch->count, sizeof(*names), jobq__compare_slices);
+    watch->hash = JOBQ__HASH64_START;
+    for (size_t k = 0; k < watch->count; k++)
+        watch->hash = jobq__hash64(jobq__hash64(watch->hash, names[k].p, names[k].n), "\n", 1);
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+        active->owners[jobq__watch_find(watch, active->all_hook_queues[i])] = i;
+        if (!active->paused[i])
+            active->owners[jobq__watch_find(watch, scheduler->queues[i])] = i;
+    }
+    active->reuse_until_ms = 0;
+}
+
+void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused)
+{
+    jobq__active *active = scheduler->active;
+
+    active->paused = paused;
+    if (active->is_watching)
+        build_watch(scheduler);
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++)
+        active->kept[i] = paused[i] || !active->is_watching;
+    add_kept(scheduler);
+}
+
+/* ---- watching -------------------------------------------------------------------------------- */
+
+/* One more queue per second is active, because only a round of the coordinator corrects a timer
+ * that was set while the store's clock was ahead. */
+static void keep_next_in_turn(jobq__scheduler *scheduler)
+{
+    jobq__active *active = scheduler->active;
+    int64_t turns = jobq__min((scheduler->now_ms - active->turn_ms) / TURN_MS, MAX_TURNS_PER_FETCH);
+
+    for (; turns > 0; turns--) {
+        active->kept[active->next_in_turn++ % scheduler->worker->queue_count] = true;
+        active->turn_ms = scheduler->now_ms;
+    }
+}
+
+static int ask_store(jobq__scheduler *scheduler, bool is_fetch)
+{
+    jobq__active *active = scheduler->active;
+    jobq_watch *watch = &active->watch;
+    const int64_t start_ms = jobq__clock_mono_ms();
+    int64_t duration_ms;
+    int rc;
+
+    active->is_reused = is_fetch && start_ms < active->reuse_until_ms;
+    if (active->is_reused)
+        return 0;
+    active->reuse_until_ms = 0;
+    active->is_from_wait = false;
+    /* In an outage, a call that fails must not keep the exchange from storing outcomes. */
+    if (scheduler->input.outage.failures > 0) {
+        memset(watch->has_work, true, watch->count * sizeof(bool));
+        return 0;
+    }
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    rc = jobq__store_watch(scheduler->store, watch);
+    duration_ms = jobq__clock_mono_ms() - start_ms;
+    if (rc == 0 && is_fetch && duration_ms >= SLOW_ANSWER_MS)
+        active->reuse_until_ms =
+            start_ms + duration_ms + jobq__min(REUSE_FACTOR * duration_ms, MAX_REUSE_MS);
+    return rc;
+}
+
+int jobq__active_select(jobq__scheduler *scheduler, bool is_fetch)
+{
+    jobq__active *active = scheduler->active;
+    const size_t n = active->watch.count;
+    const int rc = ask_store(scheduler, is_fetch);
+
+    if (rc < 0)
+        return rc;
+    for (size_t k = 0; (k = find_flag(active->watch.has_work, true, k, n)) < n; k++)
+        active->kept[active->owners[k]] = true;
+    if (is_fetch)
+        keep_next_in_turn(scheduler);
+    remove_unkept(active);
+    add_kept(scheduler);
+    return 0;
+}
+
+void jobq__active_record_fetch(jobq__scheduler *scheduler, size_t fetched)
+{
+    jobq__active *active = scheduler->active;
+
+    if (scheduler->input.fetch.store_empty || active->is_from_wait)
+        active->reuse_until_ms = 0;
+    /* An earlier answer does not prove that the other queues are still empty. */
+    if (active->is_reused && fetched == 0)
+        scheduler->input.fetch.store_empty = false;
+}
+
+int jobq__active_wait(jobq__scheduler *scheduler, jobq_wait params)
+{
+    jobq__active *active = scheduler->active;
+    int rc;
+
+    params.watch = &active->watch;
+    active->watch.is_due = false;
+    rc = jobq__store_wait(scheduler->store, &params);
+    active->is_from_wait = rc == JOBQ_WAIT_JOBS && active->watch.is_due;
+    active->reuse_until_ms = active->is_from_wait ? jobq__clock_mono_ms() + MAX_REUSE_MS : 0;
+    return rc;
+}

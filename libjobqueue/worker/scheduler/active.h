@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Selects the active queues: those that the worker fetches from, coordinates and checks.
+ *
+ * A worker with up to 64 queues keeps all of them active. One with more watches them (rule C15):
+ * before a fetch, it asks the store which have work. The active queues are then those, the paused
+ * ones, and those that another module has asked to keep.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_ACTIVE_H
+#define JOBQ_WORKER_SCHEDULER_ACTIVE_H
+
+#include "worker/scheduler/state.h"
+
+/* An index refers to scheduler->queues. Times are monotonic. */
+typedef struct jobq__active {
+    size_t *indexes, count; /* of the active queues, ascending */
+    int64_t *since_ms;      /* by index: when the queue became active, or 0 if it is not */
+    /* The lists for a fetch, as of the last selection and in priority order: */
+    jobq_slice *queues; /* the active queues that are not paused; empty only if all are paused */
+    jobq_slice *hook_queues; /* the failure-hook queues of all active queues */
+    size_t queue_count, hook_count;
+
+    bool is_watching;
+    jobq_watch watch; /* the queues that are not paused, and all failure-hook queues */
+    size_t *owners;   /* the index for each of those */
+    bool *kept;       /* by index: to be active after the next selection */
+    const bool *paused;
+    const jobq_slice *all_hook_queues;
+    int64_t reuse_until_ms; /* until then, a fetch may use the watch's last output */
+    bool is_reused;         /* the current fetch does */
+    bool is_from_wait;      /* that output is used only once */
+    size_t next_in_turn;
+    int64_t turn_ms;
+} jobq__active;
+
+/* `hook_queues` is parallel to scheduler->queues, and is borrowed. */
+int jobq__active_init(jobq__scheduler *scheduler, const jobq_slice *hook_queues);
+void jobq__active_free(jobq__scheduler *scheduler);
+/* Call initially and when the pauses change. `paused` is likewise parallel and borrowed. */
+void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused);
+/* Returns the index for a watched queue or failure-hook queue, or SIZE_MAX. */
+size_t jobq__active_find(const jobq__scheduler *scheduler, jobq_slice name);
+/* Makes a queue active at once, without changing the lists for a fetch. */
+void jobq__active_add(jobq__scheduler *scheduler, size_t index);
+
+/* Only in a worker that watches: asks the store, and selects the active queues. `is_fetch` says
+ * that a fetch from the ordinary queues follows. Returns 0 or an error code. */
+int jobq__active_select(jobq__scheduler *scheduler, bool is_fetch);
+/* Call after jobq__scheduler_record_fetch. */
+void jobq__active_record_fetch(jobq__scheduler *scheduler, size_t fetched);
+/* Waits on the store for the watched queues. */
+int jobq__active_wait(jobq__scheduler *scheduler, jobq_wait params);
+
+#endif
