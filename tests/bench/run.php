@@ -26,6 +26,7 @@ require __DIR__ . '/peers.php';
 require __DIR__ . '/features.php';
 require __DIR__ . '/capacity.php';
 require __DIR__ . '/bulk_actions.php';
+require __DIR__ . '/queues.php';
 require __DIR__ . '/store_workloads.php';
 require __DIR__ . '/orchestration.php';
 require __DIR__ . '/steps.php';
@@ -45,6 +46,7 @@ const GROUPS = [
     'features' => Features::class,
     'capacity' => Capacity::class,
     'bulk' => BulkActions::class,
+    'queues' => Queues::class,
     'stores' => StoreWorkloads::class,
     'orchestration' => Orchestration::class,
     'steps' => Steps::class,
@@ -184,6 +186,15 @@ const TARGETS = [
     'feature_dead' => ['jobs that die, against plain', '/s', 'feature_plain', '>= ratio', 0.2],
     'feature_many_queues' => ['worker of 60 queues, against one queue', '/s', 'feature_plain', '>= ratio', 0.7],
     'rate_share' => ['rate-limited backlog: share of the configured rate', '', null, 'up to 1 from', 0.95],
+    'backlog_1000_worker' => ['1,000 queues, backlog: worker CPU', 'ms', 'backlog_10_worker', '<= ratio', 3],
+    'backlog_1000_server' => ['1,000 queues, backlog: server CPU', 'ms', 'backlog_10_server', '<= ratio', 3],
+    'backlog_1000_trips' => ['1,000 queues, backlog: round trips', '', 'backlog_10_trips', '<= ratio', 3],
+    'single_1000_worker' => ['1,000 queues, prefetch=0: worker CPU', 'ms', 'single_10_worker', '<= ratio', 3],
+    'single_1000_server' => ['1,000 queues, prefetch=0: server CPU', 'ms', 'single_10_server', '<= ratio', 3],
+    'single_1000_trips' => ['1,000 queues, prefetch=0: round trips', '', 'single_10_trips', '<= ratio', 3],
+    'trickle_1000_worker' => ['1,000 queues, trickle: worker CPU', 'ms', 'trickle_10_worker', '<= ratio', 3],
+    'trickle_1000_server' => ['1,000 queues, trickle: server CPU', 'ms', 'trickle_10_server', '<= ratio', 3],
+    'trickle_1000_trips' => ['1,000 queues, trickle: round trips', '', 'trickle_10_trips', '<= ratio', 3],
     'bulk_delete_ready' => ['delete half of the ready jobs, against a drain', 's', 'bulk_drain', '<= ratio', 3],
     'bulk_delete_ready_cpu' => ['delete half of the ready jobs: CPU', 's', 'bulk_drain_cpu', null, null],
     'bulk_delete_dead' => ['delete half of the dead jobs, against a drain', 's', 'bulk_drain', '<= ratio', 3],

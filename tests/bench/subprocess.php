@@ -378,6 +378,41 @@ function drain_phases(string $dsn, string $processes, string $options, string $l
 
 /* The first slow job pushes a job to the queue "urgent", which the worker reads first. The urgent
  * job writes the nanoseconds from its push to its start to the ledger. */
+/* The last of the names is QUEUE. */
+function queue_names(string $count): array
+{
+    return [...array_map(fn(int $i) => "tenant-$i", range(2, (int) $count)), QUEUE];
+}
+
+function push_to_each_queue(string $dsn, string $queues): array
+{
+    (new Queue($dsn))->pushMany(array_map(fn($name) => ['noop', payload(0), 'queue' => $name], queue_names($queues)));
+    return ['pushed' => (int) $queues];
+}
+
+function push_to_random_queues(string $dsn, string $queues, string $n, string $intervalMs): array
+{
+    [$queue, $names] = [new Queue($dsn), queue_names($queues)];
+    mt_srand(1);
+    for ($i = 0; $i < $n; $i++) {
+        $queue->push('noop', payload($i), queue: $names[array_rand($names)]);
+        usleep(1000 * $intervalMs);
+    }
+    return ['pushed' => (int) $n];
+}
+
+function serve_queues(string $dsn, string $queues, string $ledger, string $jobsPerLine, string $options): array
+{
+    $count = 0;
+    $worker = new Worker(new Queue($dsn), ...['processes' => 1, 'output' => 'quiet'] + json_decode($options, true));
+    $worker->handle('noop', function () use (&$count, $ledger, $jobsPerLine): void {
+        if (++$count % $jobsPerLine === 0) {
+            file_put_contents($ledger, "\n", FILE_APPEND);
+        }
+    });
+    return ['code' => $worker->run(queue_names($queues))];
+}
+
 function await_urgent(string $dsn, string $ledger): array
 {
     $queue = new Queue($dsn);
