@@ -117,7 +117,7 @@ final class Dashboard
     private readonly bool $readOnly;
     private readonly bool $hidePayloads;
     public function __construct(Queue $queue, bool $readOnly = false, bool $hidePayloads = false) {  }
-    public function handle(string $method, string $pathAndQuery, string $basePath, string $csrfHeader, string $csrfToken, string $body): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function handle(string $method, string $pathAndQuery, string $basePath, string $csrfHeader, string $csrfToken, string $body, string $user = ""): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public static function whyNotLocal(string $address, array $headers): ?string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
 }
 
@@ -464,7 +464,7 @@ final class Queue implements QueueInterface
     public function steps(string $id): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function clear(string $queue, bool $withoutUndo = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function setCapacity(string $queue, int $n): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, mixed ...$options): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, mixed ...$options): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function removeLimit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function limits(?string $queue = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function schedule(string $name, string|object $job, mixed $payload = null, mixed ...$options): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
@@ -475,7 +475,7 @@ final class Queue implements QueueInterface
     public function schedules(?string $queue = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function nextRuns(string $name, int $count = 5): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public static function previewSchedule(?string $cron = null, \DateInterval|int|float|null $every = null, ?string $timezone = null, int $count = 5, ?\DateTimeInterface $after = null): array { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
-    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function resume(?string $queue = null, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function pauses(?string $queue = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function isPaused(string $queue): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }

@@ -23,14 +23,14 @@ enum {
     JOBQ__OPTS_DRY_RUN = 1 << 11,
     JOBQ__OPTS_HOURS = 1 << 12,
     JOBQ__OPTS_ALL_QUEUES = 1 << 13, /* --all, meaning all queues */
-    JOBQ__OPTS_TTL = 1 << 14,
+    JOBQ__OPTS_TTL = 1 << 14,        /* and --note */
     JOBQ__OPTS_HARD = 1 << 15,
     JOBQ__OPTS_FORCE = 1 << 16,
     JOBQ__OPTS_SIGNAL_KEY = 1 << 17,
     JOBQ__OPTS_MINUTES = 1 << 18,
     JOBQ__OPTS_WAIT = 1 << 19,
-    JOBQ__OPTS_SELECTOR = 1 << 20, /* --name, --tag, --arg and --group of a pause or limit */
-    JOBQ__OPTS_REMOVE_LIMIT = 1 << 21,
+    JOBQ__OPTS_SELECTOR = 1 << 20,     /* --name, --tag, --arg and --group of a pause or limit */
+    JOBQ__OPTS_REMOVE_LIMIT = 1 << 21, /* and --note */
     JOBQ__OPTS_SCHEDULE = 1 << 22,
     JOBQ__OPTS_SERVE = 1 << 23,
     JOBQ__OPTS_WORKERS = 1 << 24, /* --queue and --name, which select workers */

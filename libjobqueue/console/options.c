@@ -223,6 +223,8 @@ static const cli_option options[] = {
      FIELD(selector.arg), set_filter},
     {"group", "GROUP", "only jobs of this group, or with a final * of each matching group",
      JOBQ__OPTS_SELECTOR, FIELD(selector.group), set_filter},
+    {"note", "TEXT", "the reason, which is shown with who set it and when",
+     JOBQ__OPTS_TTL | JOBQ__OPTS_REMOVE_LIMIT, FIELD(note), set_string},
     {"exact-name", NULL, "take --name as the full name, even if no such job is known",
      JOBQ__OPTS_FILTER | JOBQ__OPTS_SELECTOR, FIELD(exact_name), set_flag},
     {"ttl", "DURATION", "resume automatically after this time (default 0: never)", JOBQ__OPTS_TTL,

@@ -7,6 +7,7 @@
 #include "core/pauses.h"
 
 #include "util/clock.h"
+#include "util/error.h"
 
 enum { POLL_MS = 500 /* used when no fetch reports the control version */ };
 
@@ -24,6 +25,36 @@ int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool ignor
         if (pause->queue.p ? jobq__slice_equal(pause->queue, queue) : !ignore_global)
             until_ms = later_expiry(until_ms, pause->until_ms);
     return until_ms;
+}
+
+int jobq__pause_check(int64_t ttl_ms, jobq_attribution attribution)
+{
+    jobq__error_clear();
+    if (ttl_ms < 0 || ttl_ms > JOBQ__TEN_YEARS_MS)
+        return jobq__error_invalid("ttl",
+                                   "ttl must be 0 (until resumed) to 315619200 seconds, got "
+                                   "%lld ms",
+                                   (long long)ttl_ms);
+    return jobq__attribution_check(attribution);
+}
+
+int jobq__pause_store(jobq_queue *queue, jobq_slice name, int64_t ttl_ms,
+                      jobq_attribution attribution)
+{
+    jobq_control c = {
+        .action = JOBQ_CONTROL_PAUSE, .queue = name, .ttl_ms = ttl_ms, .out = &queue->batch};
+    jobq__buf encoded = {0};
+    int64_t now_ms = 0;
+    int rc = jobq__store_now(queue->store, &now_ms);
+
+    if (rc < 0)
+        return jobq__count_if_failed(queue, rc);
+    jobq__attribution_encode(&encoded, attribution, now_ms);
+    c.attribution = jobq__slice(encoded.p, encoded.n);
+    jobq__batch_reset(c.out);
+    rc = encoded.failed ? jobq__error_nomem() : jobq__store_control(queue->store, &c);
+    jobq__buf_free(&encoded);
+    return jobq__count_if_failed(queue, rc);
 }
 
 int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version)

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Evaluates queue pauses and caches them for jobq_queue_reserve. Workers keep a separate cache in
+ * Stores and evaluates queue pauses and caches them for jobq_queue_reserve. Workers keep a separate cache in
  * their scheduler.
  */
 #ifndef JOBQ_CORE_PAUSES_H
 #define JOBQ_CORE_PAUSES_H
 
+#include "core/attribution.h"
 #include "core/queue.h"
 
 enum { JOBQ__NOT_PAUSED = -1 };
@@ -18,6 +19,12 @@ static inline bool jobq__pause_is_active(int64_t until_ms, int64_t store_now_ms)
 {
     return until_ms == 0 || (until_ms > 0 && until_ms > store_now_ms);
 }
+
+/* Returns 0 or JOBQ_EINVAL. */
+int jobq__pause_check(int64_t ttl_ms, jobq_attribution attribution);
+/* Stores the pause `name`, or the global one if that is absent. Returns 0 or an error code. */
+int jobq__pause_store(jobq_queue *queue, jobq_slice name, int64_t ttl_ms,
+                      jobq_attribution attribution);
 
 /* Reloads the cache if it is empty or if `control_version` has changed. That number comes back with
  * each fetch and changes with every pause or resume. With -1, reloads it at most every 500 ms.

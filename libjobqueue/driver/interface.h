@@ -205,8 +205,9 @@ enum { JOBQ_CONTROL_READ, JOBQ_CONTROL_PAUSE, JOBQ_CONTROL_RESUME, JOBQ_CONTROL_
 
 typedef struct jobq_pause {
     struct jobq_pause *next;
-    jobq_slice queue; /* absent = all */
-    int64_t until_ms; /* store clock, 0 = until resumed */
+    jobq_slice queue;       /* absent = all */
+    int64_t until_ms;       /* store clock, 0 = until resumed */
+    jobq_slice attribution; /* as in jobq_control; absent or empty if there is none */
 } jobq_pause;
 
 /* Reads or changes pauses and restart requests. The output describes the state after the change. */
@@ -214,6 +215,7 @@ typedef struct {
     int action;       /* JOBQ_CONTROL_* */
     jobq_slice queue; /* PAUSE, RESUME: absent = the global pause, separate from per-queue ones */
     int64_t ttl_ms;   /* PAUSE: 0 = until resumed */
+    jobq_slice attribution; /* PAUSE: opaque bytes to keep with it, or absent */
     jobq_batch *out;
     /* Output: */
     jobq_pause *pauses;      /* unexpired pauses, allocated in the batch */

@@ -54,6 +54,7 @@ static int write_limits(jobq__request *request)
 static int get_queue(jobq__request *request)
 {
     const char *name = request->segment;
+    jobq_limits *pauses = NULL;
     int64_t stats[JOBQ_STATS];
     int rc;
 
@@ -63,9 +64,13 @@ static int get_queue(jobq__request *request)
     } else {
         rc = jobq_queue_stats(request->queue, name, strlen(name), stats);
     }
+    if (rc >= 0 && stats[JOBQ_STAT_PAUSED])
+        rc = jobq_queue_paused_queues(request->queue, &pauses);
     if (rc < 0)
         return rc;
     jobq_stats_fields(name, strlen(name), stats, JOBQ__JSON_FIELDS(request->json));
+    jobq_queue_pause_fields(jobq_limits_find_pause(pauses, name), JOBQ__JSON_FIELDS(request->json));
+    jobq_limits_free(pauses);
     return write_limits(request);
 }
 
@@ -87,7 +92,8 @@ static int pause_queue(jobq__request *request)
     if (rc == 0)
         rc = read_selector(request, JOBQ_NAME_FOR_NEW_RULE, &jobs);
     if (rc == 0)
-        rc = jobq_queue_pause_jobs(request->queue, name, strlen(name), jobs, ttl_ms);
+        rc = jobq_queue_pause_as(request->queue, name, strlen(name), jobs, ttl_ms,
+                                 jobq__request_attribution(request));
     return jobq__api_reply_ok(request, rc);
 }
 
@@ -157,7 +163,8 @@ static int set_limit(jobq__request *request)
             rc = jobq_conf_set(options, option_names[i], value, strlen(value));
     }
     if (rc == 0)
-        rc = jobq_queue_limit(request->queue, name, strlen(name), jobs, options);
+        rc = jobq_queue_limit_as(request->queue, name, strlen(name), jobs, options,
+                                 jobq__request_attribution(request));
     jobq_conf_free(options);
     return jobq__api_reply_ok(request, rc);
 }
@@ -178,13 +185,14 @@ static int remove_limit(jobq__request *request)
 const jobq__route jobq__api_queue_routes[] = {
     {"GET", "/api/queues/{name}", .handle = get_queue},
     {"POST", "/api/queues/{name}/pause", .handle = pause_queue,
-     .parameters = "group, job, exact_name, tag, arg, ttl"},
+     .parameters = "group, job, exact_name, tag, arg, ttl, note"},
     {"POST", "/api/queues/{name}/resume", .handle = resume_queue,
      .parameters = "group, job, exact_name, tag, arg, all"},
     {"POST", "/api/queues/{name}/clear", .handle = clear_queue, .parameters = "without_undo"},
     {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .parameters = "value"},
     {"POST", "/api/queues/{name}/limit", .handle = set_limit,
-     .parameters = "group, job, exact_name, tag, arg, concurrency, rate, per, weight, ordered"},
+     .parameters =
+         "group, job, exact_name, tag, arg, concurrency, rate, per, weight, ordered, note"},
     {"POST", "/api/queues/{name}/remove-limit", .handle = remove_limit,
      .parameters = "group, job, exact_name, tag, arg"},
     {0},

@@ -50,6 +50,7 @@ int jobq_dashboard_handle(jobq_queue *queue, const jobq_dashboard_request *reque
     const jobq__http_request http = {
         .method = strcmp(request->method, "HEAD") == 0 ? "GET" : request->method,
         .target = target,
+        .client = request->user && *request->user ? request->user : "an anonymous dashboard user",
         .body = request->body,
         .body_length = request->body_length,
     };

@@ -239,7 +239,8 @@ static int get_overview(jobq__request *request)
 
 /* ---- the list of queues ---------------------------------------------------------------------- */
 
-static void write_queue(jobq__json *json, const jobq__queue_sample *queue)
+static void write_queue(jobq__json *json, const jobq__queue_sample *queue,
+                        const jobq_limits *pauses)
 {
     const int64_t hour_ago = jobq__clock_wall_ms() / JOBQ__MINUTE_MS - JOBQ__HOUR_MINUTES;
     int64_t done = 0, failed = 0;
@@ -251,6 +252,7 @@ static void write_queue(jobq__json *json, const jobq__queue_sample *queue)
         }
     jobq__json_open(json, NULL, '{');
     jobq_stats_fields(queue->name, strlen(queue->name), queue->stats, JOBQ__JSON_FIELDS(json));
+    jobq_queue_pause_fields(jobq_limits_find_pause(pauses, queue->name), JOBQ__JSON_FIELDS(json));
     jobq__json_int(json, "done", done);
     jobq__json_int(json, "failed", failed);
     jobq__json_close(json, '}');
@@ -280,7 +282,8 @@ static int list_queues(jobq__request *request)
         total++;
         if ((after && strcmp(queue->name, after) <= 0) || ++remaining > limit)
             continue;
-        write_queue(request->json, queue);
+        write_queue(request->json, queue,
+                    queue->stats[JOBQ_STAT_PAUSED] ? snapshot->paused_queues : NULL);
         last = queue->name;
     }
     jobq__json_close(request->json, ']');

@@ -121,6 +121,12 @@ const char *jobq__request_string(const jobq__request *request, const char *name)
     return value && *value ? value : NULL;
 }
 
+jobq_attribution jobq__request_attribution(const jobq__request *request)
+{
+    return (jobq_attribution){.set_by = request->client,
+                              .note = jobq__request_string(request, "note")};
+}
+
 int jobq__request_required(jobq__request *request, const char *name)
 {
     if (jobq__request_string(request, name))

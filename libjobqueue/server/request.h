@@ -8,6 +8,7 @@
 #ifndef JOBQ_SERVER_REQUEST_H
 #define JOBQ_SERVER_REQUEST_H
 
+#include <jobqueue/limits.h>
 #include <jobqueue/sys/short_names.h>
 
 #include "payload/json_writer.h"
@@ -24,6 +25,7 @@ typedef struct {
     const void *body; /* may be NULL if the length is 0 */
     size_t body_length;
     char job_name[JOBQ_JOB_NAME_SIZE]; /* the full name, if the request has a short one */
+    const char *client;                /* as in jobq__http_request */
 
     /* The reply. The router opens the outermost JSON object before the handler runs and closes it
      * afterwards. If the route has a `content_type`, the handler writes to `out` instead. */
@@ -64,6 +66,9 @@ int jobq__request_fail_library(jobq__request *request, int rc);
 
 /* Returns the value of a query parameter, or NULL if it is missing or empty. */
 const char *jobq__request_string(const jobq__request *request, const char *name);
+
+/* Returns the client and the parameter `note`. */
+jobq_attribution jobq__request_attribution(const jobq__request *request);
 
 /* These functions return 0, or record a 400 reply and return a negative value. */
 

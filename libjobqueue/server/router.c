@@ -294,6 +294,7 @@ bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
     bool complete;
 
     *reply_out = (jobq__http_reply){0};
+    x.request.client = http->client;
     x.request.body = http->body;
     x.request.body_length = http->body_length;
     x.request.out = open_memstream(&reply_out->body, &reply_out->length);

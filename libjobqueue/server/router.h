@@ -10,7 +10,7 @@
 typedef struct {
     const char *method; /* "GET" (also for HEAD), "POST", or "" for any other */
     const char *target; /* the path and the query string, as received */
-    const char *client; /* the peer's address */
+    const char *client; /* the peer's address, or the user of an embedded dashboard */
     const char *host, *origin, *authorization; /* headers; NULL if missing */
     const void *body;
     size_t body_length;

@@ -175,12 +175,28 @@ static int read_flows(jobq__sampler *sampler)
     return 0;
 }
 
+static int read_paused_queues(jobq__sampler *sampler)
+{
+    jobq_limits *pauses;
+    const int rc = jobq_queue_paused_queues(sampler->queue, &pauses);
+
+    if (rc < 0)
+        return rc;
+    pthread_mutex_lock(&sampler->lock);
+    jobq_limits_free(sampler->snapshot.paused_queues);
+    sampler->snapshot.paused_queues = pauses;
+    pthread_mutex_unlock(&sampler->lock);
+    return 0;
+}
+
 static int read_stats(jobq__sampler *sampler, jobq__queue_sample *queue)
 {
     jobq_list *done = NULL; /* the store does not count these jobs */
     int64_t stats[JOBQ_STATS];
     int rc = jobq_queue_stats(sampler->queue, queue->name, strlen(queue->name), stats);
 
+    if (rc == 0 && stats[JOBQ_STAT_PAUSED])
+        rc = read_paused_queues(sampler);
     if (rc == 0 && sampler->snapshot.count > JOBQ__MANY_QUEUES)
         rc = jobq_queue_jobs(sampler->queue, queue->name, strlen(queue->name), JOBQ_DONE,
                              /* limit */ 1, /* after */ NULL, &done);

@@ -123,6 +123,7 @@ void jobq__snapshot_free(jobq__snapshot *snapshot)
 {
     for (size_t i = 0; i < snapshot->count; i++)
         free(snapshot->queues[i]);
+    jobq_limits_free(snapshot->paused_queues);
     free(snapshot->queues);
 }
 

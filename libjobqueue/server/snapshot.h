@@ -10,6 +10,7 @@
 #define JOBQ_SERVER_SNAPSHOT_H
 
 #include <jobqueue/inspect.h>
+#include <jobqueue/limits.h>
 
 enum {
     JOBQ__MINUTE_MS = 60000,
@@ -45,6 +46,7 @@ typedef struct {
     size_t count;
     int64_t listed_at_ms; /* when the names were read; 0 = never */
     int64_t workers, stalled_flows;
+    jobq_limits *paused_queues;              /* read whenever a paused queue is counted */
     jobq_metrics minutes[JOBQ__DAY_MINUTES]; /* the sum of all queues */
 
     int64_t sampled_at_ms; /* the start of the last complete pass over the queues; 0 = none */

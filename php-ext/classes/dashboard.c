@@ -40,14 +40,17 @@ static void convert_reply(const jobq_dashboard_reply *reply, zval *out)
 
 ZEND_METHOD(JobQueue_Dashboard, handle)
 {
-    zend_string *method, *target, *base_path, *csrf_header, *csrf_token, *body;
-    ZEND_PARSE_PARAMETERS_START(6, 6)
+    zend_string *method, *target, *base_path, *csrf_header, *csrf_token, *body,
+        *user = ZSTR_EMPTY_ALLOC();
+    ZEND_PARSE_PARAMETERS_START(6, 7)
         Z_PARAM_PATH_STR(method)
         Z_PARAM_PATH_STR(target)
         Z_PARAM_PATH_STR(base_path)
         Z_PARAM_PATH_STR(csrf_header)
         Z_PARAM_PATH_STR(csrf_token)
         Z_PARAM_STR(body)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_STR(user)
     ZEND_PARSE_PARAMETERS_END();
     /* The slots are in the order of the stub's properties. */
     zend_object *self = Z_OBJ_P(ZEND_THIS);
@@ -65,6 +68,7 @@ ZEND_METHOD(JobQueue_Dashboard, handle)
         .hide_payloads = Z_TYPE_P(OBJ_PROP_NUM(self, 2)) == IS_TRUE,
         .body = ZSTR_VAL(body),
         .body_length = ZSTR_LEN(body),
+        .user = ZSTR_VAL(user),
     };
     jobq_dashboard_reply reply;
     php_jobq_queue *queue = php_jobq_queue_get(OBJ_PROP_NUM(self, 0));

@@ -198,9 +198,10 @@ final class Dashboard
      * @param string $basePath the URL path of the dashboard's page, such as "/admin/jobs"
      * @param string $csrfHeader the header in which the page sends $csrfToken with each POST request
      * @param string $body the request's body, which has the value of a signal
+     * @param string $user who is signed in, which is recorded with the pauses and limits that the request sets
      * @phpstan-return array{int, array<string, string>, string}
      */
-    public function handle(string $method, string $pathAndQuery, string $basePath, string $csrfHeader, string $csrfToken, string $body): array {}
+    public function handle(string $method, string $pathAndQuery, string $basePath, string $csrfHeader, string $csrfToken, string $body, string $user = ""): array {}
 
     /**
      * For a route that needs no login in development: returns why a request is not local, as with a tunnel or DNS rebinding,
@@ -1529,6 +1530,7 @@ final class Queue implements QueueInterface
      * @param string|null $name instead limits the total of the jobs with this name, in all groups
      * @param string|null $tag likewise for a tag
      * @param string|null $arg likewise for the value of an argument, as in "customer=42"
+     * @param string|null $note the reason, in up to 255 bytes; it is shown with who set it and when
      * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
      * @param ?int $rate maximum number of jobs that start in any period, including retries
      * @param \DateInterval|int|float|null $per length of the period for the rate (default 1)
@@ -1536,7 +1538,7 @@ final class Queue implements QueueInterface
      * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
      * @throws \ValueError no option is given, or the options contradict each other
      */
-    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?int $concurrency = null, ?int $rate = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, ?int $concurrency = null, ?int $rate = null, \DateInterval|int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
 
     /**
      * Removes the limit that was set for these jobs. Returns false if there was none.
@@ -1549,7 +1551,7 @@ final class Queue implements QueueInterface
      * unreadable is true if the limit is damaged or was written by a later version.
      *
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool}>
+     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
      */
     public function limits(?string $queue = null): array {}
 
@@ -1659,8 +1661,9 @@ final class Queue implements QueueInterface
      *
      * @param string|null $queue null sets a global pause, independent of per-queue pauses
      * @param \DateInterval|int|float $ttl seconds; 0 pauses until resume() is called
+     * @param string|null $note the reason, in up to 255 bytes; it is shown with who set it and when
      */
-    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): void {}
+    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null): void {}
 
     /**
      * Ends the pause that was set with the same arguments.
@@ -1672,7 +1675,7 @@ final class Queue implements QueueInterface
     /**
      * Returns the paused groups, job names, tags and arguments of one queue or of all queues.
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, until: ?\DateTimeImmutable}>
+     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, until: ?\DateTimeImmutable, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
      */
     public function pauses(?string $queue = null): array {}
 

@@ -8,12 +8,14 @@ require __DIR__ . '/../_util/util.inc';
 use JobQueue\Queue;
 
 $queue = new Queue('memory:');
-$queue->limit('sync', concurrency: 5);
+$queue->limit('sync', concurrency: 5, note: 'slow');
 $queue->limit('sync', 'shop:*', rate: 1, per: 60, ordered: true, weight: null);
 $queue->push('a', null, queue: 'sync', group: 'shop:1');
 $id = $queue->push('b', null, queue: 'sync', group: 'shop:1');
 $job = $queue->reserve('sync');
 foreach ($queue->limits() as $limit) {
+    $limit['setBy'] = strstr($limit['setBy'], ' (', true);
+    $limit['setAt'] = get_class($limit['setAt']);
     echo json_encode($limit), "\n";
 }
 echo $queue->find($id)->blockedBy, "\n";
@@ -27,13 +29,13 @@ show('reserved', $queue->reserve('sync')->name);
 show('limits of sync', count($queue->limits('sync')));
 show('limits of other', count($queue->limits('other')));
 
-foreach ([['sync'], ['sync', null, null, null, null, 2], ['sync', 'concurency' => 2], ['sync', "a\0b", 'rate' => 1], ['sync', 'a', 'ordered' => 'no']] as $arguments) {
+foreach ([['sync'], ['sync', null, null, null, null, null, 2], ['sync', 'concurency' => 2], ['sync', "a\0b", 'rate' => 1], ['sync', 'a', 'ordered' => 'no']] as $arguments) {
     echo exception_class(fn () => $queue->limit(...$arguments)), "\n";
 }
 ?>
 --EXPECT--
-{"queue":"sync","group":null,"job":null,"tag":null,"arg":null,"concurrency":5,"rate":null,"per":null,"weight":null,"ordered":null,"concurrencyUsed":1,"rateUsed":0,"unreadable":false}
-{"queue":"sync","group":"shop:*","job":null,"tag":null,"arg":null,"concurrency":null,"rate":1,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null,"unreadable":false}
+{"queue":"sync","group":null,"job":null,"tag":null,"arg":null,"concurrency":5,"rate":null,"per":null,"weight":null,"ordered":null,"concurrencyUsed":1,"rateUsed":0,"unreadable":false,"setBy":"the application","setAt":"DateTimeImmutable","note":"slow"}
+{"queue":"sync","group":"shop:*","job":null,"tag":null,"arg":null,"concurrency":null,"rate":1,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null,"unreadable":false,"setBy":"the application","setAt":"DateTimeImmutable","note":null}
 group_concurrency
 group_rate DateTimeImmutable
 limit removed: true

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from datetime import timedelta
+from unittest.mock import ANY
 
 import pytest
 
@@ -28,6 +29,9 @@ def test_sets_lists_and_removes_limits() -> None:
             "concurrency_used": 0,
             "rate_used": 0,
             "unreadable": False,
+            "set_by": ANY,
+            "set_at": ANY,
+            "note": None,
         }
     ]
     assert queue.limits("other") == []

@@ -2,9 +2,11 @@
 """Tests pauses and limits of job names, tags and groups, and Job.throttle() (rules U8, U9, U10)."""
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import ANY
 
 import pytest
 from conftest import wait_for
@@ -304,7 +306,30 @@ def test_changing_a_limit_keeps_the_pause(queue: Queue) -> None:
     assert queue.remove_limit("default", name="mail")
     assert queue.pauses() == [
         dict(queue="default", group=None, job="mail", tag=None, arg=None, until=None)
+        | dict(set_by=ANY, set_at=ANY, note=None)
     ]
+
+
+@pytest.mark.parametrize("jobs", [{}, {"name": "mail"}, {"group": "shop"}])
+def test_a_repeated_limit_keeps_who_set_it(queue: Queue, jobs: Any) -> None:
+    queue.limit("default", concurrency=2, note="slow", **jobs)
+    (first,) = queue.limits()
+    assert first["set_by"].endswith(f"@{socket.gethostname()})") and first["note"] == "slow"
+    queue.limit("default", concurrency=2, **jobs)
+    assert queue.limits() == [first]
+    queue.limit("default", concurrency=2, note="slower", **jobs)
+    assert queue.limits()[0]["note"] == "slower"
+    queue.limit("default", concurrency=3, **jobs)
+    assert queue.limits()[0]["note"] is None
+
+
+@pytest.mark.parametrize("jobs", [{}, {"queue": "default"}, {"queue": "default", "tag": "a"}])
+def test_doctor_says_who_set_a_pause(queue: Queue, jobs: Any) -> None:
+    queue.push("mail")
+    queue.pause(note="first", **jobs)
+    queue.pause(ttl=600, note="déjà vu", **jobs)
+    (text,) = [str(finding["text"]) for finding in queue.doctor() if finding["check"] == "paused"]
+    assert "; set by the application (" in text and text.endswith(" min ago: déjà vu")
 
 
 @pytest.mark.parametrize(("group", "name"), [(None, "mail"), ("shop", None)])
@@ -314,6 +339,7 @@ def test_throttle_pauses_the_group_or_else_the_name(queue: Queue, group: Any, na
     worker.handle("mail", lambda job, payload: job.throttle(3600))
     assert [worker.run_next() for _ in ids] == [True, False]
     assert [(row["group"], row["job"]) for row in queue.pauses()] == [(group, name)]
+    assert queue.pauses()[0]["set_by"] == "a job's throttle()"
     info = queue.find(ids[0])
     assert info and (info.state, info.failures, info.releases) == ("delayed", 0, 0)
 

@@ -181,3 +181,16 @@ assert_restarts() {
     assert_stdout 'mail: 0 removed'
     assert_job dead '"state":"dead"'
 }
+
+@test "pauses and limits show who set them and why (rule L5)" {
+    export SUDO_USER=ada
+    jobqueue pause mail --note='supplier down'
+    jobqueue pause --all --note=upgrade
+    jobqueue limit mail --concurrency=1 --note='slow supplier'
+    run_jobqueue 0 stats mail other
+    assert_stdout_contains "mail: paused until it is resumed; set by ada@$(uname -n) at 20" \
+        ': supplier down' 'all queues: paused' ': upgrade'
+    run_jobqueue 0 limits
+    assert_stdout_contains "ada@$(uname -n) at 20" ': slow supplier'
+    assert_usage_error 'note must be 1 to 255 bytes' pause mail --note=$'a\nb'
+}

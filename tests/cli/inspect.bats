@@ -62,7 +62,7 @@ load helpers
     run_jobqueue 0 stats mail unused --json
     assert_stdout_contains \
         '{"queues":[{"queue":"mail","ready":1,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":1,"oldest_ready_age":' \
-        '{"queue":"unused","ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":0,"oldest_ready_age":null,"retrying":0,"paused":false,"capacity":null,"paused_until":null,"pauses":[]}]}'
+        '{"queue":"unused","ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":0,"backlog":0,"oldest_ready_age":null,"retrying":0,"paused":false,"capacity":null,"paused_until":null,"pause":null,"pauses":[]}]}'
 }
 
 @test "status fails unless the queues have a live worker (rule N4)" {

@@ -17,7 +17,8 @@ load helpers
     assert_stdout 'sync: limit not found'
     run_jobqueue 0 limits sync --json
     assert_stdout_contains '{"limits":[{"queue":"sync","group":"shop:*","job":null,"tag":null,"arg":null,"concurrency":null,"rate":100,' \
-        '"weight":null,"ordered":true,"concurrency_used":null,"rate_used":null,"unreadable":false}],'
+        '"weight":null,"ordered":true,"concurrency_used":null,"rate_used":null,"unreadable":false,"set_by":"' \
+        '"note":null}],'
     run_jobqueue 0 limits other --json
     assert_stdout '{"limits":[],"pauses":[]}'
 }
@@ -53,7 +54,7 @@ load helpers
     grep -Eq '^sync +a +unreadable ' stdout.txt
     grep -Eq '^sync +b +0 of 4 ' stdout.txt
     run_jobqueue 0 limits --json
-    assert_stdout_contains '"rate_used":null,"unreadable":true}'
+    assert_stdout_contains '"rate_used":null,"unreadable":true,"set_by":null,"set_at":null,"note":null}'
 }
 
 # Rule U8.

@@ -128,3 +128,11 @@ def test_pauses_and_resumes_a_job_name(server, queue):
     assert (pause["queue"], pause["job"]) == ("mail", "send") and pause["until"]
     server.request("POST", "/api/queues/mail/resume", job="send")
     assert queue.pauses() == []
+
+
+def test_a_pause_and_a_limit_record_the_client(server):
+    server.request("POST", "/api/queues/mail/pause", note="down")
+    server.request("POST", "/api/queues/mail/limit", concurrency=1, note="slow")
+    mail = server.request("GET", "/api/queues/mail").json
+    found = [(each["set_by"], each["note"]) for each in (mail["pause"], *mail["limits"])]
+    assert found == [("127.0.0.1", "down"), ("127.0.0.1", "slow")]

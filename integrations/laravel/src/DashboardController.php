@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Auth\Access\Gate;
+use Illuminate\Contracts\Auth\CanResetPassword;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Http\Request;
 use Illuminate\Http\Response;
@@ -80,6 +81,7 @@ final class DashboardController
             self::CSRF_HEADER,
             $token,
             $request->getContent(),
+            $isChange ? self::userName($request) : '',
         );
         if ($target === '/api/info' && $status === 200 && $body !== '') {
             $body = json_encode(['batches' => true] + json_decode($body, true));
@@ -100,6 +102,16 @@ final class DashboardController
         }
 
         return new Response($body, $status, $headers);
+    }
+
+    /** Authenticatable has no name, but the address for password resets identifies a user to their colleagues. */
+    private static function userName(Request $request): string
+    {
+        $user = $request->user();
+        // A strict model throws if its table has no such column.
+        $email = $user instanceof CanResetPassword ? rescue($user->getEmailForPasswordReset(...), report: false) : null;
+
+        return (string) ($email ?: ($user ? "user {$user->getAuthIdentifier()}" : ''));
     }
 
     /** Queue::isPaused() and queue:work read Laravel's own flags, which older versions of Laravel do not have. */

@@ -75,6 +75,7 @@ final class DashboardController
             readOnly: !$this->isGranted($this->config['change_role'], $isDeveloper),
             hidePayloads: $this->config['hide_payloads'],
         );
+        $user = $this->tokens?->getToken()?->getUserIdentifier() ?? 'anonymous';
         [$basePath, $path] = self::split($request);
         [$status, $headers, $body] = $dashboard->handle(
             $request->getMethod(),
@@ -83,9 +84,9 @@ final class DashboardController
             self::CSRF_HEADER,
             $csrf->getToken(self::CSRF_ID)->getValue(),
             $request->getContent(),
+            $user,
         );
         if ($changes) {
-            $user = $this->tokens?->getToken()?->getUserIdentifier() ?? 'anonymous';
             $this->auditLog->notice(
                 'jobqueue dashboard: {user} requested {method} {path} (status {status})',
                 compact('user', 'path', 'status') + ['method' => $request->getMethod()],

@@ -36,19 +36,20 @@ static bool selects_all(jobq_selector jobs)
     return !jobs.group && !jobs.job && !jobs.tag && !jobs.arg;
 }
 
+int jobq_queue_pause_as(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                        int64_t ttl_ms, jobq_attribution attribution)
+{
+    if (jobq__pause_check(ttl_ms, attribution) < 0 || (name && jobq__check_queue(name, n) < 0))
+        return JOBQ_EINVAL;
+    if (selects_all(jobs))
+        return jobq__pause_store(queue, jobq__slice(name, name ? n : 0), ttl_ms, attribution);
+    return jobq__pause_add(queue, name, n, jobs, ttl_ms, attribution);
+}
+
 int jobq_queue_pause_jobs(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
                           int64_t ttl_ms)
 {
-    jobq_control c = {
-        .action = JOBQ_CONTROL_PAUSE, .queue = jobq__slice(name, name ? n : 0), .ttl_ms = ttl_ms};
-
-    if (ttl_ms < 0 || ttl_ms > JOBQ__TEN_YEARS_MS)
-        return jobq__error_invalid("ttl",
-                                   "ttl must be 0 (until resumed) to 315619200 seconds, got "
-                                   "%lld ms",
-                                   (long long)ttl_ms);
-    return selects_all(jobs) ? send_control(queue, &c)
-                             : jobq__pause_add(queue, name, n, jobs, ttl_ms);
+    return jobq_queue_pause_as(queue, name, n, jobs, ttl_ms, (jobq_attribution){0});
 }
 
 int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_ms)

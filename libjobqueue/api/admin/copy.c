@@ -391,11 +391,10 @@ static int delete_queue(copier *c)
     return rc ? rc : visit_keys(c, DELETE_KEYS);
 }
 
-static int control_target(copier *c, int action, jobq_slice queue, int64_t ttl_ms)
+static int control_target(copier *c, jobq_control control)
 {
-    return jobq__store_control(
-        c->target,
-        &(jobq_control){.action = action, .queue = queue, .ttl_ms = ttl_ms, .out = &c->page});
+    control.out = &c->page;
+    return jobq__store_control(c->target, &control);
 }
 
 /* ---- copying --------------------------------------------------------------------------------- */
@@ -553,8 +552,11 @@ static int finish_target(copier *c)
 
     for (const jobq_pause *pause = source.pauses; pause && rc == 0; pause = pause->next) {
         is_paused |= !pause->queue.p;
-        rc = control_target(c, JOBQ_CONTROL_PAUSE, pause->queue,
-                            pause->until_ms ? pause->until_ms - source.now_ms : 0);
+        rc = control_target(
+            c, (jobq_control){.action = JOBQ_CONTROL_PAUSE,
+                              .queue = pause->queue,
+                              .ttl_ms = pause->until_ms ? pause->until_ms - source.now_ms : 0,
+                              .attribution = pause->attribution});
     }
     jobq__batch_reset(&c->page);
     rc = rc ? rc : jobq__store_deferred_queues(c->source, &c->page);
@@ -562,9 +564,7 @@ static int finish_target(copier *c)
     /* Redis does not look for deferred pushes, so new ones could overtake. */
     for (const jobq_record *record = c->page.first; record && rc == 0; record = record->next)
         jobq__coordinator_catch_up(c->target, record->queue, CLAIM_MS);
-    return rc || is_paused
-               ? rc
-               : control_target(c, JOBQ_CONTROL_RESUME, jobq__slice(NULL, 0), /* ttl_ms */ 0);
+    return rc || is_paused ? rc : control_target(c, (jobq_control){.action = JOBQ_CONTROL_RESUME});
 }
 
 int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *progress,
@@ -576,7 +576,7 @@ int jobq__copy(jobq__store *source, jobq__store *target, jobq__copy_progress *pr
     source->config.migrate = false;
     rc = check_source(&c);
     rc = rc ? rc : check_target(&c);
-    rc = rc ? rc : control_target(&c, JOBQ_CONTROL_PAUSE, jobq__slice(NULL, 0), /* ttl_ms */ 0);
+    rc = rc ? rc : control_target(&c, (jobq_control){.action = JOBQ_CONTROL_PAUSE});
     if (rc == 0 && c.marked_at_ms)
         rc = visit_queues(&c, target, delete_queue);
     rc = rc ? rc : jobq__txn_run(target, JOBQ__INDEX_QUEUE, put_marker, NULL);

@@ -5,6 +5,7 @@
  */
 #include <inttypes.h>
 #include <jobqueue/flow.h>
+#include <jobqueue/limits.h>
 #include <jobqueue/schedule.h>
 #include <jobqueue/sys/admin.h>
 #include <jobqueue/sys/array.h>
@@ -40,6 +41,7 @@ typedef struct {
     int problems, flow_findings;
     int64_t slowest_us, skew_ms, uncertainty_ms;
     jobq_workers *workers;
+    jobq_limits *paused_queues;
 } doctor;
 
 /* ---- reporting ------------------------------------------------------------------------------- */
@@ -213,6 +215,49 @@ static void check_lease(doctor *d)
                        (double)lease / 1000);
 }
 
+/* ---- pauses ---------------------------------------------------------------------------------- */
+
+enum { ATTRIBUTION_SIZE = 600 };
+
+/* Returns a suffix such as "; set by ada@web-1 5 min ago: disk full". `pause` may be NULL. */
+static const char *format_attribution(const doctor *d, const jobq_limit *pause,
+                                      char out[ATTRIBUTION_SIZE])
+{
+    const jobq_attribution a = pause ? pause->attribution : (jobq_attribution){0};
+    const int64_t minutes = (jobq__clock_wall_ms() + d->skew_ms - a.set_at_ms) / 60000;
+
+    if (!a.set_by)
+        return "";
+    jobq__format(out, ATTRIBUTION_SIZE, "; set by %s %" PRId64 " %s ago%s%s", a.set_by,
+                 minutes < 120 ? minutes : minutes / 60, minutes < 120 ? "min" : "h",
+                 a.note ? ": " : "", a.note ? a.note : "");
+    return out;
+}
+
+static int check_job_pauses(doctor *d)
+{
+    char text[ATTRIBUTION_SIZE];
+    const jobq_limit *p;
+    jobq_limits *pauses;
+    const int rc = jobq_queue_pauses(d->queue, /* name */ NULL, 0, &pauses);
+
+    if (rc < 0)
+        return report_error(d, "paused", rc);
+    for (size_t i = 0; (p = jobq_limits_get(pauses, i)) != NULL; i++) {
+        static const char *const options[] = {"name", "tag", "arg", "group"};
+        const char *const values[] = {p->job, p->tag, p->arg, p->group};
+
+        for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(options); k++)
+            if (values[k])
+                report_finding(d, JOBQ_FINDING_NOTE, "paused",
+                               "run \"jobqueue resume\" with the queue's name and that option",
+                               "queue \"%s\" is paused for --%s=%s%s", p->queue, options[k],
+                               values[k], format_attribution(d, p, text));
+    }
+    jobq_limits_free(pauses);
+    return 0;
+}
+
 /* ---- workers --------------------------------------------------------------------------------- */
 
 static bool contains(const char *const *list, const char *wanted)
@@ -376,6 +421,7 @@ static int read_stats(const doctor *d, const char *name, int64_t *stats_out)
 
 static int check_queue(doctor *d, const char *name)
 {
+    char text[ATTRIBUTION_SIZE];
     int64_t stats[JOBQ_STATS], age, waiting;
     char advice[300];
     int rc = read_stats(d, name, stats);
@@ -387,8 +433,9 @@ static int check_queue(doctor *d, const char *name)
     if (stats[JOBQ_STAT_PAUSED])
         report_finding(d, JOBQ_FINDING_NOTE, "paused",
                        "run \"jobqueue resume\" with the queue's name or with --all",
-                       "queue \"%s\" is paused with %" PRId64 " waiting job%s", name, waiting,
-                       jobq__plural(waiting));
+                       "queue \"%s\" is paused with %" PRId64 " waiting job%s%s", name, waiting,
+                       jobq__plural(waiting),
+                       format_attribution(d, jobq_limits_find_pause(d->paused_queues, name), text));
     check_capacity(d, name, stats);
     d->problems += jobq__coordinator_check(d->queue->store, name, d->found, d->user_data);
     check_flow_messages(d, name);
@@ -586,7 +633,10 @@ static int check_contents(doctor *d)
                        "the store is an unfinished copy, so no job runs");
         return 0;
     }
+    if ((rc = jobq_queue_paused_queues(d->queue, &d->paused_queues)) < 0)
+        return report_error(d, "paused", rc);
     rc = check_workers(d);
+    rc = rc < 0 ? rc : check_job_pauses(d);
     rc = rc < 0 ? rc : check_schedules(d);
     rc = rc < 0 ? rc : check_history(d);
     return rc < 0 ? rc : check_flows(d);
@@ -618,6 +668,7 @@ int jobq_queue_doctor_with_stats(
         rc = report_error(&d, "store", rc);
     rc = rc < 0 ? rc : check_contents(&d);
     jobq_workers_free(d.workers);
+    jobq_limits_free(d.paused_queues);
     if (rc == 0)
         jobq__error_clear();
     return rc < 0 ? rc : d.problems;

@@ -405,6 +405,22 @@ static void emit_selector(const jobq_limit *limit, const jobq_field_visitor *v)
     jobq__emit_string(v, "arg", limit->arg);
 }
 
+static void emit_attribution(const jobq_limit *limit, const jobq_field_visitor *v)
+{
+    jobq__emit_string(v, "set_by", limit->attribution.set_by);
+    jobq__emit_time(v, "set_at", limit->attribution.set_at_ms);
+    jobq__emit_string(v, "note", limit->attribution.note);
+}
+
+void jobq_queue_pause_fields(const jobq_limit *pause, const jobq_field_visitor *v)
+{
+    jobq__emit_marker(v, "pause", pause ? JOBQ_FIELD_MAP : JOBQ_FIELD_NULL);
+    if (!pause)
+        return;
+    emit_attribution(pause, v);
+    jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
+}
+
 void jobq_pauses_fields(const jobq_limits *pauses, const char *name, const jobq_field_visitor *v)
 {
     jobq__emit_marker(v, name, JOBQ_FIELD_LIST);
@@ -412,6 +428,7 @@ void jobq_pauses_fields(const jobq_limits *pauses, const char *name, const jobq_
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP);
         emit_selector(jobq_limits_get(pauses, i), v);
         jobq__emit_time(v, "until", jobq_limits_get(pauses, i)->until_ms);
+        emit_attribution(jobq_limits_get(pauses, i), v);
         jobq__emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
     }
     jobq__emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
@@ -429,6 +446,7 @@ void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *v)
     emit_int_from(v, "concurrency_used", limit->concurrency_used, 0);
     emit_int_from(v, "rate_used", limit->rate_used, 0);
     jobq__emit_bool(v, "unreadable", limit->unreadable);
+    emit_attribution(limit, v);
 }
 
 /* ---- schedules ------------------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 #include <jobqueue/limits.h>
 #include <string.h>
 
+#include "core/attribution.h"
 #include "core/job/job.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/txn/aside.h"
@@ -24,6 +25,7 @@ enum { MAX_REVOCATION_PAGES = 20 };
 typedef struct {
     /* The subject is absent for the queue's own limit. An empty rule removes the stored one. */
     jobq__shared_rule item;
+    jobq_attribution attribution;
     bool is_pause, is_throttle;
     int64_t ttl_ms;           /* of a pause that has an end */
     bool changed;             /* output: the store had a different rule */
@@ -144,22 +146,48 @@ static int compare_with_change(const jobq__shared_rule *item, const rule_change 
     return jobq__slice_compare(item->subject, change->item.subject);
 }
 
-static int replace_rule(const jobq__txn *txn, jobq__shared_rules *rules, const rule_change *change)
+static bool is_same_limit(const jobq__rule *a, const jobq__rule *b)
+{
+    return a->concurrency == b->concurrency && a->rate == b->rate && a->per_ms == b->per_ms &&
+           a->weight == b->weight && a->ordered == b->ordered;
+}
+
+/* Returns the rule that replaces `old`, which is empty if there was none. A limit that is only
+ * repeated keeps its attribution, so that nothing is written. */
+static jobq__rule make_rule(jobq__txn *txn, const rule_change *change, jobq__rule old)
+{
+    const jobq_slice note = jobq__slice_text(change->attribution.note);
+    const jobq_slice old_note = jobq__slice_text(jobq__attribution_decode(old.attribution).note);
+    jobq__rule rule = change->item.rule;
+
+    if (jobq__rule_is_empty(&rule))
+        return rule;
+    if (!change->is_pause && is_same_limit(&rule, &old) &&
+        (!note.p || jobq__slice_equal(note, old_note)))
+        return old;
+    if (change->ttl_ms)
+        rule.paused_until_ms = txn->now_ms + change->ttl_ms;
+    jobq__attribution_encode(jobq__txn_encoder(txn), change->attribution, txn->now_ms);
+    rule.attribution = jobq__txn_encoded(txn);
+    return rule;
+}
+
+static int replace_rule(jobq__txn *txn, jobq__shared_rules *rules, const rule_change *change)
 {
     /* Handlers must leave room for an operator's pauses. */
     const int max = change->is_throttle ? JOBQ__MAX_PAUSES / 2
                     : change->is_pause  ? JOBQ__MAX_PAUSES
                                         : JOBQ__MAX_SHARED_LIMITS;
     jobq__shared_rule *at = rules->items, *end = at + rules->count, item = change->item;
+    jobq__rule old = {0};
     int others = 0;
 
-    if (change->ttl_ms)
-        item.rule.paused_until_ms = txn->now_ms + change->ttl_ms;
     while (at < end && compare_with_change(at, change) < 0)
         at++;
     if (at < end && compare_with_change(at, change) == 0) {
-        if (change->is_throttle && at->rule.paused_until_ms > item.rule.paused_until_ms)
+        if (change->is_throttle && at->rule.paused_until_ms > txn->now_ms + change->ttl_ms)
             return 0;
+        old = at->rule;
         end--;
         memmove(at, at + 1, (size_t)(end - at) * sizeof(*at));
         rules->count--;
@@ -174,6 +202,7 @@ static int replace_rule(const jobq__txn *txn, jobq__shared_rules *rules, const r
             (const char *)txn->queue.p, max,
             change->is_pause ? "pauses" : "limits with a prefix, job name, tag or argument");
     memmove(at + 1, at, (size_t)(end - at) * sizeof(*at));
+    item.rule = make_rule(txn, change, old);
     *at = item;
     rules->count++;
     return 0;
@@ -192,7 +221,7 @@ static void change_shared_rules(jobq__txn *txn, const rule_change *change, jobq_
                                             "the queue's limit and set all limits again",
                                             (int)txn->queue.n, (const char *)txn->queue.p));
     else if (!group.p)
-        rules.queue = change->item.rule;
+        rules.queue = make_rule(txn, change, rules.queue);
     else
         jobq__txn_fail(txn, replace_rule(txn, &rules, change));
     jobq__shared_rules_save(txn, &rules);
@@ -213,9 +242,11 @@ static void change_rule(jobq__txn *txn, void *user_data)
     if (!group.p || change->item.kind != JOBQ__BY_GROUP || change->is_pause) {
         change_shared_rules(txn, change, group);
     } else {
-        /* A transaction skips a write only if it has read the same value. */
-        jobq__txn_get(txn, jobq__group_rule_key(txn, group));
-        jobq__group_rule_save(txn, group, &change->item.rule);
+        jobq__rule rule;
+
+        jobq__rule_decode(jobq__txn_get(txn, jobq__group_rule_key(txn, group)), &rule);
+        rule = make_rule(txn, change, rule);
+        jobq__group_rule_save(txn, group, &rule);
     }
     if (jobq__rule_is_empty(&change->item.rule))
         jobq__state_reset_if_unreadable(txn, group);
@@ -250,13 +281,20 @@ static int store_change(jobq_queue *queue, jobq_slice name, rule_change *change)
 int jobq_queue_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
                      const jobq_conf *options)
 {
-    rule_change change = {0};
+    return jobq_queue_limit_as(queue, name, n, jobs, options, (jobq_attribution){0});
+}
+
+int jobq_queue_limit_as(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                        const jobq_conf *options, jobq_attribution attribution)
+{
+    rule_change change = {.attribution = attribution};
 
     if (!options || options->scope != JOBQ_SCOPE_LIMIT)
         return jobq__error_invalid("options", "options must have the scope JOBQ_SCOPE_LIMIT");
     change.item.rule = rule_from_options(options, jobs.group);
     if (read_selector(name, n, jobs, &change.item) < 0 ||
-        check_rule(options, &change.item, jobs.group) < 0)
+        check_rule(options, &change.item, jobs.group) < 0 ||
+        jobq__attribution_check(attribution) < 0)
         return JOBQ_EINVAL;
     return store_change(queue, jobq__slice(name, n), &change);
 }
@@ -283,10 +321,12 @@ static int store_pause(jobq__store *store, jobq_slice queue, jobq_selector jobs,
 }
 
 int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
-                    int64_t ttl_ms)
+                    int64_t ttl_ms, jobq_attribution attribution)
 {
-    return jobq__count_if_failed(queue, store_pause(queue->store, jobq__slice(name, n), jobs,
-                                                    (rule_change){.ttl_ms = ttl_ms}));
+    const rule_change change = {.ttl_ms = ttl_ms, .attribution = attribution};
+
+    return jobq__count_if_failed(queue,
+                                 store_pause(queue->store, jobq__slice(name, n), jobs, change));
 }
 
 /* Fails if the pause of a prefix still covers all the groups that were resumed. */
@@ -331,7 +371,8 @@ int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selec
 
 int jobq_job_throttle(jobq_job *job, int64_t delay_ms)
 {
-    const rule_change change = {.is_throttle = true, .ttl_ms = delay_ms};
+    const rule_change change = {
+        .is_throttle = true, .ttl_ms = delay_ms, .attribution.set_by = "a job's throttle()"};
     jobq__job_store_access access = {0};
 
     if (!job || delay_ms < 0 || delay_ms > JOBQ__TEN_YEARS_MS)

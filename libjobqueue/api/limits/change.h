@@ -9,7 +9,7 @@
 
 /* jobq_queue_pause_jobs and jobq_queue_resume_jobs, for a selector that is not empty. */
 int jobq__pause_add(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
-                    int64_t ttl_ms);
+                    int64_t ttl_ms, jobq_attribution attribution);
 int jobq__pause_remove(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs);
 
 #endif

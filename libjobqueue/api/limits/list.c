@@ -5,6 +5,7 @@
 #include <jobqueue/limits.h>
 #include <string.h>
 
+#include "core/pauses.h"
 #include "core/queue.h"
 #include "orchestration/coordinator/txn/index.h"
 #include "orchestration/limits/state.h"
@@ -13,7 +14,7 @@
 
 struct jobq_limits {
     jobq__buf items; /* an array of jobq_limit */
-    jobq__arena strings;
+    jobq_batch strings;
     bool has_pauses; /* instead of limits */
 };
 
@@ -24,10 +25,20 @@ static const char *copy_name(jobq_limits *list, jobq__txn *txn, jobq_slice name,
     const char *copy;
 
     jobq__buf_addf(text, "%.*s%s", (int)name.n, (const char *)name.p, suffix);
-    copy = text->failed ? NULL : jobq__arena_copy(&list->strings, text->p, text->n);
+    copy = text->failed ? NULL : jobq__arena_copy(&list->strings.arena, text->p, text->n);
     if (!copy)
         jobq__txn_fail(txn, jobq__error_nomem());
     return copy;
+}
+
+static jobq_attribution copy_attribution(jobq_limits *list, jobq__txn *txn, jobq_slice stored)
+{
+    jobq_slice copy = {0};
+
+    if (jobq__batch_copy_slice(&list->strings, &copy, stored))
+        return jobq__attribution_decode(copy);
+    jobq__txn_fail(txn, jobq__error_nomem());
+    return (jobq_attribution){0};
 }
 
 static void add_unreadable(jobq_limits *list, jobq__txn *txn, const char *group)
@@ -56,6 +67,7 @@ static void add_limit(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule
         .tag = item->kind == JOBQ__BY_TAG ? subject : NULL,
         .arg = item->kind == JOBQ__BY_ARGUMENT ? subject : NULL,
         .until_ms = rule->paused_until_ms < JOBQ__UNTIL_RESUMED ? rule->paused_until_ms : 0,
+        .attribution = copy_attribution(list, txn, rule->attribution),
         .concurrency = rule->concurrency,
         .rate = rule->rate,
         .per_ms = rule->per_ms,
@@ -192,6 +204,46 @@ int jobq_queue_pauses(jobq_queue *queue, const char *name, size_t n, jobq_limits
     return list_rules(queue, name, n, /* pauses */ true, pauses_out);
 }
 
+int jobq_queue_paused_queues(jobq_queue *queue, jobq_limits **pauses_out)
+{
+    jobq_limits *list = jobq__zalloc(sizeof(*list));
+    jobq_control control = {.action = JOBQ_CONTROL_READ};
+    int rc;
+
+    jobq__error_clear();
+    if (!list)
+        return jobq__error_nomem();
+    control.out = &list->strings;
+    rc = jobq__count_if_failed(queue, jobq__store_control(queue->store, &control));
+    for (const jobq_pause *pause = control.pauses; rc == 0 && pause; pause = pause->next) {
+        const jobq_limit item = {.queue = pause->queue.p,
+                                 .until_ms = pause->until_ms,
+                                 .attribution = jobq__attribution_decode(pause->attribution)};
+
+        jobq__buf_add(&list->items, &item, sizeof(item));
+        rc = list->items.failed ? jobq__error_nomem() : 0;
+    }
+    if (rc < 0) {
+        jobq_limits_free(list);
+        return rc;
+    }
+    *pauses_out = list;
+    return 0;
+}
+
+const jobq_limit *jobq_limits_find_pause(const jobq_limits *pauses, const char *name)
+{
+    const jobq_limit *pause, *global = NULL;
+
+    for (size_t i = 0; (pause = jobq_limits_get(pauses, i)) != NULL; i++) {
+        if (!pause->queue)
+            global = pause;
+        else if (strcmp(pause->queue, name) == 0)
+            return pause;
+    }
+    return global;
+}
+
 size_t jobq_limits_count(const jobq_limits *limits)
 {
     return limits ? limits->items.n / sizeof(jobq_limit) : 0;
@@ -207,6 +259,6 @@ void jobq_limits_free(jobq_limits *limits)
     if (!limits)
         return;
     jobq__buf_free(&limits->items);
-    jobq__arena_free(&limits->strings);
+    jobq__batch_free(&limits->strings);
     jobq__free(limits);
 }

@@ -29,7 +29,7 @@ typedef struct {
     jobq_argument queue, name, id, ids, group, reason, state, key, after, options, step;
     jobq_argument limit, count, minutes, capacity, older_than, duration, label;
     jobq_argument tag, arg, search, newer_than, all, dry_run, fresh, hard, arguments, origin;
-    jobq_argument without_undo, worker, larger_than;
+    jobq_argument without_undo, worker, larger_than, note;
 } call;
 
 /* Expands to the two arguments, pointer and length, in which the public API takes a name. */
@@ -314,7 +314,8 @@ static jobq_selector make_selector(const call *c)
 
 static int pause_queue(call *c)
 {
-    return jobq_queue_pause_jobs(c->handle, TEXT(c->queue), make_selector(c), c->duration.integer);
+    return jobq_queue_pause_as(c->handle, TEXT(c->queue), make_selector(c), c->duration.integer,
+                               (jobq_attribution){.note = c->note.string});
 }
 
 static int resume_queue(call *c)
@@ -556,7 +557,8 @@ static int prune(call *c)
 
 static int set_limit(call *c)
 {
-    return jobq_queue_limit(c->handle, TEXT(c->queue), make_selector(c), c->options.options);
+    return jobq_queue_limit_as(c->handle, TEXT(c->queue), make_selector(c), c->options.options,
+                               (jobq_attribution){.note = c->note.string});
 }
 
 static int remove_limit(call *c)
@@ -742,7 +744,7 @@ static const jobq_operation operations[] = {
     {"stats", read_stats, ONE, {QUEUE, DEFAULT(minutes, INT, 60)}},
     {"all_stats", read_all_stats, ONE, {DEFAULT(minutes, INT, 0)}},
     {"pause", pause_queue, ONE,
-     {ANY_QUEUE, PARAMETER(duration, "ttl", DURATION, false, 0), SELECTOR}},
+     {ANY_QUEUE, PARAMETER(duration, "ttl", DURATION, false, 0), SELECTOR, NULLABLE(note, STRING)}},
     {"resume", resume_queue, ONE, {ANY_QUEUE, SELECTOR}},
     {"pauses", list_pauses, ONE, {ANY_QUEUE}},
     {"is_paused", is_paused, ONE, {QUEUE}},
@@ -770,7 +772,7 @@ static const jobq_operation operations[] = {
      {REQUIRED(id, STRING), REQUIRED(arguments, STRING), NULLABLE(origin, STRING)}},
     {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION), FLAG(without_undo)}},
 
-    {"limit", set_limit, ONE, {QUEUE, SELECTOR, REQUIRED(options, OPTIONS)}},
+    {"limit", set_limit, ONE, {QUEUE, SELECTOR, NULLABLE(note, STRING), REQUIRED(options, OPTIONS)}},
     {"remove_limit", remove_limit, ONE, {QUEUE, SELECTOR}},
     {"limits", list_limits, MANY, {ANY_QUEUE}},
 

@@ -79,8 +79,8 @@ static int print_remaining_pauses(jobq__cli *cli, const char *queue)
 static int change_pause(jobq__cli *cli, const char *queue, bool pause)
 {
     size_t n = queue ? strlen(queue) : 0;
-    int rc = pause ? jobq_queue_pause_jobs(cli->queue, queue, n, cli->parsed.selector,
-                                           cli->parsed.ttl_ms)
+    int rc = pause ? jobq_queue_pause_as(cli->queue, queue, n, cli->parsed.selector,
+                                         cli->parsed.ttl_ms, jobq__cli_attribution(cli))
                    : jobq_queue_resume_jobs(cli->queue, queue, n, cli->parsed.selector);
 
     if (rc < 0)

@@ -51,7 +51,7 @@ int jobq__cmd_limit(jobq__cli *cli)
         return jobq__cli_usage(cli, "limit takes either GROUP or --group, not both");
     if (args->count > 1)
         jobs.group = args->items[1];
-    if (cli->parsed.remove && cli->conf->set_count > 0)
+    if (cli->parsed.remove && (cli->conf->set_count > 0 || cli->parsed.note))
         return jobq__cli_usage(cli, "--remove removes the whole limit and takes no other options; "
                                     "to drop one option, set the limit again without it");
     if (cli->parsed.remove)
@@ -62,7 +62,8 @@ int jobq__cmd_limit(jobq__cli *cli)
     jobs.job = cli->parsed.selector.job; /* which is now the full name */
     if (cli->parsed.remove)
         return remove_limit(cli, queue, jobs);
-    if (jobq_queue_limit(cli->queue, queue, strlen(queue), jobs, cli->conf) < 0)
+    if (jobq_queue_limit_as(cli->queue, queue, strlen(queue), jobs, cli->conf,
+                            jobq__cli_attribution(cli)) < 0)
         return jobq__cli_fail(cli);
     print_change(cli, queue, jobs, "set");
     jobq__selector_warn_unmatched(cli, queue);
@@ -85,7 +86,7 @@ static void print_limits(jobq__cli *cli, const jobq_limits *limits, const jobq_l
     jobq__table t;
 
     jobq__table_begin(&t, cli, "QUEUE", "JOBS", ">CONCURRENCY", ">RATE", ">PER", ">WEIGHT",
-                      "ORDERED", (char *)NULL);
+                      "ORDERED", "SET BY", (char *)NULL);
     jobq__json_open(cli->json, "limits", '[');
     for (size_t i = 0; (limit = jobq_limits_get(limits, i)) != NULL; i++) {
         const char *jobs = jobq__selector_label(
@@ -101,6 +102,7 @@ static void print_limits(jobq__cli *cli, const jobq_limits *limits, const jobq_l
             &t, limit->rate ? jobq__cli_format(cli, "%.12g s", (double)limit->per_ms / 1000) : "-");
         jobq__table_add(&t, jobq__cli_limit(cli, limit->weight));
         jobq__table_add(&t, limit->ordered < 0 ? "-" : limit->ordered ? "yes" : "no");
+        jobq__table_add(&t, jobq__attribution_label(cli, limit->attribution));
         jobq__json_open(cli->json, NULL, '{');
         jobq_limit_fields(limit, JOBQ__JSON_FIELDS(cli->json));
         jobq__json_close(cli->json, '}');

@@ -8,6 +8,7 @@
 
 #include "api/admin/filter.h"
 #include "console/format/print.h"
+#include "core/attribution.h"
 
 const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs)
 {
@@ -47,12 +48,42 @@ void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue)
                          label, jobq__cli_sanitize(cli, queue));
 }
 
+jobq_attribution jobq__cli_attribution(jobq__cli *cli)
+{
+    char user[JOBQ__AUTHOR_SIZE];
+
+    return (jobq_attribution){.set_by = jobq__cli_sanitize(cli, jobq__local_user(user)),
+                              .note = cli->parsed.note};
+}
+
+const char *jobq__attribution_label(jobq__cli *cli, jobq_attribution attribution)
+{
+    if (!attribution.set_by)
+        return "-";
+    return jobq__cli_format(cli, "%s at %s%s%s", jobq__cli_sanitize(cli, attribution.set_by),
+                            jobq__cli_time(cli, attribution.set_at_ms),
+                            attribution.note ? ": " : "",
+                            jobq__cli_sanitize(cli, attribution.note));
+}
+
+void jobq__print_pause(jobq__cli *cli, const jobq_limit *pause)
+{
+    const char *jobs = jobq__selector_label(
+        cli, (jobq_selector){pause->group, pause->job, pause->tag, pause->arg});
+    const char *subject = pause->queue ? pause->queue : "all queues";
+
+    printf("%s%s%s: paused until %s", jobq__cli_sanitize(cli, subject), jobs ? " " : "",
+           jobs ? jobs : "",
+           pause->until_ms ? jobq__cli_time(cli, pause->until_ms) : "it is resumed");
+    if (pause->attribution.set_by)
+        printf("; set by %s", jobq__attribution_label(cli, pause->attribution));
+    putchar('\n');
+}
+
 void jobq__print_job_pauses(jobq__cli *cli, const jobq_limits *pauses)
 {
     const jobq_limit *p;
 
     for (size_t i = 0; jobq__cli_prints_text(cli) && (p = jobq_limits_get(pauses, i)) != NULL; i++)
-        printf("%s %s: paused until %s\n", jobq__cli_sanitize(cli, p->queue),
-               jobq__selector_label(cli, (jobq_selector){p->group, p->job, p->tag, p->arg}),
-               p->until_ms ? jobq__cli_time(cli, p->until_ms) : "it is resumed");
+        jobq__print_pause(cli, p);
 }

@@ -11,6 +11,12 @@
 const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs);
 /* Warns if a sample of the queue's jobs has none that the command's selector matches. */
 void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue);
+/* Returns the user who runs the command, and --note. */
+jobq_attribution jobq__cli_attribution(jobq__cli *cli);
+/* Returns a text such as "ada@web-1 at 2026-11-30 10:00:01: disk full", or "-". */
+const char *jobq__attribution_label(jobq__cli *cli, jobq_attribution attribution);
+/* Prints a line about a pause of any kind. */
+void jobq__print_pause(jobq__cli *cli, const jobq_limit *pause);
 /* Prints a line for each of the `pauses` from jobq_queue_pauses. */
 void jobq__print_job_pauses(jobq__cli *cli, const jobq_limits *pauses);
 

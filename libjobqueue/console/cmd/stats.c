@@ -24,6 +24,7 @@ typedef struct {
     jobq_name_metrics *names; /* only with --minutes */
     size_t name_count;
     jobq_limits *pauses;
+    const jobq_limit *pause; /* of the whole queue, or NULL */
 } stats_row;
 
 static const jobq_stat columns[] = {JOBQ_STAT_READY,    JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
@@ -59,6 +60,7 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
         jobq_stats_fields(row->queue, strlen(row->queue), row->values,
                           JOBQ__JSON_FIELDS(cli->json));
         jobq__json_time(cli->json, "paused_until", row->paused_until_ms);
+        jobq_queue_pause_fields(row->pause, JOBQ__JSON_FIELDS(cli->json));
         jobq_pauses_fields(row->pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
         if (cli->parsed.minutes)
             jobq_metrics_fields(row->metrics, row->minutes, JOBQ__JSON_FIELDS(cli->json));
@@ -217,12 +219,26 @@ static int print_failing(jobq__cli *cli)
     return 0;
 }
 
+static void print_pauses(jobq__cli *cli, const stats_row *rows, size_t n)
+{
+    const jobq_limit *global = NULL;
+
+    for (const stats_row *row = rows; row < rows + n; row++) {
+        if (row->pause && row->pause->queue)
+            jobq__print_pause(cli, row->pause);
+        else if (row->pause)
+            global = row->pause;
+        jobq__print_job_pauses(cli, row->pauses);
+    }
+    if (global)
+        jobq__print_pause(cli, global);
+}
+
 static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
 {
     if (n)
         print_table(cli, rows, n);
-    for (size_t i = 0; i < n; i++)
-        jobq__print_job_pauses(cli, rows[i].pauses);
+    print_pauses(cli, rows, n);
     if (n && cli->parsed.minutes)
         print_metrics(cli, rows, n);
     for (size_t i = 0; i < n; i++)
@@ -237,14 +253,18 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
 {
     stats_row *rows = jobq__arena_alloc(&cli->arena, (queues->count + 1) * sizeof(*rows));
     jobq_workers *workers = NULL;
+    jobq_limits *paused_queues = NULL;
     int code = 0;
 
     if (!rows)
         return jobq__cli_out_of_memory(cli);
     if (jobq__cli_prints_text(cli) && jobq_queue_workers(cli->queue, &workers) < 0)
         return jobq__cli_fail(cli);
+    if (jobq_queue_paused_queues(cli->queue, &paused_queues) < 0)
+        code = jobq__cli_fail(cli);
     for (size_t i = 0; i < queues->count && code == 0; i++) {
         rows[i].queue = queues->items[i];
+        rows[i].pause = jobq_limits_find_pause(paused_queues, rows[i].queue);
         code = fetch_row(cli, &rows[i]);
         rows[i].status = jobq__queue_status(cli, workers, rows[i].queue, rows[i].values);
     }
@@ -261,6 +281,7 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
     }
     jobq__note_prefetching(cli, workers);
     jobq_workers_free(workers);
+    jobq_limits_free(paused_queues);
     return code;
 }
 

@@ -13,6 +13,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/status.h"
@@ -196,7 +197,8 @@ static void toggle_pause(top_view *t, const char *queue)
     jobq__batch_free(&memory);
     if (rc == 0)
         rc = paused ? jobq_queue_resume(t->cli->queue, queue, n)
-                    : jobq_queue_pause(t->cli->queue, queue, n, /* no ttl */ 0);
+                    : jobq_queue_pause_as(t->cli->queue, queue, n, (jobq_selector){0},
+                                          /* no ttl */ 0, jobq__cli_attribution(t->cli));
     if (rc < 0)
         set_error_status(t);
     else

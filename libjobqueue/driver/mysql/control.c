@@ -19,7 +19,9 @@ static int apply_control(mysql_store *store, void *context)
     int rc = 0;
 
     if (control->action == JOBQ_CONTROL_PAUSE)
-        rc = jobq__mysql_run(store, SQL_PAUSE_SET, ARGS(queue, int_arg(control->ttl_ms)));
+        rc =
+            jobq__mysql_run(store, SQL_PAUSE_SET,
+                            ARGS(queue, int_arg(control->ttl_ms), bytes_arg(control->attribution)));
     else if (control->action == JOBQ_CONTROL_RESUME)
         rc = jobq__mysql_run(store, SQL_PAUSE_DELETE, ARGS(queue));
     if (rc == 0 && control->action != JOBQ_CONTROL_READ)

@@ -15,6 +15,7 @@ int jobq__pgsql_control(void *store, jobq_control *control)
     jobq__pgsql_add_int(&args, control->action);
     jobq__pgsql_add_text(&args, control->queue.p ? control->queue : jobq__slice("", 0));
     jobq__pgsql_add_int(&args, control->ttl_ms);
+    jobq__pgsql_add_bytes(&args, control->attribution);
     rc = jobq__pgsql_call(store, SQL_SET_CONTROL, &args,
                           read_only ? PG_SAFE_TO_RETRY : PG_REPORT_UNKNOWN, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_control(&rows.base, control));

@@ -17,17 +17,19 @@ static jobq_pause *read_pause(rds_iter *iter, jobq_batch *out)
     if (!pause || (queue.n > 0 && !jobq__batch_copy_slice(out, &pause->queue, queue)))
         return NULL;
     pause->until_ms = jobq__redis_next_int(iter);
-    return pause;
+    return jobq__batch_copy_slice(out, &pause->attribution, jobq__redis_next_string(iter)) ? pause
+                                                                                           : NULL;
 }
 
 enum { CANCEL_REQUESTED = 4 }; /* an action of control.lua, in addition to JOBQ_CONTROL_* */
 
-static void add_control_script(rds_store *store, int action, jobq_slice queue, int64_t ttl_ms)
+static void add_control_script(rds_store *store, const jobq_control *control)
 {
-    jobq__redis_begin_script(store, RDS_SCRIPT_CONTROL, NULL, 0, /* argc */ 3);
-    jobq__redis_add_int(&store->conn, action);
-    jobq__redis_add_slice(&store->conn, queue);
-    jobq__redis_add_int(&store->conn, ttl_ms);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CONTROL, NULL, 0, /* argc */ 4);
+    jobq__redis_add_int(&store->conn, control->action);
+    jobq__redis_add_slice(&store->conn, control->queue);
+    jobq__redis_add_int(&store->conn, control->ttl_ms);
+    jobq__redis_add_slice(&store->conn, control->attribution);
 }
 
 int jobq__redis_control(void *handle, jobq_control *params)
@@ -39,7 +41,7 @@ int jobq__redis_control(void *handle, jobq_control *params)
 
     if (rc < 0)
         return rc;
-    add_control_script(store, params->action, params->queue, params->ttl_ms);
+    add_control_script(store, params);
     rc = jobq__redis_call_array(
         store, &iter, params->action == JOBQ_CONTROL_READ ? RDS_IDEMPOTENT : RDS_NOT_IDEMPOTENT);
     if (rc < 0)
@@ -111,7 +113,7 @@ static void add_cancel_script(rds_store *store, const void *context, jobq_slice 
 /* Increments the control version so that the workers notice the cancel requests. */
 static int notify_workers(rds_store *store)
 {
-    add_control_script(store, CANCEL_REQUESTED, jobq__slice(NULL, 0), /* ttl_ms */ 0);
+    add_control_script(store, &(jobq_control){.action = CANCEL_REQUESTED});
     return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 

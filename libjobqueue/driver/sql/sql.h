@@ -163,7 +163,7 @@ int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch);
 int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);
 
 /* One row per active pause, or one row with a NULL queue if there is none. The empty queue name
- * means all queues. Columns: now, control_version, generation, queue, until. The control version
+ * means all queues. Columns: now, control_version, generation, queue, until, attribution. The control version
  * counts pauses, restarts and cancel requests; the generation counts only restarts. */
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control);
 

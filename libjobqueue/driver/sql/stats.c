@@ -125,14 +125,15 @@ int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out)
 
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
 {
-    enum { NOW, CONTROL_VERSION, GENERATION, QUEUE, UNTIL };
+    enum { NOW, CONTROL_VERSION, GENERATION, QUEUE, UNTIL, ATTRIBUTION };
     jobq_pause *first = NULL, **link = &first;
     int rc;
 
     while ((rc = rows->next(rows)) > 0) {
         jobq_pause *pause = jobq_batch_alloc(control->out, sizeof(*pause));
 
-        if (!pause || !rows->copy(rows, QUEUE, control->out, &pause->queue))
+        if (!pause || !rows->copy(rows, QUEUE, control->out, &pause->queue) ||
+            !rows->copy(rows, ATTRIBUTION, control->out, &pause->attribution))
             return jobq__error_nomem();
         control->now_ms = rows->integer(rows, NOW);
         control->control_version = rows->integer(rows, CONTROL_VERSION);

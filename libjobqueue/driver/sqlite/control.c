@@ -18,8 +18,9 @@ static int apply_control(sqlite_store *store, const jobq_control *control)
                                              [JOBQ_CONTROL_RESUME] = SQL_RESUME,
                                              [JOBQ_CONTROL_RESTART] = SQL_INCREMENT_GENERATION};
     const int64_t until_ms = control->ttl_ms > 0 ? control->now_ms + control->ttl_ms : 0;
-    const int rc = jobq__sqlite_execute(store, statements[control->action],
-                                        ARGS(STRING(control->queue), INTEGER(until_ms)));
+    const int rc = jobq__sqlite_execute(
+        store, statements[control->action],
+        ARGS(STRING(control->queue), INTEGER(until_ms), BLOB(control->attribution)));
 
     return rc ? rc : jobq__sqlite_execute(store, SQL_INCREMENT_CONTROL_VERSION, NO_ARGS);
 }

@@ -26,6 +26,14 @@ typedef struct {
     const char *job, *tag, *arg;
 } jobq_selector;
 
+/* Who set a pause or limit, when and why. In a listing, what is unknown is NULL or 0. */
+typedef struct {
+    /* Cut after 255 bytes. NULL or "" is stored as "the application (USER@HOST)". */
+    const char *set_by;
+    const char *note;  /* NULL, or 1 to 255 bytes of UTF-8 without control characters */
+    int64_t set_at_ms; /* on the store's clock; only in listings */
+} jobq_attribution;
+
 /* Sets a limit, and replaces all options of an earlier limit with the same `name` and `jobs`.
  * `options` has the scope JOBQ_SCOPE_LIMIT and must set at least one option. `weight` and
  * `ordered` require a group. Jobs that are already running are not affected.
@@ -35,6 +43,10 @@ typedef struct {
  * error. @since 0.1 */
 JOBQ_API int jobq_queue_limit(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
                               const jobq_conf *options);
+/* The same with an attribution. An unchanged limit keeps the one it has, unless there is a new
+ * note. @since 0.1 */
+JOBQ_API int jobq_queue_limit_as(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                                 const jobq_conf *options, jobq_attribution attribution);
 
 /* Removes the limit that was set with the same `name` and `jobs`. Returns 1, 0 if there was no
  * such limit, or an error code. @since 0.1 */
@@ -46,6 +58,9 @@ JOBQ_API int jobq_queue_remove_limit(jobq_queue *queue, const char *name, size_t
  * JOBQ_EINVAL (also for a queue's 201st pause) or a store error. @since 0.1 */
 JOBQ_API int jobq_queue_pause_jobs(jobq_queue *queue, const char *name, size_t n,
                                    jobq_selector jobs, int64_t ttl_ms);
+/* The same with an attribution. @since 0.1 */
+JOBQ_API int jobq_queue_pause_as(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,
+                                 int64_t ttl_ms, jobq_attribution attribution);
 /* Ends that pause. Without a selection, this is jobq_queue_resume. Returns 0, JOBQ_ENOTFOUND if the
  * selection has no pause, JOBQ_EINCOMPLETE if the pause has ended but that of the queue or of a
  * prefix still covers the whole selection, or another error code. @since 0.1 */
@@ -71,6 +86,7 @@ typedef struct {
     /* 1 if the record is damaged or from a later version. No option is then set, and the usage is
      * -1. The queue's own limit also stands for prefixes, names, tags, arguments and pauses. */
     int unreadable;
+    jobq_attribution attribution;
 } jobq_limit;
 
 /* A snapshot of limits. It owns the elements and their strings. */
@@ -84,6 +100,11 @@ JOBQ_API int jobq_queue_limits(jobq_queue *queue, const char *name, size_t n,
 /* Likewise lists the pauses of groups, job names, tags and arguments. @since 0.1 */
 JOBQ_API int jobq_queue_pauses(jobq_queue *queue, const char *name, size_t n,
                                jobq_limits **pauses_out);
+/* Likewise lists the pauses of whole queues. The global one has the queue NULL. @since 0.1 */
+JOBQ_API int jobq_queue_paused_queues(jobq_queue *queue, jobq_limits **pauses_out);
+/* Returns the pause of the queue `name` in that list, or else the global pause, or else NULL.
+ * `pauses` may be NULL. @since 0.1 */
+JOBQ_API const jobq_limit *jobq_limits_find_pause(const jobq_limits *pauses, const char *name);
 /* Returns the number of limits in the snapshot, or 0 if `limits` is NULL. */
 JOBQ_API size_t jobq_limits_count(const jobq_limits *limits);
 /* Returns the i-th limit, or NULL if `i` is out of range. */

@@ -35,6 +35,7 @@ static void encode_rule(jobq__buf *out, const jobq__rule *rule)
     jobq__encode_int(out, rule->per_ms);
     jobq__encode_int(out, rule->weight);
     jobq__buf_addc(out, (char)rule->ordered);
+    jobq__encode_bytes(out, rule->attribution);
 }
 
 static jobq__rule decode_rule(jobq__decoder *in)
@@ -46,6 +47,7 @@ static jobq__rule decode_rule(jobq__decoder *in)
     rule.per_ms = jobq__decode_int_in(in, rule.rate > 0, JOBQ__TEN_YEARS_MS);
     rule.weight = jobq__decode_int_in(in, 0, MAX_WEIGHT);
     rule.ordered = (jobq__ordered)jobq__decode_byte(in);
+    rule.attribution = jobq__decode_bytes(in);
     in->failed |= rule.ordered > JOBQ__ORDERED_YES;
     return rule;
 }

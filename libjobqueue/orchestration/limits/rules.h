@@ -21,6 +21,7 @@ typedef struct {
     int64_t concurrency, rate, per_ms, weight;
     jobq__ordered ordered;
     int64_t paused_until_ms; /* a stored rule has either this or the options above */
+    jobq_slice attribution;  /* core/attribution.h */
 } jobq__rule;
 
 typedef enum {

@@ -33,9 +33,10 @@ final class Dashboard
      * @param string $basePath the URL path of the dashboard's page, such as "/admin/jobs"
      * @param string $csrfHeader the header in which the page sends $csrfToken with each POST request
      * @param string $body the request's body, which has the value of a signal
+     * @param string $user who is signed in, which is recorded with the pauses and limits that the request sets
      * @phpstan-return array{int, array<string, string>, string}
      */
-    public function handle(string $method, string $pathAndQuery, string $basePath, string $csrfHeader, string $csrfToken, string $body): array {}
+    public function handle(string $method, string $pathAndQuery, string $basePath, string $csrfHeader, string $csrfToken, string $body, string $user = ""): array {}
 
     /**
      * For a route that needs no login in development: returns why a request is not local, as with a tunnel or DNS rebinding,

@@ -411,12 +411,13 @@ final class Queue implements QueueInterface
      * @param string|null $name instead limits the total of the jobs with this name, in all groups
      * @param string|null $tag likewise for a tag
      * @param string|null $arg likewise for the value of an argument, as in "customer=42"
+     * @param string|null $note the reason, in up to 255 bytes; it is shown with who set it and when
      * @param mixed $options concurrency, rate, per (seconds, default 1), and for groups weight and
      *     ordered; see doc/reference/configuration.md
      * @throws \ValueError no option is given, or the options contradict each other
      * @implementation-alias jobqueue_administer
      */
-    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, mixed ...$options): void {}
+    public function limit(string $queue, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null, mixed ...$options): void {}
 
     /**
      * Removes the limit that was set for these jobs. Returns false if there was none.
@@ -430,7 +431,7 @@ final class Queue implements QueueInterface
      * unreadable is true if the limit is damaged or was written by a later version.
      *
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool}>
+     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
      * @implementation-alias jobqueue_administer
      */
     public function limits(?string $queue = null): array {}
@@ -519,9 +520,10 @@ final class Queue implements QueueInterface
      *
      * @param string|null $queue null sets a global pause, independent of per-queue pauses
      * @param \DateInterval|int|float $ttl seconds; 0 pauses until resume() is called
+     * @param string|null $note the reason, in up to 255 bytes; it is shown with who set it and when
      * @implementation-alias jobqueue_administer
      */
-    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): void {}
+    public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null): void {}
 
     /**
      * Ends the pause that was set with the same arguments.
@@ -534,7 +536,7 @@ final class Queue implements QueueInterface
     /**
      * Returns the paused groups, job names, tags and arguments of one queue or of all queues.
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, until: ?\DateTimeImmutable}>
+     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, until: ?\DateTimeImmutable, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
      * @implementation-alias jobqueue_administer
      */
     public function pauses(?string $queue = null): array {}

@@ -105,13 +105,15 @@ class AdminMethods(_core.Queue):
         name: str | None = None,
         tag: str | None = None,
         arg: str | None = None,
+        note: str | None = None,
     ) -> None:
         """Stops workers from reserving jobs of the queue, or of all queues if it is None.
 
         The pause lasts until resume(), or for ttl seconds if ttl is not 0. Jobs can still be
         pushed. One of group, name, tag and arg pauses only those jobs, including waiting ones.
+        note is the reason, in up to 255 bytes. It is shown with who set the pause and when.
         """
-        self._administer("pause", queue, ttl, group, name, tag, arg)
+        self._administer("pause", queue, ttl, group, name, tag, arg, note)
 
     def resume(
         self,
@@ -130,7 +132,10 @@ class AdminMethods(_core.Queue):
         self._administer("resume", queue, group, name, tag, arg)
 
     def pauses(self, queue: str | None = None) -> list[dict[str, Any]]:
-        """Lists the pauses of some jobs, as dicts of queue, group, job, tag, arg and until."""
+        """Lists the pauses of some jobs.
+
+        Each is a dict of queue, group, job, tag, arg, until, set_by, set_at and note.
+        """
         return self._administer("pauses", queue)
 
     def clear(self, queue: str, *, without_undo: bool = False) -> int:
@@ -321,6 +326,7 @@ class AdminMethods(_core.Queue):
         per: Seconds | None = None,
         weight: int | None = None,
         ordered: bool | None = None,
+        note: str | None = None,
     ) -> None:
         """Sets a limit that applies to all workers together.
 
@@ -330,14 +336,14 @@ class AdminMethods(_core.Queue):
 
         concurrency is the number of jobs that may run at once, and rate the number that may start
         in any `per` seconds (default 1). weight is a group's share of the starts (default 1). An
-        ordered group runs one job at a time, and no job overtakes a retry.
+        ordered group runs one job at a time, and no job overtakes a retry. note is as in pause().
 
         The call replaces all options of an earlier limit for the same jobs, and writes
         nothing if they are unchanged. Raises ValueError if no option is given or the options
         contradict each other.
         """
         options = dict(concurrency=concurrency, rate=rate, per=per, weight=weight, ordered=ordered)
-        self._administer("limit", queue, group, name, tag, arg, options)
+        self._administer("limit", queue, group, name, tag, arg, note, options)
 
     def remove_limit(
         self,
@@ -357,6 +363,7 @@ class AdminMethods(_core.Queue):
         Its keys are queue, group, job, tag, arg, concurrency, rate, per, weight, ordered (or None),
         and concurrency_used and rate_used (None for a prefix, whose groups are counted separately). The
         key unreadable is True if the limit is damaged or was written by a later version.
+        set_by, set_at and note say who set it, when and why.
         """
         return self._administer("limits", queue)
 

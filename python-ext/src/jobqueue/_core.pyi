@@ -92,6 +92,7 @@ class Queue:
         body: bytes,
         read_only: bool,
         hide_payloads: bool,
+        user: str,
         /,
     ) -> tuple[int, dict[str, str], bytes]: ...
     def close(self) -> None: ...

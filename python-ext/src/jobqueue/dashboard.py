@@ -33,6 +33,7 @@ class Dashboard:
         csrf_header: str,
         csrf_token: str,
         body: bytes,
+        user: str = "",
     ) -> tuple[int, dict[str, str], bytes]:
         """Returns the status, headers and body of the reply to a request. It blocks meanwhile.
 
@@ -41,14 +42,16 @@ class Dashboard:
         sends csrf_token in the header csrf_header with each POST request. body is the request's
         body, which has the value of a signal.
 
+        user is who is signed in. It is recorded with the pauses and limits that the request sets.
+
         An invalid request or an unavailable store results in an error reply, not in an exception.
         """
         arguments = (method, path_and_query, base_path, csrf_header, csrf_token, body, *self._flags)
         if self._queue.driver == "memory":  # it has only one handle
-            return self._queue._dashboard(*arguments)
+            return self._queue._dashboard(*arguments, user)
         if (handle := _handles.get(self._queue)) is None:
             handle = _handles.setdefault(self._queue, self._queue._clone())
         try:
-            return handle._dashboard(*arguments)
+            return handle._dashboard(*arguments, user)
         finally:
             handle.close()  # or every web process would keep an idle connection

@@ -142,9 +142,11 @@ CREATE TABLE IF NOT EXISTS jobqueue_control (
 
 CREATE TABLE IF NOT EXISTS jobqueue_pause (
     -- The empty name pauses all queues.
-    queue      VARBINARY(128) NOT NULL PRIMARY KEY,
+    queue       VARBINARY(128) NOT NULL PRIMARY KEY,
     -- 0 means until resumed.
-    expires_at BIGINT NOT NULL
+    expires_at  BIGINT NOT NULL,
+    -- Who set it, when and why.
+    attribution VARBINARY(1024)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
 -- The dead jobs that have a retention period.

@@ -227,7 +227,7 @@ CREATE TABLE @.control (
 ) WITH (fillfactor = 10);
 
 -- An empty name pauses all queues. `until` is 0 for a pause without a time limit.
-CREATE TABLE @.pause (queue text COLLATE "C" PRIMARY KEY, until bigint NOT NULL);
+CREATE TABLE @.pause (queue text COLLATE "C" PRIMARY KEY, until bigint NOT NULL, attribution bytea);
 
 -- The maximum number of jobs in a queue. 0 means explicitly unlimited.
 CREATE TABLE @.capacity (queue text COLLATE "C" PRIMARY KEY, value bigint NOT NULL);

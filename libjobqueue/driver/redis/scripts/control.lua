@@ -8,9 +8,10 @@
 --   ARGV[1]  a JOBQ_CONTROL_* action. Any other number only increments the version.
 --   ARGV[2]  queue name ('': all queues)
 --   ARGV[3]  length of a pause in milliseconds (0: until resumed)
+--   ARGV[4]  attribution of a pause (opaque bytes), or ''
 --
--- Returns the time, the control version, the generation, and for each pause its queue and end time
--- (0: none).
+-- Returns the time, the control version, the generation, and for each pause its queue, end time
+-- (0: none) and attribution.
 
 --- @include "includes/base"
 
@@ -29,7 +30,8 @@ end
 if operation ~= JOBQ_CONTROL_READ then
     allow_writes_at_maxmemory(PREFIX)
     if operation == JOBQ_CONTROL_PAUSE then
-        call('HSET', pauses_key, name, pause_ms > 0 and now + pause_ms or 0)
+        local ends_at = pause_ms > 0 and now + pause_ms or 0
+        call('HSET', pauses_key, name, string.format('%.0f ', ends_at) .. ARGV[4])
     elseif operation == JOBQ_CONTROL_RESUME then
         call('HDEL', pauses_key, name)
     elseif operation == JOBQ_CONTROL_RESTART then
@@ -42,9 +44,9 @@ end
 local reply = {now, call('GET', control_key) or 0, call('GET', PREFIX .. ':generation') or 0}
 local pauses = call('HGETALL', pauses_key)
 for i = 1, #pauses, 2 do
-    local paused_queue, ends_at = pauses[i], pauses[i + 1]
+    local paused_queue, ends_at, attribution = pauses[i], pauses[i + 1]:match('^(%S*) ?(.*)$')
     if ends_at == '0' or (tonumber(ends_at) or 0) > now then
-        append_all(reply, {paused_queue, ends_at})
+        append_all(reply, {paused_queue, ends_at, attribution})
     elseif operation ~= JOBQ_CONTROL_READ then
         call('HDEL', pauses_key, paused_queue)
     end

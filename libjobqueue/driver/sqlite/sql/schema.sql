@@ -208,7 +208,9 @@ CREATE TABLE jobqueue_pause(
     -- The empty string means all queues.
     queue TEXT PRIMARY KEY,
     -- 0: until resumed.
-    until INTEGER NOT NULL
+    until INTEGER NOT NULL,
+    -- Who set it, when and why.
+    attribution BLOB
 ) WITHOUT ROWID;
 
 -- The activity log: metrics, recent jobs and past backlogs. The columns are the members of

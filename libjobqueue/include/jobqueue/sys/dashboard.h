@@ -11,7 +11,7 @@
 
 JOBQ_BEGIN_DECLS
 
-/* No string may be NULL. */
+/* No string but `user` may be NULL. */
 typedef struct {
     const char *method;
     /* The percent-encoded path below base_path, and the query string, as in "/api/jobs?limit=5".
@@ -23,6 +23,7 @@ typedef struct {
     bool read_only, hide_payloads; /* as in jobq_server_options */
     const void *body;              /* of the request; may be NULL if the length is 0 */
     size_t body_length;
+    const char *user; /* who is signed in, for jobq_attribution; NULL or "" if nobody is */
 } jobq_dashboard_request;
 
 #define JOBQ_DASHBOARD_MAX_HEADERS 12

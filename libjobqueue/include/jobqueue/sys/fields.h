@@ -106,6 +106,9 @@ JOBQ_API void jobq_flow_member_fields(const jobq_flow_member *member,
 /* Visits a limit's fields. Those that are not set are null. @since 0.1 */
 JOBQ_API void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *visitor);
 
+/* Visits the field "pause" of a queue, given the result of jobq_limits_find_pause. @since 0.1 */
+JOBQ_API void jobq_queue_pause_fields(const jobq_limit *pause, const jobq_field_visitor *visitor);
+
 /* Visits the result of jobq_queue_pauses as a list called `name`. @since 0.1 */
 JOBQ_API void jobq_pauses_fields(const jobq_limits *pauses, const char *name,
                                  const jobq_field_visitor *visitor);

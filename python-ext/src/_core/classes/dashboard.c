@@ -25,9 +25,9 @@ PyObject *core_queue_dashboard(core_queue *self, PyObject *args)
     const char *body;
     Py_ssize_t body_length;
     int read_only, hide_payloads, rc = 0;
-    if (!PyArg_ParseTuple(args, "sssssy#pp:handle", &request.method, &request.target,
+    if (!PyArg_ParseTuple(args, "sssssy#pps:handle", &request.method, &request.target,
                           &request.base_path, &request.csrf_header, &request.csrf_token, &body,
-                          &body_length, &read_only, &hide_payloads)) {
+                          &body_length, &read_only, &hide_payloads, &request.user)) {
         return NULL;
     }
     request.body = body;

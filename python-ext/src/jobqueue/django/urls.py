@@ -46,6 +46,7 @@ def _serve(
             return redirect_to_login(request.get_full_path())
         raise PermissionDenied("the dashboard requires the permission jobqueue.view_dashboard")
 
+    name = user.get_username() if user and user.is_authenticated else None
     target = quote(subpath)
     if query := request.META.get("QUERY_STRING"):
         target += "?" + quote(query, safe="%&=+")
@@ -59,9 +60,9 @@ def _serve(
         get_token(request),
         # The CSRF check has consumed a multipart body.
         b"" if request.content_type == "multipart/form-data" else request.body,
+        str(name or ""),
     )
     if request.method == "POST":
-        name = user.get_username() if user and user.is_authenticated else None
         # Django's default configuration discards lower levels.
         _logger.warning("dashboard change: user=%r status=%d POST %s", name, status, target)
     return HttpResponse(body, status=status, headers=headers)

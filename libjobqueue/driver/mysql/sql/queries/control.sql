@@ -8,7 +8,7 @@
 -- neither.
 
 -- name: control_get
-SELECT {now}, c.control_version, c.generation, p.queue, p.expires_at
+SELECT {now}, c.control_version, c.generation, p.queue, p.expires_at, p.attribution
 FROM (SELECT 1 AS one) single_row
 LEFT JOIN jobqueue_control c ON c.id = 1
 LEFT JOIN jobqueue_pause p ON p.expires_at = 0 OR p.expires_at > {now}
@@ -21,9 +21,10 @@ ON DUPLICATE KEY UPDATE
     control_version = control_version + 1, generation = generation + :is_restart;
 
 -- name: pause_set
--- params: queue, ttl
-INSERT INTO jobqueue_pause (queue, expires_at) VALUES (:queue, IF(:ttl > 0, {now} + :ttl, 0))
-ON DUPLICATE KEY UPDATE expires_at = IF(:ttl > 0, {now} + :ttl, 0);
+-- params: queue, ttl, attribution
+INSERT INTO jobqueue_pause (queue, expires_at, attribution)
+VALUES (:queue, IF(:ttl > 0, {now} + :ttl, 0), :attribution)
+ON DUPLICATE KEY UPDATE expires_at = IF(:ttl > 0, {now} + :ttl, 0), attribution = :attribution;
 
 -- name: pause_delete
 -- params: queue

@@ -17,9 +17,10 @@ END $$;
 -- Applies a CONTROL_* action and returns the resulting state, with one row per pause. An empty
 -- name means all queues.
 CREATE OR REPLACE FUNCTION @.set_control(
-    action bigint, queue_name text, ttl bigint
+    action bigint, queue_name text, ttl bigint, new_attribution bytea
 ) RETURNS TABLE (
-    now_ms bigint, control_version bigint, generation bigint, paused_queue text, paused_until bigint
+    now_ms bigint, control_version bigint, generation bigint, paused_queue text,
+    paused_until bigint, pause_attribution bytea
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
     now_ms := @.now_ms();
@@ -28,14 +29,14 @@ BEGIN
         DELETE FROM @.pause p WHERE p.until BETWEEN 1 AND now_ms;
     END IF;
     IF action = {CONTROL_PAUSE} THEN
-        INSERT INTO @.pause (queue, until)
-        VALUES (queue_name, CASE WHEN ttl > 0 THEN now_ms + ttl ELSE 0 END)
-        ON CONFLICT (queue) DO UPDATE SET until = excluded.until;
+        INSERT INTO @.pause (queue, until, attribution)
+        VALUES (queue_name, CASE WHEN ttl > 0 THEN now_ms + ttl ELSE 0 END, new_attribution)
+        ON CONFLICT (queue) DO UPDATE SET until = excluded.until, attribution = new_attribution;
     ELSIF action = {CONTROL_RESUME} THEN
         DELETE FROM @.pause p WHERE p.queue = queue_name;
     END IF;
     SELECT c.version, c.generation INTO control_version, generation FROM @.control c;
-    RETURN QUERY SELECT now_ms, control_version, generation, p.queue, p.until
+    RETURN QUERY SELECT now_ms, control_version, generation, p.queue, p.until, p.attribution
     FROM (SELECT) one_row LEFT JOIN @.pause p ON p.until = 0 OR p.until > now_ms ORDER BY p.queue;
 END $$;
 

@@ -56,8 +56,8 @@ SELECT * FROM @.update_jobs(:ids, :action, :states, :only_plain, :dry_run, :fres
 SELECT * FROM @.change_queue(:source, :target, :dead, :dry_run, :ids, :fences, :times);
 
 -- name: set_control
--- params: action, queue, ttl
-SELECT * FROM @.set_control(:action, :queue, :ttl);
+-- params: action, queue, ttl, attribution
+SELECT * FROM @.set_control(:action, :queue, :ttl, :attribution);
 
 -- name: cancel
 -- params: ids, request, reason, history_entry, hook_numbers, hook_strings, keeps_ms, deletes

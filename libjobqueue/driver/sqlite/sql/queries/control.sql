@@ -10,7 +10,7 @@ SELECT {control_version};
 -- name: get_control
 -- params: now
 SELECT :now, {control_version}, (SELECT value FROM jobqueue_control WHERE name = 'generation'),
-    p.queue, p.until
+    p.queue, p.until, p.attribution
 FROM (SELECT 1)
 LEFT JOIN jobqueue_pause p ON p.until = 0 OR p.until > :now
 ORDER BY p.queue;
@@ -24,8 +24,9 @@ INSERT INTO jobqueue_control (name, value) VALUES ('generation', 1)
 ON CONFLICT DO UPDATE SET value = value + 1;
 
 -- name: pause
--- params: queue_name, until
-INSERT OR REPLACE INTO jobqueue_pause (queue, until) VALUES (ifnull(:queue_name, ''), :until);
+-- params: queue_name, until, attribution
+INSERT OR REPLACE INTO jobqueue_pause (queue, until, attribution)
+VALUES (ifnull(:queue_name, ''), :until, :attribution);
 
 -- name: resume
 -- params: queue_name
