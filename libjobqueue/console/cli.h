@@ -53,7 +53,7 @@ typedef struct {
     bool remove, fresh, without_undo;
     jobq_selector selector;
     bool exact_name;
-    const char *note;
+    const char *note, *worker;
     bool pause_schedule, resume_schedule, run_schedule;
     int64_t next_runs; /* 0: not given */
     const char *listen, *token_file, *path_prefix, *assets;

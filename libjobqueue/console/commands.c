@@ -339,9 +339,10 @@ static const jobq__command commands[] = {
         .topic = JOBQ__TOPIC_LIMIT,
         .example = "pause mail --name=SendInvoice --ttl=30m",
         .arguments = "[QUEUE...]",
-        .summary = "pause queues, or one job name, tag, argument or group",
+        .summary = "pause queues, some of their jobs, a worker or a host",
         .details = "Running jobs finish normally, and pushes are still accepted. The global pause "
-                   "set by --all is separate from the pauses of individual queues.",
+                   "set by --all is separate from the pauses of individual queues. The "
+                   "pause of a host also holds for the workers that start there later.",
         .options = JOBQ__OPTS_SELECTOR | JOBQ__OPTS_ALL_QUEUES | JOBQ__OPTS_TTL,
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
@@ -353,8 +354,8 @@ static const jobq__command commands[] = {
         .example = "resume mail --name=SendInvoice",
         .aliases = {"continue"},
         .arguments = "[QUEUE...]",
-        .summary = "resume paused queues or jobs",
-        .exit_codes = "0 success, 1 a queue stays paused, or the jobs were not paused",
+        .summary = "resume paused queues, jobs or workers",
+        .exit_codes = "0 success, 1 another pause still applies, or there was no such pause",
         .options = JOBQ__OPTS_SELECTOR | JOBQ__OPTS_ALL_QUEUES,
         .max_args = -1,
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
@@ -373,6 +374,21 @@ static const jobq__command commands[] = {
         .options = JOBQ__OPTS_WORKERS,
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_restart,
+    },
+    {
+        .name = "stop",
+        .topic = JOBQ__TOPIC_WORKERS,
+        .example = "stop web-3",
+        .arguments = "WORKER",
+        .summary = "shut down one worker, or the workers of a host",
+        .details = "WORKER is an id or a host. As at SIGTERM, running jobs get the "
+                   "worker's --drain period to finish. A process manager may start the worker "
+                   "again; use \"pause --worker\" to keep a host from taking jobs.",
+        .exit_codes = "0 success, 1 no live worker matches, or one cannot be stopped",
+        .min_args = 1,
+        .max_args = 1,
+        .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
+        .run = jobq__cmd_stop,
     },
     {
         .name = "workers",

@@ -22,7 +22,7 @@ enum {
     JOBQ__OPTS_AGE = 1 << 10,
     JOBQ__OPTS_DRY_RUN = 1 << 11,
     JOBQ__OPTS_HOURS = 1 << 12,
-    JOBQ__OPTS_ALL_QUEUES = 1 << 13, /* --all, meaning all queues */
+    JOBQ__OPTS_ALL_QUEUES = 1 << 13, /* --all, meaning all queues, and --worker */
     JOBQ__OPTS_TTL = 1 << 14,        /* and --note */
     JOBQ__OPTS_HARD = 1 << 15,
     JOBQ__OPTS_FORCE = 1 << 16,
@@ -107,6 +107,7 @@ int jobq__cmd_clear(jobq__cli *cli);
 int jobq__cmd_pause(jobq__cli *cli);
 int jobq__cmd_resume(jobq__cli *cli);
 int jobq__cmd_restart(jobq__cli *cli);
+int jobq__cmd_stop(jobq__cli *cli);
 int jobq__cmd_workers(jobq__cli *cli);
 int jobq__cmd_top(jobq__cli *cli);
 int jobq__cmd_serve(jobq__cli *cli);

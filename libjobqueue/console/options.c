@@ -216,6 +216,8 @@ static const cli_option options[] = {
     {"without-undo", NULL, "also delete jobs with pending undos, which then never run",
      JOBQ__OPTS_WITHOUT_UNDO, FIELD(without_undo), set_flag},
     {"all", NULL, "apply to all queues", JOBQ__OPTS_ALL_QUEUES, FIELD(all), set_flag},
+    {"worker", "WORKER", "instead of queues, one worker (an id) or all workers of a host",
+     JOBQ__OPTS_ALL_QUEUES, FIELD(worker), set_filter},
     {"name", "NAME", "only jobs with this name; its namespace or module may be omitted",
      JOBQ__OPTS_SELECTOR, FIELD(selector.job), set_filter},
     {"tag", "TAG", "only jobs with this tag", JOBQ__OPTS_SELECTOR, FIELD(selector.tag), set_filter},

@@ -6,6 +6,8 @@
  */
 #include "core/pauses.h"
 
+#include <string.h>
+
 #include "util/clock.h"
 #include "util/error.h"
 
@@ -25,6 +27,40 @@ int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool ignor
         if (pause->queue.p ? jobq__slice_equal(pause->queue, queue) : !ignore_global)
             until_ms = later_expiry(until_ms, pause->until_ms);
     return until_ms;
+}
+
+const char *jobq__pause_target(const jobq_pause *pause, const char *prefix)
+{
+    const char *name = pause->queue.p;
+
+    return name && strncmp(name, prefix, strlen(prefix)) == 0 ? name + strlen(prefix) : NULL;
+}
+
+bool jobq__pause_is_for_workers(const jobq_pause *pause)
+{
+    return jobq__pause_target(pause, ",") != NULL;
+}
+
+bool jobq__target_covers(const char *target, const char *worker_id)
+{
+    return jobq__id_has_host(worker_id, target) || jobq__id_is_same_instance(worker_id, target);
+}
+
+jobq__worker_requests jobq__worker_requests_of(const jobq_pause *pauses, const char *worker_id)
+{
+    jobq__worker_requests requests = {.paused_until_ms = JOBQ__NOT_PAUSED};
+
+    for (const jobq_pause *pause = pauses; pause; pause = pause->next) {
+        const char *paused = jobq__pause_target(pause, JOBQ__PAUSE_WORKER);
+        const char *stopped = jobq__pause_target(pause, JOBQ__STOP_WORKER);
+
+        if (paused && jobq__target_covers(paused, worker_id)) {
+            requests.paused_until_ms = later_expiry(requests.paused_until_ms, pause->until_ms);
+            requests.is_paused_by_id |= jobq__id_is_same_instance(worker_id, paused);
+        }
+        requests.must_stop |= stopped && jobq__target_covers(stopped, worker_id);
+    }
+    return requests;
 }
 
 int jobq__pause_check(int64_t ttl_ms, jobq_attribution attribution)
@@ -79,15 +115,32 @@ int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version)
                                   .known = true,
                                   .read_mono_ms = jobq__clock_mono_ms(),
                                   .store_ms = c.now_ms};
+    if (c.pauses) {
+        char id[JOBQ__WORKER_ID_SIZE];
+
+        jobq__id_new_worker(id);
+        pauses->caller_until_ms = jobq__worker_requests_of(c.pauses, id).paused_until_ms;
+    }
     return 0;
+}
+
+static int64_t store_now_ms(const jobq__pause_cache *pauses)
+{
+    return pauses->store_ms + jobq__clock_mono_ms() - pauses->read_mono_ms;
+}
+
+bool jobq__pauses_apply_to_caller(const jobq_queue *queue)
+{
+    const jobq__pause_cache *pauses = &queue->pauses;
+
+    return pauses->first && jobq__pause_is_active(pauses->caller_until_ms, store_now_ms(pauses));
 }
 
 bool jobq__pauses_apply_to(const jobq_queue *queue, jobq_slice name)
 {
     const jobq__pause_cache *pauses = &queue->pauses;
-    const int64_t store_now = pauses->store_ms + jobq__clock_mono_ms() - pauses->read_mono_ms;
 
     return pauses->first &&
            jobq__pause_is_active(jobq__pause_until(pauses->first, name, /* ignore_global */ false),
-                                 store_now);
+                                 store_now_ms(pauses));
 }

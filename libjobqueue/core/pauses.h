@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores and evaluates queue pauses and caches them for jobq_queue_reserve. Workers keep a separate cache in
- * their scheduler.
+ * Stores and evaluates pauses, and caches them for jobq_queue_reserve. Workers keep a separate
+ * cache in their scheduler.
  */
 #ifndef JOBQ_CORE_PAUSES_H
 #define JOBQ_CORE_PAUSES_H
@@ -20,6 +20,25 @@ static inline bool jobq__pause_is_active(int64_t until_ms, int64_t store_now_ms)
     return until_ms == 0 || (until_ms > 0 && until_ms > store_now_ms);
 }
 
+/* A request to pause or stop workers is stored as the pause of a name that no queue can have: one
+ * of these prefixes and a target. The target is a host, or a worker id that stands for its instance
+ * (core/job/id.h). Workers thus receive the requests without a further store call. */
+#define JOBQ__PAUSE_WORKER ",pause,"
+#define JOBQ__STOP_WORKER ",stop,"
+
+/* Whether the pause is such a request. */
+bool jobq__pause_is_for_workers(const jobq_pause *pause);
+/* Returns the target, or NULL if the pause is not a request with this prefix. */
+const char *jobq__pause_target(const jobq_pause *pause, const char *prefix);
+bool jobq__target_covers(const char *target, const char *worker_id);
+
+/* The requests that apply to one worker. */
+typedef struct {
+    int64_t paused_until_ms; /* as from jobq__pause_until */
+    bool is_paused_by_id, must_stop;
+} jobq__worker_requests;
+jobq__worker_requests jobq__worker_requests_of(const jobq_pause *pauses, const char *worker_id);
+
 /* Returns 0 or JOBQ_EINVAL. */
 int jobq__pause_check(int64_t ttl_ms, jobq_attribution attribution);
 /* Stores the pause `name`, or the global one if that is absent. Returns 0 or an error code. */
@@ -31,5 +50,7 @@ int jobq__pause_store(jobq_queue *queue, jobq_slice name, int64_t ttl_ms,
  * Returns 0 or an error code. */
 int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version);
 bool jobq__pauses_apply_to(const jobq_queue *queue, jobq_slice name);
+/* Whether this process or its host is paused. */
+bool jobq__pauses_apply_to_caller(const jobq_queue *queue);
 
 #endif

@@ -52,6 +52,7 @@ typedef struct {
 typedef struct {
     jobq_batch batch;
     const jobq_pause *first;
+    int64_t caller_until_ms; /* the pause of this process or its host, if there is a `first` */
     int64_t control_version; /* the store's counter of pause changes at the time of the read */
     bool known;
     int64_t read_mono_ms, store_ms; /* time of the read on the monotonic and store clocks */

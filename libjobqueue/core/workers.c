@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "core/pauses.h"
 #include "core/queue.h"
 #include "core/worker_status.h"
 #include "util/alloc.h"
@@ -61,6 +62,28 @@ static jobq__worker_status *read_status(jobq_workers *w, jobq_slice text)
     return status;
 }
 
+/* Only the id of a caller of jobq_queue_reserve names its host. */
+static jobq_slice host_of(const jobq_worker_record *record)
+{
+    return record->host.n ? record->host : jobq__slice(record->id.p, strcspn(record->id.p, ":"));
+}
+
+static int read_states(jobq_queue *queue, jobq_workers *w)
+{
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &w->batch};
+    const int rc = jobq__store_control(queue->store, &control);
+
+    for (jobq_worker_info *row = w->rows; rc == 0 && row < w->rows + w->count; row++) {
+        const jobq__worker_requests requests = jobq__worker_requests_of(control.pauses, row->id);
+
+        if (requests.must_stop && row->queues[0])
+            row->state = JOBQ_WORKER_STOPPING;
+        else if (requests.paused_until_ms != JOBQ__NOT_PAUSED)
+            row->state = JOBQ_WORKER_PAUSED;
+    }
+    return jobq__count_if_failed(queue, rc);
+}
+
 static int fill_rows(jobq_workers *w)
 {
     w->rows = jobq_batch_alloc(&w->batch, w->batch.count * sizeof(*w->rows));
@@ -71,7 +94,7 @@ static int fill_rows(jobq_workers *w)
             return jobq__error_nomem();
         w->rows[w->count++] = (jobq_worker_info){
             .id = copy_string(w, r->id),
-            .host = copy_string(w, r->host),
+            .host = copy_string(w, host_of(r)),
             .name = copy_string(w, r->label),
             .queues = (const char *const *)split_lines(w, r->queues),
             .handlers = (const char *const *)split_lines(w, r->handlers),
@@ -104,6 +127,7 @@ int jobq_queue_workers(jobq_queue *queue, jobq_workers **workers_out)
         return jobq__error_nomem();
     rc = jobq__count_if_failed(queue, jobq__store_workers(queue->store, &w->batch));
     rc = rc < 0 ? rc : fill_rows(w);
+    rc = rc < 0 || w->count == 0 ? rc : read_states(queue, w);
     if (rc < 0) {
         jobq_workers_free(w);
         return rc;
@@ -135,6 +159,8 @@ bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_res
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
         const char *name;
 
+        if (jobq_workers_get(workers, i)->state != JOBQ_WORKER_RUNNING)
+            continue;
         if (has_reserved && !jobq_workers_get(workers, i)->queues[0])
             return true;
         for (size_t k = 0; (name = jobq_workers_get(workers, i)->queues[k]) != NULL; k++)
@@ -162,4 +188,20 @@ bool jobq__worker_is_running(const jobq_worker_info *worker, const char *job_id)
         if (strcmp(worker->jobs[i].id, job_id) == 0)
             return true;
     return false;
+}
+
+const char *jobq__worker_state_name(jobq_worker_state state)
+{
+    static const char *const names[] = {"running", "paused", "stopping"};
+
+    return names[state];
+}
+
+size_t jobq__workers_running(const jobq_workers *workers)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < jobq_workers_count(workers); i++)
+        count += workers->rows[i].state == JOBQ_WORKER_RUNNING;
+    return count;
 }

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers that describe the server and the workers.
+ * The handlers that describe the server, and that list and control the workers.
  */
+#include <jobqueue/control.h>
+
 #include "server/api.h"
 
 /* This does not contact the store, so that the dashboard can load while the store is down. */
@@ -39,6 +41,16 @@ static void write_worker(jobq__json *json, const jobq_worker_info *w)
     jobq__json_close(json, '}');
 }
 
+static int write_pauses(jobq__request *request)
+{
+    jobq_limits *pauses = NULL;
+    const int rc = jobq_queue_paused_workers(request->queue, &pauses);
+
+    jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(request->json));
+    jobq_limits_free(pauses);
+    return rc;
+}
+
 /* The position is the number of workers that were already listed. */
 static int list_workers(jobq__request *request)
 {
@@ -64,11 +76,35 @@ static int list_workers(jobq__request *request)
     snprintf(next, sizeof(next), "%zu", end);
     jobq__json_string(json, "next", end < total ? next : NULL);
     jobq_workers_free(workers);
-    return 0;
+    return write_pauses(request);
+}
+
+static int pause_worker(jobq__request *request)
+{
+    int64_t ttl_ms = 0;
+    int rc = jobq__request_duration(request, "ttl", 0, &ttl_ms);
+
+    if (rc == 0)
+        rc = jobq_queue_pause_worker(request->queue, request->segment, ttl_ms,
+                                     jobq__request_attribution(request));
+    return jobq__api_reply_ok(request, rc);
+}
+
+static int resume_worker(jobq__request *request)
+{
+    return jobq__api_reply_ok(request, jobq_queue_resume_worker(request->queue, request->segment));
+}
+
+static int stop_worker(jobq__request *request)
+{
+    return jobq__api_reply_ok(request, jobq_queue_stop_worker(request->queue, request->segment));
 }
 
 const jobq__route jobq__api_status_routes[] = {
     {"GET", "/api/info", .handle = get_info, .never_blocks = true},
     {"GET", "/api/workers", .handle = list_workers},
+    {"POST", "/api/workers/{worker}/pause", .handle = pause_worker, .parameters = "note, ttl"},
+    {"POST", "/api/workers/{worker}/resume", .handle = resume_worker},
+    {"POST", "/api/workers/{worker}/stop", .handle = stop_worker},
     {0},
 };

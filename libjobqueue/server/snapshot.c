@@ -80,7 +80,7 @@ void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *wo
             jobq__queue_sample *queue =
                 jobq__snapshot_find(snapshot, jobq_workers_get(workers, i)->queues[k]);
 
-            if (queue)
+            if (queue && jobq_workers_get(workers, i)->state == JOBQ_WORKER_RUNNING)
                 queue->workers++;
         }
 }

@@ -87,6 +87,7 @@ int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **work
     worker->queue = queue;
     worker->role = -1;
     worker->fork_generation = jobq__fork_generation();
+    jobq__channel_adopt_instance();
     jobq__id_new_worker(worker->id);
     worker->conf = copy_conf(conf, JOBQ_SCOPE_WORKER);
     if (!worker->conf) {
@@ -418,8 +419,10 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     if ((rc = jobq__signals_install(pool)) < 0)
         return rc;
     rc = start_role(worker, code_out);
-    if (rc == JOBQ_ROLE_MASTER)
+    if (rc == JOBQ_ROLE_MASTER) {
         worker->role = JOBQ_ROLE_MASTER;
+        jobq__channel_leave(worker);
+    }
     if (rc < 0 || rc == JOBQ_ROLE_MASTER)
         jobq__signals_restore();
     return rc;
@@ -466,6 +469,7 @@ int jobq_worker_finish(jobq_worker *worker)
     if (jobq__worker_is_forked(worker))
         _exit(0); /* forked by a handler; the worker belongs to the parent */
     code = jobq__inline_finish(worker);
+    jobq__channel_leave(worker);
     jobq__signals_restore();
     return code;
 }

@@ -82,5 +82,5 @@ load helpers
     assert_stdout ''
     assert_stderr_contains 'no live workers'
     run_jobqueue 0 queue:workers --json
-    assert_stdout '{"workers":[]}'
+    assert_stdout '{"workers":[],"pauses":[]}'
 }

@@ -136,3 +136,13 @@ def test_a_pause_and_a_limit_record_the_client(server):
     mail = server.request("GET", "/api/queues/mail").json
     found = [(each["set_by"], each["note"]) for each in (mail["pause"], *mail["limits"])]
     assert found == [("127.0.0.1", "down"), ("127.0.0.1", "slow")]
+
+
+def test_pauses_and_resumes_a_host(server, queue):
+    queue.reserve(lease=600)
+    path = f"/api/workers/{socket.gethostname()}"
+    assert server.request("POST", f"{path}/pause", note="disk full", ttl=600).status == 200
+    reply = server.request("GET", "/api/workers").json
+    assert (reply["workers"][0]["state"], reply["pauses"][0]["note"]) == ("paused", "disk full")
+    assert server.request("POST", f"{path}/stop").status == 409
+    assert [server.request("POST", f"{path}/resume").status for _ in range(2)] == [200, 404]

@@ -129,7 +129,9 @@ final class Horizon
         foreach (Queue::all($this->app) as $driver) {
             foreach ($driver->native()->workers() as $worker) {
                 if (str_starts_with((string) $worker['name'], $driver->poolName(''))) {
-                    array_push($paused, ...array_map($driver->native()->isPaused(...), $worker['queues']));
+                    foreach ($worker['queues'] as $queue) {
+                        $paused[] = $worker['state'] === 'paused' || $driver->native()->isPaused($queue);
+                    }
                 }
             }
         }

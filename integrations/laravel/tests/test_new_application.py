@@ -163,6 +163,9 @@ def test_the_dashboard_follows_the_gates_with_cached_configuration_and_routes(ap
     for action, code in (("pause?job=a.other", 200), ("resume?job=a.other", 409)):
         assert site.request("admin", f"/api/queues/a%2Fb/{action}", "POST", **token)[0] == code
     assert app.php("echo (int) Queue::isPaused('jobqueue', 'a/b');") == "1"
+    site.request("admin", "/api/queues/a%2Fb/pause", "POST", **token)
+    pause = json.loads(site.request("admin", "/api/queues/a%2Fb")[1])["pause"]
+    assert pause["set_by"] == "user admin"
     assert site.request("admin", "/api/queues/a%2Fb/resume", "POST", **token)[0] == 200
     assert app.php("echo (int) Queue::isPaused('jobqueue', 'a/b');") == "0"
 

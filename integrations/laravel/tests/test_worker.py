@@ -9,6 +9,7 @@ wait_for_gate() blocks until the test calls open_gate().
 import json
 import re
 import signal
+import socket
 
 import pytest
 from application import VERSION, differential, wait_until
@@ -150,3 +151,23 @@ def test_connection_created_during_boot_without_configuration(app):
     app.php("dispatch(job('read', fn () => record(DB::connection('tenant')->scalar('SELECT 7'))));")
     app.work()
     assert app.notes() == ["read 1", 7]
+
+
+@pytest.mark.parametrize("worker", ["driver", "pool"])
+def test_a_paused_host_runs_no_job(make_app, worker):
+    with make_app(worker) as app:
+        dsn = f"sqlite:{app.storage}/own.db"  # other tests share a server's store
+        app.configure({"queue.connections.tested.dsn": dsn})
+        host = f"--worker={socket.gethostname()}", f"--dsn={dsn}"
+        app.php("dispatch(job('a'));")
+        first = app.start_worker()
+        app.wait_for("a 1")
+        app.artisan("jobqueue", "pause", *host)
+        first.terminate()
+        first.output()
+        app.php("dispatch(job('b'));")
+        app.work()
+        assert app.notes() == ["a 1"]
+        app.artisan("jobqueue", "resume", *host)
+        app.work()
+        assert app.notes() == ["a 1", "b 1"]

@@ -3,6 +3,7 @@
 import http.client
 import json
 import re
+import socket
 from contextlib import closing
 
 import pytest
@@ -66,3 +67,22 @@ def test_a_signal_ends_a_command_that_waits(pool):
 def test_the_worker_accepts_units(pool):
     pool.console("jobqueue:work", "async", "--time-limit=500ms", "--timeout=1m").output()
     assert '"--timeout" must be' in pool.console("jobqueue:work", "async", "--timeout=1y").output(1)
+
+
+@pytest.mark.parametrize("worker", ["transport", "pool"])
+def test_a_paused_host_handles_no_message(make_app, worker):
+    with make_app(worker) as app:
+        app.send("$this->note(1)")
+        first = app.work("async")
+        wait_until(app.notes)
+        app.console("jobqueue", "pause", f"--worker={socket.gethostname()}").output()
+        first.terminate()
+        first.output()
+        app.send("$this->note(2)")
+        app.work("async")
+        wait_until(
+            lambda: '"state":"paused"' in app.console("jobqueue", "workers", "--json").output()
+        )
+        assert app.notes() == [1]
+        app.console("jobqueue", "resume", f"--worker={socket.gethostname()}").output()
+        wait_until(lambda: app.notes() == [1, 2])

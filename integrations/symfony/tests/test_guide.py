@@ -238,6 +238,7 @@ def test_pools_run_and_the_dashboard_shows_the_outcome_to_authorized_users(site)
         assert support.change(pause) == 403
         assert admin.request(pause, "POST")[0] == 403
         assert admin.change(pause) == 200
+        assert json.loads(admin.request("api/queues/mail")[1])["pause"]["set_by"] == "admin"
         assert f"admin requested POST /{pause} (status 200)" in log()
 
 

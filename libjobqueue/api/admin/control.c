@@ -70,7 +70,7 @@ static int check_resumed(const jobq_pause *remaining, jobq_slice name)
                                    "queue \"%.*s\" is still paused by the global pause; run "
                                    "\"jobqueue resume --all\"",
                                    (int)name.n, (const char *)name.p);
-        if (!name.p && pause->queue.p && count++ == 0)
+        if (!name.p && pause->queue.p && !jobq__pause_is_for_workers(pause) && count++ == 0)
             first = pause->queue;
     }
     if (count == 0)

@@ -16,6 +16,7 @@
 
 #include "api/admin/copy.h"
 #include "api/admin/list.h"
+#include "core/pauses.h"
 #include "core/workers.h"
 #include "orchestration/coordinator/health.h"
 #include "orchestration/coordinator/txn/outbox.h"
@@ -253,6 +254,29 @@ static int check_job_pauses(doctor *d)
                                "run \"jobqueue resume\" with the queue's name and that option",
                                "queue \"%s\" is paused for --%s=%s%s", p->queue, options[k],
                                values[k], format_attribution(d, p, text));
+    }
+    jobq_limits_free(pauses);
+    return 0;
+}
+
+static int check_worker_pauses(doctor *d)
+{
+    char text[ATTRIBUTION_SIZE], advice[200];
+    const jobq_limit *p;
+    jobq_limits *pauses;
+    const int rc = jobq_queue_paused_workers(d->queue, &pauses);
+
+    if (rc < 0)
+        return report_error(d, "paused", rc);
+    for (size_t i = 0; (p = jobq_limits_get(pauses, i)) != NULL; i++) {
+        int count = 0;
+
+        for (size_t k = 0; k < jobq_workers_count(d->workers); k++)
+            count += jobq__target_covers(p->worker, jobq_workers_get(d->workers, k)->id);
+        jobq__format(advice, sizeof(advice), "run \"jobqueue resume --worker=%s\"", p->worker);
+        report_finding(d, JOBQ_FINDING_NOTE, "paused", advice,
+                       "%s is paused, with %d live worker%s%s", p->worker, count,
+                       jobq__plural(count), format_attribution(d, p, text));
     }
     jobq_limits_free(pauses);
     return 0;
@@ -637,6 +661,7 @@ static int check_contents(doctor *d)
         return report_error(d, "paused", rc);
     rc = check_workers(d);
     rc = rc < 0 ? rc : check_job_pauses(d);
+    rc = rc < 0 ? rc : check_worker_pauses(d);
     rc = rc < 0 ? rc : check_schedules(d);
     rc = rc < 0 ? rc : check_history(d);
     return rc < 0 ? rc : check_flows(d);

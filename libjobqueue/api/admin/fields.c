@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "config/conf_table.h"
+#include "core/workers.h"
 #include "util/str.h"
 
 /* ---- single fields --------------------------------------------------------------------------- */
@@ -398,6 +399,10 @@ void jobq_metrics_fields(const jobq_metrics *list, size_t count, const jobq_fiel
 
 static void emit_selector(const jobq_limit *limit, const jobq_field_visitor *v)
 {
+    if (limit->worker) {
+        jobq__emit_string(v, "worker", limit->worker);
+        return;
+    }
     jobq__emit_string(v, "queue", limit->queue);
     jobq__emit_string(v, "group", limit->group);
     jobq__emit_string(v, "job", limit->job);
@@ -542,6 +547,7 @@ void jobq_worker_fields(const jobq_worker_info *w, const jobq_field_visitor *v)
     jobq__emit_time(v, "started_at", w->started_at_ms);
     jobq__emit_time(v, "lease_expires_at", w->lease_expires_at_ms);
     emit_seconds(v, "lease", w->lease_ms);
+    jobq__emit_string(v, "state", jobq__worker_state_name(w->state));
 }
 
 void jobq__emit_worker_status(const jobq_field_visitor *v, const jobq_worker_info *w)

@@ -360,11 +360,16 @@ static int settle_undelivered(reserve_context *ctx, const jobq__disposition *dec
     return rc;
 }
 
+static bool is_paused(const jobq_queue *queue, jobq_slice name)
+{
+    return jobq__pauses_apply_to_caller(queue) || jobq__pauses_apply_to(queue, name);
+}
+
 static void exclude_paused(reserve_context *ctx)
 {
     ctx->active_count = 0;
     for (size_t i = 0; i < ctx->count; i++)
-        if (!jobq__pauses_apply_to(ctx->queue, ctx->queues[i]))
+        if (!is_paused(ctx->queue, ctx->queues[i]))
             ctx->active[ctx->active_count++] = ctx->queues[i];
 }
 
@@ -379,6 +384,8 @@ static int choose_queues(reserve_context *ctx)
         rc = jobq__pauses_refresh(ctx->queue, /* version unknown */ -1);
         exclude_paused(ctx);
     }
+    if (rc == 0 && jobq__pauses_apply_to_caller(ctx->queue)) /* it stays in the list of workers */
+        rc = ensure_idle_lease(ctx->queue, ctx->lease_ms);
     return rc < 0 ? rc : ctx->active_count > 0;
 }
 
@@ -389,7 +396,7 @@ static int is_paused_now(reserve_context *ctx)
 
     if (rc < 0)
         mark_lease_in_doubt(ctx->queue);
-    return rc < 0 ? rc : jobq__pauses_apply_to(ctx->queue, ctx->res->job.queue);
+    return rc < 0 ? rc : is_paused(ctx->queue, ctx->res->job.queue);
 }
 
 static int requeue_job(reserve_context *ctx)

@@ -204,7 +204,7 @@ int jobq_queue_pauses(jobq_queue *queue, const char *name, size_t n, jobq_limits
     return list_rules(queue, name, n, /* pauses */ true, pauses_out);
 }
 
-int jobq_queue_paused_queues(jobq_queue *queue, jobq_limits **pauses_out)
+static int list_control_pauses(jobq_queue *queue, bool of_workers, jobq_limits **pauses_out)
 {
     jobq_limits *list = jobq__zalloc(sizeof(*list));
     jobq_control control = {.action = JOBQ_CONTROL_READ};
@@ -216,11 +216,13 @@ int jobq_queue_paused_queues(jobq_queue *queue, jobq_limits **pauses_out)
     control.out = &list->strings;
     rc = jobq__count_if_failed(queue, jobq__store_control(queue->store, &control));
     for (const jobq_pause *pause = control.pauses; rc == 0 && pause; pause = pause->next) {
-        const jobq_limit item = {.queue = pause->queue.p,
+        const jobq_limit item = {.queue = of_workers ? NULL : pause->queue.p,
+                                 .worker = jobq__pause_target(pause, JOBQ__PAUSE_WORKER),
                                  .until_ms = pause->until_ms,
                                  .attribution = jobq__attribution_decode(pause->attribution)};
 
-        jobq__buf_add(&list->items, &item, sizeof(item));
+        if (of_workers ? item.worker != NULL : !jobq__pause_is_for_workers(pause))
+            jobq__buf_add(&list->items, &item, sizeof(item));
         rc = list->items.failed ? jobq__error_nomem() : 0;
     }
     if (rc < 0) {
@@ -229,6 +231,16 @@ int jobq_queue_paused_queues(jobq_queue *queue, jobq_limits **pauses_out)
     }
     *pauses_out = list;
     return 0;
+}
+
+int jobq_queue_paused_queues(jobq_queue *queue, jobq_limits **pauses_out)
+{
+    return list_control_pauses(queue, /* of_workers */ false, pauses_out);
+}
+
+int jobq_queue_paused_workers(jobq_queue *queue, jobq_limits **pauses_out)
+{
+    return list_control_pauses(queue, /* of_workers */ true, pauses_out);
 }
 
 const jobq_limit *jobq_limits_find_pause(const jobq_limits *pauses, const char *name)

@@ -772,7 +772,8 @@ static const jobq_operation operations[] = {
      {REQUIRED(id, STRING), REQUIRED(arguments, STRING), NULLABLE(origin, STRING)}},
     {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION), FLAG(without_undo)}},
 
-    {"limit", set_limit, ONE, {QUEUE, SELECTOR, NULLABLE(note, STRING), REQUIRED(options, OPTIONS)}},
+    {"limit", set_limit, ONE,
+     {QUEUE, SELECTOR, NULLABLE(note, STRING), REQUIRED(options, OPTIONS)}},
     {"remove_limit", remove_limit, ONE, {QUEUE, SELECTOR}},
     {"limits", list_limits, MANY, {ANY_QUEUE}},
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The pause, resume, restart, signal and clear commands. They return once the store is updated,
- * without waiting for workers to react.
+ * The pause, resume, restart, stop, signal and clear commands. They return once the store is
+ * updated, without waiting for workers to react.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/steps.h>
@@ -40,7 +40,8 @@ static int parse_queues(jobq__cli *cli, jobq__arg_list *queues)
         return jobq__cli_usage(cli, "%s takes either queues or --all, not both",
                                cli->command->name);
     if (!parsed->all && !parsed->args.count)
-        return jobq__cli_usage(cli, "%s needs QUEUE... or --all", cli->command->name);
+        return jobq__cli_usage(cli, "%s needs QUEUE... or --all, or else --worker",
+                               cli->command->name);
     if (parsed->all)
         return jobq__arg_list_add(cli, queues, NULL);
     return jobq__cli_split_arguments(cli, queues);
@@ -71,7 +72,7 @@ static int print_remaining_pauses(jobq__cli *cli, const char *queue)
 
     if (jobq_queue_pauses(cli->queue, queue, queue ? strlen(queue) : 0, &pauses) < 0)
         return jobq__cli_fail(cli);
-    jobq__print_job_pauses(cli, pauses);
+    jobq__print_pauses(cli, pauses);
     jobq_limits_free(pauses);
     return 0;
 }
@@ -90,6 +91,36 @@ static int change_pause(jobq__cli *cli, const char *queue, bool pause)
     if (pause)
         jobq__selector_warn_unmatched(cli, queue);
     return pause ? 0 : print_remaining_pauses(cli, queue);
+}
+
+static void write_pause(jobq__cli *cli, bool pause)
+{
+    jobq__json_bool(cli->json, "paused", pause);
+    if (pause)
+        jobq__json_seconds(cli->json, "ttl", cli->parsed.ttl_ms ? cli->parsed.ttl_ms : -1);
+}
+
+static int change_worker_pause(jobq__cli *cli, bool pause)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    int rc;
+
+    if (parsed->all || parsed->args.count || jobq__selector_label(cli, parsed->selector))
+        return jobq__cli_usage(cli,
+                               "--worker applies to all of a worker's jobs, so it takes no queue, "
+                               "--all, --name, --tag, --arg or --group");
+    if ((rc = jobq__cli_open(cli)) != 0)
+        return rc;
+    rc = pause ? jobq_queue_pause_worker(cli->queue, parsed->worker, parsed->ttl_ms,
+                                         jobq__cli_attribution(cli))
+               : jobq_queue_resume_worker(cli->queue, parsed->worker);
+    if (rc < 0)
+        return jobq__cli_fail(cli);
+    if (jobq__cli_prints_text(cli))
+        print_pause(cli, parsed->worker, pause);
+    jobq__json_string(cli->json, "worker", parsed->worker);
+    write_pause(cli, pause);
+    return JOBQ__EXIT_OK;
 }
 
 static int change_pauses(jobq__cli *cli, bool pause)
@@ -114,19 +145,21 @@ static int change_pauses(jobq__cli *cli, bool pause)
         jobq__json_string(cli->json, NULL, queues.items[i]);
     jobq__json_close(cli->json, ']');
     jobq__json_bool(cli->json, "all", cli->parsed.all);
-    jobq__json_bool(cli->json, "paused", pause);
-    if (pause)
-        jobq__json_seconds(cli->json, "ttl", cli->parsed.ttl_ms ? cli->parsed.ttl_ms : -1);
+    write_pause(cli, pause);
     return JOBQ__EXIT_OK;
 }
 
 int jobq__cmd_pause(jobq__cli *cli)
 {
+    if (cli->parsed.worker)
+        return change_worker_pause(cli, /* pause */ true);
     return change_pauses(cli, /* pause */ true);
 }
 
 int jobq__cmd_resume(jobq__cli *cli)
 {
+    if (cli->parsed.worker)
+        return change_worker_pause(cli, /* pause */ false);
     return change_pauses(cli, /* pause */ false);
 }
 
@@ -164,6 +197,24 @@ int jobq__cmd_restart(jobq__cli *cli)
     if (jobq__cli_prints_text(cli))
         puts("restart requested: workers will finish their jobs; without --rolling-restart, their "
              "process manager must start them again");
+    return JOBQ__EXIT_OK;
+}
+
+/* ---- stop ------------------------------------------------------------------------------------ */
+
+int jobq__cmd_stop(jobq__cli *cli)
+{
+    const int code = jobq__cli_open(cli);
+    int count;
+
+    if (code)
+        return code;
+    if ((count = jobq_queue_stop_worker(cli->queue, cli->parsed.args.items[0])) < 0)
+        return jobq__cli_fail(cli);
+    jobq__json_int(cli->json, "stopping", count);
+    if (jobq__cli_prints_text(cli))
+        printf("%d worker%s stopping; a process manager may start new ones\n", count,
+               jobq__plural(count));
     return JOBQ__EXIT_OK;
 }
 

@@ -128,7 +128,7 @@ int jobq__cmd_limits(jobq__cli *cli)
         print_limits(cli, limits, pauses);
     else
         jobq__cli_notice(cli, "no limits");
-    jobq__print_job_pauses(cli, pauses);
+    jobq__print_pauses(cli, pauses);
     jobq_limits_free(pauses);
     jobq_limits_free(limits);
     return code;

@@ -72,6 +72,8 @@ void jobq__print_pause(jobq__cli *cli, const jobq_limit *pause)
         cli, (jobq_selector){pause->group, pause->job, pause->tag, pause->arg});
     const char *subject = pause->queue ? pause->queue : "all queues";
 
+    if (pause->worker)
+        subject = pause->worker;
     printf("%s%s%s: paused until %s", jobq__cli_sanitize(cli, subject), jobs ? " " : "",
            jobs ? jobs : "",
            pause->until_ms ? jobq__cli_time(cli, pause->until_ms) : "it is resumed");
@@ -80,7 +82,7 @@ void jobq__print_pause(jobq__cli *cli, const jobq_limit *pause)
     putchar('\n');
 }
 
-void jobq__print_job_pauses(jobq__cli *cli, const jobq_limits *pauses)
+void jobq__print_pauses(jobq__cli *cli, const jobq_limits *pauses)
 {
     const jobq_limit *p;
 

@@ -17,7 +17,7 @@ jobq_attribution jobq__cli_attribution(jobq__cli *cli);
 const char *jobq__attribution_label(jobq__cli *cli, jobq_attribution attribution);
 /* Prints a line about a pause of any kind. */
 void jobq__print_pause(jobq__cli *cli, const jobq_limit *pause);
-/* Prints a line for each of the `pauses` from jobq_queue_pauses. */
-void jobq__print_job_pauses(jobq__cli *cli, const jobq_limits *pauses);
+/* Prints a line for each of the `pauses`, unless the output is JSON. */
+void jobq__print_pauses(jobq__cli *cli, const jobq_limits *pauses);
 
 #endif

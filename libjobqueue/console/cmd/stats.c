@@ -228,7 +228,7 @@ static void print_pauses(jobq__cli *cli, const stats_row *rows, size_t n)
             jobq__print_pause(cli, row->pause);
         else if (row->pause)
             global = row->pause;
-        jobq__print_job_pauses(cli, row->pauses);
+        jobq__print_pauses(cli, row->pauses);
     }
     if (global)
         jobq__print_pause(cli, global);

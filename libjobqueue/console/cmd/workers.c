@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/admin/fields.h"
+#include "console/cmd/pauses.h"
 #include "console/commands.h"
 #include "console/format/print.h"
 #include "console/format/status.h"
@@ -69,8 +70,8 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers)
     size_t job_count = 0;
     jobq__table t;
 
-    jobq__table_begin(&t, cli, "ID", "HOST", ">PID", ">PROCESSES", ">RUNNING", "STARTED", "QUEUES",
-                      (char *)NULL);
+    jobq__table_begin(&t, cli, "ID", "HOST", "STATE", ">PID", ">PROCESSES", ">RUNNING", "STARTED",
+                      "QUEUES", (char *)NULL);
     jobq__json_open(cli->json, "workers", '[');
     for (size_t i = 0; i < jobq_workers_count(workers); i++) {
         const jobq_worker_info *w = jobq_workers_get(workers, i);
@@ -80,6 +81,7 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers)
             host = jobq__cli_format(cli, "%s (%s)", host, w->name);
         jobq__table_add(&t, jobq__cli_sanitize(cli, w->id));
         jobq__table_add(&t, jobq__cli_sanitize(cli, host));
+        jobq__table_add(&t, jobq__worker_state_name(w->state));
         jobq__table_add_int(&t, w->pid);
         jobq__table_add_int(&t, w->processes);
         jobq__table_add_int(&t, w->reserved);
@@ -95,14 +97,29 @@ static void print_workers(jobq__cli *cli, const jobq_workers *workers)
     jobq__note_prefetching(cli, workers);
 }
 
+static int print_pauses(jobq__cli *cli)
+{
+    jobq_limits *pauses;
+
+    if (jobq_queue_paused_workers(cli->queue, &pauses) < 0)
+        return jobq__cli_fail(cli);
+    jobq_pauses_fields(pauses, "pauses", JOBQ__JSON_FIELDS(cli->json));
+    jobq__print_pauses(cli, pauses);
+    jobq_limits_free(pauses);
+    return 0;
+}
+
 static int check_workers(jobq__cli *cli, const jobq_workers *workers)
 {
-    int code = jobq_workers_count(workers) ? JOBQ__EXIT_OK : JOBQ__EXIT_ALARM;
+    int code = jobq__workers_running(workers) ? JOBQ__EXIT_OK : JOBQ__EXIT_ALARM;
 
+    if (code && jobq_workers_count(workers))
+        jobq__cli_error(cli, "all live workers are paused or stopping");
     for (size_t i = 0; i < cli->parsed.args.count; i++)
         if (!jobq__is_served(workers, jobq__slice_text(cli->parsed.args.items[i]),
                              /* has_reserved */ false)) {
-            jobq__cli_error(cli, "queue \"%s\" has no live worker", cli->parsed.args.items[i]);
+            jobq__cli_error(cli, "queue \"%s\" has no live worker that takes jobs",
+                            cli->parsed.args.items[i]);
             code = JOBQ__EXIT_ALARM;
         }
     return code;
@@ -124,6 +141,7 @@ int jobq__cmd_workers(jobq__cli *cli)
         print_workers(cli, workers);
     else
         jobq__cli_notice(cli, "no live workers");
+    code = code ? code : print_pauses(cli);
     if (code == 0 && strcmp(cli->command->name, "status") == 0)
         code = check_workers(cli, workers);
     jobq_workers_free(workers);

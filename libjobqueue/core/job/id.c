@@ -8,6 +8,7 @@
 #include "core/job/id.h"
 
 #include <jobqueue/sys/short_id.h>
+#include <stdatomic.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,7 +21,7 @@
 #include "util/rng.h"
 #include "util/str.h"
 
-enum { COUNTER_BITS = 26, MIN_WORKER_SUFFIX = 6 };
+enum { COUNTER_BITS = 26, MIN_WORKER_SUFFIX = 6, SIX_DIGITS = 0xffffff };
 
 static _Thread_local struct {
     int64_t fork_generation, ms;
@@ -83,18 +84,30 @@ void jobq__id_format_host(const char *name, char out[JOBQ__HOST_SIZE])
             *out = '-';
 }
 
+static struct {
+    _Atomic int64_t fork_generation;
+    atomic_uint instance, serial;
+} process;
+
+void jobq__id_set_instance(uint32_t instance)
+{
+    atomic_store(&process.instance, instance);
+    atomic_store(&process.serial, (unsigned)jobq__rng_u64());
+    atomic_store(&process.fork_generation, jobq__fork_generation());
+}
+
 void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE])
 {
     char name[256] = "", host[JOBQ__HOST_SIZE];
-    unsigned char random_bytes[6];
-    char hex[sizeof(random_bytes) * 2 + 1] = {0};
 
     if (gethostname(name, sizeof(name) - 1) != 0 || name[0] == '\0')
         strcpy(name, "localhost");
     jobq__id_format_host(name, host);
-    jobq__rng_bytes(random_bytes, sizeof(random_bytes));
-    jobq__put_hex(hex, random_bytes, sizeof(random_bytes));
-    snprintf(out, JOBQ__WORKER_ID_SIZE, "%s:%ld:%s", host, (long)getpid(), hex);
+    if (atomic_load(&process.fork_generation) != jobq__fork_generation())
+        jobq__id_set_instance((uint32_t)jobq__rng_u64());
+    snprintf(out, JOBQ__WORKER_ID_SIZE, "%s:%ld:%06x%06x", host, (long)getpid(),
+             atomic_load(&process.instance) & SIX_DIGITS,
+             atomic_fetch_add(&process.serial, 1) & SIX_DIGITS);
 }
 
 bool jobq__id_is_this_process(const char *id, size_t n)
@@ -105,6 +118,14 @@ bool jobq__id_is_this_process(const char *id, size_t n)
     jobq__id_new_worker(own);
     prefix_n = (size_t)(strrchr(own, ':') - own) + 1;
     return n > prefix_n && memcmp(id, own, prefix_n) == 0;
+}
+
+bool jobq__id_is_same_instance(const char *a, const char *b)
+{
+    const char *a_end = strrchr(a, ':'), *b_end = strrchr(b, ':');
+
+    return a_end && b_end && strncmp(a, b, strcspn(a, ":") + 1) == 0 &&
+           strncmp(a_end, b_end, strlen(":000000")) == 0;
 }
 
 bool jobq__id_has_host(const char *id, const char *name)

@@ -163,8 +163,8 @@ int jobq__sql_read_work(jobq__sql_rows *rows, jobq_watch *watch);
 int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);
 
 /* One row per active pause, or one row with a NULL queue if there is none. The empty queue name
- * means all queues. Columns: now, control_version, generation, queue, until, attribution. The control version
- * counts pauses, restarts and cancel requests; the generation counts only restarts. */
+ * means all queues. Columns: now, control_version, generation, queue, until, attribution. The
+ * control version counts pauses, restarts and cancel requests; the generation only restarts. */
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control);
 
 /* Reads entries until they have the range's weight. The columns are the queue, label, time, weight,

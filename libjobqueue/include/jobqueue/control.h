@@ -6,6 +6,7 @@
 #ifndef JOBQUEUE_CONTROL_H
 #define JOBQUEUE_CONTROL_H
 
+#include <jobqueue/limits.h>
 #include <jobqueue/queue.h>
 
 JOBQ_BEGIN_DECLS
@@ -40,6 +41,21 @@ JOBQ_API int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n,
  * error code. After JOBQ_ENOTFOUND, a worker that was still starting restarts too. @since 0.1 */
 JOBQ_API int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_t queue_n,
                                          const char *worker_name, size_t worker_n);
+
+/* In the next three functions, `worker` names one worker or a host, as in jobq_filter. They do not
+ * wait for the workers. They fail with JOBQ_ENOTFOUND if it matches nothing, and with JOBQ_EINVAL
+ * if a part of an id matches several workers. Rule L6 has the details. */
+
+/* Keeps a live worker, or all present and future workers of its host, from taking jobs. `ttl_ms` is
+ * as in jobq_queue_pause. Returns 0 or an error code. @since 0.1 */
+JOBQ_API int jobq_queue_pause_worker(jobq_queue *queue, const char *worker, int64_t ttl_ms,
+                                     jobq_attribution attribution);
+/* Ends that pause. Returns 0, JOBQ_EINCOMPLETE if another pause still holds one of the live
+ * workers, or another error code. @since 0.1 */
+JOBQ_API int jobq_queue_resume_worker(jobq_queue *queue, const char *worker);
+/* Asks the live workers to shut down as at SIGTERM. Returns their number, or an error code. That is
+ * JOBQ_EINCOMPLETE if some are callers of jobq_queue_reserve, which continue. @since 0.1 */
+JOBQ_API int jobq_queue_stop_worker(jobq_queue *queue, const char *worker);
 
 enum { JOBQ_CANCELLED = 0, JOBQ_CANCEL_PENDING = 1 };
 /* Cancels the job `id`. With `hard`, a running handler is interrupted and then killed, as after a

@@ -365,7 +365,10 @@ typedef struct {
 /* A worker reports at most this many running jobs. */
 #define JOBQ_MAX_RUNNING_JOBS 32
 
-/* A live worker. Callers of jobq_queue_reserve are listed with an id but no other description. */
+/* What jobq_queue_pause_worker and jobq_queue_stop_worker have asked of a worker. */
+typedef enum { JOBQ_WORKER_RUNNING, JOBQ_WORKER_PAUSED, JOBQ_WORKER_STOPPING } jobq_worker_state;
+
+/* A live worker. Callers of jobq_queue_reserve have an id and a host, but no other description. */
 typedef struct {
     const char *id, *host;
     const char *name;            /* the worker option `name`, or NULL */
@@ -388,6 +391,7 @@ typedef struct {
     /* The master had not run for a third of the lease, and at least two seconds. Jobs may still
      * run, but timeouts are not enforced and children are not replaced. */
     bool is_unresponsive;
+    jobq_worker_state state;
 } jobq_worker_info;
 
 /* Lists the live workers. Free *workers_out with jobq_workers_free. Returns 0 or an error code.

@@ -86,6 +86,7 @@ typedef struct {
     /* 1 if the record is damaged or from a later version. No option is then set, and the usage is
      * -1. The queue's own limit also stands for prefixes, names, tags, arguments and pauses. */
     int unreadable;
+    const char *worker; /* only from jobq_queue_paused_workers: an id or a host */
     jobq_attribution attribution;
 } jobq_limit;
 
@@ -105,6 +106,8 @@ JOBQ_API int jobq_queue_paused_queues(jobq_queue *queue, jobq_limits **pauses_ou
 /* Returns the pause of the queue `name` in that list, or else the global pause, or else NULL.
  * `pauses` may be NULL. @since 0.1 */
 JOBQ_API const jobq_limit *jobq_limits_find_pause(const jobq_limits *pauses, const char *name);
+/* Lists the pauses of workers and hosts, as jobq_queue_limits lists limits. @since 0.1 */
+JOBQ_API int jobq_queue_paused_workers(jobq_queue *queue, jobq_limits **pauses_out);
 /* Returns the number of limits in the snapshot, or 0 if `limits` is NULL. */
 JOBQ_API size_t jobq_limits_count(const jobq_limits *limits);
 /* Returns the i-th limit, or NULL if `i` is out of range. */

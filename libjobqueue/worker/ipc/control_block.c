@@ -17,7 +17,7 @@ bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level
 {
     uint32_t none = JOBQ__STOP_NONE, current = atomic_load(&control_block->stop);
 
-    if (reason == JOBQ__STOP_SIGNAL)
+    if (reason == JOBQ__STOP_SIGNAL || reason == JOBQ__STOP_COMMAND)
         atomic_store(&control_block->stop_requested, 1);
     if (reason != JOBQ__STOP_NONE &&
         atomic_compare_exchange_strong(&control_block->stop_reason, &none, reason))

@@ -28,6 +28,7 @@ enum {
 #define JOBQ__STOP_LIST(X)                                                     \
     X(NONE, "")                                                                \
     X(SIGNAL, "shutdown requested")                                            \
+    X(COMMAND, "stopped by an operator")                                       \
     X(RESTART, "restart requested")                                            \
     X(MAX_JOBS, "ran %lld job%s")                                              \
     X(MAX_TIME, "max_time reached after %lld s")                               \

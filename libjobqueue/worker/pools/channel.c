@@ -14,7 +14,14 @@
 #include "util/platform.h"
 #include "util/str.h"
 
-enum { FIELD_FD, FIELD_SUPERVISOR, FIELD_GENERATION, FIELD_CONTROL_VERSION, FIELDS };
+enum {
+    FIELD_FD,
+    FIELD_SUPERVISOR,
+    FIELD_GENERATION,
+    FIELD_CONTROL_VERSION,
+    FIELD_INSTANCE,
+    FIELDS
+};
 
 static struct {
     pid_t supervisor; /* 0 = none */
@@ -24,20 +31,36 @@ static struct {
     char pool[JOBQ__POOL_NAME_SIZE];
 } channel;
 
-/* Programs that the application starts while it loads inherit the variable, but have another
- * parent. */
-const char *jobq__channel_open(void)
+/* Returns the pool's name, or NULL. Programs that the application starts while it loads inherit the
+ * variable, but have another parent. */
+static const char *read_variable(int64_t fields[FIELDS])
 {
     char *value = getenv(JOBQ__CHANNEL_VARIABLE);
-    int64_t fields[FIELDS];
 
     for (int i = 0; value && i < FIELDS; i++)
         fields[i] = strtoll(value, &value, 10);
-    if (value && value[0] == ' ' && fields[FIELD_SUPERVISOR] == getppid()) {
+    return value && value[0] == ' ' && fields[FIELD_SUPERVISOR] == getppid() ? value + 1 : NULL;
+}
+
+void jobq__channel_adopt_instance(void)
+{
+    int64_t fields[FIELDS];
+
+    if (read_variable(fields))
+        jobq__id_set_instance((uint32_t)fields[FIELD_INSTANCE]);
+}
+
+const char *jobq__channel_open(void)
+{
+    int64_t fields[FIELDS];
+    const char *pool = read_variable(fields);
+
+    if (pool) {
+        jobq__channel_adopt_instance();
         channel.supervisor = (pid_t)fields[FIELD_SUPERVISOR];
         channel.fd = (int)fields[FIELD_FD];
         channel.seen = (jobq_restart_mark){fields[FIELD_GENERATION], fields[FIELD_CONTROL_VERSION]};
-        jobq__format(channel.pool, sizeof(channel.pool), "%s", value + 1);
+        jobq__format(channel.pool, sizeof(channel.pool), "%s", pool);
         jobq__fd_identify(channel.fd, &channel.identity);
         fcntl(channel.fd, F_SETFD, FD_CLOEXEC);
         unsetenv(JOBQ__CHANNEL_VARIABLE);
@@ -101,6 +124,15 @@ int jobq__channel_join(jobq_worker *worker)
 bool jobq__channel_report(const jobq_worker *worker, int flags, jobq_restart_mark seen)
 {
     return send_report(worker, flags, seen, MSG_DONTWAIT);
+}
+
+void jobq__channel_leave(const jobq_worker *worker)
+{
+    const jobq__control_block *control_block = worker->shared.control_block;
+
+    if (control_block && atomic_load(&control_block->stop_reason) == JOBQ__STOP_COMMAND &&
+        jobq__channel_open())
+        send_report(worker, JOBQ__REPORT_WORKING | JOBQ__REPORT_FINITE, worker->restart_mark, 0);
 }
 
 int jobq__channel_next_signal(void)

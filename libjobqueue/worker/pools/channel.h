@@ -18,7 +18,7 @@
 
 #include "worker/common/worker_state.h"
 
-/* The value is "SOCKET SUPERVISOR_PID GENERATION CONTROL_VERSION POOL". */
+/* The value is "SOCKET SUPERVISOR_PID GENERATION CONTROL_VERSION INSTANCE POOL". */
 #define JOBQ__CHANNEL_VARIABLE "JOBQUEUE_SUPERVISOR"
 /* Stands for a single worker in place of a pool's name. It is not a valid name. */
 #define JOBQ__UNNAMED_POOL "*"
@@ -31,7 +31,7 @@ enum {
     JOBQ__REPORT_WORKING = 2,  /* it has reached the store and started a child */
     JOBQ__REPORT_REPLACED = 4, /* it takes no more jobs, because of a restart request */
     JOBQ__REPORT_ROLLING = 8,  /* it has the option rolling_restart */
-    JOBQ__REPORT_FINITE = 16,  /* it has an option to stop when it runs out of jobs */
+    JOBQ__REPORT_FINITE = 16,  /* it stops when it runs out of jobs, or for an operator */
     JOBQ__REPORT_INLINE = 32,  /* it reports only once, and needs real signals */
     JOBQ__REPORT_NO_STORE = 64 /* it stops because its store calls keep failing */
 };
@@ -39,6 +39,8 @@ enum {
 /* Opens the channel, and returns the pool that the supervisor has started this process for. Returns
  * NULL if no supervisor has started it. May be called repeatedly. */
 const char *jobq__channel_open(void);
+/* Gives this process's worker ids the instance (core/job/id.h) of its pool, if it has one. */
+void jobq__channel_adopt_instance(void);
 /* Sends "KEYWORD TEXT", from any process of the worker. Returns 0 or JOBQ_EIO. */
 int jobq__channel_send(const char *keyword, const char *text, size_t n);
 /* Sends the first report, and makes the worker obey every restart request that the pool's previous
@@ -47,6 +49,8 @@ int jobq__channel_join(jobq_worker *worker);
 /* Sends a report without blocking, and returns whether it was sent. `flags` are added to those that
  * follow from the worker's options. */
 bool jobq__channel_report(const jobq_worker *worker, int flags, jobq_restart_mark seen);
+/* Call it after the worker has ended. If an operator has stopped it, it is not started again. */
+void jobq__channel_leave(const jobq_worker *worker);
 /* Returns the next signal that the supervisor has passed on, or 0. */
 int jobq__channel_next_signal(void);
 

@@ -33,9 +33,9 @@ int jobq__subprocess_start(jobq__subprocess *sub, const char *pool, bool paused)
     if (jobq__os_socket_pair(ends) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create a socket pair: %s", strerror(errno));
     sub->fd = ends[0];
-    jobq__format(variable, sizeof(variable), JOBQ__CHANNEL_VARIABLE "=%d %d %lld %lld %s", ends[1],
-                 (int)getpid(), (long long)sub->seen.generation,
-                 (long long)sub->seen.control_version, pool);
+    jobq__format(variable, sizeof(variable), JOBQ__CHANNEL_VARIABLE "=%d %d %lld %lld %u %s",
+                 ends[1], (int)getpid(), (long long)sub->seen.generation,
+                 (long long)sub->seen.control_version, (unsigned)sub->instance, pool);
     if (paused)
         send_signal(sub, SIGUSR2);
     sub->pid = jobq__spawn_worker(jobq__release_directory(), variable, ends[1]);

@@ -13,6 +13,7 @@ typedef struct {
     int fd;
     bool killed;             /* by the supervisor, while it was loading */
     jobq__watch_list *files; /* receives the files that it has loaded; set by the caller */
+    uint32_t instance;       /* of its worker id (core/job/id.h); set by the caller */
     /* What it has sent. */
     int64_t flags;          /* JOBQ__REPORT_*; 0 while it is loading */
     jobq_restart_mark seen; /* set by the caller: the restart requests that it must ignore */

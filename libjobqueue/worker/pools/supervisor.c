@@ -13,6 +13,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/rng.h"
 #include "util/str.h"
 #include "worker/common/sd_notify.h"
 #include "worker/common/signals.h"
@@ -50,7 +51,8 @@ typedef struct pool {
     int64_t retry_ms;    /* the latest backoff */
     int code;            /* of the exit that the next start follows, -1 after a restart request */
     jobq_restart_mark seen;
-    bool starting; /* part of the start-up, and it has not been able to run jobs yet */
+    uint32_t instance; /* of its worker ids, so that a pause also holds for its next process */
+    bool starting;     /* part of the start-up, and it has not been able to run jobs yet */
 } pool;
 
 typedef struct {
@@ -198,6 +200,7 @@ static void add_pools(supervisor *s, const char *names)
     for (size_t n; (n = strcspn(names, " ")) > 0; names += n + (names[n] == ' ')) {
         pool added = {.start_at_ms = s->now_ms,
                       .code = -1,
+                      .instance = (uint32_t)jobq__rng_u64(),
                       .seen = {JOBQ__RESTART_MARK_UNKNOWN, JOBQ__RESTART_MARK_UNKNOWN},
                       .starting = s->started == 0};
         pool *unused = find_pool(s, "");
@@ -375,7 +378,7 @@ static void start_process(supervisor *s, pool *p)
 
     replace(p, 0);
     if (proc)
-        proc->sub = (jobq__subprocess){.files = s->files, .seen = p->seen};
+        proc->sub = (jobq__subprocess){.files = s->files, .seen = p->seen, .instance = p->instance};
     rc = proc ? jobq__subprocess_start(&proc->sub, p->name, s->paused) : jobq__error_nomem();
     if (!proc || rc < 0) {
         jobq__free(proc);

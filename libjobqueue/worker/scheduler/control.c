@@ -51,6 +51,7 @@ int jobq__control_init(jobq__scheduler *scheduler)
     const size_t n = scheduler->worker->queue_count + 1;
 
     control->seen_version = control->pauses_version = control->cancels_version = -1;
+    control->requests.paused_until_ms = JOBQ__NOT_PAUSED;
     control->until_ms = jobq__zalloc(n * sizeof(*control->until_ms));
     control->paused = jobq__zalloc(n * sizeof(*control->paused));
     if (!control->until_ms || !control->paused)
@@ -97,6 +98,8 @@ bool jobq__control_is_due(const jobq__scheduler *scheduler)
 
 void jobq__control_update_input(jobq__scheduler *scheduler)
 {
+    if (scheduler->control->is_worker_paused)
+        scheduler->input.hooks.poll = scheduler->input.hooks.pending = false;
     scheduler->input.control.changed_at_ms = next_read_ms(scheduler);
     scheduler->input.control.poll_at_ms =
         scheduler->control->seen_ms ? scheduler->control->seen_ms + VERSION_POLL_MS : 0;
@@ -111,7 +114,7 @@ static bool is_paused(const jobq__scheduler *scheduler, const jobq__inflight *in
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
         if (scheduler->control->paused[i] && jobq__slice_equal(scheduler->queues[i], queue))
             return true;
-    return false;
+    return scheduler->control->is_worker_paused;
 }
 
 static void requeue_paused_jobs(jobq__scheduler *scheduler)
@@ -138,8 +141,10 @@ static bool update_paused_queues(jobq__scheduler *scheduler, bool paused)
     bool changed = false;
 
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
-        if (jobq__pause_is_active(scheduler->control->until_ms[i], store_now_ms) != paused ||
-            scheduler->control->paused[i] == paused)
+        const bool is_active = scheduler->control->is_worker_paused ||
+                               jobq__pause_is_active(scheduler->control->until_ms[i], store_now_ms);
+
+        if (is_active != paused || scheduler->control->paused[i] == paused)
             continue;
         scheduler->control->paused[i] = paused;
         changed = true;
@@ -155,9 +160,10 @@ static bool update_paused_queues(jobq__scheduler *scheduler, bool paused)
 /* Returns the monotonic time at which the next pause expires, or 0. */
 static int64_t next_pause_end_ms(const jobq__scheduler *scheduler)
 {
-    int64_t next = 0;
+    const jobq__control *control = scheduler->control;
+    int64_t next = control->is_worker_paused ? control->requests.paused_until_ms : 0;
 
-    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+    for (size_t i = 0; i < scheduler->worker->queue_count && !control->is_worker_paused; i++) {
         const int64_t until_ms =
             scheduler->control->paused[i] ? scheduler->control->until_ms[i] : 0;
 
@@ -167,10 +173,30 @@ static int64_t next_pause_end_ms(const jobq__scheduler *scheduler)
     return next ? scheduler->now_ms + (next - jobq__scheduler_store_now(scheduler)) : 0;
 }
 
+/* Returns whether the pause of this worker or its host has begun. */
+static bool update_worker_pause(jobq__scheduler *scheduler)
+{
+    jobq__control *control = scheduler->control;
+    const bool paused = jobq__pause_is_active(control->requests.paused_until_ms,
+                                              jobq__scheduler_store_now(scheduler));
+
+    scheduler->input.control.keeps_process = paused && control->requests.is_paused_by_id;
+    if (paused == control->is_worker_paused)
+        return false;
+    if (!control->silent && !control->single_job)
+        jobq__logger_note(scheduler->logger, "an operator's pause of this worker or its host %s",
+                          paused ? "has begun" : "has ended");
+    control->is_worker_paused = paused;
+    control->silent = true; /* listeners must not be told that the queues have changed */
+    scheduler->input.hooks.poll = !paused;
+    return paused;
+}
+
 static void apply_pauses(jobq__scheduler *scheduler)
 {
+    const bool worker_paused = update_worker_pause(scheduler);
     const bool ended = update_paused_queues(scheduler, /* paused */ false),
-               begun = update_paused_queues(scheduler, /* paused */ true);
+               begun = update_paused_queues(scheduler, /* paused */ true) || worker_paused;
 
     scheduler->control->silent = false;
     scheduler->input.control.pause_end_ms = next_pause_end_ms(scheduler);
@@ -264,6 +290,14 @@ static int check_restart(jobq__scheduler *scheduler, const jobq_control *current
     return 0;
 }
 
+static void check_stop(jobq__scheduler *scheduler)
+{
+    if (scheduler->control->requests.must_stop && !scheduler->control->single_job &&
+        jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_COMMAND,
+                                 0))
+        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+}
+
 /* ---- cancellation ---------------------------------------------------------------------------- */
 
 /* Ends the job if it can still be revoked. Otherwise flags it in shared memory for its handler and
@@ -355,6 +389,8 @@ int jobq__control_read(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
         control->until_ms[i] =
             jobq__pause_until(params.pauses, scheduler->queues[i], scheduler->settings->force);
+    control->requests = jobq__worker_requests_of(params.pauses, scheduler->id.p);
+    check_stop(scheduler);
     apply_pauses(scheduler);
     rc = control->seen_version == control->cancels_version ? 0 : read_cancellations(scheduler);
     return rc < 0 ? jobq__outage_record_failure(scheduler, rc) : 0;

@@ -7,17 +7,20 @@
 #ifndef JOBQ_WORKER_SCHEDULER_CONTROL_H
 #define JOBQ_WORKER_SCHEDULER_CONTROL_H
 
+#include "core/pauses.h"
 #include "worker/scheduler/state.h"
 
 typedef struct jobq__control {
     /* Control versions: the latest seen, and those at which pauses and cancellations were last
      * read. -1 = none yet. */
     int64_t seen_version, pauses_version, cancels_version;
-    int64_t seen_ms, changed_ms; /* when a version was last received, and last changed */
-    bool change_reported;        /* a wait on the store reported a change */
-    bool silent;                 /* the previous dispatcher already logged the current pauses */
-    bool single_job;             /* run_next, which ignores restart requests */
-    int64_t selected_restart;    /* version of the latest request for this queue or name, or 0 */
+    int64_t seen_ms, changed_ms;    /* when a version was last received, and last changed */
+    bool change_reported;           /* a wait on the store reported a change */
+    bool silent;                    /* the previous dispatcher already logged the current pauses */
+    bool single_job;                /* run_next, which ignores restart requests */
+    int64_t selected_restart;       /* version of the latest request for this queue or name, or 0 */
+    jobq__worker_requests requests; /* for this worker or its host */
+    bool is_worker_paused;          /* all queues then count as paused, and no failure hook runs */
     /* Per queue: the end of its pause on the store's clock; 0 = until resumed. */
     int64_t *until_ms;
     bool *paused;

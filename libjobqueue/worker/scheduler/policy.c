@@ -108,13 +108,24 @@ static bool gives_up_on_application(const jobq__policy_input *input)
            input->outage.failures == 0 && input->jobs.assigned == 0;
 }
 
+/* Whether only a request stops the worker for now, and none of its limits.
+ *
+ * Another worker's expired lease is acted on only after this worker has been connected for a grace
+ * period (core/rescue.h). Short-lived workers would each exit too early, and none would rescue the
+ * jobs. And a process manager would replace a paused worker with one that is not paused. */
+static bool delays_exit(const jobq__policy_input *input)
+{
+    const bool is_finite =
+        input->limits.once || input->limits.stop_when_empty || input->limits.stop_when_empty_for_ms;
+
+    return input->limits.rescue_delays_exit ||
+           (input->control.keeps_process && !is_finite && !over_max_failures(input));
+}
+
 /* The conditions are tested in order of precedence. */
 static void decide_limits(const jobq__policy_input *input, jobq__actions *out)
 {
-    /* Another worker's expired lease is acted on only after this worker has been connected for a
-     * grace period (core/rescue.h). Until then, only a restart request stops this worker here.
-     * Otherwise short-lived workers would each exit too early, and none would rescue the jobs. */
-    if (is_stopping(input) || (input->limits.rescue_delays_exit && !input->control.restart))
+    if (is_stopping(input) || (delays_exit(input) && !input->control.restart))
         return;
     if (input->control.restart) {
         out->stop_reason = JOBQ__STOP_RESTART;
@@ -355,7 +366,7 @@ static void wait_for_limits(const jobq__policy_input *input, int64_t *wait)
         return;
     wake_by(wait, input, input->control.pause_end_ms);
     wake_by(wait, input, input->limits.confirm_empty_at_ms);
-    if (input->limits.rescue_delays_exit)
+    if (delays_exit(input))
         return;
     if (input->limits.max_time_ms > 0)
         wake_by(wait, input, input->limits.started_ms + input->limits.max_time_ms);

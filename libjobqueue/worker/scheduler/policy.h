@@ -77,6 +77,7 @@ typedef struct {
         bool stop_requested;   /* by a signal or by stop(), as opposed to a time or job limit */
         int64_t idle_since_ms; /* when the children became empty during shutdown */
         bool paused;           /* the worker itself */
+        bool keeps_process;    /* the pause of this worker would end with its process */
         bool all_paused;       /* every queue */
         bool restart;
         int64_t changed_at_ms; /* when to read a known control change */

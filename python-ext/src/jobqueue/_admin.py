@@ -63,7 +63,8 @@ class AdminMethods(_core.Queue):
         """Returns a dict for each live worker.
 
         Its keys are id, host, pid, name, queues, handlers, processes, running and reserved (numbers
-        of jobs), started_at and lease_expires_at (datetimes), and lease (seconds).
+        of jobs), started_at and lease_expires_at (datetimes), lease (seconds), and state
+        ("running", or "paused" or "stopping" at an operator's request).
 
         Three more date from the last heartbeat: responsive (False if the master process is stuck),
         children (process ids) and jobs (the id, pid and started_at of up to 32 running jobs).

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Pauses, resumes and stops one worker, or the workers of a host (rule L6). core/pauses.h says how
+ * the requests are stored.
+ */
+#include <jobqueue/control.h>
+#include <string.h>
+
+#include "core/pauses.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum {
+    MAX_TARGET_BYTES = 120, /* with its prefix, it must fit in place of a queue's name */
+    /* An inline worker reads the request only after its current job. */
+    STOP_TTL_MS = 24 * 60 * 60 * 1000
+};
+
+typedef struct {
+    jobq_workers *workers;
+    jobq_limits *pauses;
+    const char *target; /* a host, or a whole id */
+} selection;
+
+/* Makes the worker with this id, or its host, the target if `text` names it. */
+static int consider_worker(selection *s, const char *id, const char *text)
+{
+    if (!jobq__id_matches_worker(id, text) || (s->target && jobq__target_covers(s->target, id)))
+        return 0;
+    if (s->target)
+        return jobq__error_invalid("worker", "\"%s\" matches both %s and %s; give the whole id",
+                                   text, s->target, id);
+    s->target = jobq__id_has_host(id, text) ? text : id;
+    return 0;
+}
+
+/* A pause outlasts its workers, so `text` may also name one of those. A worker that has replaced a
+ * paused one gets the target of that pause. */
+static int consider_pauses(selection *s, const char *text)
+{
+    const bool is_live = s->target != NULL;
+    const jobq_limit *pause;
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && (pause = jobq_limits_get(s->pauses, i)) != NULL; i++) {
+        if (strcmp(pause->worker, text) == 0 ||
+            (is_live && jobq__id_is_same_instance(pause->worker, s->target)))
+            s->target = pause->worker;
+        else if (!is_live && strchr(pause->worker, ':'))
+            rc = consider_worker(s, pause->worker, text);
+    }
+    return rc;
+}
+
+static int fail_no_worker(const char *text)
+{
+    jobq__error_set(JOBQ_ENOTFOUND,
+                    "no live worker has the id or host \"%s\"; \"jobqueue workers\" lists them",
+                    text);
+    return JOBQ_ENOTFOUND;
+}
+
+/* The caller frees the selection, also after an error. */
+static int select_target(jobq_queue *queue, const char *text, selection *s)
+{
+    int rc;
+
+    if (!text || jobq__check_label(text, strlen(text)) < 0 || strlen(text) > MAX_TARGET_BYTES) {
+        jobq__error_invalid("worker",
+                            "worker must be an id or a host of 1 to %d bytes, got \"%.64s\"",
+                            MAX_TARGET_BYTES, text ? text : "");
+        return JOBQ_EINVAL;
+    }
+    rc = jobq_queue_workers(queue, &s->workers);
+    rc = rc < 0 ? rc : jobq_queue_paused_workers(queue, &s->pauses);
+    for (size_t i = 0; rc == 0 && i < jobq_workers_count(s->workers); i++)
+        rc = consider_worker(s, jobq_workers_get(s->workers, i)->id, text);
+    rc = rc < 0 ? rc : consider_pauses(s, text);
+    return rc < 0 || s->target ? rc : fail_no_worker(text);
+}
+
+static void free_selection(selection *s)
+{
+    jobq_workers_free(s->workers);
+    jobq_limits_free(s->pauses);
+}
+
+static jobq_slice format_request(char out[JOBQ__QUEUE_SIZE], const char *prefix, const char *target)
+{
+    jobq__format(out, JOBQ__QUEUE_SIZE, "%s%s", prefix, target);
+    return jobq__slice_text(out);
+}
+
+static int send_request(jobq_queue *queue, jobq_control control, const char *prefix,
+                        const char *target)
+{
+    char name[JOBQ__QUEUE_SIZE];
+
+    control.queue = format_request(name, prefix, target);
+    control.out = &queue->batch;
+    jobq__batch_reset(control.out);
+    return jobq__count_if_failed(queue, jobq__store_control(queue->store, &control));
+}
+
+int jobq_queue_pause_worker(jobq_queue *queue, const char *worker, int64_t ttl_ms,
+                            jobq_attribution attribution)
+{
+    char name[JOBQ__QUEUE_SIZE];
+    selection s = {0};
+    int rc = jobq__pause_check(ttl_ms, attribution);
+
+    rc = rc < 0 ? rc : select_target(queue, worker, &s);
+    if (rc == 0)
+        rc = jobq__pause_store(queue, format_request(name, JOBQ__PAUSE_WORKER, s.target), ttl_ms,
+                               attribution);
+    free_selection(&s);
+    return rc;
+}
+
+/* Whether the pause of `other` holds one of the selected workers. */
+static bool overlaps(const selection *s, const char *other)
+{
+    const jobq_worker_info *w;
+
+    for (size_t i = 0; (w = jobq_workers_get(s->workers, i)) != NULL; i++)
+        if (jobq__target_covers(s->target, w->id) && jobq__target_covers(other, w->id))
+            return true;
+    return false;
+}
+
+static int resume_selected(jobq_queue *queue, const selection *s)
+{
+    const jobq_limit *pause, *own = NULL, *other = NULL;
+    int rc = 0;
+
+    for (size_t i = 0; (pause = jobq_limits_get(s->pauses, i)) != NULL; i++) {
+        if (strcmp(pause->worker, s->target) == 0)
+            own = pause;
+        else if (overlaps(s, pause->worker))
+            other = pause;
+    }
+    if (own)
+        rc = send_request(queue, (jobq_control){.action = JOBQ_CONTROL_RESUME}, JOBQ__PAUSE_WORKER,
+                          s->target);
+    if (rc == 0 && other)
+        return jobq__error_set(JOBQ_EINCOMPLETE,
+                               "%s is still paused; run \"jobqueue resume --worker=%s\"",
+                               other->worker, other->worker);
+    return own ? rc
+               : jobq__error_set(JOBQ_ENOTFOUND, "cannot resume %s: it is not paused", s->target);
+}
+
+int jobq_queue_resume_worker(jobq_queue *queue, const char *worker)
+{
+    selection s = {0};
+    int rc = select_target(queue, worker, &s);
+
+    rc = rc < 0 ? rc : resume_selected(queue, &s);
+    free_selection(&s);
+    return rc;
+}
+
+/* Each worker gets its own request, so that those which start on the host later are unaffected. */
+static int stop_selected(jobq_queue *queue, const selection *s)
+{
+    const jobq_control request = {.action = JOBQ_CONTROL_PAUSE, .ttl_ms = STOP_TTL_MS};
+    const jobq_worker_info *w, *caller = NULL;
+    int rc, count = 0;
+
+    for (size_t i = 0; (w = jobq_workers_get(s->workers, i)) != NULL; i++) {
+        if (!jobq__target_covers(s->target, w->id))
+            continue;
+        if (!w->queues[0]) {
+            caller = w;
+            continue;
+        }
+        if ((rc = send_request(queue, request, JOBQ__STOP_WORKER, w->id)) < 0)
+            return rc;
+        count++;
+    }
+    if (caller)
+        return jobq__error_set(
+            JOBQ_EINCOMPLETE,
+            "%d stopping, but %s cannot be stopped, because it runs its own loop, as queue:work and "
+            "messenger:consume do; run \"jobqueue pause --worker=%s\", or send it SIGTERM",
+            count, caller->id, s->target);
+    return count ? count : fail_no_worker(s->target);
+}
+
+int jobq_queue_stop_worker(jobq_queue *queue, const char *worker)
+{
+    selection s = {0};
+    int rc = select_target(queue, worker, &s);
+
+    rc = rc < 0 ? rc : stop_selected(queue, &s);
+    free_selection(&s);
+    return rc;
+}
