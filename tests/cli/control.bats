@@ -194,3 +194,14 @@ assert_restarts() {
     assert_stdout_contains "ada@$(uname -n) at 20" ': slow supplier'
     assert_usage_error 'note must be 1 to 255 bytes' pause mail --note=$'a\nb'
 }
+
+@test "--all pauses and resumes a job name in each queue (rule L1)" {
+    push a --queue=mail
+    push b --queue=high
+    run_jobqueue 0 pause --all --name=a
+    assert_stdout_contains 'high name a: paused' 'mail name a: paused'
+    jobqueue resume high --name=a
+    run_jobqueue 0 resume --all --name=a
+    assert_stdout 'mail name a: resumed'
+    run_jobqueue 1 resume --all --name=a
+}

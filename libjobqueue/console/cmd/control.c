@@ -47,6 +47,25 @@ static int parse_queues(jobq__cli *cli, jobq__arg_list *queues)
     return jobq__cli_split_arguments(cli, queues);
 }
 
+/* The global pause cannot select jobs. With a selector, --all therefore stands for each queue that
+ * the store has now. */
+static int expand_all(jobq__cli *cli, jobq__arg_list *queues)
+{
+    char **names;
+    size_t count;
+    int code = 0;
+
+    if (!cli->parsed.all || !jobq__selector_label(cli, cli->parsed.selector))
+        return 0;
+    if (jobq_queue_names(cli->queue, &names, &count) < 0)
+        return jobq__cli_fail(cli);
+    *queues = (jobq__arg_list){0};
+    for (size_t i = 0; i < count && code == 0; i++)
+        code = jobq__arg_list_add(cli, queues, jobq__cli_format(cli, "%s", names[i]));
+    jobq_names_free(names, count);
+    return code;
+}
+
 static const char *queue_label(jobq__cli *cli, const char *queue)
 {
     const char *jobs = jobq__selector_label(cli, cli->parsed.selector);
@@ -77,20 +96,24 @@ static int print_remaining_pauses(jobq__cli *cli, const char *queue)
     return 0;
 }
 
-static int change_pause(jobq__cli *cli, const char *queue, bool pause)
+/* Adds the queue to `changed`, unless --all passes over it because it has no such pause. */
+static int change_pause(jobq__cli *cli, const char *queue, bool pause, jobq__arg_list *changed)
 {
     size_t n = queue ? strlen(queue) : 0;
     int rc = pause ? jobq_queue_pause_as(cli->queue, queue, n, cli->parsed.selector,
                                          cli->parsed.ttl_ms, jobq__cli_attribution(cli))
                    : jobq_queue_resume_jobs(cli->queue, queue, n, cli->parsed.selector);
 
+    if (rc == JOBQ_ENOTFOUND && cli->parsed.all)
+        return 0;
     if (rc < 0)
         return jobq__cli_fail(cli);
     if (jobq__cli_prints_text(cli))
         print_pause(cli, queue, pause);
-    if (pause)
-        jobq__selector_warn_unmatched(cli, queue);
-    return pause ? 0 : print_remaining_pauses(cli, queue);
+    if (pause && !cli->parsed.all)
+        jobq__selector_warn_unmatched(cli, &queue, 1);
+    rc = jobq__arg_list_add(cli, changed, queue);
+    return rc || pause ? rc : print_remaining_pauses(cli, queue);
 }
 
 static void write_pause(jobq__cli *cli, bool pause)
@@ -123,30 +146,43 @@ static int change_worker_pause(jobq__cli *cli, bool pause)
     return JOBQ__EXIT_OK;
 }
 
-static int change_pauses(jobq__cli *cli, bool pause)
+static int report_changes(jobq__cli *cli, const jobq__arg_list *queues, bool pause)
 {
-    jobq__arg_list queues = {0};
-    int code = parse_queues(cli, &queues);
-
-    if (code == 0)
-        code = open_for_queues(cli, &queues);
-    if (code)
-        return code;
-    /* Each queue is changed, or reported, even if an earlier one stays paused. */
-    for (size_t i = 0; i < queues.count && code <= JOBQ__EXIT_FAILED; i++) {
-        const int result = change_pause(cli, queues.items[i], pause);
-
-        code = result ? result : code;
+    if (queues->count == 0) {
+        jobq__cli_error(cli, "%s",
+                        pause ? "the store has no queues yet; name them"
+                              : "no queue has such a pause");
+        return JOBQ__EXIT_FAILED;
     }
-    if (code)
-        return code;
+    if (pause && cli->parsed.all)
+        jobq__selector_warn_unmatched(cli, queues->items, queues->count);
     jobq__json_open(cli->json, "queues", '[');
-    for (size_t i = 0; i < queues.count && queues.items[i]; i++)
-        jobq__json_string(cli->json, NULL, queues.items[i]);
+    for (size_t i = 0; i < queues->count && queues->items[i]; i++)
+        jobq__json_string(cli->json, NULL, queues->items[i]);
     jobq__json_close(cli->json, ']');
     jobq__json_bool(cli->json, "all", cli->parsed.all);
     write_pause(cli, pause);
     return JOBQ__EXIT_OK;
+}
+
+static int change_pauses(jobq__cli *cli, bool pause)
+{
+    jobq__arg_list queues = {0}, changed = {0};
+    int code = parse_queues(cli, &queues);
+
+    if (code == 0)
+        code = open_for_queues(cli, &queues);
+    if (code == 0)
+        code = expand_all(cli, &queues);
+    if (code)
+        return code;
+    /* Each queue is changed, or reported, even if an earlier one stays paused. */
+    for (size_t i = 0; i < queues.count && code <= JOBQ__EXIT_FAILED; i++) {
+        const int result = change_pause(cli, queues.items[i], pause, &changed);
+
+        code = result ? result : code;
+    }
+    return code ? code : report_changes(cli, &changed, pause);
 }
 
 int jobq__cmd_pause(jobq__cli *cli)

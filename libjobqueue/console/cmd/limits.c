@@ -66,7 +66,7 @@ int jobq__cmd_limit(jobq__cli *cli)
                             jobq__cli_attribution(cli)) < 0)
         return jobq__cli_fail(cli);
     print_change(cli, queue, jobs, "set");
-    jobq__selector_warn_unmatched(cli, queue);
+    jobq__selector_warn_unmatched(cli, &queue, 1);
     return JOBQ__EXIT_OK;
 }
 

@@ -22,7 +22,7 @@ const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs)
     return jobs.group ? jobq__cli_sanitize(cli, jobs.group) : NULL;
 }
 
-void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue)
+static bool may_match(jobq__cli *cli, const char *queue)
 {
     enum { SAMPLE = 1000 };
     const jobq_selector jobs = cli->parsed.selector;
@@ -42,10 +42,18 @@ void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue)
             found = jobq__selection_matches(&selection, jobq_list_get(list, i), NULL) > 0;
         jobq_list_free(list);
     }
-    if (!found)
-        jobq__cli_notice(cli,
-                         "%s matches none of the next or recent jobs in \"%s\"; check the spelling",
-                         label, jobq__cli_sanitize(cli, queue));
+    return found;
+}
+
+void jobq__selector_warn_unmatched(jobq__cli *cli, const char *const *queues, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (may_match(cli, queues[i]))
+            return;
+    jobq__cli_notice(cli,
+                     "%s matches none of the next or recent jobs in \"%s\"%s; check the spelling",
+                     jobq__selector_label(cli, cli->parsed.selector),
+                     jobq__cli_sanitize(cli, queues[0]), count > 1 ? " or the other queues" : "");
 }
 
 jobq_attribution jobq__cli_attribution(jobq__cli *cli)

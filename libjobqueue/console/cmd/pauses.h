@@ -9,8 +9,8 @@
 
 /* Returns the group, "name NAME", "tag TAG" or "arg NAME=VALUE", or NULL if nothing is selected. */
 const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs);
-/* Warns if a sample of the queue's jobs has none that the command's selector matches. */
-void jobq__selector_warn_unmatched(jobq__cli *cli, const char *queue);
+/* Warns if a sample of the queues' jobs has none that the command's selector matches. */
+void jobq__selector_warn_unmatched(jobq__cli *cli, const char *const *queues, size_t count);
 /* Returns the user who runs the command, and --note. */
 jobq_attribution jobq__cli_attribution(jobq__cli *cli);
 /* Returns a text such as "ada@web-1 at 2026-11-30 10:00:01: disk full", or "-". */
