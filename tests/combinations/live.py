@@ -9,6 +9,7 @@ import sys
 import time
 from pathlib import Path
 
+from history import History
 from trial import Trial
 from workload import HOUR, QUEUES
 
@@ -25,6 +26,7 @@ class Live(Trial):
         self.log = Path(self.directory, "workers.log")
         self.workers = {}  # the name and the process, by index in POOLS
         self.serial = itertools.count()
+        self.paused_pool = None  # its name, its worker's id, and when it had noticed the pause
 
     def run(self, operations):
         super().run(operations)
@@ -91,6 +93,48 @@ class Live(Trial):
             process.terminate()
         self.await_exit(index)
         self.spawn(index)
+
+    def worker_id(self, name):
+        return next(worker["id"] for worker in self.queue.workers() if worker["name"] == name)
+
+    def do_stop_pool(self, pick):
+        index = pick % len(POOLS)
+        self.command("stop", self.worker_id(self.workers[index][0]))
+        self.await_exit(index)
+        self.spawn(index)
+
+    def do_pause_pool(self, pick):
+        """Only one pool is paused at a time, so that jobs keep running."""
+
+        def count_notices():
+            return self.log.read_bytes().count(b"pause of this worker or its host has begun")
+
+        name, notices = self.workers[pick % len(POOLS)][0], count_notices()
+        if not self.paused_pool:
+            self.command("pause", f"--worker={(id := self.worker_id(name))}")
+            self.wait_for(f"{name} to pause", lambda: count_notices() > notices)
+            self.paused_pool = name, id, time.monotonic()
+            self.record_waiting_jobs()
+
+    def do_resume_pool(self):
+        """Checks rule L6: the pool has fetched no job since it noticed the pause."""
+
+        def count_notices():
+            return self.log.read_bytes().count(b"pause of this worker or its host has ended")
+
+        if not self.paused_pool:
+            return
+        (name, id, since), self.paused_pool, notices = self.paused_pool, None, count_notices()
+        for run in History(self.ledger.read(), is_live=True).runs:
+            if run.pool == name and run.fetched_after > since:
+                self.ledger.report("worker_pause", f"{name} ran {run.token}")
+        self.command("resume", f"--worker={id}")
+        if name in dict(self.workers.values()):
+            self.wait_for(f"{name} to resume", lambda: count_notices() > notices)
+
+    def finish(self):
+        self.do_resume_pool()
+        super().finish()
 
     def do_kill(self, pick):
         index = pick % len(POOLS)

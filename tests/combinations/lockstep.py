@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Trials in which one thing happens at a time, so that all stores must give the same results."""
 import math
+import socket
 import time
 import traceback
 from collections import Counter
@@ -84,6 +85,16 @@ class Lockstep(Trial):
             self.application.record_end(run, "release")
             job.release(0)
             await_next_millisecond()
+
+    def do_pause_host(self):
+        """Checks rule L6: no job or failure hook starts on a paused host."""
+        host = f"--worker={socket.gethostname()}"
+        with self.connect(self.store.dsn) as listed, self.connect(self.store.dsn) as later:
+            listed.reserve("idle", lease=HOUR)  # only a host with a live worker can be paused
+            self.command("pause", host)
+            if later.reserve(QUEUES) or super().run_next():
+                self.ledger.report("worker_pause", "a job started on a paused host")
+            self.command("resume", host)
 
     def do_copy(self):
         self.do_release()

@@ -21,6 +21,12 @@ LASTING_RECORDS = "OIaSt"
 TIMEOUTS = "connect_timeout=60&read_timeout=60"
 
 
+def count_leftover_rows(table):
+    """Returns a query. A request to stop a worker lasts a day (rule L6)."""
+    condition = " WHERE substr(queue, 1, 6) <> ',stop,'" if table.endswith("_pause") else ""
+    return f"SELECT '{table}', count(*) FROM {table}{condition}"
+
+
 class SqlStore:
     """A subclass has connect(), and queries for its tables and for the coordinator's keys."""
 
@@ -37,7 +43,7 @@ class SqlStore:
     def leftovers(self):
         tables = [table for table, in self.query(self.tables_query)]
         tables = [table for table in tables if table.split("jobqueue_")[1] not in LASTING_TABLES]
-        counts = self.query(" UNION ".join(f"SELECT '{t}', count(*) FROM {t}" for t in tables))
+        counts = self.query(" UNION ".join(map(count_leftover_rows, tables)))
         keys = [bytes(key) for key, in self.query(self.keys_query)]
         found = [f"{count} rows in {table}" for table, count in counts if count]
         return found + [f"record {key!r}" for key in keys if chr(key[0]) not in LASTING_RECORDS]

@@ -104,6 +104,7 @@ SCENARIOS = {
     ],
     "rollback": [transaction("x", commits=False)],
     "full_in_transaction": [CAPACITY, transaction("x"), transaction("y"), CANCEL, transaction("z")],
+    "pause_host": [push("x", does=FAILS), work(1), push("y"), ("pause_host", {})],
     "restart": [("restart_unknown", {})],
     "pause": [
         pause(name="mail"),
@@ -206,6 +207,7 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("stays_removed", "cancel_paused", HidingQueue),
     ("erasure_leaves_no_derived_job", "erase", overriding("forget", "group", state="waiting")),
     ("cancelling_makes_room", "full", raising("push", QueueFull("the queue is full"))),
+    ("worker_pause", "pause_host", following("reserve", lambda queue, job: True)),
     ("unknown_worker", "restart", ignoring("restart_workers")),
     ("pause", "pause", ignoring("pause")),
     ("stuck", "pause", ignoring("resume")),

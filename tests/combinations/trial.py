@@ -97,6 +97,13 @@ class Trial(Operator):
                 raise Stuck(f"waiting for {what}: jobs {left[:8]}, flows {flows[:3]}")
             time.sleep(min(0.25, self.poll * (polls + 1)))
 
+    def command(self, *arguments):
+        """Performs an action that only the command line has."""
+        command = [os.environ["JOBQUEUE_BIN"], *arguments, f"--dsn={self.store.dsn}"]
+        result = subprocess.run(command, capture_output=True, text=True)
+        if result.returncode != 0:
+            self.ledger.report("unexpected_error", f"{arguments}: {result.stderr}")
+
     def all_flows(self):
         return self.queue.flows(limit=1000)
 

@@ -369,6 +369,9 @@ class Workload:
             table += [
                 ("copy", "copy", 0.4, dict),
                 ("restart", "restart", 0.6, pick(by_name=(True, False))),
+                ("stop_pool", "restart", 0.4, pick()),
+                ("pause_pool", "pauses", 1, pick()),
+                ("resume_pool", "pauses", 1, dict),
                 ("kill", "kill", 0.6, pick()),
             ]
         elif not in_handler:
@@ -377,6 +380,7 @@ class Workload:
                 ("work", None, 14, self.work),
                 ("reserve", None, 4, choose(count=(1, 2, 4))),
                 ("release", None, 4, dict),
+                ("pause_host", "pauses", 1, dict),
             ]
         table = [row for row in table if row[1] is None or row[1] in self.features]
         name, _, _, arguments = self.random.choices(table, [row[2] for row in table])[0]
