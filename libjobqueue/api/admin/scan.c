@@ -319,6 +319,13 @@ static void visit(jobq_scan *scan, const jobq_info *job)
     scan->scanned++;
 }
 
+/* Dead jobs come newest first, so none after this one can match either. */
+static bool is_too_long_dead(const jobq__selection *s, const jobq_record *job)
+{
+    return job->state == JOBQ_DEAD && !s->selects && s->filter.newer_than_ms &&
+           job->died_at_ms <= s->until_ms - s->filter.newer_than_ms;
+}
+
 const jobq_info *jobq_scan_next(jobq_scan *scan)
 {
     jobq_info_free(scan->job);
@@ -328,10 +335,12 @@ const jobq_info *jobq_scan_next(jobq_scan *scan)
 
         if (scan->stage == STAGES || scan->error || scan->is_stopped)
             return NULL;
-        if (job)
-            visit(scan, job);
-        else
+        if (!job)
             turn_page(scan);
+        else if (is_too_long_dead(&scan->selection, job->record))
+            jobq_scan_skip_queue(scan);
+        else
+            visit(scan, job);
     }
     if (scan->is_for_action)
         return scan->job;
