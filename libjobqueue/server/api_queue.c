@@ -13,7 +13,7 @@
 #include "server/sampler.h"
 #include "server/scan.h"
 
-/* Copies the sampler's counts and returns true if the queue is too large to count in a request. */
+/* Writes `served`. Copies the sampler's counts and returns true if the queue is too large to count in a request. */
 static bool read_sampled_stats(const jobq__request *request, int64_t *stats_out)
 {
     jobq__sampler *sampler = request->server->sampler;
@@ -22,6 +22,7 @@ static bool read_sampled_stats(const jobq__request *request, int64_t *stats_out)
     const bool is_large = snapshot->is_store_up && sample && sample->has_stats &&
                           sample->stats[JOBQ_STAT_TOTAL] > JOBQ__MANY_JOBS;
 
+    jobq__write_served(request->json, snapshot, request->segment);
     if (is_large)
         memcpy(stats_out, sample->stats, sizeof(sample->stats));
     jobq__sampler_unlock(sampler);

@@ -143,10 +143,10 @@ static void write_point(jobq__json *json, const series_source *source, int64_t f
     jobq__json_close(json, '}');
 }
 
-/* This is doctor's rule. A framework's own worker lists no queues and holds no job between two
+/* A framework's own worker lists no queues and holds no job between two
  * jobs, so a recently finished job also counts as a sign of a worker. Blocked jobs may be waiting
  * for a limit, so for them the whole hour counts. */
-static bool is_unserved(const jobq__queue_sample *queue)
+static bool has_recent_work(const jobq__queue_sample *queue)
 {
     const int64_t recent_minute = queue->metrics_read_at_ms / JOBQ__MINUTE_MS -
                                   (queue->stats[JOBQ_STAT_READY] ? 1 : JOBQ__HOUR_MINUTES);
@@ -154,9 +154,27 @@ static bool is_unserved(const jobq__queue_sample *queue)
     for (size_t i = 0; i < JOBQ__HOUR_MINUTES; i++)
         if (queue->last_hour[i].minute >= recent_minute &&
             queue->last_hour[i].done + queue->last_hour[i].failed > 0)
-            return false;
+            return true;
+    return queue->stats[JOBQ_STAT_RESERVED] > 0;
+}
+
+/* This is doctor's rule. */
+static bool is_unserved(const jobq__queue_sample *queue)
+{
     return queue->stats[JOBQ_STAT_OLDEST_READY_AGE_MS] > JOBQ__MINUTE_MS && !queue->workers &&
-           !queue->stats[JOBQ_STAT_RESERVED] && !queue->stats[JOBQ_STAT_PAUSED];
+           !has_recent_work(queue) && !queue->stats[JOBQ_STAT_PAUSED];
+}
+
+void jobq__write_served(jobq__json *json, const jobq__snapshot *snapshot, const char *name)
+{
+    const jobq__queue_sample *queue = jobq__snapshot_find(snapshot, name);
+
+    if (queue && (queue->workers > 0 || !snapshot->has_unlisted_queues))
+        jobq__json_bool(json, "served", queue->workers > 0);
+    else if (queue && (has_recent_work(queue) || is_unserved(queue)))
+        jobq__json_bool(json, "served", has_recent_work(queue));
+    else
+        jobq__json_null(json, "served");
 }
 
 static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, const char *name,
@@ -188,6 +206,7 @@ static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, con
     jobq__json_int(json, "blocked", stats[JOBQ_STAT_BLOCKED]);
     jobq__json_int(json, "reserved", stats[JOBQ_STAT_RESERVED]);
     jobq__json_int(json, "dead", stats[JOBQ_STAT_DEAD]);
+    jobq__json_int(json, "cancelled", stats[JOBQ_STAT_CANCELLED]);
     jobq__json_int(json, "backlog", stats[JOBQ_STAT_BACKLOG]);
     jobq__json_seconds(json, "oldest_ready_age", stats[JOBQ_STAT_OLDEST_READY_AGE_MS]);
     write_activity(json, &total);
@@ -239,9 +258,10 @@ static int get_overview(jobq__request *request)
 
 /* ---- the list of queues ---------------------------------------------------------------------- */
 
-static void write_queue(jobq__json *json, const jobq__queue_sample *queue,
-                        const jobq_limits *pauses)
+static void write_queue(jobq__json *json, const jobq__snapshot *snapshot,
+                        const jobq__queue_sample *queue)
 {
+    const jobq_limits *pauses = queue->stats[JOBQ_STAT_PAUSED] ? snapshot->paused_queues : NULL;
     const int64_t hour_ago = jobq__clock_wall_ms() / JOBQ__MINUTE_MS - JOBQ__HOUR_MINUTES;
     int64_t done = 0, failed = 0;
 
@@ -255,6 +275,7 @@ static void write_queue(jobq__json *json, const jobq__queue_sample *queue,
     jobq_queue_pause_fields(jobq_limits_find_pause(pauses, queue->name), JOBQ__JSON_FIELDS(json));
     jobq__json_int(json, "done", done);
     jobq__json_int(json, "failed", failed);
+    jobq__write_served(json, snapshot, queue->name);
     jobq__json_close(json, '}');
 }
 
@@ -282,8 +303,7 @@ static int list_queues(jobq__request *request)
         total++;
         if ((after && strcmp(queue->name, after) <= 0) || ++remaining > limit)
             continue;
-        write_queue(request->json, queue,
-                    queue->stats[JOBQ_STAT_PAUSED] ? snapshot->paused_queues : NULL);
+        write_queue(request->json, snapshot, queue);
         last = queue->name;
     }
     jobq__json_close(request->json, ']');

@@ -75,6 +75,10 @@ void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *wo
     snapshot->workers = (int64_t)jobq_workers_count(workers);
     for (size_t i = 0; i < snapshot->count; i++)
         snapshot->queues[i]->workers = 0;
+    snapshot->has_unlisted_queues = false;
+    for (size_t i = 0; i < jobq_workers_count(workers); i++)
+        snapshot->has_unlisted_queues |= !jobq_workers_get(workers, i)->queues[0] &&
+                                         jobq_workers_get(workers, i)->state == JOBQ_WORKER_RUNNING;
     for (size_t i = 0; i < jobq_workers_count(workers); i++)
         for (size_t k = 0; jobq_workers_get(workers, i)->queues[k]; k++) {
             jobq__queue_sample *queue =

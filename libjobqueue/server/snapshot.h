@@ -47,6 +47,7 @@ typedef struct {
     int64_t listed_at_ms; /* when the names were read; 0 = never */
     int64_t workers, stalled_flows;
     jobq_limits *paused_queues;              /* read whenever a paused queue is counted */
+    bool has_unlisted_queues;                /* a live worker does not say which queues it serves */
     jobq_metrics minutes[JOBQ__DAY_MINUTES]; /* the sum of all queues */
 
     int64_t sampled_at_ms; /* the start of the last complete pass over the queues; 0 = none */
