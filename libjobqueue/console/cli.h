@@ -50,7 +50,7 @@ typedef struct {
     bool has_filter;  /* an option other than --state has set a member of `filter` */
     bool has_min_age; /* --older-than or --hours was given, perhaps as 0 */
     bool json, quiet, no_color, help, all, dry_run, man, raw, hard, force, reload;
-    bool remove, fresh, without_undo;
+    bool breakdown, remove, fresh, without_undo;
     jobq_selector selector;
     bool exact_name;
     const char *note, *worker;

@@ -74,7 +74,7 @@ static const jobq__command commands[] = {
             "Jobs of all states are listed by default, but QUEUE without a filter lists that "
             "queue's ready jobs, in execution order. FLOW is the id of a flow, whose members "
             "also have the states waiting (for other members), skipped and deleted.",
-        .options = JOBQ__OPTS_STATE | JOBQ__OPTS_FILTER | JOBQ__OPTS_PAGE,
+        .options = JOBQ__OPTS_STATE | JOBQ__OPTS_FILTER | JOBQ__OPTS_PAGE | JOBQ__OPTS_BREAKDOWN,
         .max_args = 1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = "0 success, 1 no jobs found",
@@ -120,7 +120,7 @@ static const jobq__command commands[] = {
         .arguments = "",
         .summary = "list dead (permanently failed) jobs, newest first",
         .details = "Use --reason=cancelled to list the cancelled jobs instead.",
-        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_PAGE,
+        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_PAGE | JOBQ__OPTS_BREAKDOWN,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = "0 success, 1 no job matched the filter",
         .run = jobq__cmd_dead,

@@ -38,7 +38,8 @@ enum {
     JOBQ__OPTS_APPLICATION = 1 << 26, /* --app or --bootstrap, outside `work` */
     JOBQ__OPTS_WITHOUT_UNDO = 1 << 27,
     JOBQ__OPTS_SET = 1 << 28,
-    JOBQ__OPTS_TO = 1 << 29
+    JOBQ__OPTS_TO = 1 << 29,
+    JOBQ__OPTS_BREAKDOWN = 1 << 30
 };
 
 /* The heading under which the help and the manual page list a command. */

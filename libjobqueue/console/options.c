@@ -174,6 +174,9 @@ static const cli_option options[] = {
      "ready, delayed, blocked, waiting (those three), retrying (waiting after a failure), "
      "running (including prefetched jobs), done, dead or any",
      JOBQ__OPTS_STATE, FIELD(filter.state), set_filter},
+    {"breakdown", NULL,
+     "count the jobs by state, queue, name, argument, tag, group, host and error",
+     JOBQ__OPTS_BREAKDOWN, FIELD(breakdown), set_flag},
     {"limit", "N", "maximum number of jobs to list, 1 to 1000 (default 50)", JOBQ__OPTS_PAGE,
      FIELD(limit), set_limit},
     {"after", "CURSOR", "continue from the cursor printed with the previous page", JOBQ__OPTS_PAGE,

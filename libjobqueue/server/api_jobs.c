@@ -3,6 +3,7 @@
  * The handlers for listing and searching jobs, and for one job.
  */
 #include <jobqueue/flow.h>
+#include <jobqueue/sys/breakdown.h>
 #include <jobqueue/sys/short_id.h>
 #include <jobqueue/sys/step_summary.h>
 
@@ -38,6 +39,7 @@ static void write_derived_fields(jobq__json *json, const jobq_info *job)
     jobq__json_string(json, "display_name",
                       jobq_display_name(jobq_info_text(job, JOBQ_INFO_NAME, NULL)));
     write_completion(json, job);
+    jobq__json_bool(json, "retrying", jobq_info_is_retrying(job));
     jobq__json_string(json, "worker", jobq_info_text(job, JOBQ_INFO_WORKER, NULL));
     jobq__json_int(json, "suspensions", jobq_info_number(job, JOBQ_INFO_SUSPENSIONS));
     jobq__json_int(json, "payload_size", jobq_info_number(job, JOBQ_INFO_PAYLOAD_SIZE));
@@ -183,6 +185,38 @@ static int list_jobs(jobq__request *request)
         jobq__json_time(request->json, "sampled_at", sampled_at_ms);
     rc = jobq_scan_start(request->queue, &filter, &options, &scan);
     return rc < 0 ? rc : write_matching_jobs(request, scan, limit);
+}
+
+static int get_breakdown(jobq__request *request)
+{
+    enum { MAX_JOBS = 1000 };
+    const int limit = jobq__api_limit(request);
+    const jobq_breakdown_options limits = {.max_jobs = MAX_JOBS,
+                                           .max_values = (size_t)limit,
+                                           .hide_payloads = request->server->options.hide_payloads};
+    jobq_scan_options options = jobq__api_scan_options(request, /* expected */ 0);
+    jobq_breakdown *breakdown;
+    jobq_scan_result result;
+    jobq_filter filter;
+    jobq_scan *scan;
+    int rc;
+
+    if (limit < 0 || jobq__api_read_filter(request, &filter) < 0)
+        return JOBQ_EINVAL;
+    options.matches_short_ids = true;
+    if (!is_search(&filter))
+        jobq__api_use_sample(request, &filter, &options);
+    if ((rc = jobq_scan_start(request->queue, &filter, &options, &scan)) < 0)
+        return rc;
+    breakdown = jobq_scan_breakdown(scan, &limits);
+    rc = jobq_scan_finish(scan, &result);
+    if (!breakdown)
+        return JOBQ_ENOMEM;
+    request->json->hidden_fields = NULL; /* the breakdown has hidden them, and needs its "value" */
+    jobq_breakdown_fields(breakdown, JOBQ__JSON_FIELDS(request->json));
+    jobq__api_write_scan(request->json, &result);
+    jobq_breakdown_free(breakdown);
+    return rc;
 }
 
 /* ---- one job --------------------------------------------------------------------------------- */
@@ -354,6 +388,7 @@ static int cancel_job(jobq__request *request)
 
 const jobq__route jobq__api_job_routes[] = {
     {"GET", "/api/jobs", .handle = list_jobs},
+    {"GET", "/api/breakdown", .handle = get_breakdown},
     {"GET", "/api/newest", .handle = jobq__api_list_newest},
     {"GET", "/api/jobs/{id}", .handle = get_job},
     {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .parameters = "fresh, step"},

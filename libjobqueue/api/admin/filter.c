@@ -253,6 +253,11 @@ static bool is_retrying(const jobq_record *job)
            counters->releases == 0;
 }
 
+bool jobq_info_is_retrying(const jobq_info *job)
+{
+    return (JOBQ_STATE_BIT(job->record->state) & JOBQ__ANY_WAITING) && is_retrying(job->record);
+}
+
 /* Callbacks, and members that other members have added, are new jobs when they are enqueued. */
 static int64_t push_time(const jobq__selection *s, const jobq_info *job)
 {

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "config/validate.h"
+#include "console/cmd/breakdown.h"
 #include "console/cmd/flows.h"
 #include "console/format/arguments.h"
 #include "console/format/job.h"
@@ -165,6 +166,17 @@ static void print_page(jobq__cli *cli, jobq_scan *scan, const jobq_info *job)
                          (long long)failed_undos, cli->program);
 }
 
+static int count_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
+{
+    const int64_t count = jobq__print_breakdown(cli);
+
+    if (count < 0)
+        return jobq__cli_fail(cli);
+    if (count == 0 && !cli->parsed.json)
+        jobq__cli_notice(cli, "%s", empty_notice);
+    return count > 0 ? JOBQ__EXIT_OK : empty_code;
+}
+
 /* If no job matches, prints `empty_notice` and returns `empty_code`. */
 static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
 {
@@ -179,6 +191,8 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
 
     if (rc)
         return rc;
+    if (parsed->breakdown)
+        return count_jobs(cli, empty_notice, empty_code);
     if (jobq_scan_start(cli->queue, &parsed->filter, &options, &scan) < 0)
         return jobq__cli_fail(cli);
     job = jobq_scan_next(scan);
@@ -190,7 +204,8 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
     if (rc < 0)
         return jobq__cli_fail(cli);
     if (*result.next && !parsed->json)
-        jobq__cli_notice(cli, "for the next page, use --after=%s", result.next);
+        jobq__cli_notice(cli, "--breakdown groups these jobs; for the next page, use --after=%s",
+                         result.next);
     if (!job && jobq__cli_prints_json(cli))
         puts("{\"jobs\":[],\"next\":null}");
     else if (!job)
@@ -207,7 +222,10 @@ int jobq__cmd_jobs(jobq__cli *cli)
     const char *notice = "no jobs match";
 
     if (queue && strncmp(queue, JOBQ__FLOW_ID_PREFIX, strlen(JOBQ__FLOW_ID_PREFIX)) == 0)
-        return jobq__flow_list_members(cli);
+        return cli->parsed.breakdown
+                   ? jobq__cli_usage(
+                         cli, "--breakdown does not apply to a flow; use \"show\" for its counts")
+                   : jobq__flow_list_members(cli);
     if (queue && filter->queue)
         return jobq__cli_usage(cli, "specify either QUEUE or --queue, not both");
     if (queue)

@@ -50,6 +50,8 @@ typedef struct {
  * are usually ids. The exception is a three-digit number after "HTTP", "status", "code" or "error".
  * A job without an error contributes its reason instead. @since 0.1 */
 JOBQ_API void jobq_info_failure_key(const jobq_info *job, char key_out[JOBQ_FAILURE_KEY_SIZE]);
+/* Whether the job waits after a failed attempt, as the state "retrying" selects it. @since 0.1 */
+JOBQ_API bool jobq_info_is_retrying(const jobq_info *job);
 
 /* ---- listing --------------------------------------------------------------------------------- */
 
