@@ -18,6 +18,7 @@ import { DoctorScreen } from "./screens/doctor";
 import { FlowScreen } from "./screens/flow";
 import { FlowsScreen } from "./screens/flows";
 import { JobScreen } from "./screens/job";
+import { JobTypeScreen } from "./screens/job-type";
 import { JobsScreen } from "./screens/jobs";
 import { MetricsScreen } from "./screens/metrics";
 import { OverviewScreen } from "./screens/overview";
@@ -36,7 +37,7 @@ function screenFor({ section, item }: Route) {
         case "jobs":
             return item ? <JobScreen id={item} /> : <JobsScreen />;
         case "metrics":
-            return <MetricsScreen />;
+            return item ? <JobTypeScreen name={item} /> : <MetricsScreen />;
         case "dead":
             return <DeadScreen />;
         case "workers":

@@ -27,6 +27,7 @@ test("a group of dead jobs shows its trace and can be retried", async ({ ui, sit
 
     await ui.open("");
     await ui.main.getByRole("link", { name: "Dead jobs" }).click();
+    await expect(ui.heading()).toHaveText("Dead jobs");
     await ui.link("send").click();
     await expect(ui.main.getByRole("group", { name: "Stack trace" })).toContainText("call_service");
     await ui.button("Retry all").click();
@@ -130,8 +131,7 @@ test("a job shows its steps, takes a signal and can be retried fresh", async ({ 
     await expect(ui.heading()).toHaveText("print");
     await ui.open("jobs?signal=rejected");
     await ui.expectLoaded("No jobs match");
-    await ui.page.getByLabel("Waiting for signal").fill("approved");
-    await ui.page.keyboard.press("Enter");
+    await ui.search("signal:approved");
     await expect(ui.row("ship")).toContainText("Waiting for a signal or child jobs");
 
     site.run(["cancel", id]);
@@ -220,7 +220,7 @@ test("cancelled jobs are listed and retried apart from failures", async ({ ui, s
 
     await ui.link("Cancelled").click();
     await ui.link("remind").click();
-    await expect(ui.main).toContainText(id);
+    await expect(ui.link(`Open job ${id}`)).toBeVisible();
     await ui.button("Delete all").click();
     await ui.confirm("Delete 1 job");
     await site.expectQueue("default", { cancelled: 0 });
@@ -232,7 +232,7 @@ test("jobs can be filtered, searched and paged through", async ({ ui, site, page
         { name: "remind", queue: "mail", delay: 3600, payload: { to: "ada@example.com" } },
         { name: "sync", queue: "mail", group: "shop:42" },
     );
-    const names = ui.main.getByRole("link", { name: /^(index|remind|sync)$/ });
+    const names = ui.table().getByRole("link", { name: /^(index|remind|sync)$/ });
 
     await ui.open("jobs?queue=default&state=ready");
     await expect(names).toHaveCount(50);
@@ -240,7 +240,7 @@ test("jobs can be filtered, searched and paged through", async ({ ui, site, page
     await expect(names).toHaveCount(10);
 
     await ui.open("jobs");
-    await ui.link("Delayed").click();
+    await ui.tab("Delayed").click();
     await expect(names).toHaveText(["remind"]);
 
     await ui.open("jobs?queue=mail");
@@ -258,19 +258,27 @@ test("jobs can be filtered, searched and paged through", async ({ ui, site, page
     await page.reload();
     await expect(ui.main).toContainText("Searched 2 jobs and found 1.");
     await page.goBack();
-    await expect(ui.main.getByLabel("Search jobs")).toHaveValue(id);
+    await expect(ui.link(`Remove text:${id}`)).toBeVisible();
 });
 
 test("a partial search says how much it covered, and can be continued", async ({ ui, site }) => {
-    // A search also stops when its page is full, which does not depend on the machine's speed.
-    site.push(...copies(60, { name: "needle" }));
+    site.push(...copies(3, { name: "needle" }));
+    // The first request finds one job, and takes all the time that the page gives a search.
+    await ui.page.route(
+        "**/api/jobs?*",
+        async (route) => {
+            await new Promise((resolve) => setTimeout(resolve, 3100));
+            await route.continue({ url: route.request().url().replace("limit=50", "limit=1") });
+        },
+        { times: 1 },
+    );
 
     await ui.open("jobs?search=needle");
-    await expect(ui.main).toContainText(/Partial results\. This page covers [1-5]\d jobs\./);
+    await expect(ui.main).toContainText(/Partial results\..*Searched 1 job and found 1\./);
     await ui.expectAccessible("a partial search");
     await ui.link("Continue search").click();
     await expect(ui.link("First page")).toBeVisible();
-    await expect(ui.link("needle").first()).toBeVisible();
+    await expect(ui.jobRows()).toHaveCount(2);
 });
 
 test("every failed attempt shows its stack trace", async ({ ui, site }) => {
@@ -295,6 +303,9 @@ test("a queue can be paused, resumed, limited and cleared", async ({ ui, site })
     site.push(...copies(3, { name: "send", queue: "mail" }), { name: "index" });
     await ui.open("queues");
     await ui.button("Pause", ui.row("mail")).click();
+    await ui.dialog.getByLabel("Note").fill("the relay is down");
+    await ui.confirm("Pause");
+    await expect(ui.row("mail")).toContainText(/Set by .*127.0.0.1.*: the relay is down/);
     await site.expectQueue("mail", { paused: true });
     await ui.main.getByLabel("Search queues").fill("mai");
     await ui.button("Search").click();
@@ -316,7 +327,9 @@ test("a queue can be paused, resumed, limited and cleared", async ({ ui, site })
     await ui.button("Save limit", ui.dialog).click();
     await expect(ui.dialog.getByRole("alert")).toContainText("*shop");
     await ui.dialog.getByLabel("Group").fill("shop:*");
+    await ui.dialog.getByLabel("Note").fill("their quota");
     await ui.confirm("Save limit");
+    await expect(ui.row("shop:*")).toContainText(/Set by .*: their quota/);
     await site.expectOnly("limits", { queue: "mail", group: "shop:*", rate: 10, per: 60 });
     await ui.button("Remove", ui.row("shop:*")).click();
     await ui.confirm("Remove limit");
@@ -364,6 +377,7 @@ test("a flow is drawn, and can be retried or cancelled", async ({ ui, site }) =>
 
     await ui.open("flows");
     await ui.link("fetch").click();
+    await expect(ui.main).toContainText("Progress 33.3%");
     const graph = ui.main.getByRole("group", { name: "Flow graph" });
     await expect(graph.locator(".edge")).toHaveCount(2);
     await ui.link("us: fetch, dead", graph).click();
@@ -377,6 +391,87 @@ test("a flow is drawn, and can be retried or cancelled", async ({ ui, site }) =>
     await ui.button("Cancel flow").click();
     await ui.confirm("Cancel flow");
     await site.expectState(waiting, "cancelled");
+});
+
+test("a kept job runs again as a new job that links to it", async ({ ui, site }) => {
+    const [kept, summarized] = site.push(
+        { name: "render", track: true, payload: { result: "first" } },
+        { name: "index" },
+    );
+    site.startWorker("default");
+    await site.expectQueue("default", { backlog: 0 });
+
+    await ui.open(`jobs/${kept}`);
+    await ui.button("Run again").click();
+    await ui.dialog.getByLabel("Arguments").fill('{"result": "second"}');
+    await ui.confirm("Push new job");
+    await expect(ui.card("Result")).toContainText("second");
+    await ui.link("View earlier job").click();
+    await expect(ui.card("Result")).toContainText("first");
+
+    await ui.open(`jobs/${summarized}`);
+    await expect(ui.heading()).toHaveText("index");
+    await ui.button("Run again").click();
+    await expect(ui.dialog).toContainText("keep_done");
+    await expect(ui.button("Push new job", ui.dialog)).toBeDisabled();
+});
+
+test("a dead job is retried with edited arguments", async ({ ui, site }) => {
+    const payload = { fail: "no such file", unless: "/missing", result: 7 };
+    const [id] = site.push({ name: "import", track: true, payload });
+    site.startWorker("default");
+    await site.expectState(id, "dead");
+
+    await ui.open(`jobs/${id}`);
+    await ui.button("Edit and retry").click();
+    const field = ui.dialog.getByLabel("Arguments");
+    const json = await field.inputValue();
+    await field.fill("{unless");
+    await ui.button("Retry", ui.dialog).click();
+    await expect(ui.dialog.getByRole("alert")).toContainText("JSON");
+    await ui.expectAccessible("editing arguments");
+    await field.fill(json.replace("/missing", "/"));
+    await ui.confirm("Retry");
+    await site.expectJob(id, { state: "done", result: 7 });
+    await expect(ui.card("Timeline")).toContainText(/Attempt 2.*Edited.*unless.*Attempt 1/s);
+});
+
+test("one job is moved, but not a member of a flow", async ({ ui, site }) => {
+    const [id] = site.push({ name: "remind", delay: 3600 });
+    await ui.open(`jobs/${id}`);
+    await ui.button("Move").click();
+    await ui.dialog.getByLabel("To queue").fill("slow");
+    await expect(ui.dialog).toContainText("No worker is known to serve it.");
+    await ui.confirm("Move 1 job");
+    await site.expectJob(id, { state: "delayed", queue: "slow" });
+
+    site.flow("batch", { name: "resize" });
+    await ui.open("jobs?name=resize");
+    await ui.button("Move all").click();
+    await ui.dialog.getByLabel("To queue").fill("slow");
+    await expect(ui.dialog).toContainText(/1 matching job will be skipped: .*flow/);
+    await expect(ui.button("Move 0 jobs", ui.dialog)).toBeDisabled();
+});
+
+test("a worker shows its failures, and can be paused and shut down", async ({ ui, site }) => {
+    site.push({ name: "send", payload: { fail: "refused" } });
+    site.startWorker("default");
+    await site.expectQueue("default", { dead: 1 });
+    await ui.open("workers");
+    await ui.link("Failures").click();
+    await expect(ui.jobRows()).toContainText(["refused"]);
+
+    await ui.section("Workers").click();
+    await expect(ui.heading()).toHaveText("Workers");
+    await ui.button("Pause worker").click();
+    await ui.confirm("Pause");
+    await site.expectOnly("workers", { state: "paused" });
+    await ui.button("Resume worker", ui.row("Paused")).click();
+    await site.expectOnly("workers", { state: "running" });
+
+    await ui.button("Shut down").click();
+    await ui.confirm("Shut down");
+    await ui.expectLoaded("No workers are running");
 });
 
 test("doctor runs again on request", async ({ ui, site }) => {

@@ -27,10 +27,10 @@ test("the dashboard asks for the token until it gets the right one", async ({ ui
 test("read-only mode shows every screen but offers no action", async ({ ui, site }) => {
     const data = await populate(site);
     await site.serve("--read-only");
-    const enabled = ui.main.getByRole("button", { disabled: false });
+    const enabled = ui.main.getByRole("button", { disabled: false, name: /^(?!Search$)/ });
     await visitScreens(ui, data, async (screen) => {
         await expect(ui.main).toContainText("Read-only mode");
-        await expect(enabled.filter({ hasNotText: /Search|Run again/ }), screen).toHaveCount(0);
+        await expect(enabled, screen).toHaveText(screen === "doctor" ? ["Run again"] : []);
     });
 });
 
@@ -114,6 +114,7 @@ test("it works behind a proxy that removes a path prefix", async ({ ui, site }) 
     try {
         await ui.open("queues");
         await ui.button("Pause").click();
+        await ui.confirm("Pause");
         await site.expectQueue("default", { paused: true });
     } finally {
         proxy.close();
@@ -125,6 +126,7 @@ test("it works under --path-prefix, and reports a stopped server", async ({ ui, 
     await site.serve("--path-prefix=/admin/jobs");
     await page.goto(`${new URL("/admin/jobs", site.url)}#token=${TOKEN}`);
     await ui.button("Pause").click();
+    await ui.confirm("Pause");
     await site.expectQueue("default", { paused: true });
 
     await site.stopProcesses();

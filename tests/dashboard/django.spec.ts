@@ -36,8 +36,7 @@ test("Django shows the dashboard according to the user's permissions", async ({
     await ui.section("Jobs").click();
     await ui.link("user:7").click();
     await ui.expectLoaded("Searched 1 job and found 1.");
-    await ui.link(queue).click();
-    await expect(ui.button("Pause")).toBeDisabled();
+    await expect(ui.button("Pause tag")).toBeDisabled();
 
     await page.context().clearCookies();
     await ui.button("Sign in again").click();
@@ -45,7 +44,9 @@ test("Django shows the dashboard according to the user's permissions", async ({
     await page.goto(`${url}#/queues/${encodeURIComponent(queue)}`);
     expect(await statusOf("POST", `api/jobs/${id}/cancel`), "without a CSRF token").toBe(403);
     await ui.button("Pause").click();
+    await ui.confirm("Pause");
     await site.expectQueue(queue, { paused: true, ready: 1 });
+    await expect(ui.main).toContainText("Set by operator");
     await expect
         .poll(() => readFileSync(`${site.directory}/django.log`, "utf8"))
         .toMatch(/user='operator' status=200 POST api\/queues\/mail.*\/pause/);

@@ -1,4 +1,5 @@
-// Resolves ordinary incidents from the overview, each in at most three clicks.
+// Resolves ordinary incidents from the overview, each in at most four clicks.
+import { hostname } from "node:os";
 import { expect, test } from "./support/dashboard";
 import { copies } from "./support/site";
 
@@ -25,7 +26,7 @@ test("the job that uses the most memory is found and paused", async ({ ui, site 
     await expect(first).toContainText(/resize.*1\d\d(\.\d)? MiB/);
     await ui.button("Pause", first).click();
     await ui.confirm("Pause");
-    await expect(ui.main.getByLabel("Pauses")).toContainText("job resize");
+    await expect(ui.warnings()).toContainText("job resize");
 });
 
 test("a job type is paused during an outage, then resumed and retried", async ({ ui, site }) => {
@@ -36,11 +37,10 @@ test("a job type is paused during an outage, then resumed and retried", async ({
     await site.stopProcesses();
     await ui.open("");
 
-    await ui.link("Most failed").click();
     await ui.button("Pause", ui.row("order")).click();
-    await ui.dialog.getByLabel("Minutes").fill("30");
+    await ui.dialog.getByLabel("Duration").fill("30m");
     await ui.confirm("Pause");
-    await expect(ui.main.getByLabel("Pauses")).toContainText(/Resumes in \d\d min/);
+    await expect(ui.warnings()).toContainText(/Resumes in \d\d min/);
     await ui.expectAccessible("a pause");
     site.push(order);
     site.startWorker("default");
@@ -51,7 +51,7 @@ test("a job type is paused during an outage, then resumed and retried", async ({
     await ui.button("Resume and retry").click();
     await ui.confirm("Retry 2 jobs");
     await site.expectQueue("default", { backlog: 0, dead: 1 });
-    await expect(ui.main.getByLabel("Pauses")).toBeHidden();
+    await expect(ui.warnings()).toBeHidden();
 });
 
 for (const kind of ["group", "tag"]) {
@@ -100,26 +100,26 @@ test("the failures of a bad release are retried", async ({ ui, site }) => {
     await ui.open("");
 
     await ui.section("Dead jobs").click();
+    await expect(ui.heading()).toHaveText("Dead jobs");
     await ui.button("Retry", ui.row("no such column")).click();
     await ui.confirm("Retry 3 jobs");
     await site.expectQueue("default", { dead: 1, backlog: 0 });
 });
 
-test("a customer's job is found and explains itself", async ({ ui, site, page }) => {
+test("a customer's job is found and explains itself", async ({ ui, site }) => {
     const payload = { to: "ada@example.com", log: "trying the second server", fail: "refused" };
     site.push({ name: "send", payload }, { name: "send" });
     site.startWorker("default");
     await site.expectQueue("default", { dead: 1 });
     await ui.open("");
 
-    await ui.main.getByLabel("Search jobs").fill(payload.to);
-    await page.keyboard.press("Enter");
-    await ui.link("send", ui.row("refused")).click();
+    await ui.search(payload.to);
+    await ui.jobRows().getByText("refused").click();
     await expect(ui.card("Error")).toContainText("call_service");
     await expect(ui.card("Timeline")).toContainText(/CPU.*peak memory.*trying the second server/s);
 });
 
-test("one person's jobs are erased in all states", async ({ ui, site, page }) => {
+test("one person's jobs are erased in all states", async ({ ui, site }) => {
     const job = { name: "send", tags: ["user:4"] };
     const [cancelled] = site.push(
         ...copies(2, { ...job, delay: 3600 }),
@@ -135,8 +135,7 @@ test("one person's jobs are erased in all states", async ({ ui, site, page }) =>
     await site.stopProcesses();
     await ui.open("");
 
-    await ui.main.getByLabel("Tag").fill("user:4");
-    await page.keyboard.press("Enter");
+    await ui.search("tag:user:4");
     await ui.button("Delete all").click();
     await ui.confirm("Delete 6 jobs");
     await ui.expectLoaded("No jobs match");
@@ -152,7 +151,97 @@ test("a customer without a tag is found by an argument and paused", async ({ ui,
     await ui.expectAccessible("jobs with arguments");
     await ui.button("Pause argument").click();
     await ui.confirm("Pause");
-    await expect(ui.main.getByLabel("Pauses")).toContainText("arg customer=42");
+    await expect(ui.warnings()).toContainText("arg customer=42");
     site.startWorker("default");
     await site.expectQueue("default", { backlog: 2, blocked: 2 });
+});
+
+test("a bad release is named while its jobs are still retrying", async ({ ui, site }) => {
+    const job = { name: "send", payload: { fail: "no such column", unless: site.repairFile } };
+    site.push(...copies(3, { ...job, tries: 5, backoff: 3600 }), job, { ...job, delay: 3600 });
+    site.startWorker("default");
+    await site.expectQueue("default", { delayed: 4, dead: 1 });
+    site.repair();
+    await ui.open("");
+
+    await expect(ui.card("Failing now")).toContainText(/send.*no such column.*4 of 4/);
+    await ui.button("Retry now").click();
+    await ui.confirm("Retry 4 jobs");
+    await site.expectQueue("default", { backlog: 1, dead: 0 });
+
+    await ui.link("Charts of send").click();
+    await expect(ui.main.getByRole("img", { name: /^Attempts.*value is [1-4]/ })).toBeVisible();
+});
+
+test("a flood of untagged jobs is moved out of the way", async ({ ui, site }) => {
+    const job = (customer: number) => ({ name: "sync", payload: { customer } });
+    site.push(job(42), ...copies(30, job(4)));
+    await ui.open("");
+
+    await ui.link("customer=4", ui.card("Waiting in default")).click();
+    await ui.button("Move all").click();
+    await ui.dialog.getByLabel("To queue").fill("slow");
+    await ui.confirm("Move 30 jobs");
+    await site.expectQueue("default", { backlog: 1 });
+    await site.expectQueue("slow", { backlog: 30 });
+});
+
+test("the jobs of a misspelt queue are moved", async ({ ui, site }) => {
+    site.push(...copies(2, { name: "send", queue: "emials" }), { name: "send", queue: "emails" });
+    site.startWorker("emails");
+    await ui.open("");
+    await expect(ui.row("emails")).toContainText("Active");
+    await expect(ui.row("emials")).toContainText("No worker");
+
+    await ui.link("emials", ui.card("Queues")).click();
+    await ui.button("Move jobs").click();
+    await ui.dialog.getByLabel("To queue").fill("emails");
+    await ui.confirm("Move 2 jobs");
+    await ui.open("jobs?state=done&queue=emails");
+    await expect(ui.jobRows()).toHaveCount(3);
+});
+
+test("a bad host is paused, and its failures are retried", async ({ ui, site }) => {
+    site.push(...copies(2, { name: "pdf", payload: { fail: "disk full", unless: site.repairFile } }));
+    site.startWorker("default");
+    await site.expectQueue("default", { dead: 2 });
+    await ui.open("");
+
+    await ui.link(hostname(), ui.card("Failing now")).click();
+    await ui.button("Pause host and retry").click();
+    await ui.dialog.getByLabel("Note").fill("needs a new disk");
+    await ui.confirm("Retry 2 jobs");
+    await expect(ui.warnings()).toContainText("needs a new disk");
+    await site.expectOnly("workers", { state: "paused" });
+    await site.expectQueue("default", { ready: 2, dead: 0 });
+
+    site.repair();
+    await ui.button("Resume host").click();
+    await site.expectQueue("default", { backlog: 0, dead: 0 });
+});
+
+test("large payloads are found and deleted", async ({ ui, site }) => {
+    const large = { name: "newsletter", payload: { html: "x".repeat(200_000), customer: 7 } };
+    site.push(large, large, { name: "newsletter" });
+    await ui.open("");
+
+    await ui.link("Large payloads").click();
+    await expect(ui.jobRows()).toContainText(Array(2).fill(/customer=7.*200 kB/));
+    await ui.button("Delete all").click();
+    await ui.confirm("Delete 2 jobs");
+    await site.expectQueue("default", { backlog: 1 });
+});
+
+test("a customer's job is still found after thousands of others", async ({ ui, site }) => {
+    site.push({ name: "invoice", payload: { customer: 42 } }, ...copies(3000, { name: "index" }));
+    site.startWorker("default");
+    await site.expectQueue("default", { backlog: 0 });
+    await site.stopProcesses();
+    await ui.open("");
+
+    await ui.search("customer=42");
+    await expect(ui.main).toContainText(/history of done jobs reaches back to .* UTC/);
+    await ui.jobRows().getByText("Done").click();
+    await expect(ui.heading()).toHaveText("invoice");
+    await expect(ui.card("Timeline")).toContainText(hostname());
 });

@@ -39,6 +39,7 @@ test("hostile names, payloads and errors are shown as text", async ({ ui, site, 
     await ui.confirm("Save limit");
     await site.expectOnly("limits", { group: data.text("tenant"), concurrency: 7 });
     await ui.button("Pause").click();
+    await ui.confirm("Pause");
     await site.expectQueue(data.text("mail"), { paused: true });
     await ui.open(`jobs?search=${encodeURIComponent(data.text("remind"))}`);
     await expect(ui.link(data.text("remind"))).toBeVisible();

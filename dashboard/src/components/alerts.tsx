@@ -3,13 +3,15 @@ import { post } from "../lib/api";
 import { criteria } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link, queueLink } from "../lib/router";
-import type { Overview, Pause } from "../lib/types";
+import type { Overview, Pause, WorkerList } from "../lib/types";
 import { path } from "../lib/url";
 import { ActionButton } from "./action";
-import { BulkButton } from "./bulk-actions";
+import { BulkButton, failedJobs, MoveQueueButton } from "./bulk-actions";
 import { targetOf } from "./limits";
+import { SetBy } from "./set-by";
 import { Notice } from "./states";
 import { Time } from "./time";
+import { ResumeWorkerButton } from "./workers";
 
 const INTERVAL_MS = 10_000;
 const MAX_QUEUES = 10;
@@ -22,15 +24,39 @@ function PauseRow(pause: Pause) {
         <li class="row" key={criteria(filter)}>
             <p>
                 Paused in {queue}: <a href={link("jobs", filter)}>{criteria(targetOf(pause))}</a>
-                {until && [". Resumes ", <Time at={until} />]}
+                {until && [". Resumes ", <Time at={until} />]}. <SetBy {...pause} />
             </p>
             <ActionButton label="Resume" run={resume} />
             <BulkButton
                 label="Resume and retry"
                 verb="Retry"
-                filter={{ state: "dead", ...filter }}
+                filter={failedJobs(filter)}
                 before={resume}
             />
+        </li>
+    );
+}
+
+function WorkerPauseRow(pause: WorkerList["pauses"][number]) {
+    const { worker } = pause;
+    return (
+        <li class="row" key={worker}>
+            <p>
+                <a href={link("jobs", { worker })}>{worker}</a> is paused. <SetBy {...pause} />
+            </p>
+            <ResumeWorkerButton worker={worker} />
+        </li>
+    );
+}
+
+function UnservedRow(queue: string) {
+    return (
+        <li class="row" key={queue}>
+            <p>
+                No worker is taking jobs from <a href={queueLink(queue)}>{queue}</a>. Start one, or
+                move the jobs if the name is wrong.
+            </p>
+            <MoveQueueButton queue={queue} />
         </li>
     );
 }
@@ -38,24 +64,19 @@ function PauseRow(pause: Pause) {
 export function Alerts() {
     const { unserved = [], pauses = [] } =
         usePoll<Overview>("overview", {}, INTERVAL_MS).data ?? {};
+    const workers = usePoll<WorkerList>("workers", { limit: 1 }, INTERVAL_MS).data;
+    const rows = [
+        ...pauses.map(PauseRow),
+        ...(workers?.pauses ?? []).map(WorkerPauseRow),
+        ...unserved.slice(0, MAX_QUEUES).map(UnservedRow),
+    ];
+    if (rows.length === 0) return null;
     return (
-        <>
-            {pauses.length > 0 && (
-                <Notice tone="warning">
-                    <ul class="pauses" aria-label="Pauses" tabIndex={0}>
-                        {pauses.map(PauseRow)}
-                    </ul>
-                </Notice>
-            )}
-            {unserved.length > 0 && (
-                <Notice tone="warning" title="No worker is taking jobs from:">
-                    {unserved
-                        .slice(0, MAX_QUEUES)
-                        .map((queue, i) => [i > 0 && ", ", <a href={queueLink(queue)}>{queue}</a>])}
-                    {unserved.length > MAX_QUEUES && " and others"}. Start a worker for each queue,
-                    or check the queue's name.
-                </Notice>
-            )}
-        </>
+        <Notice tone="warning">
+            <ul class="alerts" aria-label="Warnings" tabIndex={0}>
+                {rows}
+                {unserved.length > MAX_QUEUES && <li>Other queues have no worker either.</li>}
+            </ul>
+        </Notice>
     );
 }

@@ -1,5 +1,5 @@
 // A job's named arguments. Each value links to the jobs that have it.
-import { link } from "../lib/router";
+import { filterLink } from "../lib/filter";
 import type { JobSummary } from "../lib/types";
 import { mask } from "./code";
 import { Properties } from "./page";
@@ -7,7 +7,7 @@ import { Properties } from "./page";
 /** A longer value has been cut, and selects no jobs. */
 const MAX_VALUE_BYTES = 128;
 const ARGUMENTS_PER_ROW = 4;
-const CHARACTERS_PER_ARGUMENT = 50;
+const CHARACTERS_PER_ARGUMENT = 36;
 
 type JobProps = { job: Pick<JobSummary, "arguments"> };
 
@@ -21,19 +21,10 @@ function isSelectable(value: unknown): boolean {
     return new TextEncoder().encode(textOf(value)).length <= MAX_VALUE_BYTES;
 }
 
-/** Returns the values of the filter `arg` that select the job. */
-export function argumentSelectors(job: JobProps["job"]): string[] {
-    return entriesOf({ job }).flatMap(([name, values]) =>
-        [...new Set([values].flat())]
-            .filter(isSelectable)
-            .map((value) => `${name}=${textOf(value)}`),
-    );
-}
-
 function Argument({ name, value, text }: { name: string; value: unknown; text: string }) {
     if (!isSelectable(value)) return <code>{text}</code>;
     return (
-        <a href={link("jobs", { arg: `${name}=${textOf(value)}` })}>
+        <a href={filterLink({ arg: `${name}=${textOf(value)}` })}>
             <code>{text}</code>
         </a>
     );

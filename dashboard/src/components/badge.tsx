@@ -15,6 +15,8 @@ const STATE_TONES: Record<string, Tone> = {
     ok: "success",
     blocked: "warning",
     paused: "warning",
+    stopping: "warning",
+    no_worker: "danger",
     unused: "info",
     retrying: "warning",
     held: "warning",
@@ -35,6 +37,9 @@ const STATE_TONES: Record<string, Tone> = {
     problem: "danger",
 };
 
+const LABELS: Record<string, string> = { ok: "OK", reserved: "Running" };
+
+export const stateLabel = (state: string) => LABELS[state] ?? label(state);
 export const toneOf = (state: string): Tone => STATE_TONES[state] ?? "neutral";
 
 export function Badge({ tone, children }: { tone: Tone; children: ComponentChildren }) {
@@ -42,5 +47,5 @@ export function Badge({ tone, children }: { tone: Tone; children: ComponentChild
 }
 
 export function StateBadge({ state }: { state: string }) {
-    return <Badge tone={toneOf(state)}>{state === "ok" ? "OK" : label(state)}</Badge>;
+    return <Badge tone={toneOf(state)}>{stateLabel(state)}</Badge>;
 }

@@ -1,7 +1,7 @@
 // A card with a time series chart, drawn by uPlot. The legend shows the values under the pointer.
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
-import { clock, NONE } from "../lib/format";
+import { clock, NONE, zonedClock } from "../lib/format";
 import { theme } from "../lib/theme";
 import type { Tone } from "./badge";
 import { Card } from "./page";
@@ -92,7 +92,7 @@ function Legend({ times, series, format, index }: ChartProps & { index: number |
     const time = index === null ? undefined : times[index];
     return (
         <ul class="row legend">
-            {time !== undefined && <li class="legend-time">{clock(time)}</li>}
+            {time !== undefined && <li class="legend-time">{zonedClock(time)}</li>}
             {series.map(({ label, tone, values }) => {
                 // The last interval may have just begun and have no value yet.
                 const value = index === null ? (values.at(-1) ?? values.at(-2)) : values[index];

@@ -3,7 +3,7 @@ import { Search } from "lucide-preact";
 import type { ComponentChildren, ComponentProps } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { ONCE, refreshAll, usePoll } from "../lib/poll";
-import { link, linkWith, navigate, route } from "../lib/router";
+import { linkWith, navigate, route } from "../lib/router";
 import type { QueueList } from "../lib/types";
 
 /** Prevents the browser from submitting the form, and returns the values of its fields. */
@@ -50,13 +50,35 @@ export function NumberField({ value, ...input }: NumberFieldProps) {
     return <InputField type="number" min={1} defaultValue={String(value ?? "")} {...input} />;
 }
 
+export const NoteField = ({ value }: { value?: string | null }) => (
+    <InputField
+        label="Note"
+        hint="Tells your colleagues why."
+        name="note"
+        defaultValue={value ?? ""}
+    />
+);
+
+export const PauseFields = () => (
+    <>
+        <InputField
+            label="Duration"
+            hint="Such as 30m, 2h or 1d. Leave it empty to resume by hand."
+            name="ttl"
+            pattern=".*[a-z]"
+            title="A number and a unit, such as 30m"
+            autocapitalize="none"
+        />
+        <NoteField />
+    </>
+);
+
 interface Filter {
     /** The URL parameter. */
     name: string;
     label: string;
     placeholder: string;
     suggestions?: string[];
-    pattern?: string;
 }
 
 function FilterInput({ label, suggestions, ...attributes }: Filter) {
@@ -97,10 +119,9 @@ export function useQueueFilter(): Filter {
     return { name: "queue", label: "Queue", placeholder: "All queues", suggestions };
 }
 
-/** `section` is the screen that shows the results, if that is not the current one. */
-export function Filters({ filters, section }: { filters: Filter[]; section?: string }) {
+export function Filters({ filters }: { filters: Filter[] }) {
     function submit(event: SubmitEvent) {
-        const href = section ? link(section, readForm(event)) : linkWith(readForm(event));
+        const href = linkWith(readForm(event));
         if (href === location.hash) refreshAll();
         else navigate(href);
     }
@@ -118,6 +139,18 @@ export function Filters({ filters, section }: { filters: Filter[]; section?: str
     );
 }
 
+/** Scrolls a row of links that is wider than a phone to its current link, when `key` changes. */
+export function useCurrentInView(key: string) {
+    const row = useRef<HTMLElement>(null);
+    useLayoutEffect(() => {
+        const current = row.current?.querySelector("[aria-current]")?.getBoundingClientRect();
+        if (current && (current.left < 0 || current.right > innerWidth)) {
+            row.current?.scrollBy(current.left + (current.width - innerWidth) / 2, 0);
+        }
+    }, [key]);
+    return row;
+}
+
 interface TabsProps {
     label: string;
     /** The URL parameter that the tabs set. */
@@ -125,19 +158,21 @@ interface TabsProps {
     /** Other parameters that change with the tab. */
     reset?: Record<string, null>;
     current: string;
-    tabs: { value: string; label: string }[];
+    tabs: { value: string; label: string; count?: string }[];
 }
 
 export function Tabs({ label, param, current, tabs, reset }: TabsProps) {
+    const hasCounts = tabs.some(({ count }) => count);
+    const nav = useCurrentInView(`${current},${hasCounts}`);
     return (
-        <nav class="segmented" aria-label={label}>
-            {tabs.map(({ value, label }) => (
+        <nav ref={nav} class="segmented" aria-label={label}>
+            {tabs.map(({ value, label, count }) => (
                 <a
                     key={value}
                     href={linkWith({ ...reset, [param]: value })}
                     aria-current={value === current || undefined}
                 >
-                    {label}
+                    {label} {count && <span class="count">{count}</span>}
                 </a>
             ))}
         </nav>

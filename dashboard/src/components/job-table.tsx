@@ -1,139 +1,164 @@
-// The table of jobs, and the descriptions of a job's state that other screens also use.
-import { Funnel } from "lucide-preact";
+// The table of jobs. A row opens its job, and each value in it filters the list.
+import { ChevronRight } from "lucide-preact";
 import type { ComponentChildren } from "preact";
-import { serverNow } from "../lib/api";
-import { duration, label, number } from "../lib/format";
-import { jobLink, link, queueLink } from "../lib/router";
-import type { JobSummary } from "../lib/types";
+import { useRef } from "preact/hooks";
+import { get } from "../lib/api";
+import { filterLink } from "../lib/filter";
+import { duration, plural, size, truncate } from "../lib/format";
+import { useShortcuts } from "../lib/keys";
+import { useResource } from "../lib/poll";
+import { jobLink, navigate } from "../lib/router";
+import type { JobSummary, WorkerList } from "../lib/types";
 import { ArgumentSummary } from "./arguments";
 import { StateBadge } from "./badge";
-import { Progress } from "./progress";
-import { Table, type Column } from "./table";
+import { errorText, explainState, JobProgress, shownState } from "./job-state";
+import { Name } from "./name";
 import { Tags } from "./tags";
-import { Time } from "./time";
+import { Time, useNow } from "./time";
+import { WorkerLinks } from "./workers";
 
-const BLOCKED_BY = {
-    group_concurrency: "its group's concurrency limit",
-    group_rate: "its group's rate limit",
-    name_concurrency: "its name's concurrency limit",
-    name_rate: "its name's rate limit",
-    tag_concurrency: "a tag's concurrency limit",
-    tag_rate: "a tag's rate limit",
-    arg_concurrency: "an argument's concurrency limit",
-    arg_rate: "an argument's rate limit",
-    queue_concurrency: "the queue's concurrency limit",
-    queue_rate: "the queue's rate limit",
-    ordered_retry: "the retry of an earlier job in its group",
-    ordered_held: "a paused or limited job ahead of it in its group",
-    paused: "a pause to end",
-    turn: "its turn",
-};
+const WORKERS_INTERVAL_MS = 5000;
+const UUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
 
-/** A wait without a timeout makes the job due in ten years, which is the longest delay. */
-const NO_TIMEOUT_MS = 5 * 365 * 86_400_000;
+/** Generated ids begin with the time, so their ends tell them apart. Commands accept those too. */
+const shortId = (id: string) => (UUID.test(id) ? id.slice(-8) : truncate(id, 16));
 
-const waitsWithoutTimeout = (job: JobSummary) =>
-    job.suspensions > 0 && Date.parse(job.available_at ?? "") - serverNow() > NO_TIMEOUT_MS;
-
-/** A cancelled job is stored as dead, but it has not failed. */
-export const shownState = (job: JobSummary) =>
-    job.reason === "cancelled" ? job.reason : job.state;
-
-/** Explains why a job is in its state. Returns null if the state needs no explanation. */
-export function explainState(job: JobSummary): ComponentChildren {
-    switch (shownState(job)) {
-        case "delayed":
-            if (waitsWithoutTimeout(job)) return "Waiting for a signal or child jobs";
-            return (
-                <>
-                    Due <Time at={job.available_at} />
-                </>
-            );
-        case "blocked":
-            return job.blocked_by && `Waiting for ${BLOCKED_BY[job.blocked_by]}`;
-        case "done":
-            return (
-                job.finished_at && (
-                    <>
-                        Finished <Time at={job.finished_at} /> in {duration(job.run_time)}
-                        {job.wait_time !== null && `, after waiting ${duration(job.wait_time)}`}
-                        {job.attempt > 1 && ` (attempt ${job.attempt})`}
-                    </>
-                )
-            );
-        case "dead":
-            if (job.reason === "undo_failed") return <StateBadge state={job.reason} />;
-            return job.reason && label(job.reason);
-        default:
-            return null;
+/** Maps the ids of running jobs to their starts, which only the workers' heartbeats have. */
+function useStartTimes(jobs: JobSummary[]) {
+    const isNeeded = jobs.some(({ state }) => state === "reserved");
+    async function load() {
+        const workers = isNeeded ? (await get<WorkerList>("workers", { limit: 200 })).workers : [];
+        return new Map(workers.flatMap(({ jobs }) => jobs).map((job) => [job.id, job.started_at]));
     }
+    return useResource(String(isNeeded), load, WORKERS_INTERVAL_MS).data;
 }
 
-export function errorText(errorClass: string | null, message: string | null): string {
-    return [errorClass, message].filter(Boolean).join(": ");
+type RowProps = { job: JobSummary; startedAt?: string | null };
+
+function RunTime({ startedAt }: Pick<RowProps, "startedAt">) {
+    const now = useNow();
+    if (!startedAt) return <>Start not reported yet</>;
+    return <>For {duration(Math.max(0, Math.floor((now - Date.parse(startedAt)) / 1000)))}</>;
 }
 
-export function JobProgress({ progress }: { progress: NonNullable<JobSummary["progress"]> }) {
+function Status({ job, startedAt }: RowProps) {
+    const isRunning = job.state === "reserved";
+    const failures = job.state === "dead" || job.state === "done" ? 0 : job.attempt - 1;
     return (
         <>
-            <Progress label="Job progress" total={100} parts={{ accent: progress.percent }} />
-            <div class="detail">
-                {number(progress.percent)}%{progress.note && ` · ${progress.note}`}
-            </div>
+            <StateBadge state={shownState(job)} />{" "}
+            {isRunning ? <RunTime startedAt={startedAt} /> : explainState(job)}
+            {failures > 0 && <span class="muted"> · {plural(failures, "failed attempt")}</span>}
+            {job.worker && [<span class="muted"> · </span>, <WorkerLinks id={job.worker} />]}
+            {isRunning && job.progress && <JobProgress progress={job.progress} />}
+            {job.last_error && (
+                <div class="detail error">
+                    {errorText(job.last_error.class, job.last_error.message)}
+                </div>
+            )}
         </>
     );
 }
 
-function details(job: JobSummary): ComponentChildren {
-    if (job.state === "reserved" && job.progress) return <JobProgress progress={job.progress} />;
-    const explanation = explainState(job);
-    const error = job.last_error && errorText(job.last_error.class, job.last_error.message);
-    return (
-        <>
-            {explanation}
-            {error && <div class="detail">{error}</div>}
-        </>
-    );
-}
+function Row({ job, startedAt, checkbox }: RowProps & { checkbox: ComponentChildren }) {
+    const { id, display_name: name, queue, group } = job;
 
-const COLUMNS: Column<JobSummary>[] = [
-    {
-        title: "Job",
-        kind: "text",
-        cell: (job) => (
-            <>
-                <a href={jobLink(job.id)}>{job.display_name || "(no name)"}</a>{" "}
-                <a href={link("jobs", { name: job.display_name })} title="All jobs with this name">
-                    <Funnel />
+    function open({ target }: MouseEvent) {
+        const isControl = (target as Element).closest("a, .job-select");
+        if (!isControl && !getSelection()?.toString()) navigate(jobLink(id));
+    }
+
+    return (
+        <tr onClick={open}>
+            <td class="job-select">{checkbox}</td>
+            <td class="job-name">
+                <a href={filterLink({ name })} title="Show only this job type">
+                    <Name>{name || "(no name)"}</Name>
                 </a>
-                <code class="id">{job.id}</code>
                 <ArgumentSummary job={job} />
                 <Tags tags={job.tags} />
-            </>
-        ),
-    },
-    { title: "State", cell: (job) => <StateBadge state={shownState(job)} /> },
-    {
-        title: "Queue",
-        cell: (job) => (
-            <div class="name">
-                <div>
-                    <a href={queueLink(job.queue)}>{job.queue}</a>
-                </div>
-                {job.group && (
-                    <a class="detail" href={link("jobs", { group: job.group })}>
-                        {job.group}
+            </td>
+            <td class="job-status">
+                <Status job={job} startedAt={startedAt} />
+            </td>
+            <td class="job-queue">
+                <a href={filterLink({ queue })} title="Show only this queue">
+                    <Name>{queue}</Name>
+                </a>
+                {group && (
+                    <a class="detail" href={filterLink({ group })} title="Show only this group">
+                        <Name>{group}</Name>
                     </a>
                 )}
-            </div>
-        ),
-    },
-    { title: "Enqueued", cell: (job) => <Time at={job.enqueued_at} /> },
-    { title: "Details", kind: "text", cell: details },
-];
+            </td>
+            <td class="job-size">{size(job.payload_size)}</td>
+            <td class="job-time">
+                <Time at={job.enqueued_at} />
+            </td>
+            <td class="job-open">
+                <a href={jobLink(id)} aria-label={`Open job ${id}`} title={id}>
+                    <code>{shortId(id)}</code>
+                    <ChevronRight />
+                </a>
+            </td>
+        </tr>
+    );
+}
 
-export function JobTable({ jobs, empty }: { jobs: JobSummary[]; empty: ComponentChildren }) {
+interface JobTableProps {
+    jobs: JobSummary[];
+    selected: JobSummary[];
+    onSelect: (jobs: JobSummary[]) => void;
+}
+
+export function JobTable({ jobs, selected, onSelect }: JobTableProps) {
+    const body = useRef<HTMLTableSectionElement>(null);
+    const startTimes = useStartTimes(jobs);
+    const rows = () => [...body.current!.rows];
+    const focusedIndex = () => rows().findIndex((row) => row.contains(document.activeElement));
+    const focusRow = (index: number) =>
+        rows()[index]?.querySelector<HTMLElement>(".job-open a")?.focus();
+    const toggle = (toggled?: JobSummary) =>
+        onSelect(jobs.filter((job) => selected.includes(job) !== (job === toggled)));
+
+    useShortcuts({
+        j: () => focusRow(focusedIndex() + 1),
+        k: () => focusRow(focusedIndex() - 1),
+        x: () => toggle(jobs[focusedIndex()]),
+        Escape: () => onSelect([]),
+    });
+
     return (
-        <Table label="Jobs" columns={COLUMNS} rows={jobs} rowKey={(job) => job.id} empty={empty} />
+        <div class="table-scroll">
+            <table class="jobs" aria-label="Jobs">
+                <thead>
+                    <tr>
+                        <td />
+                        {["Job", "Status", "Queue", "Size", "Enqueued", "Id"].map((title) => (
+                            <th scope="col">{title}</th>
+                        ))}
+                    </tr>
+                </thead>
+                <tbody ref={body}>
+                    {jobs.map((job) => (
+                        <Row
+                            key={job.id}
+                            job={job}
+                            startedAt={startTimes?.get(job.id)}
+                            checkbox={
+                                <label class="checkbox">
+                                    <input
+                                        type="checkbox"
+                                        aria-label={`Select job ${job.id}`}
+                                        checked={selected.includes(job)}
+                                        onChange={() => toggle(job)}
+                                    />
+                                </label>
+                            }
+                        />
+                    ))}
+                </tbody>
+            </table>
+        </div>
     );
 }

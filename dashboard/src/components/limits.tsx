@@ -7,8 +7,9 @@ import { path, type Params } from "../lib/url";
 import { DialogButton } from "./action";
 import { StateBadge } from "./badge";
 import { Dialog } from "./dialog";
-import { Field, InputField, NumberField } from "./form";
+import { Field, InputField, NoteField, NumberField, PauseFields } from "./form";
 import { Card } from "./page";
+import { SetBy } from "./set-by";
 import { Empty } from "./states";
 import { Pager, Table, type Column } from "./table";
 
@@ -30,8 +31,8 @@ const postToQueues = (queues: string[], action: string, params: Params) =>
     Promise.all(queues.map((queue) => post(path`queues/${queue}/${action}`, params)));
 
 export function PauseButton({ queues, target, label = "Pause" }: TargetProps & { label?: string }) {
-    async function pause({ minutes }: Record<string, string>) {
-        await postToQueues(queues, "pause", { ...target, ttl: minutes && Number(minutes) * 60 });
+    async function pause(values: Record<string, string>) {
+        await postToQueues(queues, "pause", { ...target, ...values });
         return `Paused ${describe(target)}.`;
     }
     const dialog = (
@@ -39,7 +40,7 @@ export function PauseButton({ queues, target, label = "Pause" }: TargetProps & {
             <p>
                 These jobs will wait in <strong>{queues.join(", ")}</strong>. Running jobs continue.
             </p>
-            <NumberField name="minutes" label="Minutes" hint="Leave it empty to resume by hand." />
+            <PauseFields />
         </Dialog>
     );
     return criteria(target) ? <DialogButton label={label} dialog={dialog} /> : null;
@@ -104,6 +105,7 @@ export function LimitDialog({ queues, limit }: { queues: string[]; limit?: Parti
                     )}
                 </Field>
             </div>
+            <NoteField value={limit?.note} />
         </Dialog>
     );
 }
@@ -141,6 +143,9 @@ const COLUMNS: Column<Limit>[] = [
             <>
                 <strong>{describe(limit)}</strong>{" "}
                 {limit.unreadable && <StateBadge state="unreadable" />}
+                <div class="detail">
+                    <SetBy {...limit} />
+                </div>
             </>
         ),
     },

@@ -3,6 +3,7 @@ import { ChevronLeft } from "lucide-preact";
 import { Fragment, type ComponentChildren } from "preact";
 import { useEffect, useId } from "preact/hooks";
 import type { Tone } from "./badge";
+import { Name } from "./name";
 
 interface PageHeaderProps {
     title: string;
@@ -28,7 +29,9 @@ export function PageHeader({ title, badge, subtitle, back, children }: PageHeade
                     </a>
                 )}
                 <div class="row">
-                    <h1>{title}</h1>
+                    <h1>
+                        <Name>{title}</Name>
+                    </h1>
                     {badge}
                 </div>
                 {subtitle && <p class="subtitle">{subtitle}</p>}

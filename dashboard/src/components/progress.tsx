@@ -6,20 +6,20 @@ import type { Tone } from "./badge";
 interface ProgressProps {
     label: string;
     total: number;
-    /** The size of the part with each tone, from left to right. */
+    /** The size of the part with each tone, from left to right. Only the first is progress. */
     parts: Partial<Record<Tone, number>>;
 }
 
 export function Progress({ label, total, parts }: ProgressProps) {
     const share = (value: number) => (total > 0 ? Math.min(100, (100 * value) / total) : 0);
-    const sum = Object.values(parts).reduce((result, value) => result + value, 0);
+    const [progress = 0] = Object.values(parts);
     // Preact sets a style object through the DOM, which the Content Security Policy permits.
     return (
         <div
             class="progress"
             role="progressbar"
             aria-label={label}
-            aria-valuenow={Math.round(share(sum))}
+            aria-valuenow={Math.round(share(progress))}
         >
             {Object.entries(parts).map(([tone, value]) => (
                 <div class={`tone-${tone}`} style={{ width: `${share(value)}%` }} />

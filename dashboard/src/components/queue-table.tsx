@@ -1,20 +1,29 @@
 // The table of queues, and the parts of it that a queue's own screen also uses.
-import { Layers } from "lucide-preact";
+import { Layers, Pause, Play } from "lucide-preact";
 import { post, type ApiError } from "../lib/api";
-import { duration, label } from "../lib/format";
+import { duration } from "../lib/format";
 import { link, queueLink } from "../lib/router";
 import type { Queue, QueueList, QueueSummary } from "../lib/types";
 import { path } from "../lib/url";
-import { PauseToggle } from "./action";
-import { StateBadge } from "./badge";
+import { ActionButton, DialogButton } from "./action";
+import { StateBadge, stateLabel } from "./badge";
 import { Dialog, openDialog } from "./dialog";
+import { PauseFields } from "./form";
+import { Name } from "./name";
+import { SetBy } from "./set-by";
 import { Empty, Loading } from "./states";
 import { Count, Table, type Column } from "./table";
 
-export function QueueBadge({ queue }: { queue: Queue | QueueSummary }) {
-    const isFull = queue.capacity !== null && queue.backlog >= queue.capacity;
-    return <StateBadge state={queue.paused ? "paused" : isFull ? "full" : "active"} />;
+function statusOf({ paused, served, capacity, backlog }: Queue | QueueSummary) {
+    if (paused) return "paused";
+    if (capacity !== null && backlog >= capacity) return "full";
+    if (served) return "active";
+    return served === false && backlog > 0 ? "no_worker" : "idle";
 }
+
+export const QueueBadge = ({ queue }: { queue: Queue | QueueSummary }) => (
+    <StateBadge state={statusOf(queue)} />
+);
 
 function ResumeAllDialog({ queue }: { queue: string }) {
     const resume = () =>
@@ -27,22 +36,33 @@ function ResumeAllDialog({ queue }: { queue: string }) {
 }
 
 export function PauseQueueButton({ queue: { queue, paused } }: { queue: Queue | QueueSummary }) {
-    async function toggle() {
+    const pause = (values: Record<string, string>) =>
+        post(path`queues/${queue}/pause`, values).then(() => `Paused the queue ${queue}.`);
+
+    async function resume() {
         try {
-            await post(path`queues/${queue}/${paused ? "resume" : "pause"}`);
+            await post(path`queues/${queue}/resume`);
         } catch (error) {
             if ((error as ApiError).code !== "conflict") throw error;
             openDialog(<ResumeAllDialog queue={queue} />);
             return null;
         }
-        return `${paused ? "Resumed" : "Paused"} the queue ${queue}.`;
+        return `Resumed the queue ${queue}.`;
     }
-    return <PauseToggle paused={paused} run={toggle} />;
+
+    if (paused) return <ActionButton label="Resume" icon={Play} run={resume} />;
+    const dialog = (
+        <Dialog title={`Pause the queue ${queue}?`} submitLabel="Pause" onSubmit={pause}>
+            <p>Running jobs continue, and pushes are still accepted.</p>
+            <PauseFields />
+        </Dialog>
+    );
+    return <DialogButton label="Pause" icon={Pause} dialog={dialog} />;
 }
 
 function stateColumn(state: "ready" | "delayed" | "blocked" | "reserved"): Column<QueueSummary> {
     return {
-        title: label(state),
+        title: stateLabel(state),
         kind: "number",
         cell: (row) => (
             <Count value={row[state]} href={link("jobs", { queue: row.queue, state })} />
@@ -51,7 +71,22 @@ function stateColumn(state: "ready" | "delayed" | "blocked" | "reserved"): Colum
 }
 
 const COLUMNS: Column<QueueSummary>[] = [
-    { title: "Queue", kind: "text", cell: ({ queue }) => <a href={queueLink(queue)}>{queue}</a> },
+    {
+        title: "Queue",
+        kind: "text",
+        cell: ({ queue, pause }) => (
+            <>
+                <a href={queueLink(queue)}>
+                    <Name>{queue}</Name>
+                </a>
+                {pause && (
+                    <div class="detail">
+                        <SetBy {...pause} />
+                    </div>
+                )}
+            </>
+        ),
+    },
     { title: "Status", cell: (row) => <QueueBadge queue={row} /> },
     ...(["ready", "delayed", "blocked", "reserved"] as const).map(stateColumn),
     {

@@ -18,6 +18,7 @@ import { serverInfo } from "../lib/api";
 import { link, route } from "../lib/router";
 import { application, signOut } from "../lib/session";
 import { chooseTheme, theme } from "../lib/theme";
+import { useCurrentInView } from "./form";
 
 const SECTIONS = [
     { section: "", label: "Overview", Icon: Gauge },
@@ -53,12 +54,13 @@ export function Brand() {
 
 export function Sidebar() {
     const info = serverInfo.value;
+    const nav = useCurrentInView(route.value.section);
     const sections = SECTIONS.filter(({ section }) => section !== "batches" || info?.batches);
     return (
         <header class="sidebar">
             <div class="sidebar-content">
                 <Brand />
-                <nav aria-label="Main">
+                <nav ref={nav} aria-label="Main">
                     {sections.map(({ section, label, Icon }) => (
                         <a
                             href={link(section)}

@@ -68,7 +68,7 @@ export function Loading() {
     );
 }
 
-function Failure({ error, notFound }: { error: ApiError; notFound?: string }) {
+function Failure({ error, notFound }: { error: ApiError; notFound?: ComponentChildren }) {
     // The shell shows the cause of an outage once for the whole screen.
     if (error.isOutage) {
         return (
@@ -93,7 +93,7 @@ function Failure({ error, notFound }: { error: ApiError; notFound?: string }) {
 interface LoadedProps<T> {
     resource: Resource<T>;
     /** Replaces the server's message if the resource does not exist. */
-    notFound?: string;
+    notFound?: ComponentChildren;
     children: (data: T) => ComponentChildren;
 }
 

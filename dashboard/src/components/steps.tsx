@@ -12,7 +12,7 @@ import { Badge, StateBadge, toneOf } from "./badge";
 import { Json } from "./code";
 import { Dialog } from "./dialog";
 import { InputField } from "./form";
-import { errorText } from "./job-table";
+import { errorText } from "./job-state";
 import { Card } from "./page";
 import { Pager } from "./table";
 import { Time, useNow } from "./time";

@@ -12,12 +12,14 @@ export function useNow(): number {
     return serverNow();
 }
 
-export function Time({ at }: { at: string | null | undefined }) {
+/** `withDate` shows the date, time and zone, which are otherwise only a tooltip. */
+export function Time({ at, withDate }: { at: string | null | undefined; withDate?: boolean }) {
     const now = useNow();
     if (!at) return <span class="muted">{NONE}</span>;
     return (
         <time dateTime={at} title={absolute(at)}>
             {relative(at, now)}
+            {withDate && ` · ${absolute(at)}`}
         </time>
     );
 }

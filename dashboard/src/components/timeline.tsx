@@ -1,12 +1,13 @@
 // The history of a job, newest first: its current state, its attempts, and when it was enqueued.
 import type { ComponentChildren } from "preact";
-import { bytes, duration, label, plural, secondsBetween } from "../lib/format";
+import { bytes, duration, plural, secondsBetween } from "../lib/format";
 import type { Attempt, Job } from "../lib/types";
-import { StateBadge, toneOf } from "./badge";
+import { StateBadge, stateLabel, toneOf } from "./badge";
 import { Code } from "./code";
 import { JobError } from "./job-error";
-import { explainState } from "./job-table";
+import { explainState } from "./job-state";
 import { Time } from "./time";
+import { WorkerLinks } from "./workers";
 
 /** The store keeps this many attempts. If the history is full, earlier ones may be missing. */
 const MAX_HISTORY = 10;
@@ -23,7 +24,7 @@ function Entry({ state, title, at, children }: EntryProps) {
         <li class={`tone-${toneOf(state)}`}>
             <div class="row">
                 {title}
-                {at && <Time at={at} />}
+                {at && <Time at={at} withDate />}
             </div>
             {children}
         </li>
@@ -40,6 +41,13 @@ type AttemptProps = { attempt: Attempt; title: string; error: Job["last_error"] 
 function AttemptEntry({ attempt, title, error }: AttemptProps) {
     const { started, ended, worker, shared, cpu_time, peak_memory } = attempt;
     const outcome = attempt.outcome ?? "unknown";
+    if (outcome === "edited") {
+        return (
+            <Entry state={outcome} at={ended ?? started} title={<h3>Edited</h3>}>
+                <p class="muted">{attempt.message}</p>
+            </Entry>
+        );
+    }
     return (
         <Entry
             state={outcome}
@@ -53,7 +61,7 @@ function AttemptEntry({ attempt, title, error }: AttemptProps) {
         >
             <p class="muted">
                 Ran{started && ended && ` for ${duration(secondsBetween(started, ended))}`}
-                {worker && [" on ", <code>{worker}</code>]}
+                {worker && [" on ", <WorkerLinks id={worker} />]}
                 {cpu_time !== null && ` · CPU ${duration(cpu_time)}`}
                 {peak_memory !== null && ` · peak memory ${bytes(peak_memory)}`}
             </p>
@@ -66,9 +74,9 @@ function AttemptEntry({ attempt, title, error }: AttemptProps) {
     );
 }
 
-/** A run that was released, or requeued by a shutdown, uses no try. */
+/** An edit, or a run that was released or requeued by a shutdown, uses no try. */
 function countsAsAttempt({ outcome }: Attempt) {
-    return outcome !== "released" && outcome !== "stopped";
+    return outcome !== "released" && outcome !== "stopped" && outcome !== "edited";
 }
 
 export function Timeline({ job }: { job: Job }) {
@@ -93,11 +101,11 @@ export function Timeline({ job }: { job: Job }) {
 
     return (
         <ol class="card-body timeline" aria-label="Attempts">
-            <Entry state={job.state} at={job.died_at} title={<h3>{label(job.state)}</h3>}>
+            <Entry state={job.state} at={job.died_at} title={<h3>{stateLabel(job.state)}</h3>}>
                 {explanation && <p class="muted">{explanation}</p>}
                 {job.state === "reserved" && job.reserved_by && (
                     <p class="muted">
-                        By <code>{job.reserved_by}</code>
+                        On <WorkerLinks id={job.reserved_by} />
                     </p>
                 )}
                 {error && errorIndex < 0 && <JobError {...error} />}

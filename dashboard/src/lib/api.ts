@@ -65,8 +65,8 @@ async function request<T>(method: string, url: string, json?: string): Promise<T
             body: json,
             redirect: application ? "manual" : "follow",
             cache: "no-store",
-            // An erasure is one request, which reads the whole store.
-            signal: url.startsWith("bulk/delete") ? null : AbortSignal.timeout(TIMEOUT_MS),
+            // One request of an erasure reads the whole store, and one of a move a whole queue.
+            signal: /^bulk\/(delete|move)/.test(url) ? null : AbortSignal.timeout(TIMEOUT_MS),
         });
     } catch {
         throw new ApiError("unreachable", "The server did not respond.");

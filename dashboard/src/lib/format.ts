@@ -56,14 +56,28 @@ export function relative(time: string, now: number): string {
 
 const dateAndTime = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "long" });
 const timeOfDay = new Intl.DateTimeFormat("en", { timeStyle: "short", hourCycle: "h23" });
+const zonedTimeOfDay = new Intl.DateTimeFormat("en", {
+    hour: "2-digit",
+    minute: "2-digit",
+    hourCycle: "h23",
+    timeZoneName: "short",
+});
 
 export const absolute = (time: string) => dateAndTime.format(new Date(time));
 export const clock = (epochSeconds: number) => timeOfDay.format(epochSeconds * 1000);
+export const zonedClock = (epochSeconds: number) => zonedTimeOfDay.format(epochSeconds * 1000);
 
 export function bytes(value: number | null | undefined): string {
     if (!value) return NONE;
     const mebibytes = value / 2 ** 20;
     return mebibytes < 1024 ? `${number(mebibytes)} MiB` : `${number(mebibytes / 1024)} GiB`;
+}
+
+/** The size of a payload, in the units of the filter `larger_than`: "312 B", "1.5 MB". */
+export function size(value: number | null): string {
+    if (!value) return NONE;
+    const exponent = Math.min(3, Math.floor(Math.log10(value) / 3));
+    return `${number(value / 1000 ** exponent)} ${["B", "kB", "MB", "GB"][exponent]}`;
 }
 
 /** Turns an identifier such as "attempts_exhausted" into "Attempts exhausted". */
@@ -82,7 +96,7 @@ export function criteria(filter: object): string {
         .flatMap(([name, value]) => {
             if (!value) return [];
             if (name === "key") return "the same error";
-            return `${name.replace("_", " ")} ${name.endsWith("_than") ? duration(Number(value)) : value}`;
+            return `${name.replace("_", " ")} ${value}`;
         })
         .join(", ");
 }

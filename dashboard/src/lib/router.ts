@@ -7,7 +7,7 @@ import { withQuery, type Params } from "./url";
 export interface Route {
     /** The first path segment, which is empty for the overview. */
     section: string;
-    /** The second path segment: a queue's name, or the id of a job or flow. */
+    /** The second path segment: the name of a queue or job type, or the id of a job or flow. */
     item: string;
     query: Record<string, string | undefined>;
 }
@@ -36,6 +36,7 @@ export function link(section: string, query: Params = {}): string {
 
 export const queueLink = (name: string) => link(`queues/${encodeURIComponent(name)}`);
 export const jobLink = (id: string) => link(`jobs/${encodeURIComponent(id)}`);
+export const jobTypeLink = (name: string) => link(`metrics/${encodeURIComponent(name)}`);
 export const flowLink = (id: string) => link(`flows/${encodeURIComponent(id)}`);
 
 /** Links to the current screen with changed parameters, at the first page unless `after` is given. */

@@ -4,6 +4,7 @@ import { StateBadge } from "../components/badge";
 import { BulkButton } from "../components/bulk-actions";
 import { Filters, Tabs, useQueueFilter } from "../components/form";
 import { PauseButton } from "../components/limits";
+import { Name } from "../components/name";
 import { PageHeader } from "../components/page";
 import { Empty, LoadedCard, Notice } from "../components/states";
 import { Count, Pager, Table, type Column } from "../components/table";
@@ -53,7 +54,9 @@ const COLUMNS: Column<DeadGroup>[] = [
         title: "Job",
         kind: "text",
         cell: (group) => (
-            <a href={link("jobs", filterOf(group))}>{group.display_name || "(no name)"}</a>
+            <a href={link("jobs", filterOf(group))}>
+                <Name>{group.display_name || "(no name)"}</Name>
+            </a>
         ),
     },
     {
@@ -66,7 +69,7 @@ const COLUMNS: Column<DeadGroup>[] = [
                         <StateBadge state={group.reason} /> {group.error_class}
                     </>
                 ) : (
-                    group.error_class || label(group.reason ?? "unknown")
+                    <Name>{group.error_class || label(group.reason ?? "unknown")}</Name>
                 )}
                 <div class="detail">{group.error_message}</div>
             </>

@@ -4,6 +4,7 @@ import { DialogButton } from "../components/action";
 import { StateBadge } from "../components/badge";
 import { Dialog } from "../components/dialog";
 import { FlowGraph } from "../components/flow-graph";
+import { Name } from "../components/name";
 import { Card, PageHeader, Stats, type Stat } from "../components/page";
 import { FlowProgress } from "../components/progress";
 import { Loaded, Notice } from "../components/states";
@@ -64,7 +65,7 @@ function CancelDialog({ flow }: { flow: Flow }) {
 
 function flowStats(flow: Flow): Stat[] {
     return [
-        { label: "Progress", value: percent(flow.progress / 100) },
+        { label: "Progress", value: percent(flow.total > 0 ? flow.done / flow.total : 1) },
         { label: "Members", value: compact(flow.total) },
         { label: "Done", value: compact(flow.done) },
         { label: "Pending", value: compact(flow.pending) },
@@ -79,7 +80,13 @@ const COLUMNS: Column<FlowMember>[] = [
         title: "Job",
         kind: "text",
         cell: ({ name, job_id }) =>
-            job_id ? <a href={jobLink(job_id)}>{name ?? job_id}</a> : (name ?? NONE),
+            job_id ? (
+                <a href={jobLink(job_id)}>
+                    <Name>{name ?? job_id}</Name>
+                </a>
+            ) : (
+                (name ?? NONE)
+            ),
     },
     { title: "State", cell: ({ state }) => <StateBadge state={state} /> },
     { title: "Run time", cell: ({ run_time }) => duration(run_time) },

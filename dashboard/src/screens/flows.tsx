@@ -2,6 +2,7 @@
 import { Workflow } from "lucide-preact";
 import { StateBadge } from "../components/badge";
 import { ListScreen, type Page } from "../components/list-screen";
+import { Name } from "../components/name";
 import { FlowProgress } from "../components/progress";
 import { Empty } from "../components/states";
 import type { Column } from "../components/table";
@@ -17,7 +18,9 @@ const COLUMNS: Column<Flow>[] = [
         kind: "text",
         cell: ({ id, name }) => (
             <>
-                <a href={flowLink(id)}>{name || "(no name)"}</a>
+                <a href={flowLink(id)}>
+                    <Name>{name || "(no name)"}</Name>
+                </a>
                 <code class="id">{id}</code>
             </>
         ),

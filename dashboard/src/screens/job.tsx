@@ -10,17 +10,21 @@ import {
     Trash2,
     Undo2,
 } from "lucide-preact";
-import { useMemo } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { ActionButton, DialogButton } from "../components/action";
 import { ArgumentList } from "../components/arguments";
 import { StateBadge } from "../components/badge";
 import { Json } from "../components/code";
 import { Dialog } from "../components/dialog";
+import { HistoryReach, useHistory } from "../components/history";
 import { JobError } from "../components/job-error";
-import { JobProgress, shownState } from "../components/job-table";
+import { JobProgress, shownState } from "../components/job-state";
 import { PauseButton } from "../components/limits";
+import { Name } from "../components/name";
 import { Card, PageHeader, Properties } from "../components/page";
 import { FlowProgress } from "../components/progress";
+import { EditButton, RerunButton } from "../components/rerun";
+import { SelectionButton } from "../components/selection";
 import { Empty, Loaded, Notice } from "../components/states";
 import {
     explainRunning,
@@ -40,12 +44,14 @@ import {
     WILL_BE_UNDONE,
 } from "../components/undo";
 import { post, serverInfo } from "../lib/api";
-import { plural } from "../lib/format";
+import { size } from "../lib/format";
 import { phpProperties } from "../lib/php";
-import { usePoll } from "../lib/poll";
+import { ONCE, usePoll } from "../lib/poll";
 import { flowLink, jobLink, link, navigate, queueLink, route } from "../lib/router";
 import type { Cancelled, Job, StepList, Undo } from "../lib/types";
 import { path } from "../lib/url";
+
+const INTERVAL_MS = 2000;
 
 type DialogProps = { job: Job; undo?: Undo | null };
 
@@ -175,6 +181,7 @@ function LiveActions({ job, steps }: JobProps) {
     return (
         <>
             {runNow}
+            {job.retrying && runNow && !job.edit_refusal && <EditButton job={job} />}
             <DialogButton
                 label="Send signal"
                 icon={Send}
@@ -220,6 +227,7 @@ function DeadActions({ job, steps }: JobProps) {
                 variant="primary"
                 run={retryJob(job, "Retried the job.")}
             />
+            <EditButton job={job} fresh={steps?.can_retry_fresh} />
             {steps?.can_retry_fresh && (
                 <DialogButton
                     label="Retry fresh"
@@ -240,7 +248,7 @@ function DeadActions({ job, steps }: JobProps) {
 }
 
 function Actions(props: JobProps) {
-    if (props.job.state === "done") return null;
+    if (props.job.state === "done") return <RerunButton job={props.job} />;
     return props.job.state === "dead" ? <DeadActions {...props} /> : <LiveActions {...props} />;
 }
 
@@ -319,7 +327,17 @@ function Details({ job }: { job: Job }) {
                         job.parent_id && <a href={jobLink(job.parent_id)}>View parent job</a>,
                     ],
                     ["Batch", batch && <a href={link(path`batches/${batch}`)}>View batch</a>],
-                    ["Handler", <a href={link("jobs", { name })}>{`${name}@${job.version}`}</a>],
+                    [
+                        "Rerun of",
+                        job.rerun_of && <a href={jobLink(job.rerun_of)}>View earlier job</a>,
+                    ],
+                    [
+                        "Job type",
+                        <a href={link("jobs", { name })}>
+                            <Name>{name}</Name>
+                        </a>,
+                    ],
+                    ["Version", job.version !== 1 && job.version],
                     ["Group", group && <a href={link("jobs", { queue, group })}>{group}</a>],
                     ["Tags", job.tags.length > 0 && <Tags tags={job.tags} />],
                     ["Unique key", job.unique],
@@ -330,7 +348,7 @@ function Details({ job }: { job: Job }) {
                     ["Releases", job.releases > 0 && job.releases],
                     ["Suspensions", job.suspensions > 0 && job.suspensions],
                     ["Expired leases", job.stalls > 0 && job.stalls],
-                    ["Payload size", job.payload_size > 0 && plural(job.payload_size, "byte")],
+                    ["Payload size", job.payload_size > 0 && size(job.payload_size)],
                     ["Enqueued", <Time at={job.enqueued_at} />],
                     ["Unblocked", job.blocked_until && <Time at={job.blocked_until} />],
                     ["Expires", job.kept_until && <Time at={job.kept_until} />],
@@ -340,9 +358,14 @@ function Details({ job }: { job: Job }) {
     );
 }
 
+/** Adapters set these for their own use. */
+const isInternal = (name: string) => name.startsWith("$") || name === "record_starts_from";
+
 /** The only list among the options is the tags, which the details show. */
 function MapCard({ title, map }: { title: string; map: object | null }) {
-    const entries = Object.entries(map ?? {}).filter(([, value]) => !Array.isArray(value));
+    const entries = Object.entries(map ?? {}).filter(
+        ([name, value]) => !isInternal(name) && !Array.isArray(value),
+    );
     if (entries.length === 0) return null;
     return (
         <Card title={title}>
@@ -404,14 +427,31 @@ function Body({ job, steps }: JobProps) {
     );
 }
 
+function NotFound() {
+    return (
+        <>
+            The job may have been deleted, or have finished too long ago.{" "}
+            <HistoryReach history={useHistory()} />
+        </>
+    );
+}
+
 export function JobScreen({ id }: { id: string }) {
-    const resource = usePoll<Job>(path`jobs/${id}`, {}, 2000);
+    const [doneId, setDoneId] = useState("");
+    // A done job no longer changes, and each request for it may read much of the history.
+    const intervalMs = doneId === id ? ONCE : INTERVAL_MS;
+    const resource = usePoll<Job>(path`jobs/${id}`, {}, intervalMs);
     const job = resource.data;
+    useEffect(() => setDoneId(job?.state === "done" ? id : ""), [job]);
     const list = usePoll<StepList>(
         path`jobs/${id}/steps`,
         { after: route.value.query.after, limit: STEPS_PER_PAGE },
-        2000,
+        intervalMs,
     );
+    // The address may have only a part of the id.
+    useEffect(() => {
+        if (job && job.id !== id) location.replace(jobLink(job.id));
+    }, [job?.id]);
     const steps = list.data?.total || list.data?.undo ? list.data : undefined;
     return (
         <>
@@ -426,6 +466,7 @@ export function JobScreen({ id }: { id: string }) {
             >
                 {/* What an action does depends on the undos, so it waits for the steps. */}
                 {job && (list.data || list.error) && <Actions job={job} steps={steps} />}
+                {job && <SelectionButton verb="Move" jobs={[job]} />}
                 {job && job.state !== "reserved" && (
                     <DialogButton
                         label="Delete"
@@ -435,10 +476,7 @@ export function JobScreen({ id }: { id: string }) {
                     />
                 )}
             </PageHeader>
-            <Loaded
-                resource={resource}
-                notFound="The job may have been deleted, or have finished some time ago. The last 1,000 completed jobs of each queue are shown for 24 hours."
-            >
+            <Loaded resource={resource} notFound={<NotFound />}>
                 {(data) => (
                     <>
                         {list.error?.status !== 404 && list.error && !list.error.isOutage && (

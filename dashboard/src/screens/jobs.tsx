@@ -1,138 +1,112 @@
-// Lists the jobs that match a filter, and acts on all of them.
-import { Inbox, SearchX } from "lucide-preact";
-import { DialogButton } from "../components/action";
-import { BulkButton } from "../components/bulk-actions";
-import { Filters, Tabs, useQueueFilter } from "../components/form";
+// Lists the jobs that match a filter, with their counts by state and what they have in common.
+import { ChartLine, Inbox, SearchX } from "lucide-preact";
+import { useState } from "preact/hooks";
+import { BreakdownColumns, describeBreakdown } from "../components/breakdown";
+import { Tabs } from "../components/form";
+import { HistoryReach, useHistory } from "../components/history";
 import { JobError } from "../components/job-error";
-import { JobTable } from "../components/job-table";
-import { LimitDialog, PauseButton } from "../components/limits";
+import { JobList } from "../components/job-list";
 import { Card, PageHeader } from "../components/page";
+import { SearchBox } from "../components/search";
 import { Empty, LoadedCard, Notice } from "../components/states";
 import { Pager } from "../components/table";
 import { Time } from "../components/time";
-import { get, serverInfo } from "../lib/api";
-import { criteria, label, plural } from "../lib/format";
+import { get } from "../lib/api";
+import { loadBreakdown, valuesOf } from "../lib/breakdown";
+import { isSearch, readFilter, tabOf, WAITING_TABS, type Filter } from "../lib/filter";
+import { compact, label, plural } from "../lib/format";
 import { ONCE, usePoll, useResource } from "../lib/poll";
-import { linkWith, route } from "../lib/router";
-import type { Job, JobList, JobSummary, NewestJobs } from "../lib/types";
+import { jobTypeLink, link, linkWith, route } from "../lib/router";
+import type { Breakdown, History, Job, JobPage, NewestJobs, Overview } from "../lib/types";
 import { path, type Params } from "../lib/url";
 
 const INTERVAL_MS = 5000;
+const BREAKDOWN_INTERVAL_MS = 15_000;
 const PAGE_SIZE = 50;
 const SEARCH_MS = 3000;
-const WAITING = ["waiting", "ready", "delayed", "retrying", "blocked"];
-const STATES = [...WAITING, "reserved", "done", "dead", "cancelled"];
-const TABS = [
-    { value: "", label: "All" },
-    ...STATES.map((value) => ({ value, label: label(value) })),
-];
+const MIN_BREAKDOWN_JOBS = 10;
+const STATE_TABS = ["", ...WAITING_TABS, "running", "done", "dead", "cancelled"];
 
-function NoJobs({ list, searching }: { list: JobList; searching: boolean }) {
-    const { state } = route.value.query;
-    if (!list.complete) return <Empty icon={SearchX} title="No matches so far" />;
-    if (searching) return <Empty icon={SearchX} title="No jobs match" />;
-    return (
-        <Empty icon={Inbox} title={state ? `No ${state} jobs` : "No jobs"}>
-            {state === "done" &&
-                "The last 1,000 completed jobs of each queue are listed for 24 hours."}
-        </Empty>
-    );
+/** A search is not repeated automatically, because it reads many jobs. */
+const intervalOf = (filter: Filter, intervalMs: number) => (isSearch(filter) ? ONCE : intervalMs);
+
+function useBreakdown(filter: Filter, isNeeded: boolean, isExhaustive: boolean) {
+    const durationMs = isExhaustive ? Infinity : isSearch(filter) ? SEARCH_MS : 0;
+    return useResource(
+        link("", { ...filter, isNeeded, isExhaustive }),
+        // Only the list can select by signal.
+        async (stopped) =>
+            isNeeded && !filter.signal ? loadBreakdown(filter, durationMs, stopped) : undefined,
+        isExhaustive ? ONCE : intervalOf(filter, BREAKDOWN_INTERVAL_MS),
+    ).data;
 }
 
-function Newest() {
-    const list = usePoll<NewestJobs>("newest", { queue: route.value.query.queue }, INTERVAL_MS);
-    return (
-        <>
-            {list.data?.complete === false && (
-                <Notice tone="info">
-                    Newer jobs may be waiting behind a long backlog. Use the search to find one.
-                </Notice>
-            )}
-            <LoadedCard resource={list}>
-                {({ jobs }) => (
-                    <>
-                        <JobTable jobs={jobs} empty={<Empty icon={Inbox} title="No jobs" />} />
-                        <Pager next={null}>
-                            {jobs.length > 0 && "The newest jobs. Choose a state to see more."}
-                        </Pager>
-                    </>
-                )}
-            </LoadedCard>
-        </>
-    );
+/** Maps each tab to its count, given the counts by state. Retrying jobs are among the waiting. */
+function countsOfTabs(states: Record<string, number | null | undefined>) {
+    const sum = (...names: string[]) =>
+        names.reduce((total, name) => total + (states[name] ?? 0), 0);
+    const waiting = sum("ready", "delayed", "blocked");
+    const counts = Object.fromEntries(STATE_TABS.map((tab) => [tab, sum(tab)]));
+    const all = waiting + sum("reserved", "done", "dead", "cancelled");
+    return Object.assign(counts, { "": all, waiting, running: sum("reserved") });
 }
 
-/** Returns the API's filter for the URL, which has ages in minutes. */
-function readFilter() {
-    const { state, queue, name, tag, arg, group, key, reason, search, signal, newer, older } =
-        route.value.query;
-    const ages = {
-        newer_than: newer && Number(newer) * 60,
-        older_than: older && Number(older) * 60,
-    };
-    const states = state === "cancelled" ? { state: "dead", reason: state } : { state, reason };
-    return { ...states, queue, name, tag, arg, group, key, search, signal, ...ages };
+interface StateTabsProps {
+    filter: Filter;
+    history?: History;
+    /** What a search has found in all states. */
+    matches?: Breakdown;
 }
 
-type Filter = ReturnType<typeof readFilter>;
-
-const isSearch = ({ state, reason, queue, ...rest }: Filter) => criteria(rest) !== "";
-
-/** A request examines a bounded number of jobs, so it may take several to fill a page. */
-async function loadPage(params: Params, stopped: AbortSignal) {
-    const deadline = performance.now() + SEARCH_MS;
-    let list = await get<JobList>("jobs", { ...params, limit: PAGE_SIZE });
-    while (
-        list.next &&
-        list.jobs.length < PAGE_SIZE &&
-        performance.now() < deadline &&
-        !stopped.aborted
-    ) {
-        const limit = PAGE_SIZE - list.jobs.length;
-        const part = await get<JobList>("jobs", { ...params, limit, after: list.next });
-        part.jobs.unshift(...list.jobs);
-        list = { ...part, scanned: list.scanned + part.scanned };
+function StateTabs({ filter, history, matches }: StateTabsProps) {
+    const overview = usePoll<Overview>("overview", { queue: filter.queue }, INTERVAL_MS).data;
+    let counts: Record<string, number> = {};
+    if (matches) {
+        const states = valuesOf(matches, "state").map(({ value, jobs }) => [value, jobs]);
+        counts = countsOfTabs(Object.fromEntries(states));
+    } else if (!isSearch(filter) && overview?.sampled_at && history) {
+        counts = countsOfTabs({ ...overview.totals, done: history.jobs });
     }
-    return list;
+
+    function format(count?: number) {
+        if (matches?.complete === false) return count ? `${compact(count)}+` : undefined;
+        return count === undefined ? undefined : compact(count);
+    }
+
+    return (
+        <Tabs
+            label="Job state"
+            param="state"
+            current={tabOf(filter)}
+            tabs={STATE_TABS.map((value) => ({
+                value,
+                label: label(value || "all"),
+                count: format(counts[value]),
+            }))}
+            reset={{ key: null, reason: null }}
+        />
+    );
 }
 
-const TARGET_NOUNS: Record<string, string> = { job: "job type", arg: "argument" };
+interface MostCommonProps {
+    breakdown: Breakdown;
+    filter: Filter;
+    onCountAll: () => void;
+}
 
-function Actions({ filter, jobs }: { filter: Filter; jobs: JobSummary[] }) {
-    const { state, name, group, tag, arg } = filter;
-    const queues = [...new Set(jobs.map((job) => job.queue))];
-    const targets = Object.entries({ job: name, group, tag, arg }).filter(
-        ([, value]) => value && jobs[0],
-    );
-    const orState = (fallback: string) => ({ ...filter, state: state || fallback });
+function MostCommon({ breakdown, filter, onCountAll }: MostCommonProps) {
+    // On a phone, it would push the jobs off the first screen.
+    const [isInitiallyOpen] = useState(() => matchMedia("(width >= 52rem)").matches);
     return (
-        <div class="row">
-            {targets.map(([kind, value]) => {
-                const [noun, target] = [TARGET_NOUNS[kind] ?? kind, { [kind]: value }];
-                return (
-                    <>
-                        <PauseButton label={`Pause ${noun}`} queues={queues} target={target} />
-                        <DialogButton
-                            label={`Limit ${noun}`}
-                            dialog={
-                                <LimitDialog
-                                    queues={queues}
-                                    limit={{ ...target, concurrency: 1 }}
-                                />
-                            }
-                        />
-                    </>
-                );
-            })}
-            {(!state || state === "dead") && <BulkButton verb="Retry" filter={orState("dead")} />}
-            {(state === "delayed" || state === "retrying") && (
-                <BulkButton label="Run all now" verb="Run" filter={filter} />
+        <details class="card most-common" open={isInitiallyOpen}>
+            <summary>{describeBreakdown(breakdown, `${tabOf(filter)} job`.trim())}</summary>
+            <BreakdownColumns breakdown={breakdown} filter={filter} />
+            {!breakdown.complete && (
+                <button class="button" onClick={onCountAll}>
+                    Count all
+                </button>
             )}
-            {(!state || WAITING.includes(state)) && (
-                <BulkButton verb="Cancel" filter={orState("waiting")} />
-            )}
-            <BulkButton verb={state === "reserved" ? "Stop" : "Delete"} filter={orState("any")} />
-        </div>
+        </details>
     );
 }
 
@@ -149,108 +123,147 @@ function SharedError({ id }: { id: string }) {
     );
 }
 
-function Listing({ filter }: { filter: Filter }) {
+type ListProps = { filter: Filter; queues: string[] };
+
+function Newest(props: ListProps) {
+    const list = usePoll<NewestJobs>("newest", { queue: props.filter.queue }, INTERVAL_MS);
+    const empty = <Empty icon={Inbox} title="No jobs" />;
+    return (
+        <LoadedCard resource={list}>
+            {({ jobs, complete }) => (
+                <>
+                    <JobList {...props} jobs={jobs} hasMore={false} empty={empty} />
+                    {jobs.length > 0 && (
+                        <Pager next={null}>
+                            The newest jobs{!complete && ", except those behind a long backlog"}.
+                            Choose a state to see more.
+                        </Pager>
+                    )}
+                </>
+            )}
+        </LoadedCard>
+    );
+}
+
+/** A request examines a bounded number of jobs, so it may take several to fill a page. */
+async function loadPage(params: Params, stopped: AbortSignal) {
+    const deadline = performance.now() + SEARCH_MS;
+    let list = await get<JobPage>("jobs", { ...params, limit: PAGE_SIZE });
+    while (
+        list.next &&
+        list.jobs.length < PAGE_SIZE &&
+        performance.now() < deadline &&
+        !stopped.aborted
+    ) {
+        const limit = PAGE_SIZE - list.jobs.length;
+        const part = await get<JobPage>("jobs", { ...params, limit, after: list.next });
+        part.jobs.unshift(...list.jobs);
+        list = { ...part, scanned: list.scanned + part.scanned };
+    }
+    return list;
+}
+
+function NoJobs({ page, filter }: { page: JobPage; filter: Filter }) {
+    if (!page.complete) return <Empty icon={SearchX} title="No matches so far" />;
+    if (isSearch(filter)) return <Empty icon={SearchX} title="No jobs match" />;
+    return <Empty icon={Inbox} title={`No ${tabOf(filter)} jobs`} />;
+}
+
+function Listing(props: ListProps) {
+    const { filter } = props;
     const { after } = route.value.query;
-    const searching = isSearch(filter);
-    // A search is not repeated automatically, because it reads many jobs.
     const list = useResource(
         linkWith({ after }),
         (stopped) => loadPage({ ...filter, after }, stopped),
-        searching ? ONCE : INTERVAL_MS,
+        intervalOf(filter, INTERVAL_MS),
     );
     const jobs = list.data?.jobs ?? [];
+    const isPartial = list.data?.complete === false && jobs.length < PAGE_SIZE;
 
     return (
         <>
-            {/* Only the list can select by signal. */}
-            {(jobs[0] || list.data?.next) && !filter.signal && (
-                <Actions filter={filter} jobs={jobs} />
-            )}
             {jobs[0] && filter.key && <SharedError id={jobs[0].id} />}
-            {searching && list.data?.complete === false && (
+            {isPartial && (
                 <Notice tone="info" title="Partial results.">
-                    This page covers {plural(list.data.scanned, "job")}. More jobs may match;
-                    continue the search below.
+                    More jobs may match. Continue the search below, or choose a state or a queue.
                 </Notice>
             )}
+            <LoadedCard resource={list}>
+                {(page) => (
+                    <>
+                        <JobList
+                            {...props}
+                            jobs={jobs}
+                            hasMore={!page.complete}
+                            empty={<NoJobs page={page} filter={filter} />}
+                        />
+                        <Pager
+                            next={page.next}
+                            nextLabel={isPartial ? "Continue search" : undefined}
+                        >
+                            {isSearch(filter) &&
+                                `Searched ${plural(page.scanned, "job")} and found ${jobs.length}.`}
+                        </Pager>
+                    </>
+                )}
+            </LoadedCard>
             {list.data?.sampled_at && (
                 <Notice tone="info">
                     This list skips the queues that had no such jobs{" "}
                     <Time at={list.data.sampled_at} />. Choose a queue to see all of its jobs.
                 </Notice>
             )}
-            <LoadedCard resource={list}>
-                {(data) => (
-                    <>
-                        <JobTable
-                            jobs={data.jobs}
-                            empty={<NoJobs list={data} searching={searching} />}
-                        />
-                        <Pager
-                            next={data.next}
-                            nextLabel={searching ? "Continue search" : undefined}
-                        >
-                            {searching &&
-                                `Searched ${plural(data.scanned, "job")} and found ${data.jobs.length}.`}
-                        </Pager>
-                    </>
-                )}
-            </LoadedCard>
         </>
     );
 }
 
-/** The fields that the overview also has. */
-export function searchFilters() {
-    const hidesPayloads = serverInfo.value?.hide_payloads;
-    const fields = hidesPayloads ? "tag or group" : "tag, group, error or payload";
-    const argument = {
-        name: "arg",
-        label: "Argument",
-        placeholder: "Argument: name=value",
-        pattern: "[^=]+=.+",
-    };
-    return [
-        {
-            name: "search",
-            label: "Search jobs",
-            placeholder: `Text in a job's id, name, ${fields}`,
-        },
-        ...(hidesPayloads ? [] : [argument]),
-        { name: "tag", label: "Tag", placeholder: "Exact tag" },
-        { name: "group", label: "Group", placeholder: "Exact group" },
-    ];
-}
-
-function ageFilter(name: string, label: string) {
-    return { name, label, placeholder: `${label} (minutes)`, pattern: "[0-9]+" };
-}
-
 export function JobsScreen() {
     const filter = readFilter();
-    const state = filter.reason === "cancelled" ? filter.reason : (filter.state ?? "");
-    const filters = [
-        ...searchFilters(),
-        { name: "name", label: "Job name", placeholder: "Exact name" },
-        useQueueFilter(),
-        ageFilter("newer", "Newer than"),
-        ageFilter("older", "Older than"),
-        { name: "signal", label: "Waiting for signal", placeholder: "Awaited signal, or *" },
-    ];
+    const address = linkWith({});
+    const [exhaustiveAddress, setExhaustiveAddress] = useState("");
+    const isExhaustive = exhaustiveAddress === address;
+    const isNarrowed = !!(filter.state || filter.reason || filter.key);
+    const allStates = { ...filter, state: null, reason: null, key: null };
+    const matches = useBreakdown(allStates, isSearch(allStates), isExhaustive);
+    const List = isNarrowed || isSearch(filter) ? Listing : Newest;
+    // Without a filter, the question is usually what fills the queues.
+    const counted = List === Newest ? { ...filter, state: "waiting" } : filter;
+    const countsAllStates = !isNarrowed && isSearch(filter);
+    const narrowed = useBreakdown(counted, !countsAllStates, isExhaustive);
+    const breakdown = countsAllStates ? matches : narrowed;
+    const history = useHistory(filter.queue);
+    const queues = breakdown ? valuesOf(breakdown, "queue").map(({ value }) => value) : [];
 
     return (
-        <>
-            <PageHeader title="Jobs" subtitle={criteria(filter)}>
-                <Tabs
-                    label="Job state"
-                    param="state"
-                    current={state}
-                    tabs={TABS}
-                    reset={{ key: null, reason: null }}
-                />
+        <div class="stack jobs-screen">
+            <PageHeader title="Jobs">
+                {filter.name && (
+                    <a class="button" href={jobTypeLink(filter.name)}>
+                        <ChartLine />
+                        Charts
+                    </a>
+                )}
             </PageHeader>
-            <Filters filters={filters} />
-            {state || isSearch(filter) ? <Listing filter={filter} /> : <Newest />}
-        </>
+            <SearchBox filter={filter} />
+            <StateTabs filter={filter} history={history} matches={matches} />
+            {isExhaustive && !breakdown && <Notice tone="info">Counting all jobs…</Notice>}
+            {breakdown && breakdown.jobs >= MIN_BREAKDOWN_JOBS && (
+                <MostCommon
+                    breakdown={breakdown}
+                    filter={counted}
+                    onCountAll={() => setExhaustiveAddress(address)}
+                />
+            )}
+            <List filter={filter} queues={queues} />
+            {(!filter.state || filter.state === "done") && (
+                <p class="muted">
+                    <HistoryReach history={history} />
+                </p>
+            )}
+            <p class="muted shortcuts">
+                <kbd>/</kbd> search · <kbd>j</kbd> <kbd>k</kbd> next and previous job ·{" "}
+                <kbd>Enter</kbd> open · <kbd>x</kbd> select · <kbd>Esc</kbd> clear the selection
+            </p>
+        </div>
     );
 }

@@ -3,12 +3,13 @@ import { Timer } from "lucide-preact";
 import { Filters, Tabs, useQueueFilter } from "../components/form";
 import { PauseButton } from "../components/limits";
 import { currentPeriod, failureRate, PeriodTabs } from "../components/metrics";
+import { Name } from "../components/name";
 import { PageHeader } from "../components/page";
 import { Empty, LoadedCard } from "../components/states";
 import { Count, Pager, Table, type Column } from "../components/table";
 import { bytes, duration, NONE, number, percent, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
-import { link, queueLink, route } from "../lib/router";
+import { jobTypeLink, queueLink, route } from "../lib/router";
 import type { NameList, NameMetrics } from "../lib/types";
 
 const INTERVAL_MS = 10_000;
@@ -26,19 +27,21 @@ function columns(span: number): Column<NameMetrics>[] {
         {
             title: "Job",
             kind: "text",
-            cell: ({ display_name: name, queue }) =>
+            cell: ({ display_name: name }) =>
                 name === null ? (
                     "(other names)"
                 ) : (
-                    <a href={link("jobs", { queue, name })}>{name}</a>
+                    <a href={jobTypeLink(name)}>
+                        <Name>{name}</Name>
+                    </a>
                 ),
         },
         {
             title: "Queue",
             cell: ({ queue }) => (
-                <div class="name">
-                    <a href={queueLink(queue)}>{queue}</a>
-                </div>
+                <a href={queueLink(queue)}>
+                    <Name>{queue}</Name>
+                </a>
             ),
         },
         { title: "Done", kind: "number", cell: (row) => <Count value={row.done} /> },

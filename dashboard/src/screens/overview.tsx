@@ -1,16 +1,16 @@
 // The first screen: totals and charts for all queues.
-import { BacklogCard, dueJobs } from "../components/backlog";
-import { Filters } from "../components/form";
+import { BacklogCard, dueJobs } from "../components/breakdown";
+import { FailingCard } from "../components/failing";
 import { MetricsCharts, periodStats, PeriodTabs, useOverview } from "../components/metrics";
 import { Card, PageHeader, Stats, type Stat } from "../components/page";
 import { QueueTable } from "../components/queue-table";
 import { SampleStatus } from "../components/sample";
+import { SearchBox } from "../components/search";
 import { Loaded, Loading } from "../components/states";
 import { compact, duration } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link } from "../lib/router";
 import type { Overview, QueueList, WorkerList } from "../lib/types";
-import { searchFilters } from "./jobs";
 import { RunningJobs } from "./workers";
 
 const JOBS_SHOWN = 5;
@@ -28,7 +28,7 @@ function currentStats({ totals }: Overview): Stat[] {
             label: "Backlog",
             value: compact(totals.backlog),
             note: oldest === null ? unready : `oldest ${duration(oldest)}`,
-            href: link("queues"),
+            href: link("jobs", { state: "waiting" }),
         },
         {
             label: "Dead jobs",
@@ -69,15 +69,16 @@ export function OverviewScreen() {
                 title="Overview"
                 badge={<SampleStatus sampledAt={overview.data?.sampled_at} />}
             >
-                <a class="button" href={link("metrics", { sort: "failed" })}>
-                    Most failed
-                </a>
                 <a class="button" href={link("metrics", { sort: "peak_memory" })}>
                     Most memory
                 </a>
+                <a class="button" href={link("jobs", { larger_than: "50kB" })}>
+                    Large payloads
+                </a>
                 <PeriodTabs />
             </PageHeader>
-            <Filters filters={searchFilters()} section="jobs" />
+            <SearchBox />
+            <FailingCard />
             <Loaded resource={overview}>
                 {(data) =>
                     data.sampled_at === null ? (

@@ -1,7 +1,9 @@
 // One queue: its counts, limits and charts, and the actions that change it.
 import { Gauge, Trash2 } from "lucide-preact";
 import { DialogButton } from "../components/action";
-import { BacklogCard } from "../components/backlog";
+import { stateLabel } from "../components/badge";
+import { BacklogCard } from "../components/breakdown";
+import { MoveQueueButton } from "../components/bulk-actions";
 import { Dialog } from "../components/dialog";
 import { NumberField } from "../components/form";
 import { LimitsCard } from "../components/limits";
@@ -9,9 +11,10 @@ import { MetricsCharts, PeriodTabs, useOverview } from "../components/metrics";
 import { PageHeader, Stats, type Stat } from "../components/page";
 import { PauseQueueButton, QueueBadge } from "../components/queue-table";
 import { SampleStatus } from "../components/sample";
+import { SetBy } from "../components/set-by";
 import { Loaded } from "../components/states";
 import { post } from "../lib/api";
-import { compact, duration, label, number, plural } from "../lib/format";
+import { compact, duration, number, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link } from "../lib/router";
 import type { Cleared, Queue } from "../lib/types";
@@ -75,7 +78,7 @@ function queueStats(queue: Queue): Stat[] {
         state: "ready" | "delayed" | "blocked" | "reserved" | "cancelled",
         note: string,
     ): Stat => ({
-        label: label(state),
+        label: stateLabel(state),
         value: compact(queue[state]),
         note,
         href: link("jobs", { queue: queue.queue, state }),
@@ -90,7 +93,7 @@ function queueStats(queue: Queue): Stat[] {
         stateStat("ready", oldest === null ? "waiting for a worker" : `oldest ${duration(oldest)}`),
         stateStat("delayed", "due later"),
         stateStat("blocked", "waiting for a limit or pause"),
-        stateStat("reserved", "held by workers"),
+        stateStat("reserved", "or prefetched by a worker"),
         {
             label: "Dead",
             value: compact(queue.dead),
@@ -125,12 +128,14 @@ export function QueueScreen({ name }: { name: string }) {
         <>
             <PageHeader
                 title={name}
+                subtitle={queue?.pause && <SetBy {...queue.pause} />}
                 back={{ label: "Queues", href: link("queues") }}
                 badge={queue && <QueueBadge queue={queue} />}
             >
                 {queue && (
                     <>
                         <PauseQueueButton queue={queue} />
+                        {waitingJobs(queue) > 0 && <MoveQueueButton queue={name} />}
                         <DialogButton
                             label="Set capacity"
                             icon={Gauge}

@@ -3,6 +3,7 @@ import { CalendarClock, Zap } from "lucide-preact";
 import { ActionButton, PauseToggle } from "../components/action";
 import { StateBadge } from "../components/badge";
 import { ListScreen, type Page } from "../components/list-screen";
+import { Name } from "../components/name";
 import { Empty } from "../components/states";
 import type { Column } from "../components/table";
 import { Time } from "../components/time";
@@ -84,7 +85,9 @@ const COLUMNS: Column<Schedule>[] = [
         kind: "text",
         cell: ({ name, job, queue }) => (
             <>
-                <strong>{name}</strong>
+                <strong>
+                    <Name>{name}</Name>
+                </strong>
                 <div class="detail">
                     Pushes {job} to {queue}
                 </div>

@@ -1,12 +1,15 @@
 // The live workers and the jobs that they are running.
 import { ServerOff } from "lucide-preact";
+import { StateBadge } from "../components/badge";
+import { Name } from "../components/name";
 import { PageHeader } from "../components/page";
 import { Empty, LoadedCard } from "../components/states";
 import { Count, Pager, Table, type Column } from "../components/table";
 import { Time } from "../components/time";
+import { PauseWorkerButton, ResumeWorkerButton, StopWorkerButton } from "../components/workers";
 import { bytes, NONE, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
-import { jobLink, queueLink, route } from "../lib/router";
+import { jobLink, link, queueLink, route } from "../lib/router";
 import type { Worker, WorkerList } from "../lib/types";
 
 export function RunningJobs({ jobs, reserved }: { jobs: Worker["jobs"]; reserved?: number }) {
@@ -16,7 +19,9 @@ export function RunningJobs({ jobs, reserved }: { jobs: Worker["jobs"]; reserved
         <ul class="lines">
             {jobs.map(({ id, name, started_at }) => (
                 <li key={id}>
-                    <a href={jobLink(id)}>{name ?? id}</a>
+                    <a href={jobLink(id)}>
+                        <Name>{name ?? id}</Name>
+                    </a>
                     {started_at && (
                         <span class="muted">
                             started <Time at={started_at} />
@@ -32,11 +37,20 @@ const COLUMNS: Column<Worker>[] = [
     {
         title: "Worker",
         kind: "text",
-        cell: ({ id, name, host, pid }) => (
+        cell: ({ id, name, host, pid, state }) => (
             <>
-                <strong>{name ?? host ?? "Manual consumer"}</strong>
+                <strong>
+                    <Name>{name ?? host ?? "Manual consumer"}</Name>
+                </strong>{" "}
+                {state !== "running" && <StateBadge state={state} />}
                 <div class="detail">{host && `${name ? `${host}, ` : ""}pid ${pid}`}</div>
-                <code class="id">{id}</code>
+                <a
+                    class="id"
+                    href={link("jobs", { worker: id })}
+                    title="Show the jobs of this worker"
+                >
+                    {id}
+                </a>
             </>
         ),
     },
@@ -47,7 +61,9 @@ const COLUMNS: Column<Worker>[] = [
             queues.map((queue, i) => (
                 <>
                     {i > 0 && ", "}
-                    <a href={queueLink(queue)}>{queue}</a>
+                    <a href={queueLink(queue)}>
+                        <Name>{queue}</Name>
+                    </a>
                 </>
             )),
     },
@@ -61,6 +77,29 @@ const COLUMNS: Column<Worker>[] = [
     { title: "Memory", kind: "number", cell: ({ memory }) => bytes(memory) },
     { title: "Started", cell: ({ started_at }) => <Time at={started_at} /> },
 ];
+
+function actionsColumn(pauses: WorkerList["pauses"]): Column<Worker> {
+    const pauseToggle = (worker: string) =>
+        pauses.some((pause) => pause.worker === worker) ? (
+            <ResumeWorkerButton worker={worker} />
+        ) : (
+            <PauseWorkerButton worker={worker} />
+        );
+    return {
+        title: "Actions",
+        kind: "actions",
+        cell: ({ id, host }) => (
+            <div class="button-grid">
+                <a class="button" href={link("jobs", { state: "dead", worker: id })}>
+                    Failures
+                </a>
+                {pauseToggle(id)}
+                <StopWorkerButton worker={id} />
+                {host && pauseToggle(host)}
+            </div>
+        ),
+    };
+}
 
 export function WorkersScreen() {
     const list = usePoll<WorkerList>("workers", { after: route.value.query.after });
@@ -76,11 +115,11 @@ export function WorkersScreen() {
                 subtitle="Running jobs and memory are as of each worker's last heartbeat."
             />
             <LoadedCard resource={list}>
-                {({ workers, total, next }) => (
+                {({ workers, pauses, total, next }) => (
                     <>
                         <Table
                             label="Workers"
-                            columns={COLUMNS}
+                            columns={[...COLUMNS, actionsColumn(pauses)]}
                             rows={workers}
                             rowKey={({ id }) => id}
                             empty={empty}

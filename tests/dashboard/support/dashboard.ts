@@ -36,6 +36,17 @@ export class Dashboard {
         this.card("Steps").locator("summary", { has: this.page.getByText(title, { exact: true }) });
     section = (name: string) =>
         this.link(name, this.page.getByRole("navigation", { name: "Main" }));
+    tab = (name: string) =>
+        this.main.getByRole("navigation", { name: "Job state" }).getByRole("link", { name });
+    table = () => this.main.getByRole("table", { name: "Jobs", exact: true });
+    jobRows = () => this.table().locator("tbody tr");
+    searchBox = () => this.main.getByRole("combobox", { name: "Search jobs" });
+    warnings = () => this.main.getByRole("list", { name: "Warnings" });
+
+    async search(text: string) {
+        await this.searchBox().fill(text);
+        await this.searchBox().press("Enter");
+    }
 
     /** Submits the open dialog, and waits until it has closed after a success. */
     async confirm(label: string) {

@@ -47,7 +47,7 @@ export async function visitScreens(
     const item = encodeURIComponent;
     // Each entry has a screen's address, its heading, and a text that it must show.
     const screens = [
-        ["", "Overview", text("mail")],
+        ["", "Overview", text("refused")],
         ["queues", "Queues", text("mail")],
         [`queues/${item(text("mail"))}`, text("mail"), text("tenant")],
         ["jobs", "Jobs", text("remind")],
@@ -55,6 +55,7 @@ export async function visitScreens(
         [`jobs/${done}`, text("render"), JSON.stringify(text("result"))],
         [`jobs/${running}`, text("convert"), text("halfway")],
         ["metrics", "Job metrics", text("render")],
+        [`metrics/${item(text("send"))}`, text("send"), "Failure rate"],
         ["schedules", "Schedules", text("report")],
         ["flows", "Flows", text("fetch")],
         [`flows/${item(flow)}`, text("fetch"), text("publish")],

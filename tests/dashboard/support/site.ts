@@ -78,8 +78,12 @@ export class Site {
         return this.expectOutput(["stats", name], { queues: [fields] });
     }
 
+    expectJob(id: string, fields: Fields) {
+        return this.expectOutput(["show", id], fields);
+    }
+
     expectState(id: string, state: string) {
-        return this.expectOutput(["show", id], { state });
+        return this.expectJob(id, { state });
     }
 
     private start(command: string, args: string[]) {

@@ -1,0 +1,154 @@
+// The search box for jobs. It shows the terms of the current filter, and completes new ones.
+// It follows the pattern "Editable Combobox With List Autocomplete" of the ARIA Authoring Practices.
+import { Search, X } from "lucide-preact";
+import { useEffect, useId, useRef, useState } from "preact/hooks";
+import { complete, loadKnownValues, type Completion, type KnownValue } from "../lib/completions";
+import { filterLink, parseWords, splitWords, TERM_NAMES, TERMS, type Filter } from "../lib/filter";
+import { useShortcuts } from "../lib/keys";
+import { refreshAll } from "../lib/poll";
+import { navigate } from "../lib/router";
+import { Name } from "./name";
+
+/** Lists the terms that the tabs do not show, each with a link that removes it. */
+function activeTerms(filter: Filter) {
+    const shown = { ...filter, state: null };
+    if (shown.reason === "cancelled") shown.reason = null;
+    const terms = TERM_NAMES.filter((term) => shown[term]).map((term) => ({
+        text: (term === "arg" ? "" : TERMS[term].prefix) + shown[term],
+        without: filterLink({ [term]: null }),
+    }));
+    if (filter.key) terms.push({ text: "one error", without: filterLink({ key: null }) });
+    return terms;
+}
+
+export function SearchBox({ filter = {} }: { filter?: Filter }) {
+    const input = useRef<HTMLInputElement>(null);
+    const listId = useId();
+    const [text, setText] = useState("");
+    const [error, setError] = useState("");
+    const [isOpen, setOpen] = useState(false);
+    const [values, setValues] = useState<KnownValue[]>([]);
+    const [activeText, setActiveText] = useState<string>();
+
+    const terms = activeTerms(filter);
+    const words = splitWords(text);
+    const lastWord = /\S$/.test(text) ? words.pop()! : "";
+    const completions = isOpen ? complete(lastWord, values) : [];
+    const active = completions.findIndex((completion) => completion.text === activeText);
+
+    useShortcuts({ "/": () => input.current?.focus() });
+    useEffect(() => {
+        // The search works without completions, and the screen reports an outage.
+        if (isOpen) loadKnownValues(filter).then(setValues, () => {});
+    }, [isOpen]);
+    useEffect(() => {
+        document.getElementById(`${listId}-${active}`)?.scrollIntoView({ block: "nearest" });
+    }, [active]);
+
+    function edit(newText: string) {
+        setText(newText);
+        setError("");
+        setActiveText(undefined);
+        setOpen(true);
+    }
+
+    function search(typed: string[], completed?: Filter) {
+        try {
+            const href = filterLink({ ...parseWords(typed), ...completed });
+            if (href === location.hash) refreshAll();
+            else navigate(href);
+            edit("");
+        } catch (failure) {
+            setError((failure as Error).message);
+        }
+        setOpen(false);
+    }
+
+    function accept(completion: Completion) {
+        if (completion.terms) search(words, completion.terms);
+        else edit([...words, completion.text].join(" "));
+    }
+
+    function submit(event: SubmitEvent) {
+        event.preventDefault();
+        if (completions[active]) accept(completions[active]);
+        else search(splitWords(text));
+    }
+
+    function onKeyDown(event: KeyboardEvent) {
+        if (event.key === "ArrowDown" || event.key === "ArrowUp") {
+            const next = event.key === "ArrowDown" ? active + 1 : Math.max(active, 0) - 1;
+            event.preventDefault();
+            setOpen(true);
+            setActiveText(completions.at(next)?.text);
+        } else if (event.key === "Escape") {
+            if (completions.length > 0) setOpen(false);
+            else input.current?.blur();
+        } else if (event.key === "Backspace" && !text && !event.repeat && terms.length > 0) {
+            navigate(terms.at(-1)!.without);
+        }
+    }
+
+    return (
+        <form class="search" role="search" onSubmit={submit}>
+            <div class="row search-field">
+                {terms.map(({ text, without }) => (
+                    <a key={text} class="term" href={without} aria-label={`Remove ${text}`}>
+                        <Name>{text}</Name>
+                        <X />
+                    </a>
+                ))}
+                <input
+                    ref={input}
+                    role="combobox"
+                    aria-label="Search jobs"
+                    aria-autocomplete="list"
+                    aria-controls={listId}
+                    aria-expanded={completions.length > 0}
+                    aria-activedescendant={active >= 0 ? `${listId}-${active}` : undefined}
+                    aria-keyshortcuts="/"
+                    autocomplete="off"
+                    autocapitalize="none"
+                    spellcheck={false}
+                    placeholder={
+                        terms.length > 0 ? "Add a filter" : "Job type, customer=42, id or any text"
+                    }
+                    value={text}
+                    onInput={(event) => edit(event.currentTarget.value)}
+                    onFocus={() => setOpen(true)}
+                    onClick={() => setOpen(true)}
+                    onBlur={() => setOpen(false)}
+                    onKeyDown={onKeyDown}
+                />
+                <button aria-label="Search">
+                    <Search />
+                </button>
+            </div>
+            {error && (
+                <p class="danger" role="alert">
+                    {error}
+                </p>
+            )}
+            <ul
+                id={listId}
+                role="listbox"
+                aria-label="Completions"
+                hidden={completions.length === 0}
+                // The input keeps the focus, or else the list would close before the click.
+                onMouseDown={(event) => event.preventDefault()}
+            >
+                {completions.map((completion, index) => (
+                    <li
+                        key={completion.text}
+                        id={`${listId}-${index}`}
+                        role="option"
+                        aria-selected={index === active}
+                        onClick={() => accept(completion)}
+                    >
+                        <Name>{completion.text}</Name> <span class="muted">{completion.hint}</span>
+                    </li>
+                ))}
+            </ul>
+        </form>
+    );
+}

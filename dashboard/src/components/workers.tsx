@@ -1,0 +1,94 @@
+// The links to a worker's jobs, and the buttons that pause, resume and stop a worker or a host.
+import { post } from "../lib/api";
+import { filterLink } from "../lib/filter";
+import { path } from "../lib/url";
+import { ActionButton, DialogButton } from "./action";
+import { BulkButton, failedJobs } from "./bulk-actions";
+import { Dialog } from "./dialog";
+import { PauseFields } from "./form";
+import { Name } from "./name";
+
+/** A worker's id is HOST:PID:RANDOM. */
+const WORKER_ID = /^(.+):(\d+):[0-9a-f]{12}$/;
+
+export function WorkerLinks({ id }: { id: string }) {
+    const [, host = id, pid] = WORKER_ID.exec(id) ?? [];
+    return (
+        <span class="worker">
+            <a href={filterLink({ worker: host })} title="Show the jobs of this host">
+                <Name>{host}</Name>
+            </a>
+            {pid && (
+                <a href={filterLink({ worker: id })} title="Show the jobs of this worker">
+                    :{pid}
+                </a>
+            )}
+        </span>
+    );
+}
+
+/** `worker` is a worker's id or a host. */
+type WorkerProps = { worker: string };
+
+const nounOf = (worker: string) => (WORKER_ID.test(worker) ? "worker" : "host");
+
+const pause = (worker: string, { ttl, note }: Record<string, string>) =>
+    post(path`workers/${worker}/pause`, { ttl, note }).then(() => `Paused ${worker}.`);
+
+function PauseForm({ worker }: WorkerProps) {
+    return (
+        <>
+            <p>
+                <strong>{worker}</strong> will finish its running jobs and take no others.
+                {nounOf(worker) === "host" && " This includes workers that start there later."}
+            </p>
+            <PauseFields />
+        </>
+    );
+}
+
+export function PauseWorkerButton({ worker }: WorkerProps) {
+    const dialog = (
+        <Dialog
+            title={`Pause this ${nounOf(worker)}?`}
+            submitLabel="Pause"
+            onSubmit={(values) => pause(worker, values)}
+        >
+            <PauseForm worker={worker} />
+        </Dialog>
+    );
+    return <DialogButton label={`Pause ${nounOf(worker)}`} dialog={dialog} />;
+}
+
+/** The remedy for a bad host: the jobs that failed there run elsewhere. */
+export function PauseAndRetryButton({ filter }: { filter: WorkerProps }) {
+    const { worker } = filter;
+    return (
+        <BulkButton
+            label={`Pause ${nounOf(worker)} and retry`}
+            verb="Retry"
+            filter={failedJobs(filter)}
+            before={(values) => pause(worker, values)}
+        >
+            <PauseForm worker={worker} />
+        </BulkButton>
+    );
+}
+
+export function ResumeWorkerButton({ worker }: WorkerProps) {
+    const resume = () => post(path`workers/${worker}/resume`).then(() => `Resumed ${worker}.`);
+    return <ActionButton label={`Resume ${nounOf(worker)}`} run={resume} />;
+}
+
+export function StopWorkerButton({ worker }: WorkerProps) {
+    const stop = () => post(path`workers/${worker}/stop`).then(() => "The worker is stopping.");
+    const dialog = (
+        <Dialog title="Shut down this worker?" submitLabel="Shut down" destructive onSubmit={stop}>
+            <p>
+                <strong>{worker}</strong> will finish its running jobs and exit. A process manager
+                may start it again. To keep jobs away from its host, pause the host instead.
+            </p>
+        </Dialog>
+    );
+    return <DialogButton label="Shut down" variant="caution" dialog={dialog} />;
+}

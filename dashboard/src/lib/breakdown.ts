@@ -1,0 +1,35 @@
+// Loads a breakdown: how many of the jobs that match a filter have each name, argument and so on.
+import { get } from "./api";
+import type { Filter } from "./filter";
+import type { Breakdown, BreakdownValue } from "./types";
+
+/** Adds up the breakdowns of different jobs. The last one says how to continue. */
+export function mergeBreakdowns(a: Breakdown, b: Breakdown): Breakdown {
+    const values = new Map<string, BreakdownValue>();
+    for (const entry of [...a.values, ...b.values]) {
+        const key = `${entry.field} ${entry.value}`;
+        const { jobs = 0, bytes = 0 } = values.get(key) ?? {};
+        values.set(key, { ...entry, jobs: jobs + entry.jobs, bytes: bytes + entry.bytes });
+    }
+    return {
+        ...b,
+        jobs: a.jobs + b.jobs,
+        bytes: a.bytes + b.bytes,
+        values: [...values.values()].sort((x, y) => y.jobs - x.jobs),
+    };
+}
+
+/** A request reads a bounded number of jobs, so this continues for up to `durationMs`. */
+export async function loadBreakdown(filter: Filter, durationMs: number, stopped: AbortSignal) {
+    const deadline = performance.now() + durationMs;
+    let total = await get<Breakdown>("breakdown", filter);
+    while (total.next && performance.now() < deadline && !stopped.aborted) {
+        const part = await get<Breakdown>("breakdown", { ...filter, after: total.next });
+        total = mergeBreakdowns(total, part);
+    }
+    return total;
+}
+
+/** Returns the values of one field, most common first. */
+export const valuesOf = ({ values }: Breakdown, field: BreakdownValue["field"]) =>
+    values.filter((entry) => entry.field === field);

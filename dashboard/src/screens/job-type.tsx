@@ -1,0 +1,58 @@
+// The charts of one job type.
+import { Chart, type Series } from "../components/chart";
+import { currentPeriod, failureRate, PeriodTabs } from "../components/metrics";
+import { PageHeader } from "../components/page";
+import { Loaded } from "../components/states";
+import { compact, duration, percent } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { link } from "../lib/router";
+import type { NameSeries } from "../lib/types";
+
+const INTERVAL_MS = 10_000;
+
+function Charts({ points, step }: NameSeries) {
+    const times = points.map(({ at }) => Date.parse(at) / 1000);
+    const attempts: Series[] = [
+        { label: "Done", tone: "success", values: points.map(({ done }) => done), filled: true },
+        {
+            label: "Failed",
+            tone: "danger",
+            values: points.map(({ failed }) => failed),
+            filled: true,
+        },
+    ];
+    const failures: Series[] = [
+        { label: "Failed attempts", tone: "danger", values: points.map(failureRate), filled: true },
+    ];
+    const runTime: Series[] = [
+        { label: "Average", tone: "info", values: points.map(({ run_mean }) => run_mean) },
+    ];
+    return (
+        <div class="stack">
+            <Chart
+                title={`Attempts per ${duration(step)}`}
+                times={times}
+                series={attempts}
+                format={compact}
+            />
+            <Chart title="Failure rate" times={times} series={failures} format={percent} />
+            <Chart title="Run time" times={times} series={runTime} format={duration} />
+        </div>
+    );
+}
+
+export function JobTypeScreen({ name }: { name: string }) {
+    const minutes = currentPeriod().value;
+    const series = usePoll<NameSeries>("names/series", { name, minutes }, INTERVAL_MS);
+    return (
+        <>
+            <PageHeader title={name} back={{ label: "Job metrics", href: link("metrics") }}>
+                <a class="button" href={link("jobs", { name })}>
+                    View jobs
+                </a>
+                <PeriodTabs />
+            </PageHeader>
+            <Loaded resource={series}>{(data) => <Charts {...data} />}</Loaded>
+        </>
+    );
+}
