@@ -3,6 +3,7 @@
 import os
 import re
 import shlex
+import socket
 import subprocess
 import sys
 import time
@@ -119,15 +120,72 @@ def test_jobs_wait_for_a_supplier_without_using_tries(site):
 
 
 def test_other_jobs_overtake_a_flood(site):
-    limit, cancel = commands_of("One customer floods a queue")
-    site.queue.push_many([("hang", i, {"tags": CUSTOMER, "timeout": 900}) for i in range(100)])
+    find, limit, move, cancel = commands_of("One customer floods a queue")
+    site.queue.push_many([("hang", {"customer": 42}, {"timeout": 900})] * 100)
 
+    assert re.search("100%.* customer=42", site.run(find))
     site.run(limit)
     site.start_worker()
     site.run_other_job()
     wait_until((site.directory / "started").exists)
 
+    site.run(move)
+    assert site.queue.stats("slow").backlog == 99
     assert site.run(cancel).strip() == "99 cancelled"
+
+
+def test_the_jobs_of_a_misspelt_queue_are_moved(site):
+    find, move = commands_of("Jobs wait in a misspelt queue")
+    job_id = site.queue.push("other", queue="emials")
+
+    assert re.search("emials.* no worker", site.run(find))
+    site.run(move)
+
+    assert site.queue.find(job_id).queue == "emails"
+
+
+def test_the_failures_of_a_bad_host_do_not_return_to_it(site):
+    host = socket.gethostname()
+    site.broken.touch()
+    site.start_worker()
+    job_id = site.wait(site.queue.push("invoice.send", tries=1, track=True), "dead")
+
+    for command in commands_of("One host fails its jobs"):
+        site.run(command.replace("web-3", host))
+
+    site.stop_worker()
+    assert site.queue.find(job_id).state == "ready"
+    site.broken.unlink()
+    site.run(f"resume --worker={host}")
+    site.start_worker()
+    site.wait(job_id, "done")
+
+
+def test_only_the_large_jobs_of_one_type_are_deleted(site):
+    find, delete = commands_of("Large payloads fill the store")
+    site.queue.push_many([("newsletter", "x" * 200_000)] * 2)
+    kept = {site.queue.push("newsletter"), site.queue.push("other", "x" * 60_000)}
+
+    assert re.search("400.* kB .* newsletter", site.run(find))
+    site.run(delete)
+
+    assert {job.id for job in site.queue.jobs()} == kept
+
+
+def test_a_job_is_corrected_and_then_repeated(site):
+    correct, repeat = commands_of("A job has a wrong argument, or must run again")
+    site.broken.touch()
+    site.start_worker()
+    job_id = site.wait(site.queue.push("invoice.send", {"to": "ada@"}, tries=1, track=True), "dead")
+    site.broken.unlink()
+
+    site.run(correct, job_id)
+    site.run(repeat, site.wait(job_id, "done"))
+
+    def completed_payloads():
+        return [job.payload for job in site.queue.jobs(state="done")]
+
+    wait_until(lambda: completed_payloads() == [{"to": "ada@example.com"}] * 2)
 
 
 def test_only_the_jobs_that_a_release_broke_run_again(site):
@@ -150,13 +208,13 @@ def test_the_job_of_a_customer_explains_itself(site):
     find, show = commands_of("What happened to this customer's job?")
     site.broken.touch()
     site.start_worker()
-    other = site.queue.push("invoice.send", tags=["customer:421"], delay=900)
-    job_id = site.wait(site.queue.push("invoice.send", "Ada", tags=CUSTOMER, tries=1), "dead")
+    other = site.queue.push("invoice.send", {"customer": 421}, delay=900)
+    job_id = site.wait(site.queue.push("invoice.send", {"customer": 42}, tries=1), "dead")
 
-    listing, details = site.run(find), site.run(show, job_id)
+    listing, details = site.run(find), site.run(show, job_id[-8:])
 
     assert job_id in listing and other not in listing
-    assert "no address" in details and "sending to Ada" in details
+    assert "no address" in details and "sending to {'customer': 42}" in details
 
 
 def test_the_jobs_of_one_person_are_erased(site):
