@@ -14,7 +14,7 @@ load helpers
 
 @test "a missing, dissimilar or ambiguous command refers to the help" {
     assert_usage_error 'no command given'
-    for command in xyzzy-plugh nope stop res; do
+    for command in xyzzy-plugh nope halt res; do
         assert_usage_error "unknown command \"$command\"; run \"jobqueue help\" for a list" "$command"
     done
 }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import sqlite3
 import sys
 from pathlib import Path
@@ -22,13 +23,19 @@ ENCODINGS = """
     WHERE NOT journaled AND length(id) < 36 -- not a generated id
     UNION SELECT 'attachment ' || hex(substr(key, 1, 1)), length(key) || ' ' || length(value)
     FROM jobqueue_attachment WHERE NOT instr(value, CAST('fixture_app.' AS BLOB))
-    UNION SELECT 'record ' || hex(substr(key, 1, 1)), length(key) || ' ' || length(value)
+    UNION SELECT 'record ' || hex(substr(key, 1, 1)), length(key) || ' ' || record_size(value)
     FROM jobqueue_kv
 """
 
 
+def record_size(value: bytes) -> int:
+    """Leaves out the user and host that have set a limit, which differ between machines."""
+    return len(re.sub(rb"(the application )\([^)]*\)", rb"\1", value))
+
+
 def encodings(store: Store) -> set[tuple[str, str]]:
     with contextlib.closing(sqlite3.connect(store.directory / "queue.db")) as db:
+        db.create_function("record_size", 1, record_size)
         return set(db.execute(ENCODINGS))
 
 

@@ -164,3 +164,17 @@ def test_resume_ends_only_the_pause_that_it_names(dsn, caller):
 def test_a_part_of_a_host_matches_nothing(dsn, caller):
     assert "no live worker" in command(dsn, "pause", f"--worker={HOST[:-1]}", code=1)
     assert "no live worker" in command(dsn, "stop", HOST[:-1], code=1)
+
+
+def test_a_paused_host_runs_no_failure_hook(dsn, caller):
+    failed = []
+    worker = jobqueue.Worker(jobqueue.Queue(dsn), processes=0, output="quiet")
+    worker.handle("mail", lambda job, payload: None)
+    worker.on("job.failed", failed.append)
+    caller.cancel(caller.push("mail"))
+    command(dsn, "pause", f"--worker={HOST}")
+    worker.run(stop_when_empty=True)
+    assert not worker.run_next() and not failed
+    command(dsn, "resume", f"--worker={HOST}")
+    worker.run(stop_when_empty=True)
+    assert len(failed) == 1

@@ -24,7 +24,7 @@ class Api:
         escaped = quote(segment, safe="")
         query = {name: value for name, value in query.items() if value is not None}
         reply = self.server.request(
-            method, "/api/" + path.format(id=escaped, name=escaped), **query
+            method, "/api/" + path.format(id=escaped, name=escaped, worker=escaped), **query
         )
         if reply.status == 200:
             response = operation["responses"]["200"]

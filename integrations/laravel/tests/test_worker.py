@@ -158,16 +158,16 @@ def test_a_paused_host_runs_no_job(make_app, worker):
     with make_app(worker) as app:
         dsn = f"sqlite:{app.storage}/own.db"  # other tests share a server's store
         app.configure({"queue.connections.tested.dsn": dsn})
-        host = f"--worker={socket.gethostname()}", f"--dsn={dsn}"
+        host = f"--worker={socket.gethostname()}"
         app.php("dispatch(job('a'));")
         first = app.start_worker()
         app.wait_for("a 1")
-        app.artisan("jobqueue", "pause", *host)
+        app.artisan("jobqueue", "pause", host)
         first.terminate()
         first.output()
         app.php("dispatch(job('b'));")
         app.work()
         assert app.notes() == ["a 1"]
-        app.artisan("jobqueue", "resume", *host)
+        app.artisan("jobqueue", "resume", host)
         app.work()
         assert app.notes() == ["a 1", "b 1"]
