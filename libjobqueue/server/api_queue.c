@@ -13,7 +13,8 @@
 #include "server/sampler.h"
 #include "server/scan.h"
 
-/* Writes `served`. Copies the sampler's counts and returns true if the queue is too large to count in a request. */
+/* Writes `served`. Copies the sampler's counts and returns true if the queue is too large to count
+ * in a request. */
 static bool read_sampled_stats(const jobq__request *request, int64_t *stats_out)
 {
     jobq__sampler *sampler = request->server->sampler;

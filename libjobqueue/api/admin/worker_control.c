@@ -181,8 +181,8 @@ static int stop_selected(jobq_queue *queue, const selection *s)
     if (caller)
         return jobq__error_set(
             JOBQ_EINCOMPLETE,
-            "%d stopping, but %s cannot be stopped, because it runs its own loop, as queue:work and "
-            "messenger:consume do; run \"jobqueue pause --worker=%s\", or send it SIGTERM",
+            "%d stopping, but %s cannot be stopped, because it runs its own loop, as queue:work "
+            "and messenger:consume do; run \"jobqueue pause --worker=%s\", or send it SIGTERM",
             count, caller->id, s->target);
     return count ? count : fail_no_worker(s->target);
 }

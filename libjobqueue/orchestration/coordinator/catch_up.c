@@ -32,7 +32,7 @@ bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t ti
 /* Only an admission that finds too few jobs corrects a group's count. */
 void jobq__coordinator_drop_empty_groups(jobq__store *store, jobq_slice queue)
 {
-    const int64_t until_ms = jobq__clock_mono_ms() + 5 * JOBQ__CATCH_UP_MS;
+    const int64_t until_ms = jobq__clock_mono_ms() + 5 * (int64_t)JOBQ__CATCH_UP_MS;
     jobq__round_params round = {.queue = queue, .demand = JOBQ_KV_MAX_ITEMS};
     jobq_counts counts;
 
