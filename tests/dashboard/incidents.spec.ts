@@ -202,7 +202,9 @@ test("the jobs of a misspelt queue are moved", async ({ ui, site }) => {
 });
 
 test("a bad host is paused, and its failures are retried", async ({ ui, site }) => {
-    site.push(...copies(2, { name: "pdf", payload: { fail: "disk full", unless: site.repairFile } }));
+    site.push(
+        ...copies(2, { name: "pdf", payload: { fail: "disk full", unless: site.repairFile } }),
+    );
     site.startWorker("default");
     await site.expectQueue("default", { dead: 2 });
     await ui.open("");

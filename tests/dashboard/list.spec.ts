@@ -72,7 +72,11 @@ test("the search box completes terms", async ({ ui, site, page }) => {
 
 test("the search box takes what a person would type, or says why not", async ({ ui, site }) => {
     const [id] = site.push(invoice(42), invoice(7), { name: "sync", payload: { to: "Ada King" } });
-    for (const text of ["name:SendOverdueInvoice customer=42 newer:1h", 'to="Ada King"', id.slice(-8)]) {
+    for (const text of [
+        "name:SendOverdueInvoice customer=42 newer:1h",
+        'to="Ada King"',
+        id.slice(-8),
+    ]) {
         await ui.open("jobs");
         await expect(ui.jobRows()).toHaveCount(3);
         await ui.search(text);
