@@ -298,11 +298,13 @@ static void test_deleting_reads_summaries_of_its_queue_once(void **state)
     assert_int_equal(jobq_queue_delete_ids(queue, &(const char *){id}, 1, states, false, NULL), 1);
     assert_int_equal(summary_reads, 0);
     assert_int_equal(jobq_queue_delete_ids(queue, &(const char *){id}, 1, states, false, NULL), 0);
-    assert_int_equal(summary_reads, 1);
+    /* Only a job that is missing from its own queue is sought in all, as it may have been moved. */
+    assert_int_equal(summary_reads, 2);
+    assert_int_equal(all_queue_reads, 1);
     assert_int_equal(
         apply((jobq_filter){.state = "any"}, (jobq_action){.kind = JOBQ_ACTION_DELETE}), MANY);
-    assert_int_equal(summary_reads, 2);
-    assert_int_equal(all_queue_reads, 0);
+    assert_int_equal(summary_reads, 3);
+    assert_int_equal(all_queue_reads, 1);
 }
 
 /* ---- a chain that advances during the action ------------------------------------------------- */

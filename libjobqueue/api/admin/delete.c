@@ -14,6 +14,7 @@
 #include "api/admin/filter.h"
 #include "api/flows/flows.h"
 #include "core/activity.h"
+#include "driver/queue_tag.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/flows/parent.h"
 #include "orchestration/steps/undos.h"
@@ -170,9 +171,9 @@ static int select_summary(void *context, const jobq__ended_attempt *summary)
     return !bulk->update.dry_run;
 }
 
-/* Marks the queues that may have a summary of the job. The store knows that of a retained job. The
- * tag in an id does not tell, because the job may have been moved. Returns 1, 0 if it can be any
- * queue, or an error code. */
+/* Marks the queues that may have a summary of the job. The store knows that of a retained job, and
+ * a generated id shows the one that it was pushed to. Returns 1, 0 if it can be any queue, or an
+ * error code. */
 static int mark_queues(jobq__store *store, jobq_slice id, const jobq_batch *queues, bool *marks)
 {
     jobq_batch found = {0};
@@ -183,11 +184,20 @@ static int mark_queues(jobq__store *store, jobq_slice id, const jobq_batch *queu
     if (jobq__check_id(id.p, id.n) < 0)
         return 1;
     rc = jobq__store_find(store, jobq__slice(NULL, 0), id, &found);
-    for (const jobq_record *r = queues->first; r && rc == 0 && found.first; r = r->next, i++)
-        if (jobq__slice_equal(found.first->queue, r->queue))
+    for (const jobq_record *r = queues->first; r; r = r->next, i++)
+        if (found.first ? jobq__slice_equal(found.first->queue, r->queue)
+                        : jobq__id_has_queue_tag(id, r->queue))
             is_known = marks[i] = true;
     jobq__batch_free(&found);
     return rc < 0 && rc != JOBQ_ENOTFOUND ? rc : is_known;
+}
+
+static bool has_missing_job(const deletion *bulk)
+{
+    for (const target *t = bulk->targets; t < bulk->targets + bulk->count; t++)
+        if (t->may_be_done && t->result == JOBQ_ENOTFOUND)
+            return true;
+    return false;
 }
 
 /* Deletes the jobs that may be done, and their summaries. */
@@ -205,11 +215,12 @@ static int delete_done_in(deletion *bulk, const jobq_batch *queues)
     if (knows_queues < 0)
         return knows_queues;
     rc = update_pending(bulk, JOBQ__ONLY_DONE, /* only_plain */ false);
-    if (rc == 0 && !knows_queues)
-        return jobq__summaries_delete(store, jobq__slice(NULL, 0), select_summary, bulk);
-    for (const jobq_record *r = queues->first; r && rc == 0; r = r->next)
+    for (const jobq_record *r = queues->first; r && rc == 0 && knows_queues; r = r->next)
         if (*marks++)
             rc = jobq__summaries_delete(store, r->queue, select_summary, bulk);
+    /* A job that is not in the queue of its id may have been moved. */
+    if (rc == 0 && (!knows_queues || has_missing_job(bulk)))
+        rc = jobq__summaries_delete(store, jobq__slice(NULL, 0), select_summary, bulk);
     return rc;
 }
 
