@@ -128,5 +128,5 @@ TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, 
 TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, int given
 TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, null given
 TypeError: JobQueue\Queue::cancel(): Argument #2 ($hard) must be of type bool, int given
-TypeError: JobQueue\Queue::retry(): Argument #12 ($all) must be of type bool, string given
+TypeError: JobQueue\Queue::retry(): Argument #14 ($all) must be of type bool, string given
 done jobs left: ["retained"]
