@@ -196,8 +196,10 @@ def test_only_the_jobs_that_a_release_broke_run_again(site):
     waiting = site.wait(site.queue.push("invoice.send", backoff=900, track=True), "delayed")
     site.broken.unlink()
 
-    for command in commands_of("A release broke a job"):
-        assert site.run(command).strip() == "1 retried"
+    first, second = map(site.run, commands_of("A release broke a job"))
+
+    assert "1 retried" in first.splitlines() and "--state=retrying runs them now" in first
+    assert second.strip() == "1 retried"
 
     site.wait(dead, "done")
     site.wait(waiting, "done")

@@ -78,6 +78,27 @@ static int apply_to_filter(jobq__cli *cli, const verb *v, jobq_action *action)
     return apply(cli, v, action, jobq__cli_progress(cli, v->progress_label, action->affected));
 }
 
+/* The library reports a job that is only in the history as unknown. */
+static bool is_done(jobq__cli *cli, const char *id)
+{
+    jobq_info *job = NULL;
+    const bool result = jobq_queue_find_recent(cli->queue, id, strlen(id), &job) == 0 &&
+                        jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DONE;
+
+    jobq_info_free(job);
+    return result;
+}
+
+static void explain_result(jobq__cli *cli, const jobq_action *action, size_t i)
+{
+    if (action->kind == JOBQ_ACTION_RETRY && action->results[i] == JOBQ_ENOTFOUND &&
+        is_done(cli, action->ids[i]))
+        jobq__cli_error(cli, "job \"%s\" skipped: it is done; \"%s rerun\" repeats a kept job",
+                        jobq__cli_sanitize(cli, action->ids[i]), cli->program);
+    else if (jobq_queue_partial_error(cli->queue, &action->ids[i], 1, &action->results[i]) < 0)
+        jobq__cli_fail(cli);
+}
+
 static int apply_to_ids(jobq__cli *cli, jobq_action *action, unknown_ids *unknown)
 {
     const jobq__arg_list *args = &cli->parsed.args;
@@ -98,8 +119,7 @@ static int apply_to_ids(jobq__cli *cli, jobq_action *action, unknown_ids *unknow
             unknown->flows++;
         else
             unknown->jobs++;
-        if (jobq_queue_partial_error(cli->queue, &args->items[i], 1, &action->results[i]) < 0)
-            jobq__cli_fail(cli);
+        explain_result(cli, action, i);
     }
     return 0;
 }
@@ -183,16 +203,34 @@ static int run_action(jobq__cli *cli, const verb *v)
                                                                                 : JOBQ__EXIT_FAILED;
 }
 
+/* After a bad release, most of its jobs are often not dead yet. */
+static void note_retrying_jobs(jobq__cli *cli)
+{
+    jobq_action count = {
+        .kind = JOBQ_ACTION_RETRY, .all = true, .dry_run = true, .budget_ms = 1000};
+    jobq_filter filter = cli->parsed.filter;
+
+    filter.state = "retrying";
+    if (jobq_queue_apply(cli->queue, &filter, &count) == 0 && count.affected > 0)
+        jobq__cli_notice(cli,
+                         "matching jobs wait for their next try; --state=retrying runs them now");
+}
+
 /* "retry all" is "retry --all". */
 int jobq__cmd_retry(jobq__cli *cli)
 {
     jobq__cli_args *parsed = &cli->parsed;
+    int code;
 
     if (parsed->args.count == 1 && strcmp(parsed->args.items[0], "all") == 0) {
         parsed->all = true;
         parsed->args.count = 0;
     }
-    return run_action(cli, &retry);
+    code = run_action(cli, &retry);
+    if (code != JOBQ__EXIT_USAGE && cli->queue && parsed->has_filter && !parsed->filter.state &&
+        jobq__cli_prints_text(cli))
+        note_retrying_jobs(cli);
+    return code;
 }
 
 /* Only the application's own queue handle has its eraser. Returns an exit code. */

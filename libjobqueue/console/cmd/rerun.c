@@ -38,6 +38,9 @@ static const char *rerun_job(jobq__cli *cli, const char *id)
         jobq__cli_fail(cli);
     else
         note_unchanged_options(cli, job);
+    if (rc == 0 && jobq_info_number(job, JOBQ_INFO_STATE) == JOBQ_DEAD)
+        jobq__cli_notice(cli, "job \"%s\" stays dead; forget it, or a later retry will run it too",
+                         jobq__cli_sanitize(cli, id));
     jobq_info_free(job);
     return rc < 0 ? NULL : jobq__cli_format(cli, "%s", new_id);
 }
