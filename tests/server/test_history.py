@@ -192,6 +192,28 @@ def test_message_of_a_failing_name_is_hidden_and_deleted_with_its_job(dsn, queue
     assert (row["job_id"], row["error_class"], row["error_message"]) == (None, "OSError", None)
 
 
+def test_a_name_stops_failing_a_minute_after_its_job_has_succeeded(dsn, queue, server):
+    fixed = queue.push("laravel:Mail", "raise", queue="a", tries=1)
+    queue.push("laravel:Mail", "raise", queue="b", tries=1)
+    queue.push("laravel:Mail", queue="b")
+    drain(queue, fail_as_told)
+    queue.retry(fixed)
+    drain(queue, lambda job, payload: None)
+    assert len(Api(server).get("failing")["names"]) == 2
+
+    with closing(sqlite3.connect(dsn.removeprefix("sqlite://").partition("?")[0])) as db, db:
+        db.execute("UPDATE jobqueue_activity SET peak = peak - 61000 WHERE peak > 1e12")
+
+    assert [row["queue"] for row in Api(server).get("failing")["names"]] == ["b"]
+
+
+def test_retry_says_that_a_job_in_the_history_is_done(dsn, queue):
+    id = queue.push("laravel:Mail", queue="a")
+    drain(queue, fail_as_told)
+    result = run(dsn, "retry", id)
+    assert result.returncode == 1 and "it is done" in result.stderr
+
+
 def test_failing_name_keeps_its_message_when_the_job_is_moved(dsn, queue):
     id = queue.push("laravel:Mail", "raise", queue="a", backoff=600)
     drain(queue, fail_as_told)

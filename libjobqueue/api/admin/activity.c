@@ -238,9 +238,18 @@ static bool is_entry_of(const jobq_activity *entry, const jobq_name_metrics *met
            compare_text(entry->label, jobq__slice_text(metrics->name)) == 0;
 }
 
-/* `entry` is the list of all JOBQ__ACTIVITY_FAILURE entries, newest first. */
+/* `job` is the one that failed last, or NULL if it is no longer stored. */
+static bool has_recovered(const jobq_failing_name *failing, const jobq_record *job, int64_t now_ms)
+{
+    return failing->failed_at_ms < now_ms - MINUTE_MS && failing->metrics->done > 0 &&
+           (!job || job->state == JOBQ_DONE);
+}
+
+/* `entry` is the list of all JOBQ__ACTIVITY_FAILURE entries, newest first. Returns 1 if it has
+ * visited the name, 0 or an error code. */
 static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
-                         const jobq_activity *entry, jobq_failing_visitor visit, void *user_data)
+                         const jobq_activity *entry, int64_t now_ms, jobq_failing_visitor visit,
+                         void *user_data)
 {
     jobq_failing_name failing = {.metrics = metrics};
     jobq_batch found = {0};
@@ -267,8 +276,10 @@ static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
     }
     if (rc == JOBQ_ENOTFOUND)
         rc = 0;
-    if (rc == 0)
+    if (rc == 0 && !has_recovered(&failing, found.first, now_ms)) {
         visit(user_data, &failing);
+        rc = 1;
+    }
     jobq__batch_free(&found);
     return jobq__count_if_failed(queue, rc);
 }
@@ -296,11 +307,13 @@ int jobq_queue_failing(jobq_queue *queue, const char *name, size_t limit,
         rc = sum_names(&range, &list, &count);
     if (count > 0)
         qsort(list, count, sizeof(*list), compare_most_failures);
-    for (size_t i = 0; i < count && i < limit && list[i].failed > 0 && rc == 0; i++)
-        rc = visit_failing(queue, &list[i], failures, visit, user_data);
+    for (size_t i = 0; i < count && limit > 0 && list[i].failed > 0 && rc >= 0; i++) {
+        rc = visit_failing(queue, &list[i], failures, now_ms, visit, user_data);
+        limit -= rc > 0;
+    }
     jobq_name_metrics_free(list);
     jobq__batch_free(&batch);
-    return rc;
+    return rc < 0 ? rc : 0;
 }
 
 /* ---- backlogs -------------------------------------------------------------------------------- */
