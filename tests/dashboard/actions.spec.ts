@@ -261,24 +261,29 @@ test("jobs can be filtered, searched and paged through", async ({ ui, site, page
     await expect(ui.link(`Remove text:${id}`)).toBeVisible();
 });
 
-test("a partial search says how much it covered, and can be continued", async ({ ui, site }) => {
+test("a long search shows what it has found, and can be continued", async ({ ui, site, page }) => {
     site.push(...copies(3, { name: "needle" }));
-    // The first request finds one job, and takes all the time that the page gives a search.
-    await ui.page.route(
-        "**/api/jobs?*",
-        async (route) => {
-            await new Promise((resolve) => setTimeout(resolve, 3100));
-            await route.continue({ url: route.request().url().replace("limit=50", "limit=1") });
-        },
-        { times: 1 },
-    );
+    // Each request finds one job, and the second waits for the test.
+    let release = () => {};
+    const released = new Promise<void>((resolve) => (release = resolve));
+    await page.route("**/api/jobs?*", async (route) => {
+        const url = route.request().url();
+        if (url.includes("after=")) await released;
+        await route.continue({ url: url.replace(/limit=\d+/, "limit=1") });
+    });
 
     await ui.open("jobs?search=needle");
-    await expect(ui.main).toContainText(/Partial results\..*Searched 1 job and found 1\./);
+    await expect(ui.main).toContainText(/Searching….*Searched 1 job and found 1\./);
+    await page.evaluate(() => {
+        const now = performance.now.bind(performance);
+        performance.now = () => now() + 60_000;
+    });
+    release();
+    await expect(ui.main).toContainText(/Partial results\..*Searched 2 jobs and found 2\./);
     await ui.expectAccessible("a partial search");
     await ui.link("Continue search").click();
     await expect(ui.link("First page")).toBeVisible();
-    await expect(ui.jobRows()).toHaveCount(2);
+    await expect(ui.jobRows()).toHaveCount(1);
 });
 
 test("every failed attempt shows its stack trace", async ({ ui, site }) => {

@@ -49,7 +49,7 @@ test("a job type is paused during an outage, then resumed and retried", async ({
     site.repair();
     await ui.open("");
     await ui.button("Resume and retry").click();
-    await ui.confirm("Retry 2 jobs");
+    await ui.confirm("Resume and retry 2 jobs");
     await site.expectQueue("default", { backlog: 0, dead: 1 });
     await expect(ui.warnings()).toBeHidden();
 });
@@ -114,7 +114,7 @@ test("a customer's job is found and explains itself", async ({ ui, site }) => {
     await ui.open("");
 
     await ui.search(payload.to);
-    await ui.jobRows().getByText("refused").click();
+    await ui.jobRows().getByText("Error: refused").click();
     await expect(ui.card("Error")).toContainText("call_service");
     await expect(ui.card("Timeline")).toContainText(/CPU.*peak memory.*trying the second server/s);
 });
@@ -212,7 +212,7 @@ test("a bad host is paused, and its failures are retried", async ({ ui, site }) 
     await ui.link(hostname(), ui.card("Failing now")).click();
     await ui.button("Pause host and retry").click();
     await ui.dialog.getByLabel("Note").fill("needs a new disk");
-    await ui.confirm("Retry 2 jobs");
+    await ui.confirm("Pause host and retry 2 jobs");
     await expect(ui.warnings()).toContainText("needs a new disk");
     await site.expectOnly("workers", { state: "paused" });
     await site.expectQueue("default", { ready: 2, dead: 0 });

@@ -149,6 +149,7 @@ test("a phone shows jobs on its first screen, with whole words", async ({ ui, si
     await ui.expectLoaded("Most common");
 
     await expect(ui.jobRows().nth(1)).toBeInViewport();
+    await expect(ui.tab("Cancelled")).toBeInViewport();
     await ui.expectAccessible("jobs on a phone");
     const name = ui.link(INVOICE, ui.jobRows().first()).locator("span");
     const linesOfLastWord = await name.evaluate((element) => {

@@ -22,7 +22,7 @@ export const ACTIONS: Record<Verb, Action> = {
     Retry: {
         route: "retry",
         past: "Retried",
-        effect: "The jobs will be enqueued again. An undone job begins again, and a failed undo is retried.",
+        effect: "The jobs will run again.",
     },
     Run: {
         route: "retry",
@@ -71,6 +71,12 @@ export const failedJobs = (filter: Filter): Filter[] => [
     { ...filter, state: "dead" },
 ];
 
+/** Leaves out the jobs that died long ago, which have nothing to do with a current incident. */
+export const recentlyFailedJobs = (filter: Filter): Filter[] =>
+    failedJobs(filter).map((each) =>
+        each.state === "dead" ? { ...each, newer_than: each.newer_than ?? "1d" } : each,
+    );
+
 export function TargetQueueField({ onChange }: { onChange?: (queue: string) => void }) {
     const listId = useId();
     const [target, setTarget] = useState("");
@@ -104,6 +110,8 @@ export function TargetQueueField({ onChange }: { onChange?: (queue: string) => v
 }
 
 interface BulkProps {
+    /** Of the button. With `before`, the confirmation repeats it. */
+    label?: string;
     verb: Exclude<Verb, "Rerun">;
     /** Several filters must select different jobs. */
     filter: Filter | Filter[];
@@ -139,7 +147,7 @@ const sum = (results: BulkResult[]) => ({
     skip_reason: results.find(({ skip_reason }) => skip_reason)?.skip_reason ?? null,
 });
 
-function BulkDialog({ verb, filter, before, children }: BulkProps) {
+function BulkDialog({ label, verb, filter, before, children }: BulkProps) {
     const { past, effect } = ACTIONS[verb];
     const filters = [filter].flat();
     const [to, setTo] = useState("");
@@ -176,7 +184,7 @@ function BulkDialog({ verb, filter, before, children }: BulkProps) {
     }
 
     const { affected: count, skipped, skip_reason } = sum(counted);
-    const summary = `${verb} ${plural(count, "job")}`;
+    const summary = `${before ? label : verb} ${plural(count, "job")}`;
     const progress = counted[0] ? `Counting jobs: ${number(count)} so far…` : `${verb} jobs`;
     return (
         <Dialog
@@ -218,10 +226,10 @@ function BulkDialog({ verb, filter, before, children }: BulkProps) {
     );
 }
 
-export function BulkButton({ label, ...props }: BulkProps & { label?: string }) {
+export function BulkButton(props: BulkProps) {
     return (
         <DialogButton
-            label={label ?? `${props.verb} all`}
+            label={props.label ?? `${props.verb} all`}
             variant={ACTIONS[props.verb].destructive && "caution"}
             dialog={<BulkDialog {...props} />}
         />

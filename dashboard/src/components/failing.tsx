@@ -5,7 +5,7 @@ import { duration, number, plural } from "../lib/format";
 import { usePoll, useResource } from "../lib/poll";
 import { jobLink, jobTypeLink, link } from "../lib/router";
 import type { Breakdown, FailingList, FailingName, NameSeries } from "../lib/types";
-import { BulkButton } from "./bulk-actions";
+import { BulkButton, recentlyFailedJobs } from "./bulk-actions";
 import { errorText } from "./job-state";
 import { PauseButton } from "./limits";
 import { Name } from "./name";
@@ -39,15 +39,14 @@ function Trend({ name, queue }: { name: string; queue: string }) {
 }
 
 function Actions({ name, queue }: { name: string; queue: string }) {
-    // Jobs that died long ago have nothing to do with the current failures.
-    const filters = [
-        { state: "retrying", queue, name },
-        { state: "dead", queue, name, newer_than: "1d" },
-    ];
     return (
         <>
             <PauseButton queues={[queue]} target={{ job: name }} />
-            <BulkButton label="Retry now" verb="Retry" filter={filters} />
+            <BulkButton
+                label="Retry now"
+                verb="Retry"
+                filter={recentlyFailedJobs({ queue, name })}
+            />
         </>
     );
 }

@@ -162,8 +162,7 @@ interface TabsProps {
 }
 
 export function Tabs({ label, param, current, tabs, reset }: TabsProps) {
-    const hasCounts = tabs.some(({ count }) => count);
-    const nav = useCurrentInView(`${current},${hasCounts}`);
+    const nav = useCurrentInView(current);
     return (
         <nav ref={nav} class="segmented" aria-label={label}>
             {tabs.map(({ value, label, count }) => (

@@ -3,7 +3,7 @@ import { post } from "../lib/api";
 import { filterLink } from "../lib/filter";
 import { path } from "../lib/url";
 import { ActionButton, DialogButton } from "./action";
-import { BulkButton, failedJobs } from "./bulk-actions";
+import { BulkButton, recentlyFailedJobs } from "./bulk-actions";
 import { Dialog } from "./dialog";
 import { PauseFields } from "./form";
 import { Name } from "./name";
@@ -67,7 +67,7 @@ export function PauseAndRetryButton({ filter }: { filter: WorkerProps }) {
         <BulkButton
             label={`Pause ${nounOf(worker)} and retry`}
             verb="Retry"
-            filter={failedJobs(filter)}
+            filter={recentlyFailedJobs(filter)}
             before={(values) => pause(worker, values)}
         >
             <PauseForm worker={worker} />

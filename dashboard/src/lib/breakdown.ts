@@ -20,10 +20,16 @@ export function mergeBreakdowns(a: Breakdown, b: Breakdown): Breakdown {
 }
 
 /** A request reads a bounded number of jobs, so this continues for up to `durationMs`. */
-export async function loadBreakdown(filter: Filter, durationMs: number, stopped: AbortSignal) {
+export async function loadBreakdown(
+    filter: Filter,
+    durationMs: number,
+    stopped: AbortSignal,
+    showPartial: (total: Breakdown) => void,
+) {
     const deadline = performance.now() + durationMs;
     let total = await get<Breakdown>("breakdown", filter);
     while (total.next && performance.now() < deadline && !stopped.aborted) {
+        showPartial(total);
         const part = await get<Breakdown>("breakdown", { ...filter, after: total.next });
         total = mergeBreakdowns(total, part);
     }

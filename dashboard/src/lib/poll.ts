@@ -19,7 +19,12 @@ const MAX_SLOW_INTERVAL_MS = 30_000;
 export interface Resource<T> {
     data?: T;
     error?: ApiError;
+    /** `data` is what has been loaded so far. */
+    isPartial?: boolean;
 }
+
+/** Loads a resource. One that takes long can pass what it has so far to `showPartial`. */
+type Loader<T> = (stopped: AbortSignal, showPartial: (data: T) => void) => Promise<T>;
 
 /** Maps the `refresh` function of each resource on the screen to its current error. */
 const active = new Map<() => void, ApiError | undefined>();
@@ -35,7 +40,7 @@ export function refreshAll() {
 
 /** Calls `load` repeatedly and reports each outcome. Returns a function that stops it. */
 function startPolling<T>(
-    load: (stopped: AbortSignal) => Promise<T>,
+    load: Loader<T>,
     intervalMs: number,
     report: (resource: Resource<T>) => void,
 ) {
@@ -50,13 +55,17 @@ function startPolling<T>(
         void loadIfDue();
     }
 
+    function showPartial(data: T) {
+        if (!resource.data && !stopped.signal.aborted) report({ data, isPartial: true });
+    }
+
     async function loadIfDue() {
         if (!due || loading || document.hidden) return;
         clearTimeout(timer);
         due = false;
         loading = true;
         const started = performance.now();
-        resource = await load(stopped.signal).then(
+        resource = await load(stopped.signal, showPartial).then(
             (data) => ({ data }),
             (error: ApiError) => ({
                 data: error.status === 404 ? undefined : resource.data,
@@ -95,11 +104,7 @@ function startPolling<T>(
 }
 
 /** Polls `load` while the component is shown. `key` must change whenever `load` does. */
-export function useResource<T>(
-    key: string,
-    load: (stopped: AbortSignal) => Promise<T>,
-    intervalMs: number,
-): Resource<T> {
+export function useResource<T>(key: string, load: Loader<T>, intervalMs: number): Resource<T> {
     const [latest, setLatest] = useState<Resource<T> & { key?: string }>({});
 
     useEffect(

@@ -23,7 +23,8 @@ import { path, type Params } from "../lib/url";
 const INTERVAL_MS = 5000;
 const BREAKDOWN_INTERVAL_MS = 15_000;
 const PAGE_SIZE = 50;
-const SEARCH_MS = 3000;
+const SEARCH_MS = 60_000;
+const COUNTING_MS = 10_000;
 const MIN_BREAKDOWN_JOBS = 10;
 const STATE_TABS = ["", ...WAITING_TABS, "running", "done", "dead", "cancelled"];
 
@@ -31,12 +32,14 @@ const STATE_TABS = ["", ...WAITING_TABS, "running", "done", "dead", "cancelled"]
 const intervalOf = (filter: Filter, intervalMs: number) => (isSearch(filter) ? ONCE : intervalMs);
 
 function useBreakdown(filter: Filter, isNeeded: boolean, isExhaustive: boolean) {
-    const durationMs = isExhaustive ? Infinity : isSearch(filter) ? SEARCH_MS : 0;
-    return useResource(
+    const durationMs = isExhaustive ? Infinity : isSearch(filter) ? COUNTING_MS : 0;
+    return useResource<Breakdown | undefined>(
         link("", { ...filter, isNeeded, isExhaustive }),
         // Only the list can select by signal.
-        async (stopped) =>
-            isNeeded && !filter.signal ? loadBreakdown(filter, durationMs, stopped) : undefined,
+        async (stopped, showPartial) =>
+            isNeeded && !filter.signal
+                ? loadBreakdown(filter, durationMs, stopped, showPartial)
+                : undefined,
         isExhaustive ? ONCE : intervalOf(filter, BREAKDOWN_INTERVAL_MS),
     ).data;
 }
@@ -146,7 +149,11 @@ function Newest(props: ListProps) {
 }
 
 /** A request examines a bounded number of jobs, so it may take several to fill a page. */
-async function loadPage(params: Params, stopped: AbortSignal) {
+async function loadPage(
+    params: Params,
+    stopped: AbortSignal,
+    showPartial: (page: JobPage) => void,
+) {
     const deadline = performance.now() + SEARCH_MS;
     let list = await get<JobPage>("jobs", { ...params, limit: PAGE_SIZE });
     while (
@@ -155,6 +162,7 @@ async function loadPage(params: Params, stopped: AbortSignal) {
         performance.now() < deadline &&
         !stopped.aborted
     ) {
+        showPartial(list);
         const limit = PAGE_SIZE - list.jobs.length;
         const part = await get<JobPage>("jobs", { ...params, limit, after: list.next });
         part.jobs.unshift(...list.jobs);
@@ -165,6 +173,7 @@ async function loadPage(params: Params, stopped: AbortSignal) {
 
 function NoJobs({ page, filter }: { page: JobPage; filter: Filter }) {
     if (!page.complete) return <Empty icon={SearchX} title="No matches so far" />;
+    if (route.value.query.after) return <Empty icon={Inbox} title="No further jobs" />;
     if (isSearch(filter)) return <Empty icon={SearchX} title="No jobs match" />;
     return <Empty icon={Inbox} title={`No ${tabOf(filter)} jobs`} />;
 }
@@ -172,18 +181,23 @@ function NoJobs({ page, filter }: { page: JobPage; filter: Filter }) {
 function Listing(props: ListProps) {
     const { filter } = props;
     const { after } = route.value.query;
-    const list = useResource(
+    const list = useResource<JobPage>(
         linkWith({ after }),
-        (stopped) => loadPage({ ...filter, after }, stopped),
+        (stopped, showPartial) => loadPage({ ...filter, after }, stopped, showPartial),
         intervalOf(filter, INTERVAL_MS),
     );
     const jobs = list.data?.jobs ?? [];
-    const isPartial = list.data?.complete === false && jobs.length < PAGE_SIZE;
+    const hasStopped = !list.isPartial && list.data?.complete === false && jobs.length < PAGE_SIZE;
 
     return (
         <>
             {jobs[0] && filter.key && <SharedError id={jobs[0].id} />}
-            {isPartial && (
+            {list.isPartial && (
+                <Notice tone="info" title="Searching…">
+                    Choosing a state or a queue makes it faster.
+                </Notice>
+            )}
+            {hasStopped && (
                 <Notice tone="info" title="Partial results.">
                     More jobs may match. Continue the search below, or choose a state or a queue.
                 </Notice>
@@ -198,8 +212,8 @@ function Listing(props: ListProps) {
                             empty={<NoJobs page={page} filter={filter} />}
                         />
                         <Pager
-                            next={page.next}
-                            nextLabel={isPartial ? "Continue search" : undefined}
+                            next={list.isPartial ? null : page.next}
+                            nextLabel={hasStopped ? "Continue search" : undefined}
                         >
                             {isSearch(filter) &&
                                 `Searched ${plural(page.scanned, "job")} and found ${jobs.length}.`}
@@ -246,7 +260,6 @@ export function JobsScreen() {
             </PageHeader>
             <SearchBox filter={filter} />
             <StateTabs filter={filter} history={history} matches={matches} />
-            {isExhaustive && !breakdown && <Notice tone="info">Counting all jobs…</Notice>}
             {breakdown && breakdown.jobs >= MIN_BREAKDOWN_JOBS && (
                 <MostCommon
                     breakdown={breakdown}
