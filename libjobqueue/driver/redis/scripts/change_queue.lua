@@ -132,7 +132,7 @@ local function move_waiting(id, record, latest_at)
         store_ready_or_blocked(target, id, record.priority, meta, job)
     end
     if call('ZREM', source .. ':retrying', id) == 1 then
-        update_retrying(target, id, decode_meta(meta))
+        update_retrying(target, {[id] = decode_meta(meta)})
     end
 
     journal_change(source, record.job, admission, 0)

@@ -63,7 +63,7 @@ local function rescue_job(priority, entry_id, delivery_count)
     rescue_counters = struct.pack('<i8i8', crashes, stalls)
     call('HSET', queue .. ':rescued', location, rescue_counters)
     merge_rescue_counters(meta, rescue_counters)
-    update_retrying(queue, id_and_key(job, priority, entry_id), meta)
+    update_retrying(queue, {[id_and_key(job, priority, entry_id)] = meta})
 end
 
 allow_writes_at_maxmemory(queue)

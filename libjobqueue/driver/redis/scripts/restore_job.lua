@@ -95,6 +95,6 @@ if awaited ~= '' or ARGV[FIRST_ENTRY + entry_count] then
     call('HSET', queue .. ':attached', id, '')
 end
 if state ~= JOBQ_DONE and state ~= JOBQ_DEAD then
-    update_retrying(queue, id, meta)
+    update_retrying(queue, {[id] = meta})
 end
 return 0

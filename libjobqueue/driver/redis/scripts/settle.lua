@@ -406,9 +406,7 @@ end
 call_in_chunks('HSET', queue .. ':detail', details)
 call_in_chunks('HDEL', queue .. ':detail', merged_fields)
 store_records(queue, records)
-for id, meta in pairs(retried) do
-    update_retrying(queue, id, meta)
-end
+update_retrying(queue, retried)
 if #unreserved > 0 then
     promote_earlier_jobs(queue)
     make_ready_or_block(queue, unreserved)

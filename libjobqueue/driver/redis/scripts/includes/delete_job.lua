@@ -35,7 +35,7 @@ local function end_delay(queue, id, record)
     local encoded_meta = with_available_time(record.meta, due_at)
     delete_waiting_record(queue, id, record)
     store_ready_or_blocked(queue, id, record.priority, encoded_meta, record.job)
-    update_retrying(queue, id, decode_meta(encoded_meta))
+    update_retrying(queue, {[id] = decode_meta(encoded_meta)})
 end
 
 -- Releases a unique key (which may be nil) if the job owns it or is waiting for it. A successor

@@ -8,20 +8,33 @@
 --- @include "includes/base"
 --- @include "includes/detail"
 
--- Call this when a job that has run begins to wait or stops being delayed, after its error and its
--- awaited key have been stored. `meta` is decoded.
-local function update_retrying(queue, id, meta)
+-- Returns the score of a job that awaits nothing, or nothing if it is not retrying.
+local function retrying_until(queue, id, meta)
     local failures, crashes, releases, _, _, _, _, suspensions =
         struct.unpack('<i8i8i8i8i8i8i8i8', meta.counters)
-    local score
     if failures > 0 or crashes > 0 then
-        score = NEVER
+        return NEVER
     elseif suspensions > 0 and releases == 0 and meta.available_at > current_time() then
-        score = call('HEXISTS', queue .. ':detail', ERROR_PREFIX .. id) == 1 and meta.available_at
+        return call('HEXISTS', queue .. ':detail', ERROR_PREFIX .. id) == 1 and meta.available_at
     end
-    if score and not awaited_key(queue, id) then
-        call('ZADD', queue .. ':retrying', score, id)
-    else
-        call('ZREM', queue .. ':retrying', id)
+end
+
+-- Call this when jobs that have run begin to wait or stop being delayed, after their errors and
+-- awaited keys have been stored. `jobs` maps their ids to decoded metadata.
+local function update_retrying(queue, jobs)
+    local attachment_keys, added, removed = {}, {}, {}
+    for id in pairs(jobs) do
+        table.insert(attachment_keys, attachments_key(queue, id))
     end
+    local may_await = #attachment_keys > 0 and call('EXISTS', unpack(attachment_keys)) > 0
+    for id, meta in pairs(jobs) do
+        local score = retrying_until(queue, id, meta)
+        if score and not (may_await and awaited_key(queue, id)) then
+            append_pair(added, score, id)
+        else
+            table.insert(removed, id)
+        end
+    end
+    call_in_chunks('ZADD', queue .. ':retrying', added)
+    call_in_chunks('ZREM', queue .. ':retrying', removed)
 end
