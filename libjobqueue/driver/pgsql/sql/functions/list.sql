@@ -119,14 +119,15 @@ BEGIN
             ORDER BY e.rank, e.available_at, e.seq LIMIT max_jobs)
         UNION ALL
         -- Delayed jobs are indexed by time. Only those of the cursor's rank can be read in order.
+        -- An upper bound on the row (queue, due) would not end the scan before the next queue.
         (SELECT e.rank, e.due, e.seq FROM @.delayed e
-            WHERE (e.queue, e.due, e.seq) > (queue_name, after_time, after_seq)
-                AND (e.queue, e.due) <= (queue_name, now_ms) AND e.is_successor IS NOT TRUE
-                AND e.queue <= queue_name AND e.rank = after_rank AND after_rank >= 0
-            ORDER BY e.queue, e.due, e.seq LIMIT max_jobs)
+            WHERE e.queue = queue_name AND (e.due, e.seq) > (after_time, after_seq)
+                AND e.due <= now_ms AND e.is_successor IS NOT TRUE
+                AND e.rank = after_rank AND after_rank >= 0
+            ORDER BY e.due, e.seq LIMIT max_jobs)
         UNION ALL
         SELECT e.rank, e.due, e.seq FROM @.delayed e
-            WHERE e.queue = queue_name AND (e.queue, e.due) <= (queue_name, now_ms)
+            WHERE e.queue = queue_name AND e.due <= now_ms
                 -- Unlike NOT, this test cannot make the planner choose the primary key.
                 AND e.is_successor IS NOT TRUE AND e.rank > after_rank AND after_rank < {RANKS} - 1
         UNION ALL
