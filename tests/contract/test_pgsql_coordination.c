@@ -311,11 +311,11 @@ static const char *const operations[] = {
     ("jobqueue_kv_commit('q', 0, 0, 0, '{k}', '{v}', '{}', '{}', '{}', '{m}', '{g}', "
      "'{1}', '{0}', '{1}', "
      "0, '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, '{}', '{}', '{}')"),
-    "jobqueue_peek('q', '{g,h}', '{1,1}', 0)",
-    "jobqueue_peek('q', '{NULL}', '{10}', 9)",
+    "jobqueue_peek('q', '{g,h}', '{1,1}', 0, false)",
+    "jobqueue_peek('q', '{NULL}', '{10}', 9, false)",
     "jobqueue_push('q', 'n', '1', group_name => 'g')",
     "jobqueue_job_info(ARRAY[jobqueue_find_seq('b', 'q')], NULL, NULL, false, false, 0)",
-    "jobqueue_cancel('{b}', 1, 11, NULL, NULL, NULL, '{0}', false, false)",
+    "jobqueue_cancel('{b}', 1, 11, NULL, NULL, NULL, '{0}', false, false, false, false, false)",
 };
 enum { OPERATIONS = sizeof(operations) / sizeof(operations[0]) };
 

@@ -534,8 +534,8 @@ static void test_empty_queue_costs_one_scan_of_ready_jobs(void **state)
     run_sql(client, "BEGIN");
     run_sql(client,
             "SELECT * FROM jobqueue_exchange('w', 3600000, NULL, NULL, NULL, NULL, NULL, NULL, "
-            "NULL, NULL, NULL, NULL, '{a,b,c}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, "
-            "NULL, false, '{}', '{}', '{}')");
+            "NULL, NULL, NULL, NULL, NULL, NULL, '{a,b,c}', '{}', '{}', '{}', '{}', 10, 10, 0, "
+            "2, -1, NULL, false, '{}', '{}', '{}')");
     assert_string_equal(
         query_string(client, "SELECT pg_stat_get_xact_numscans('jobqueue_ready_pkey'::regclass)"),
         "3");
