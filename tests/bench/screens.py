@@ -47,7 +47,7 @@ LISTS = [
     *(f"jobs?state={state}" for state in TABS),
     "jobs?reason=cancelled",
     "newest",
-    "dead/groups",
+    "dead/groups?reason=any",  # without a reason, the reply may or may not be a cached one
     "dead/groups?reason=cancelled",
     "breakdown?state=waiting",
 ]
