@@ -54,7 +54,8 @@ LISTS = [
 SCREENS = [
     *LISTS,
     *(with_parameter(path, "queue=orders") for path in LISTS),
-    *"info overview overview?queue=orders queues queues/orders workers schedules flows".split(),
+    # The metrics of "orders" would grow with the minutes that filling the store has taken.
+    *"info overview overview?queue=tenant0 queues queues/orders workers schedules flows".split(),
     *"flows/{flow} jobs/sample jobs/sample/steps names names/series?name=order".split(),
     *"history failing doctor".split(),
 ]
@@ -254,8 +255,10 @@ def measure_screens(store, waiting, dead, payload):
 
 def await_idle_threads(meter, pid):
     """Waits while the server renews its totals or prepares a reply in the background."""
-    while meter.measure(pid, lambda: time.sleep(0.01))[1] > 0:
-        pass
+    while True:
+        _, received, work = meter.measure(pid, lambda: time.sleep(0.02))
+        if received == 0 and work < FEW:  # a long count works without sending anything
+            return
 
 
 def report(store, sizes):
