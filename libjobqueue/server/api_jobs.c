@@ -204,8 +204,10 @@ static int get_breakdown(jobq__request *request)
     if (limit < 0 || jobq__api_read_filter(request, &filter) < 0)
         return JOBQ_EINVAL;
     options.matches_short_ids = true;
-    if (!is_search(&filter))
+    if (!is_search(&filter)) {
+        options.expected = MAX_JOBS + 1; /* fewer would say little about a backlog */
         jobq__api_use_sample(request, &filter, &options);
+    }
     if ((rc = jobq_scan_start(request->queue, &filter, &options, &scan)) < 0)
         return rc;
     breakdown = jobq_scan_breakdown(scan, &limits);
