@@ -11,6 +11,9 @@ import { Name } from "./name";
 /** A worker's id is HOST:PID:RANDOM. */
 const WORKER_ID = /^(.+):(\d+):[0-9a-f]{12}$/;
 
+/** A framework's own worker reports its host only in its id. */
+export const hostOf = (id: string) => WORKER_ID.exec(id)?.[1] ?? id;
+
 export function WorkerLinks({ id }: { id: string }) {
     const [, host = id, pid] = WORKER_ID.exec(id) ?? [];
     return (

@@ -6,7 +6,12 @@ import { PageHeader } from "../components/page";
 import { Empty, LoadedCard } from "../components/states";
 import { Count, Pager, Table, type Column } from "../components/table";
 import { Time } from "../components/time";
-import { PauseWorkerButton, ResumeWorkerButton, StopWorkerButton } from "../components/workers";
+import {
+    hostOf,
+    PauseWorkerButton,
+    ResumeWorkerButton,
+    StopWorkerButton,
+} from "../components/workers";
 import { bytes, NONE, plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { jobLink, link, queueLink, route } from "../lib/router";
@@ -88,14 +93,14 @@ function actionsColumn(pauses: WorkerList["pauses"]): Column<Worker> {
     return {
         title: "Actions",
         kind: "actions",
-        cell: ({ id, host }) => (
+        cell: ({ id }) => (
             <div class="button-grid">
                 <a class="button" href={link("jobs", { state: "dead", worker: id })}>
                     Failures
                 </a>
                 {pauseToggle(id)}
                 <StopWorkerButton worker={id} />
-                {host && pauseToggle(host)}
+                {pauseToggle(hostOf(id))}
             </div>
         ),
     };
