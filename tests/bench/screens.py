@@ -212,7 +212,7 @@ def load(get, path):
     """Continues a list until its page is full, as the dashboard does. Returns a factor for the
     counts: a request for dead groups also ends by time, so they are counted per GROUPED_JOBS."""
     reply = get(path)
-    if path.startswith("dead/groups") and (scanned := reply["scanned"]) > FEW:
+    if path.startswith("dead/groups") and (scanned := reply["scanned"]) > 2 * FEW:
         assert scanned <= SIZES[0][1], "a request must not read more than the small store has"
         while scanned < GROUPED_JOBS and reply["next"]:
             reply = get(with_parameter(path, f"after={reply['next']}"))
