@@ -67,7 +67,8 @@ static void expect_jobs_run_once_during_slot_migration(fixture *f, const char *p
     wait_until(pool_ledger_count(p, "end noop") == 1);
     pool_stop(p);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 600);
-    assert_false(pool_output_contains(p, "error:"));
+    if (pool_output_contains(p, "error:"))
+        fail_msg("the worker has logged an error:\n%s", pool_output(p));
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
