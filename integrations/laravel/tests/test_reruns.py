@@ -13,7 +13,7 @@ def app(make_app, request):
 
 
 def rerun(app, id):
-    new = app.artisan("jobqueue", "rerun", id).strip()
+    new = app.artisan("jobqueue", "rerun", id).splitlines()[-1]  # after any note
     app.work()
     return new
 
