@@ -249,7 +249,9 @@ def measure_screens(store, waiting, dead, payload):
                         if mode is served:
                             await_idle_threads(meter, pid)
                         samples.append(measure_screen(meter, pid, get, path))
-                    counts[mode.__name__, screen] = [min(values) for values in zip(*samples)]
+                    # A request for the newest jobs costs less if it runs out of time.
+                    choose = max if screen.startswith("newest") else min
+                    counts[mode.__name__, screen] = [choose(values) for values in zip(*samples)]
     return counts
 
 
