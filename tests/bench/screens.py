@@ -14,6 +14,7 @@ import tempfile
 import time
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
+from statistics import median_low
 from urllib.parse import urlsplit
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -249,8 +250,8 @@ def measure_screens(store, waiting, dead, payload):
                         if mode is served:
                             await_idle_threads(meter, pid)
                         samples.append(measure_screen(meter, pid, get, path))
-                    # A request for the newest jobs costs less if it runs out of time.
-                    choose = max if screen.startswith("newest") else min
+                    # A request for the newest jobs also ends by time, so its cost varies both ways.
+                    choose = median_low if screen.startswith("newest") else min
                     counts[mode.__name__, screen] = [choose(values) for values in zip(*samples)]
     return counts
 
