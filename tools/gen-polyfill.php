@@ -3,7 +3,7 @@
 // SPDX-License-Identifier: MIT
 // usage: gen-polyfill.php DIRECTORY
 // Part of ./dev generate. Writes the extension's types for a PHP without the extension, from php-ext/classes/stubs/ and
-// integrations/polyfill/. The Composer packages are installed separately, so each gets a copy.
+// integrations/polyfill/. They go into integrations/composer/, to which the other packages have symbolic links.
 
 declare(strict_types=1);
 
@@ -58,8 +58,7 @@ $autoload = substr(file_get_contents(ROOT . '/integrations/polyfill/autoload.php
 $names = array_map(fn($name) => "    'JobQueue\\$name',\n", array_keys($types));
 $autoload = str_replace('TYPES', "\n" . implode($names), $autoload);
 
-foreach (glob(ROOT . '/integrations/*/composer.json') as $manifest) {
-    mkdir($package = "$output/integrations/" . basename(dirname($manifest)), recursive: true);
-    file_put_contents("$package/polyfill.php", HEADER . $autoload);
-    file_put_contents("$package/polyfill-types.php", HEADER . "\nnamespace JobQueue;\n\n" . implode("\n", $types));
-}
+$package = "$output/integrations/composer";
+mkdir($package, recursive: true);
+file_put_contents("$package/polyfill.php", HEADER . $autoload);
+file_put_contents("$package/polyfill-types.php", HEADER . "\nnamespace JobQueue;\n\n" . implode("\n", $types));

@@ -42,6 +42,8 @@ follow_page() {
         composer --no-interaction --quiet validate --strict --no-check-version
         cmp LICENSE "$ROOT/LICENSE"
         [ ! -e tests ]
+        cmp polyfill-types.php "$ROOT/integrations/composer/polyfill-types.php"
+        [ $name = jobqueue ] || diff -r shared "$ROOT/integrations/shared"
         grep -qF "/blob/v$VERSION/doc/installation.md" README.md
         run -1 grep -P '\]\((?!#|https://)' README.md
     done

@@ -11,7 +11,7 @@ const LIBRARIES = [
     /\/(?:site|dist)-packages\/([^/.]+)/,
     /\/lib(?:64)?\/python3[^/]*\/([^/.]+)/,
     // jobqueue's own packages, when they are used from its source tree
-    /\/integrations\/(?:laravel|symfony)\/src\/|\/python-ext\/\w+\/jobqueue\//,
+    /\/integrations\/(?:laravel\/src|symfony\/src|shared)\/|\/python-ext\/\w+\/jobqueue\//,
     // Frames without a file, and the frameworks' entry scripts
     /^[[{<]|(?:^|\/)(?:artisan|bin\/console|manage\.py)$/,
 ];

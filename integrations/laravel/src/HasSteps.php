@@ -7,6 +7,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Support\Str;
 use JobQueue\ChildFailed;
+use JobQueue\Shared\UndoStep;
 use JobQueue\SignalTimedOut;
 use JobQueue\Step;
 

@@ -7,11 +7,15 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Log\LogManager;
 use JobQueue\Job as Native;
+use JobQueue\Shared\JobLogHandler;
 use Monolog\Logger;
 use Monolog\LogRecord;
 
 /**
- * Copies the default log channel, and those in `job_log_channels`, to the log of the running job.
+ * Copies what a job logs to its own log in the store, which the dashboard shows.
+ *
+ * When the first job starts, this class adds a JobLogHandler to the default channel and to those in the setting
+ * `job_log_channels`. For each record, that handler asks jobOf() which job is running.
  *
  * @internal
  */
@@ -20,6 +24,7 @@ final class JobLog
     /** @var \WeakReference<Job>|null */
     private ?\WeakReference $job = null;
 
+    /** Job::fire() calls this before it runs the job. */
     public function begin(Job $job): void
     {
         if (!$this->job) {
@@ -29,28 +34,36 @@ final class JobLog
     }
 
     /** Returns the job whose log receives the record, if any. */
-    public function jobOf(LogRecord $record): ?Native
+    private function jobOf(LogRecord $record): ?Native
     {
         $job = $this->job?->get();
+        // The log of an encrypted job could reveal its data.
         if (!$job || Payload::isHidden($job->payload())) {
             return null;
         }
+        // The exception that has failed the job is stored as its error already.
+        if ($job->thrown && $job->thrown === ($record->context['exception'] ?? null)) {
+            return null;
+        }
 
-        // The job's own exception is stored anyway.
-        return $job->thrown === ($record->context['exception'] ?? false) ? null : $job->native();
+        return $job->native();
     }
 
-    /** Laravel calls a tap whenever it creates the channel. */
+    /** Adds the handler to a channel. Laravel calls this when it creates a channel whose `tap` lists this class. */
     public function __invoke(object $channel, string $name): void
     {
-        if ($channel->getLogger() instanceof Logger) {
-            $isListedDefault =
-                $name === config('logging.default') &&
-                in_array($name, (array) config('jobqueue.job_log_channels'), true);
-            JobLogHandler::addTo($channel->getLogger(), $this, copiesForwarded: $isListedDefault);
+        $logger = $channel->getLogger();
+        if (!($logger instanceof Logger)) {
+            return;
         }
+
+        // By listing the default channel, the application also asks for the records that a handler might redact.
+        $isDefault = $name === config('logging.default');
+        $isListed = in_array($name, (array) config('jobqueue.job_log_channels'), true);
+        JobLogHandler::addTo($logger, $this->jobOf(...), copiesForwarded: $isDefault && $isListed);
     }
 
+    /** Applies __invoke() to the channels that exist, and to those that Laravel creates later. */
     private function tapChannels(): void
     {
         // A test may have replaced the manager with a mock.
@@ -61,7 +74,7 @@ final class JobLog
                 config()->push("logging.channels.$name.tap", self::class . ":$name");
             }
             if (isset($existing[$name])) {
-                $this($existing[$name], $name);
+                $this->__invoke($existing[$name], $name);
             }
         }
     }

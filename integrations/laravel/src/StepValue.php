@@ -14,6 +14,7 @@ use Illuminate\Http\Client\Response;
 use Illuminate\Mail\SentMessage;
 use Illuminate\Process\ProcessResult;
 use Illuminate\Support\Collection;
+use JobQueue\Shared\UnstoredResult;
 
 /**
  * Converts the result of a step or child to and from its stored form. Plain values stay readable, and objects are

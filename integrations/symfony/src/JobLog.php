@@ -6,12 +6,13 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use JobQueue\Job;
+use JobQueue\Shared\JobLogHandler;
 use Monolog\Logger;
-use Monolog\LogRecord;
 use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
 
 /**
- * Copies Monolog's default channel, and those in `job_log_channels`, to the log of the running job.
+ * Copies what a handler logs to the log of its job, which the dashboard shows. It adds a JobLogHandler to Monolog's
+ * default channel and to those in the setting `job_log_channels`, and keeps track of the running job.
  *
  * @internal
  */
@@ -20,12 +21,19 @@ final class JobLog
     /** @var \WeakReference<JobStamp>|null */
     private ?\WeakReference $stamp = null;
 
-    /** @param array<object> $others */
+    /**
+     * @param array<object> $others the loggers of the other channels
+     * @param bool $isDefaultListed whether `job_log_channels` also names the default channel
+     */
     public function __construct(object $default, array $others = [], bool $isDefaultListed = false)
     {
         foreach ([$default, ...$others] as $channel) {
             if ($channel instanceof Logger) {
-                JobLogHandler::addTo($channel, $this, copiesForwarded: $isDefaultListed && $channel === $default);
+                JobLogHandler::addTo(
+                    $channel,
+                    $this->runningJob(...),
+                    copiesForwarded: $isDefaultListed && $channel === $default,
+                );
             }
         }
     }
@@ -36,8 +44,8 @@ final class JobLog
         $this->stamp = $stamp ? \WeakReference::create($stamp) : null;
     }
 
-    /** Returns the job whose log receives the record, if any. */
-    public function jobOf(LogRecord $record): ?Job
+    /** Returns null between messages, and for a message from another kind of transport. */
+    private function runningJob(): ?Job
     {
         return $this->stamp?->get()?->job;
     }

@@ -8,15 +8,15 @@ namespace JobQueue\Symfony;
 use JobQueue\ChildFailed;
 use JobQueue\Job;
 use JobQueue\NotFound;
+use JobQueue\Shared\InPlaceSteps;
+use JobQueue\Shared\UndoStep;
 use JobQueue\SignalTimedOut;
 use JobQueue\Step;
 use JobQueue\StepFailed;
 use JobQueue\Symfony\Doctrine\StoreConnections;
 use JobQueue\Symfony\Steps\ChildStamp;
-use JobQueue\Symfony\Steps\InPlaceSteps;
 use JobQueue\Symfony\Steps\StepMiddleware;
 use JobQueue\Symfony\Steps\StepRetries;
-use JobQueue\Symfony\Steps\UndoStep;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Exception\LogicException;
@@ -189,7 +189,7 @@ final class Steps
      */
     public function call(string $name, object $message, int|float|null $within = null, ?callable $undo = null): mixed
     {
-        $undo = $undo ? self::mappingResult($undo, static fn(array $results) => $results[0]) : null;
+        $undo = UndoStep::wrap($undo, static fn(array $results) => $results[0]);
 
         return $this->callAll($name, [$message], $within, $undo)[0];
     }
@@ -302,16 +302,11 @@ final class Steps
         return static fn(Step $step) => $takesStep ? $function($step) : $function();
     }
 
-    private static function mappingResult(callable $undo, \Closure $map): \Closure
-    {
-        return static fn(Step $step) => self::takingStep($undo)(new UndoStep($step, $map($step->result)));
-    }
-
     private function prepareUndo(callable $undo, \Closure $unpack): \Closure
     {
         Transport::stampOf($this->envelope())->hasUndos = true;
 
-        return self::mappingResult($undo, $unpack);
+        return UndoStep::wrap($undo, $unpack);
     }
 
     /** Applies Messenger's retry rules to a step's function or undo. See StepRetries::decide(). */
@@ -386,15 +381,7 @@ final class Steps
                 $errors[$key] = $e->getMessage();
             }
         }
-        if ($undo && $results) {
-            $steps->addUndo(self::takingStep($undo), new Step($name, result: $results));
-        }
-        if ($errors) {
-            $failure = new ChildFailed("Step \"$name\": a child job failed: " . reset($errors));
-            [$failure->reason, $failure->results, $failure->errors] = ['failed_by_handler', $results, $errors];
-
-            throw $failure;
-        }
+        $steps->finishCall($name, $results, $errors, $undo ? self::takingStep($undo) : null);
 
         return $results;
     }

@@ -14,7 +14,8 @@
 static const char *const library_markers[] = {
     "/vendor/", "/site-packages/", "/dist-packages/", "/lib/python3", "/lib64/python3",
     /* jobqueue's own packages, when they are used from its source tree */
-    "/integrations/laravel/src/", "/integrations/symfony/src/", "/python-ext/lib/jobqueue/",
+    "/integrations/laravel/src/", "/integrations/symfony/src/", "/integrations/shared/",
+    "/python-ext/lib/jobqueue/",
     /* frames without a file, and the frameworks' entry scripts */
     "[internal function]", "{main}", "\"<frozen ", "/artisan(", "/bin/console(", "/manage.py\""};
 

@@ -7,6 +7,7 @@ namespace JobQueue\Symfony\Steps;
 
 use JobQueue\Job;
 use JobQueue\JobUndone;
+use JobQueue\Shared\InPlaceSteps;
 use JobQueue\Symfony\DeadJobRetries;
 use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\JobStamp;

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Steps;
 
+use JobQueue\Shared\UnstoredResult;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;

@@ -3,13 +3,15 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony\Steps;
+namespace JobQueue\Shared;
 
 use JobQueue\InvalidStepValue;
 
 /**
- * Replaces a result that cannot be stored, so that a job that ignores the result continues. Using it throws: here, or
- * in PHP itself if it is used as an array, string or function.
+ * What step() returns if the step has succeeded but its result, such as a stream, cannot be stored.
+ *
+ * A job that ignores the result continues. Any use of the object throws: in the methods below, or in PHP itself if it
+ * is used as an array, string or function.
  *
  * @implements \IteratorAggregate<never, never>
  */
@@ -20,27 +22,32 @@ final class UnstoredResult implements \IteratorAggregate, \JsonSerializable
 
     public function getIterator(): never
     {
-        throw new InvalidStepValue("Step \"$this->step\" succeeded, but its result was not stored: $this->cause");
+        $this->refuse();
     }
 
     public function jsonSerialize(): never
     {
-        $this->getIterator();
+        $this->refuse();
     }
 
     /** @param array<mixed> $arguments */
     public function __call(string $name, array $arguments): never
     {
-        $this->getIterator();
+        $this->refuse();
     }
 
     public function __get(string $name): never
     {
-        $this->getIterator();
+        $this->refuse();
     }
 
     public function __isset(string $name): bool
     {
-        $this->getIterator();
+        $this->refuse();
+    }
+
+    private function refuse(): never
+    {
+        throw new InvalidStepValue("Step \"$this->step\" succeeded, but its result was not stored: $this->cause");
     }
 }
