@@ -85,8 +85,11 @@ function options(string $file, string $section): array
     $table = preg_match("/^## $section\\n(.*?)(?=^## |\\z)/ms", file_get_contents($file), $m)
         ? $m[1]
         : fail("$file has no section $section");
-    preg_match_all('/^\| `(\w+)` \| ([^|]*?) +\| (.*?) +\| (.*?) ?\| (.*?) +\|$/m', $table, $rows, PREG_SET_ORDER) ?:
-    fail("$section has no options");
+    if (
+        !preg_match_all('/^\| `(\w+)` \| ([^|]*?) +\| (.*?) +\| (.*?) ?\| (.*?) +\|$/m', $table, $rows, PREG_SET_ORDER)
+    ) {
+        fail("$section has no options");
+    }
     $options = [];
     foreach ($rows as [, $name, $kind, $allowed, $default, $description]) {
         [$type, $analysed] = KINDS[$kind] ?? fail("the option $name has the unknown type $kind; add it to KINDS");
@@ -135,7 +138,9 @@ function expand(string $class, string $comment, string $signature, string $file)
         1,
         $count,
     );
-    $count === 1 or fail("the comment of $class::$m[1] does not describe \$options");
+    if ($count !== 1) {
+        fail("the comment of $class::$m[1] does not describe \$options");
+    }
     return $comment . str_replace(', mixed ...$options', $parameters, $signature);
 }
 

@@ -119,7 +119,9 @@ final class DashboardController
     {
         $manager = $this->app['queue'];
         foreach ([Settings::CONNECTION, ...$this->settings->replaced()] as $connection) {
-            method_exists($manager, 'resume') && $manager->resume($connection, $queue);
+            if (method_exists($manager, 'resume')) {
+                $manager->resume($connection, $queue);
+            }
         }
         if ($all && method_exists($manager, 'resumeAll')) {
             $manager->resumeAll();

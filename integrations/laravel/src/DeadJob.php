@@ -25,7 +25,9 @@ final class DeadJob extends Base implements JobContract
         ?\Throwable $cause,
     ) {
         $this->error = new \RuntimeException("The job was removed from its queue: $info->reason.", 0, $cause);
-        isset($info->lastError['class']) || RecordedException::applyTrace($this->error, $info->lastError);
+        if (!isset($info->lastError['class'])) {
+            RecordedException::applyTrace($this->error, $info->lastError);
+        }
         $this->container = $container;
         $this->connectionName = $connection;
         $this->queue = $info->queue;

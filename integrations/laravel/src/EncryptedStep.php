@@ -31,7 +31,9 @@ final class EncryptedStep extends Step
         // A new ciphertext of the same cursor would count as progress, and renew the step's tries.
         $isSame = self::encode($cursor) === self::encode($this->cursor);
         $this->stored->checkpoint($isSame ? $this->stored->cursor : self::encrypt($cursor));
-        $isSame || parent::checkpoint($cursor);
+        if (!$isSame) {
+            parent::checkpoint($cursor);
+        }
     }
 
     public static function encrypt(mixed $value): ?array

@@ -81,7 +81,9 @@ final class InPlaceSteps extends Base
             }
             $job = clone $job;
             $attempt = new FakeJob();
-            method_exists($job, 'setJob') && $job->setJob($attempt);
+            if (method_exists($job, 'setJob')) {
+                $job->setJob($attempt);
+            }
 
             try {
                 $result = StepValue::pack(Bus::dispatchNow($job));
@@ -93,7 +95,9 @@ final class InPlaceSteps extends Base
             } catch (\Throwable $e) {
                 self::end($attempt, $e);
                 $errors[$key] = $e->getMessage();
-                method_exists($job, 'failed') && $job->failed($e);
+                if (method_exists($job, 'failed')) {
+                    $job->failed($e);
+                }
             }
         }
         $this->finishCall($name, $results, $errors, $undo);

@@ -246,7 +246,9 @@ final class Job extends Base implements JobContract
             [$this->inStep, $this->stepTimeout] = [true, $timeout];
             $this->restartAlarm();
             try {
-                $isLate && $step->failures > 0 && throw MaxAttemptsExceededException::forJob($this);
+                if ($isLate && $step->failures > 0) {
+                    throw MaxAttemptsExceededException::forJob($this);
+                }
 
                 return tap($function($step), fn() => $this->beforeStoring($step->name));
             } catch (\Throwable $e) {
@@ -258,7 +260,9 @@ final class Job extends Base implements JobContract
                 [$this->inStep, $this->stepTimeout] = [false, null];
                 $this->restartAlarm();
                 // The extension must know of a release() or fail(), or it would store the step.
-                $this->postponed && $this->endRun();
+                if ($this->postponed) {
+                    $this->endRun();
+                }
             }
         };
     }
@@ -384,9 +388,11 @@ final class Job extends Base implements JobContract
         if (Payload::isHidden($this->payload())) {
             $this->native->hideExceptionMessages(); // A QueryException, for example, quotes its bindings.
         }
-        $this->driver->tracing
-            ? WorkerTracing::run($this->native, $this->attempts(), fn() => $this->fireGuarded($arguments))
-            : $this->fireGuarded($arguments);
+        if ($this->driver->tracing) {
+            WorkerTracing::run($this->native, $this->attempts(), fn() => $this->fireGuarded($arguments));
+        } else {
+            $this->fireGuarded($arguments);
+        }
     }
 
     /**
@@ -440,7 +446,11 @@ final class Job extends Base implements JobContract
             return;
         }
         parent::release(...$arguments);
-        $this->isInTransaction() ? ($this->postponed ??= $release) : $release();
+        if ($this->isInTransaction()) {
+            $this->postponed ??= $release;
+        } else {
+            $release();
+        }
     }
 
     /**
@@ -635,7 +645,9 @@ final class Job extends Base implements JobContract
      */
     public function abandon(): void
     {
-        $this->running && $this->endRun();
+        if ($this->running) {
+            $this->endRun();
+        }
         $elapsed = (hrtime(true) - $this->reservedAtNs) / 1e9;
         $this->releaseInStore($this->driver->retryAfter - $elapsed);
     }
@@ -721,7 +733,9 @@ final class Job extends Base implements JobContract
             throw $e;
         } finally {
             $this->endRun();
-            $this->isSuspended() && $this->releaseInStore(0);
+            if ($this->isSuspended()) {
+                $this->releaseInStore(0);
+            }
         }
     }
 

@@ -514,7 +514,9 @@ final class PoolWorker extends Worker
         try {
             return $step();
         } catch (\Throwable $e) {
-            $this->pool->backOff($e) && rescue(fn() => $this->exceptions->report($e), report: false);
+            if ($this->pool->backOff($e)) {
+                rescue(fn() => $this->exceptions->report($e), report: false);
+            }
 
             throw $e;
         } finally {

@@ -286,7 +286,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 $this->raiseJobQueueingEvent($queue, $job, $payload, null);
             }
         }
-        $this->defer(fn() => $this->storeMany($immediate, $queue)) || $this->storeMany($immediate, $queue);
+        if (!$this->defer(fn() => $this->storeMany($immediate, $queue))) {
+            $this->storeMany($immediate, $queue);
+        }
     }
 
     /** @param list<array{mixed, string, array}> $immediate the jobs, their payloads and their named arguments */
@@ -309,7 +311,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function pop($queue = null, ...$arguments)
     {
         $this->container->make(TransactionGuard::class)->noteOuterTransactions();
-        $this->limitsStored || $this->storeLimits();
+        if (!$this->limitsStored) {
+            $this->storeLimits();
+        }
         $job = $this->native()->reserve($this->getQueue($queue), $this->retryAfter);
         $job?->keepAlive();
 
@@ -553,7 +557,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     protected function raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments)
     {
-        is_object($job) && Job::hasSteps($job) && $job->assignJobId($jobId);
+        if (is_object($job) && Job::hasSteps($job)) {
+            $job->assignJobId($jobId);
+        }
         parent::raiseJobQueuedEvent($queue, $jobId, $job, $payload, $delay, ...$arguments);
     }
 

@@ -62,7 +62,11 @@ class QueueManager extends Base
             (extension_loaded('jobqueue')
                 ? "[{$this->getDefaultDriver()}] is not a jobqueue connection."
                 : 'it needs the PHP extension jobqueue.');
-        $this->app->environment(self::DEVELOPMENT) ? logger()->warning($problem) : throw new \LogicException($problem);
+        if ($this->app->environment(self::DEVELOPMENT)) {
+            logger()->warning($problem);
+        } else {
+            throw new \LogicException($problem);
+        }
 
         return false;
     }

@@ -119,7 +119,9 @@ final class ServiceProvider extends Base
         });
         $this->app['events']->listen(static fn(JobProcessed $event) => InPlaceSteps::end($event->job));
         $this->app['events']->listen(function (JobTimedOut $event): void {
-            $event->job instanceof Job && $event->job->timedOut();
+            if ($event->job instanceof Job) {
+                $event->job->timedOut();
+            }
         });
         $this->app['events']->listen(WorkerStarting::class, function (WorkerStarting $event): void {
             if ($driver = Queue::of($this->app, $event->connectionName)) {

@@ -148,7 +148,9 @@ final class Settings
         $this->dashboard();
         try {
             // A malformed key would otherwise fail every job that has a secret.
-            empty($file['secret_keys']) || Secret::of('');
+            if (!empty($file['secret_keys'])) {
+                Secret::of('');
+            }
         } catch (QueueException $e) {
             throw new \InvalidArgumentException("Invalid configuration: jobqueue.secret_keys: {$e->getMessage()}");
         }
@@ -158,8 +160,9 @@ final class Settings
             }
         }
         foreach ($file['replaces'] ?? [] as $name) {
-            in_array($name, $this->replaced(), true) ||
+            if (!in_array($name, $this->replaced(), true)) {
                 throw self::invalid('jobqueue.replaces', $name, 'a list of other connections in config/queue.php');
+            }
         }
         foreach (
             ['pools' => $file['pools'] ?? [], ...Arr::prependKeysWith($file['environments'] ?? [], 'environments.')]
@@ -169,8 +172,12 @@ final class Settings
                 is_array($pools) ? $pools : throw self::invalid("jobqueue.$path", $pools, 'an array of pools')
                 as $name => $pool
             ) {
-                is_string($name) || throw self::invalid("a key of jobqueue.$path", $name, 'the name of a pool');
-                $pool === false || self::checkKeys("jobqueue.$path.$name", $pool, self::POOL_KEYS);
+                if (!is_string($name)) {
+                    throw self::invalid("a key of jobqueue.$path", $name, 'the name of a pool');
+                }
+                if ($pool !== false) {
+                    self::checkKeys("jobqueue.$path.$name", $pool, self::POOL_KEYS);
+                }
             }
         }
     }
@@ -183,7 +190,9 @@ final class Settings
         }
         foreach ($config['limits'] ?? [] as $i => $limit) {
             self::checkKeys("jobqueue.limits.$i", $limit, self::LIMIT_KEYS);
-            isset($limit['queue']) || throw self::invalid("jobqueue.limits.$i.queue", null, 'the name of a queue');
+            if (!isset($limit['queue'])) {
+                throw self::invalid("jobqueue.limits.$i.queue", null, 'the name of a queue');
+            }
         }
     }
 

@@ -84,7 +84,9 @@ final class SharedDatabase
         }
         $once = static function () use (&$write): void {
             [$pending, $write] = [$write, null];
-            $pending && $pending();
+            if ($pending) {
+                $pending();
+            }
         };
         $open->last()->addCallback($once);
         $this->deferred[$once] = $this->nextPosition++;

@@ -79,7 +79,9 @@ final class StartCommand extends Command
             );
         }
         $queues = implode(',', $pool['queues']);
-        $this->option('json') || $this->components->info("Starting the pool [$name] for the queues [$queues].");
+        if (!$this->option('json')) {
+            $this->components->info("Starting the pool [$name] for the queues [$queues].");
+        }
         $arguments = ['connection' => $pool['connection'], '--name' => $name, '--queue' => $queues];
         foreach (Arr::except($pool, ['connection', 'queues']) as $key => $value) {
             $arguments['--' . strtr($key, '_', '-')] = is_array($value) ? implode(',', $value) : $value;

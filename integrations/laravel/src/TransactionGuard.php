@@ -180,7 +180,9 @@ final class TransactionGuard
         } catch (\PDOException) {
             // The server rolls back when the connection closes. The callbacks of afterCommit() have to be discarded
             // here.
-            $connection->transactionLevel() > 0 && $this->app['db.transactions']->rollback($connection->getName(), 0);
+            if ($connection->transactionLevel() > 0) {
+                $this->app['db.transactions']->rollback($connection->getName(), 0);
+            }
             $connection->disconnect();
             if (($worker = $this->app['queue.worker']) instanceof PoolWorker) {
                 // A new child also restores the session settings that were made during boot.

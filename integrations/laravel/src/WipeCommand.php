@@ -24,7 +24,11 @@ final class WipeCommand extends Base
     {
         $db = $this->laravel['db']->connection($database);
         $isWal = $db instanceof SQLiteConnection && $db->scalar('PRAGMA journal_mode') === 'wal';
-        $isWal ? self::dropSqliteTables($db) : parent::dropAllTables($database, ...$arguments);
+        if ($isWal) {
+            self::dropSqliteTables($db);
+        } else {
+            parent::dropAllTables($database, ...$arguments);
+        }
         $this->laravel->make(SchemaCommands::class)->emptyStores($db);
     }
 

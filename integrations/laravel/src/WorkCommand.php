@@ -84,7 +84,9 @@ final class WorkCommand extends Base
             $this->convertDurations();
             $this->laravel->make(Settings::class)->check();
             $driver = $this->laravel['queue']->connection($connection);
-            $driver instanceof Queue && $driver->storeLimits();
+            if ($driver instanceof Queue) {
+                $driver->storeLimits();
+            }
         } catch (\InvalidArgumentException | \ValueError $e) {
             // Status 2 tells a process supervisor that a restart will not help.
             $this->components->error($e->getMessage());

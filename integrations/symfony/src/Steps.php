@@ -257,9 +257,11 @@ final class Steps
         }
         $now = $later = [];
         foreach ($transports as $transport) {
-            $transport->waitsForCommit()
-                ? ($later[$transport->storeKey] = $transport)
-                : ($now[$transport->storeKey] = $transport);
+            if ($transport->waitsForCommit()) {
+                $later[$transport->storeKey] = $transport;
+            } else {
+                $now[$transport->storeKey] = $transport;
+            }
         }
         $send = static fn(Transport $transport) => $transport->signal($id, $name, $value, $key);
         $result = self::sendToFirst(array_diff_key($now, $later), $send);
@@ -267,7 +269,9 @@ final class Steps
         if ($later && ($key === null ? $result instanceof \Exception : $result !== true)) {
             $result = true; // Outside a transaction, the callback replaces this at once.
             $this->connections->afterCommit(static function () use ($later, $send, &$result): void {
-                is_bool($result = self::sendToFirst($later, $send)) || throw $result;
+                if (!is_bool($result = self::sendToFirst($later, $send))) {
+                    throw $result;
+                }
             });
         }
 

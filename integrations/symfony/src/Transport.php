@@ -465,7 +465,11 @@ final class Transport implements
             if (($note = self::noteOf($envelope)) !== '') {
                 $stamp->job?->progress(0, $note);
             }
-            $throttled ? $stamp->job?->throttle(max(0, $throttled->seconds)) : $stamp->job?->release();
+            if ($throttled) {
+                $stamp->job?->throttle(max(0, $throttled->seconds));
+            } else {
+                $stamp->job?->release();
+            }
         });
     }
 

@@ -124,7 +124,9 @@ final class Pool
     {
         $this->pollStore?->remove(); // A child that was not forked has created one, but gets its jobs from the master.
         try {
-            $this->restartRequested() && $this->messenger->worker->stop();
+            if ($this->restartRequested()) {
+                $this->messenger->worker->stop();
+            }
             $this->step($this->messenger->start(...));
         } catch (\Throwable $e) {
             $this->backOff($e);
@@ -184,7 +186,11 @@ final class Pool
         $job->onInterrupt($this->interrupt(...));
         $this->waiting = $this->messenger->events->received = false;
         if (!$this->transports) {
-            $this->restartRequestedInOtherStores() ? $this->native->restart() : $this->poll($job);
+            if ($this->restartRequestedInOtherStores()) {
+                $this->native->restart();
+            } else {
+                $this->poll($job);
+            }
 
             return null;
         }
@@ -241,7 +247,11 @@ final class Pool
         } catch (\Throwable $e) {
             if (!$this->messenger->events->received && !($e instanceof MessageDecodingFailedException)) {
                 $this->backOff($e);
-                $this->settings->stopWhenEmpty ? $this->native->stop(1) : $job->release(0);
+                if ($this->settings->stopWhenEmpty) {
+                    $this->native->stop(1);
+                } else {
+                    $job->release(0);
+                }
 
                 return;
             }
@@ -268,7 +278,11 @@ final class Pool
     {
         $turn();
         if ($this->messenger->stopped) {
-            $this->restartRequested() ? $this->native->restart() : $this->native->stop();
+            if ($this->restartRequested()) {
+                $this->native->restart();
+            } else {
+                $this->native->stop();
+            }
         }
     }
 

@@ -58,8 +58,9 @@ final class StepRetries
             if (!$strategy?->isRetryable($attempt, $error)) {
                 break;
             }
-            $tries <= self::MAX_DELAYS &&
-                ($delays[] = min(max(0, $strategy->getWaitingTime($attempt, $error)) / 1000, self::MAX_DELAY_SECONDS));
+            if ($tries <= self::MAX_DELAYS) {
+                $delays[] = min(max(0, $strategy->getWaitingTime($attempt, $error)) / 1000, self::MAX_DELAY_SECONDS);
+            }
         }
 
         return [$tries, $delays ?: 0];
