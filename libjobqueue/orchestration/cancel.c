@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels jobs. A waiting job becomes dead, and a running job is asked to stop. A job with pending
- * undos is undone first.
+ * Cancels one job, for jobq_queue_cancel and for cancelled flows (chains, batches and graphs).
+ *
+ * A waiting job becomes dead, and a running job is asked to stop. If the job has run steps that
+ * must be compensated (it has "pending undos"), a worker first runs those; see
+ * steps/request_undo.h. A job's steps are stored as its attachments, so a job without attachments
+ * has no undos.
  */
 #include "orchestration/cancel.h"
 
@@ -17,7 +21,7 @@
 #include "util/str.h"
 
 int jobq__cancel_prepare(const jobq_record *record, int64_t keep_dead_ms, jobq__arena *arena,
-                         jobq_cancel_params *c)
+                         jobq_cancel_params *params)
 {
     const jobq__dead_job dead_job = {.id = record->id,
                                      .queue = record->queue,
@@ -27,12 +31,13 @@ int jobq__cancel_prepare(const jobq_record *record, int64_t keep_dead_ms, jobq__
                                      .reason = JOBQ__REASON_CANCELLED,
                                      .died_at_ms = jobq__clock_wall_ms()};
 
-    c->id = jobq__arena_slice(arena, record->id.p, record->id.n);
-    c->skip_with_attachments = !record->has_attachments; /* it may have pending undos by now */
-    c->reason = JOBQ__REASON_CANCELLED;
-    c->keep_ms = jobq__retry_keep_cancelled_ms(record, keep_dead_ms);
-    c->failure_hook = jobq__failure_hook_build(arena, &dead_job);
-    return c->id.p && c->failure_hook ? 0 : jobq__error_nomem();
+    params->id = jobq__arena_slice(arena, record->id.p, record->id.n);
+    /* If the job has stored its first step since it was read, it may need to be undone instead. */
+    params->skip_with_attachments = !record->has_attachments;
+    params->reason = JOBQ__REASON_CANCELLED;
+    params->keep_ms = jobq__retry_keep_cancelled_ms(record, keep_dead_ms);
+    params->failure_hook = jobq__failure_hook_build(arena, &dead_job);
+    return params->id.p && params->failure_hook ? 0 : jobq__error_nomem();
 }
 
 int jobq__cancel_prepared(jobq__store *store, jobq_cancel_params *jobs, size_t n)
@@ -59,19 +64,19 @@ int jobq__cancel_prepared(jobq__store *store, jobq_cancel_params *jobs, size_t n
 
 /* Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
 static int load_and_prepare(jobq__store *store, jobq_slice queue, int64_t keep_dead_ms,
-                            jobq_batch *batch, jobq_cancel_params *c)
+                            jobq_batch *batch, jobq_cancel_params *params)
 {
-    const int rc = jobq__store_find(store, queue, c->id, batch);
+    const int rc = jobq__store_find(store, queue, params->id, batch);
     const jobq_record *record = batch->first;
 
     if (rc < 0)
         return rc;
     if (!record || jobq__queue_is_internal(record->queue))
         return JOBQ_ENOTFOUND;
-    if (c->skip_locked && (record->state == JOBQ_DONE || record->state == JOBQ_DEAD))
+    if (params->skip_locked && (record->state == JOBQ_DONE || record->state == JOBQ_DEAD))
         return JOBQ_ENOTFOUND;
-    c->deletes &= !jobq__job_was_attempted(&record->counters);
-    return jobq__cancel_prepare(record, keep_dead_ms, &batch->arena, c);
+    params->deletes &= !jobq__job_was_attempted(&record->counters);
+    return jobq__cancel_prepare(record, keep_dead_ms, &batch->arena, params);
 }
 
 jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record)
@@ -84,41 +89,46 @@ jobq__cancelled_job jobq__cancelled_job_of(const jobq_record *record)
     return job;
 }
 
-static int cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params c, int64_t keep_dead_ms,
-                  jobq__cancelled_job *job_out)
+static int cancel(jobq__store *store, jobq_slice queue, jobq_cancel_params params,
+                  int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
     jobq_batch batch = {0};
-    int rc = load_and_prepare(store, queue, keep_dead_ms, &batch, &c);
+    int rc = load_and_prepare(store, queue, keep_dead_ms, &batch, &params);
 
     if (rc == 0) {
         *job_out = jobq__cancelled_job_of(batch.first);
-        rc = jobq__cancel_by_undoing(store, batch.first, c.hard, c.skip_locked);
+        rc = jobq__cancel_by_undoing(store, batch.first, params.hard, params.skip_locked);
     }
     if (rc == JOBQ__UNDO_NOT_NEEDED)
-        rc = jobq__cancel_prepared(store, &c, 1);
+        rc = jobq__cancel_prepared(store, &params, 1);
     jobq__batch_free(&batch);
-    if (rc != 0)
-        return rc < 0 ? rc : JOBQ_CANCEL_PENDING;
-    if (c.result == JOBQ_ENOTFOUND) /* the job was there a moment ago, so it may be locked */
-        return c.skip_locked ? JOBQ_EBUSY : JOBQ_ENOTFOUND;
-    return c.result == JOBQ_EEXISTS /* the job is running */ ? JOBQ_CANCEL_PENDING : JOBQ_CANCELLED;
+
+    if (rc < 0)
+        return rc;
+    if (rc == JOBQ__UNDO_REQUESTED || rc == JOBQ__UNDO_IN_PROGRESS)
+        return JOBQ_CANCEL_PENDING;
+    if (params.result == JOBQ_ENOTFOUND) /* the job was there a moment ago, so it may be locked */
+        return params.skip_locked ? JOBQ_EBUSY : JOBQ_ENOTFOUND;
+    if (params.result == JOBQ_EEXISTS) /* the job is running */
+        return JOBQ_CANCEL_PENDING;
+    return JOBQ_CANCELLED;
 }
 
 int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
                      int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
-    const jobq_cancel_params c = {.id = id, .hard = hard};
-    const int rc = cancel(store, queue, c, keep_dead_ms, job_out);
+    const jobq_cancel_params params = {.id = id, .hard = hard};
+    const int rc = cancel(store, queue, params, keep_dead_ms, job_out);
 
     /* The job may have stored its first step since it was read. */
-    return rc == JOBQ_ENOTFOUND ? cancel(store, queue, c, keep_dead_ms, job_out) : rc;
+    return rc == JOBQ_ENOTFOUND ? cancel(store, queue, params, keep_dead_ms, job_out) : rc;
 }
 
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
                         bool may_delete, int64_t keep_dead_ms, jobq__cancelled_job *job_out)
 {
-    const jobq_cancel_params c = {
+    const jobq_cancel_params params = {
         .id = id, .hard = hard, .deletes = may_delete, .skip_locked = true};
 
-    return cancel(store, queue, c, keep_dead_ms, job_out);
+    return cancel(store, queue, params, keep_dead_ms, job_out);
 }

@@ -24,11 +24,11 @@ int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool h
 int jobq__cancel_member(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
                         bool may_delete, int64_t keep_dead_ms, jobq__cancelled_job *job_out);
 
-/* Sets the id, reason, retention and failure hook (the job that runs the `failed` callback) in `c`,
- * with memory from the arena. If a push replaces the job before it is cancelled, they are still
- * those of the old job. Returns 0 or JOBQ_ENOMEM. */
+/* Sets the id, reason, retention and failure hook (the job that runs the `failed` callback) in
+ * `params`, with memory from the arena. If a push replaces the job before it is cancelled, they are
+ * still those of the old job. Returns 0 or JOBQ_ENOMEM. */
 int jobq__cancel_prepare(const jobq_record *record, int64_t keep_dead_ms, jobq__arena *arena,
-                         jobq_cancel_params *c);
+                         jobq_cancel_params *params);
 /* Cancels such jobs, with an entry in their history. Returns 0 or a store error. */
 int jobq__cancel_prepared(jobq__store *store, jobq_cancel_params *jobs, size_t n);
 

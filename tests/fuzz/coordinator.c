@@ -515,7 +515,7 @@ static int count_find(void *store, jobq_slice queue, jobq_slice id, bool omits_l
                       jobq_batch *out)
 {
     run.finds++;
-    jobq__clock_shift(1, 1); /* a round ends its sweep when its time is used up */
+    jobq__clock_shift(1, 1); /* a round stops cancelling members when its time is used up */
     return jobq__sqlite_find(store, queue, id, omits_large, out);
 }
 

@@ -97,7 +97,7 @@ static void mark_cancelled(jobq__txn *txn, void *id)
     jobq__flow_summary_put(txn, &summary);
 }
 
-/* Only the state is changed, so that no sweep removes the members before the worker sees them. */
+/* Only the state is changed, so that no round removes the members before the worker sees them. */
 static void assert_skips_members(pool *p, const char *options)
 {
     char id[JOBQ_FLOW_ID_SIZE];

@@ -19,7 +19,7 @@ static void explain_pause(jobq_info *info, jobq__queue_lanes *lanes, const jobq_
 {
     int64_t until_ms = group->usage.rule.paused_until_ms;
 
-    for (jobq_slice id; jobq__suffix_next(&suffix, &id);)
+    for (jobq_slice id; jobq__selectors_next(&suffix, &id);)
         until_ms = jobq__max(until_ms, jobq__selector_usage_get(lanes, id).rule.paused_until_ms);
     if (until_ms <= lanes->txn->now_ms)
         return;
@@ -47,7 +47,7 @@ static void explain_selectors(jobq_info *info, jobq__queue_lanes *lanes, jobq_sl
                                    [JOBQ__BY_ARGUMENT] = {"arg_concurrency", "arg_rate"}};
 
     for (jobq__rule_kind kind = JOBQ__BY_NAME; kind <= JOBQ__BY_ARGUMENT; kind++)
-        for (jobq_slice rest = suffix, id; jobq__suffix_next(&rest, &id);)
+        for (jobq_slice rest = suffix, id; jobq__selectors_next(&rest, &id);)
             if (jobq__selector_kind(lanes->rules, id) == kind)
                 explain_limit(info, jobq__selector_usage_get(lanes, id), names[kind]);
 }
@@ -58,14 +58,15 @@ static void explain(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state 
 {
     const jobq_record *job = info->record;
     const jobq_slice suffix =
-        jobq__suffix_for_job(txn, &queue->rules, job->name, job->header, job->body);
+        jobq__selectors_for_job(txn, &queue->rules, job->name, job->header, job->body);
     const jobq__lane *lane = jobq__lane_get(txn, &group->base, jobq__lane_suffix(job->group));
 
     explain_pause(info, &queue->lanes, group, suffix);
     explain_limit(info, group->usage, (causes){"group_concurrency", "group_rate"});
     explain_selectors(info, &queue->lanes, suffix);
     /* Only in an ordered group does a lane wait for other selectors than its own. */
-    if (!info->blocked_by && jobq__suffix_room(&queue->lanes, lane->stored_condition.suffix) == 0)
+    if (!info->blocked_by &&
+        jobq__selectors_room(&queue->lanes, lane->stored_condition.selectors) == 0)
         info->blocked_by = "ordered_held";
     explain_limit(info, queue->usage, (causes){"queue_concurrency", "queue_rate"});
     if (!info->blocked_by)

@@ -8,7 +8,7 @@
 #include "api/flows/flows.h"
 #include "orchestration/coordinator/catch_up.h"
 #include "orchestration/coordinator/txn/outbox.h"
-#include "orchestration/flows/pass.h"
+#include "orchestration/flows/updater.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -21,7 +21,7 @@ static int fail_finished(jobq_slice id, jobq_flow_state state)
                                    (const char *)id.p, jobq_flow_state_name(state));
 }
 
-/* The members of an unreadable flow are unknown, so no sweep can delete them. This summary makes
+/* The members of an unreadable flow are unknown, so no round can delete them. This summary makes
  * workers skip them. */
 static jobq__flow_summary discarded_summary(jobq_slice id)
 {
@@ -35,7 +35,7 @@ static jobq__flow_summary discarded_summary(jobq_slice id)
 }
 
 /* Workers read the state before they start a member, so it must not wait for the journal's backlog.
- * The event makes a round start the sweeps. */
+ * The event makes a round cancel the members. */
 static void store_cancellation(jobq__txn *txn, void *user_data)
 {
     const jobq__flow_event *event = user_data;
@@ -193,14 +193,14 @@ static void catch_up_queues(const dead_walk *walk)
 /* Ends the retention of a finished flow. The coordinator deletes it once no job needs it. */
 static void expire_flow(jobq__txn *txn, void *user_data)
 {
-    jobq__live_flow flow = {.id = *(const jobq_slice *)user_data};
+    jobq__loaded_flow flow = {.id = *(const jobq_slice *)user_data};
 
     if (!jobq__flow_summary_get(txn, flow.id, &flow.summary) || flow.summary.finished_at_ms == 0)
         return;
     flow.summary.keep_for_ms = 0;
     flow.summary.expires_at_ms = txn->now_ms;
     jobq__flow_summary_put(txn, &flow.summary);
-    jobq__task_defer(&(jobq__flow_pass){.txn = txn},
+    jobq__task_defer(&(jobq__flow_updater){.txn = txn},
                      &(jobq__task){.type = JOBQ__TASK_EXPIRE, .flow = &flow}, txn->now_ms);
 }
 

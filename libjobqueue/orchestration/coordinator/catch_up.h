@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Brings the coordinator up to date for a caller that cannot wait for a worker to do so.
+ * Runs the coordinator (round.h) for a caller that cannot wait for a worker to do so. Among other
+ * things, this applies the "deferred" pushes and signals, which applications have committed in
+ * their own transactions (deferred.h).
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_CATCH_UP_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_CATCH_UP_H
@@ -9,7 +11,7 @@
 
 /* For API calls whose effect should be visible when they return: runs rounds until one leaves no
  * work or the timeout expires, but at least one. Errors are ignored; workers do the same work.
- * Returns the last round's `found_lock`. */
+ * Returns true if a locked job has kept deferred pushes or signals from being applied. */
 bool jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t timeout_ms);
 enum { JOBQ__CATCH_UP_MS = 1000 };
 /* Catches up. If the queue has no blocked jobs, this also deletes the state of its groups, which

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and applies deferred pushes and signals (see deferred.h).
+ * Pushes and signals that an application makes inside its own database transaction.
+ *
+ * Checking a unique key or delivering a signal there would lock rows until the application commits.
+ * The operation is therefore deferred: the transaction only inserts a message into the queue's
+ * journal (its event log). After the commit, a round of the coordinator (round.h) applies it.
+ *
+ * This file encodes and applies those messages. Their first byte tells a push from a signal.
  */
 #include "orchestration/coordinator/deferred.h"
 
@@ -13,7 +19,7 @@
 
 /* ---- encoding -------------------------------------------------------------------------------- */
 
-static int seal(jobq__buf *out)
+static int add_checksum(jobq__buf *out)
 {
     jobq__record_seal(out, /* start */ 0);
     return out->failed ? jobq__error_nomem() : 0;
@@ -26,7 +32,7 @@ int jobq__deferred_encode_push(jobq__buf *out, const jobq_push *push)
     jobq__encode_push(out, push);
     jobq__encode_int(out, push->on_duplicate);
     jobq__encode_int(out, push->max_wait_ms);
-    return seal(out);
+    return add_checksum(out);
 }
 
 int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *name,
@@ -39,7 +45,7 @@ int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *nam
     jobq__encode_bytes(out, jobq__slice(name, strlen(name) + 1));
     jobq__encode_int(out, value.format);
     jobq__encode_bytes(out, jobq__slice(value.body, value.n));
-    return seal(out);
+    return add_checksum(out);
 }
 
 /* ---- in a round ------------------------------------------------------------------------------ */
@@ -75,10 +81,12 @@ static void add_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
         jobq__txn_fail_input(txn);
         return;
     }
+
     if (push.delay_ms > 0)
         push.at_ms = pushed_at_ms + push.delay_ms;
     push.delay_ms = 0;
     push.fresh_id = false;
+
     /* The message was copied from another store, and this driver cannot replace a job in a commit.
      * Repeating a replacement is harmless. */
     if (push.on_duplicate == JOBQ_DUPLICATE_REPLACE &&
@@ -88,8 +96,9 @@ static void add_push(jobq__txn *txn, jobq__decoder *in, int64_t pushed_at_ms)
             jobq__txn_fail(txn, jobq__error_set(JOBQ_EFULL, "the queue is full"));
         return;
     }
-    /* Nobody would learn of a rejection. With must_fit, a job that is too large for the server
-     * fails the commit and is set aside. */
+
+    /* The producer can no longer be told of a rejection, so the capacity is ignored. With must_fit,
+ * a job that is too large for the server fails the commit, and its message is kept. */
     push.ignore_capacity = txn->commit.must_fit = true;
     txn->commit.no_wait = true;
     jobq__txn_push(txn, &push);
@@ -110,6 +119,7 @@ static void deliver_signal(jobq__txn *txn, jobq__decoder *in)
         jobq__txn_fail_input(txn);
         return;
     }
+
     rc = jobq__signal_deliver(txn->store, id, name,
                               (jobq_step_value){.format = format, .body = body.p, .n = body.n},
                               token, /* no_wait */ true);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Deferred pushes and signals (rule B8).
+ * Pushes and signals that an application makes inside its own database transaction.
  *
  * Looking for a duplicate or delivering a signal would lock rows until the application commits. Its
  * transaction therefore only inserts a message into the journal of the job's queue, and a round of
@@ -20,7 +20,7 @@ int jobq__deferred_encode_push(jobq__buf *out, const jobq_push *push);
 int jobq__deferred_encode_signal(jobq__buf *out, const char *id, const char *name,
                                  jobq_step_value value, int64_t token);
 
-/* Returns how many of the unsealed entries one round may take. A signal must wait for the commit of
+/* Returns how many of the journal entries one round may take. A signal must wait for the commit of
  * the pushes before it, because one of them may create its job. */
 size_t jobq__deferred_limit_entries(const jobq_journal_entry *entries, size_t count);
 /* Adds the round's deferred pushes to its commit, and delivers its signals. Returns the number of

@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides how many blocked jobs a process asks the coordinator to admit, and which reserved jobs
- * must wait for an admission.
+ * Connects the fetching of jobs with concurrency limits, rate limits and pauses.
+ *
+ * A job to which a limit applies is "blocked" until the coordinator (round.h) "admits" it, which
+ * makes it ready. After each fetch, workers and jobq_queue_reserve ask this file two questions:
+ *
+ * - How many blocked jobs should the coordinator admit now? That number is the "demand".
+ * - Must a fetched job be blocked instead of started? Producers do not know the limits, so a job
+ *   can be ready although a limit or pause applies to it.
+ *
+ * A blocked job waits in a "lane": the jobs of one group that match the same limits of job names,
+ * tags and arguments. Those are its "selectors", and the suffix of its name (limits/selectors.h).
  */
 #include "orchestration/coordinator/demand.h"
 
@@ -10,6 +19,7 @@
 
 enum { BLOCK_BATCH_JOBS = 500, BLOCK_BATCH_BYTES = 4 << 20 };
 
+/* Marks a fetched job that a pause or limit keeps from starting. */
 struct jobq__hold {
     jobq_slice lane; /* in which the job waits if it has no group yet */
 };
@@ -47,31 +57,33 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
 bool jobq__round_has_work(const jobq_queue_status *status, size_t demand, uint8_t min_priority,
                           int64_t now_ms)
 {
-    /* All admitted jobs are at least this urgent, and unless it is 0, no runnable job is. */
+    /* The last round left this priority in the flags. Every admitted job has at least this
+     * priority. Unless it is 0, every job that could be admitted has a lower one. */
     const int boundary = status->flags >> JOBQ_QUEUE_PRIORITY_SHIFT;
+    const bool is_due = status->due_at_ms > 0 && status->due_at_ms <= now_ms;
     const bool may_admit = demand > 0 && status->flags & JOBQ_QUEUE_HAS_RUNNABLE &&
                            (boundary == 0 || min_priority < boundary);
     const bool may_revoke = status->flags & JOBQ_QUEUE_HAS_ADMITTED && min_priority > boundary;
 
-    return (status->due_at_ms > 0 && status->due_at_ms <= now_ms) || may_admit || may_revoke;
+    return is_due || may_admit || may_revoke;
 }
 
 /* A job may start if no pause covers it, and it was admitted under every selector that it matches.
  * The rules may have changed since its admission. */
 static bool is_held(const jobq__txn *txn, const jobq__shared_rules *rules,
-                    const jobq_record *record, jobq_slice suffix)
+                    const jobq_record *record, jobq_slice selectors)
 {
-    if (!jobq__suffix_includes(jobq__lane_suffix(record->group), suffix))
+    if (!jobq__selectors_include(jobq__lane_suffix(record->group), selectors))
         return true;
-    for (jobq_slice id; jobq__suffix_next(&suffix, &id);)
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
         if (jobq__rule_for_selector(txn, rules, id).paused_until_ms)
             return true;
     return jobq__group_is_paused(txn, rules, jobq__lane_group(record->group));
 }
 
-static void hold_job(jobq__txn *txn, jobq_batch *fetched, jobq_record *record, jobq_slice suffix)
+static void hold_job(jobq__txn *txn, jobq_batch *fetched, jobq_record *record, jobq_slice selectors)
 {
-    const jobq_slice lane = jobq__lane_name(txn, jobq__slice_text(JOBQ__DEFAULT_GROUP), suffix);
+    const jobq_slice lane = jobq__lane_name(txn, jobq__slice_text(JOBQ__DEFAULT_GROUP), selectors);
     struct jobq__hold *hold = jobq_batch_alloc(fetched, sizeof(*hold));
 
     if (hold && jobq__batch_copy_slice(fetched, &hold->lane, lane))
@@ -83,18 +95,21 @@ static void hold_job(jobq__txn *txn, jobq_batch *fetched, jobq_record *record, j
 static void match_queue(jobq__txn *txn, jobq_batch *fetched)
 {
     jobq__shared_rules rules;
-    int is_readable = -1; /* not read yet */
+    bool is_loaded = false, is_readable = false;
 
     for (jobq_record *record = fetched->first; record && !txn->error; record = record->next) {
-        jobq_slice suffix;
+        jobq_slice selectors;
 
         if (!jobq__slice_equal(record->queue, txn->queue))
             continue;
-        if (is_readable < 0)
+        if (!is_loaded) {
             is_readable = jobq__shared_rules_load(txn, &rules);
-        suffix = jobq__suffix_for_job(txn, &rules, record->name, record->header, record->body);
-        if (!is_readable || is_held(txn, &rules, record, suffix))
-            hold_job(txn, fetched, record, suffix);
+            is_loaded = true;
+        }
+        selectors =
+            jobq__selectors_for_job(txn, &rules, record->name, record->header, record->body);
+        if (!is_readable || is_held(txn, &rules, record, selectors))
+            hold_job(txn, fetched, record, selectors);
     }
 }
 
@@ -177,12 +192,17 @@ int jobq__block_ready_jobs(jobq__store *store, jobq_slice worker, int64_t lease_
     int rc = jobq__store_exchange(store, &fetch);
     size_t held = 0, others = 0;
 
-    rc = rc < 0 ? rc : jobq__match_rules(store, &fetch);
+    if (rc >= 0)
+        rc = jobq__match_rules(store, &fetch);
     for (const jobq_record *record = batch.first; rc == 0 && record; record = record->next) {
-        *(record->hold ? &held : &others) += 1;
+        if (record->hold)
+            held++;
+        else
+            others++;
         if (record->fence == 1) /* a push is counted at the job's first delivery */
             jobq__metrics_count_push(metrics, queue, record->enqueued_at_ms, fetch.now_ms);
     }
+
     if (rc == 0 && batch.first)
         rc = jobq__return_jobs(store, &fetch, status.flags);
     jobq__batch_free(&batch);

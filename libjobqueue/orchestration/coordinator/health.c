@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reports failing rounds and the items that rounds have set aside (see health.h).
+ * The check of `jobqueue doctor` for a queue's coordinator (round.h). It reports the error of the
+ * last round if that failed, and the timers and events that were set aside because they could not
+ * be processed (txn/aside.h).
  */
 #include "orchestration/coordinator/health.h"
 

@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The inputs of one round of the coordinator (see inputs.h). They are either the due timers, a page
- * of arrivals and a page of the other journal entries, in that order, or inputs that earlier rounds
- * have set aside.
+ * Reads the work for one round of the coordinator (round.h), and makes the round's commit delete
+ * what was processed. An ordinary round has these inputs, in this order:
+ *
+ * 1. The timers that are due.
+ * 2. A page of "arrivals": entries of the journal (the queue's event log) which say that jobs of a
+ *    group have begun to wait for a limit.
+ * 3. A page of the other journal entries, such as "job 7 is done" or a message from another queue.
+ *
+ * An input that cannot be processed is set aside (txn/aside.h). From time to time, a round retries
+ * a page of those instead of reading new inputs.
  */
 #include "orchestration/coordinator/inputs.h"
 
@@ -42,8 +49,9 @@ static void rotate_arrivals(jobq__txn *txn, jobq_kv_read *read)
     }
 }
 
-/* Returns false if the entry is unreadable. The copy of a message has no seal. */
-static bool open_entry(const jobq_journal_entry *entry, jobq_journal_entry *copy_out)
+/* Validates and copies an entry, and removes a message's checksum from the copy. Returns false if
+ * the entry is unreadable. */
+static bool decode_entry(const jobq_journal_entry *entry, jobq_journal_entry *copy_out)
 {
     jobq__decoder in;
     jobq__owner owner;
@@ -55,6 +63,7 @@ static bool open_entry(const jobq_journal_entry *entry, jobq_journal_entry *copy
         return false;
     if (entry->kind != JOBQ_JOURNAL_MESSAGE)
         return true;
+
     in = jobq__record_open(entry->data);
     copy_out->data = jobq__slice(in.p, in.n);
     owner = (jobq__owner)jobq__decode_byte(&in);
@@ -62,8 +71,8 @@ static bool open_entry(const jobq_journal_entry *entry, jobq_journal_entry *copy
            owner == JOBQ__OWNER_SIGNALS;
 }
 
-/* Drops the inputs from the first one on whose events would not fit into the commit. */
-static void limit_events(jobq__txn *txn, jobq__inputs *inputs)
+/* Shortens the list of inputs to what fits into one commit. The next round reads the rest. */
+static void truncate_to_one_commit(jobq__txn *txn, jobq__inputs *inputs)
 {
     jobq_journal_entry *entries = jobq__txn_alloc(txn, inputs->count * sizeof(*entries));
     size_t count;
@@ -71,7 +80,7 @@ static void limit_events(jobq__txn *txn, jobq__inputs *inputs)
     if (!entries || !inputs->items)
         return;
     for (size_t i = 0; i < inputs->count; i++)
-        if (!open_entry(&inputs->items[i].entry, &entries[i]))
+        if (!decode_entry(&inputs->items[i].entry, &entries[i]))
             entries[i] = (jobq_journal_entry){.data = inputs->items[i].entry.data};
     count = jobq__deferred_limit_entries(entries, inputs->count);
     inputs->has_backlog |= count < inputs->count;
@@ -92,6 +101,7 @@ static void list_new_inputs(jobq__txn *txn, jobq__inputs *inputs)
     inputs->items = next = jobq__txn_alloc(txn, inputs->count * sizeof(*next));
     if (!next)
         return;
+
     for (size_t i = 0; i < timer_count; i++)
         next++->timer = inputs->timers.items[i];
     for (size_t i = 0; i < read->arrival_count; i++)
@@ -99,6 +109,13 @@ static void list_new_inputs(jobq__txn *txn, jobq__inputs *inputs)
     for (size_t i = 0; i < read->entry_count; i++)
         next++->entry = read->entries[i];
     inputs->has_backlog = read->entry_count == MAX_ENTRIES;
+}
+
+static void list_set_aside_inputs(jobq__txn *txn, jobq__inputs *inputs)
+{
+    inputs->items = jobq__txn_alloc(txn, JOBQ__ASIDE_PAGE * sizeof(*inputs->items));
+    if (inputs->items)
+        inputs->count = jobq__aside_read(txn, &inputs->retry, inputs->items, &inputs->next_aside);
 }
 
 int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
@@ -114,15 +131,22 @@ int jobq__inputs_read(jobq__txn *txn, int64_t claim_ms, jobq__inputs *out)
     claimed = jobq__txn_try_claim(txn, &out->read);
     if (claimed <= 0)
         return claimed;
+
     out->retry = jobq__aside_retry_load(txn);
     out->is_retry = out->has_backlog = jobq__aside_retry_is_due(txn, &out->retry);
-    if (!out->is_retry)
+    if (out->is_retry)
+        list_set_aside_inputs(txn, out);
+    else
         list_new_inputs(txn, out);
-    else if ((out->items = jobq__txn_alloc(txn, JOBQ__ASIDE_PAGE * sizeof(*out->items))) != NULL)
-        out->count = jobq__aside_read(txn, &out->retry, out->items, &out->next_aside);
     if (!txn->error)
-        limit_events(txn, out);
+        truncate_to_one_commit(txn, out);
     return txn->error ? txn->error : 1;
+}
+
+/* Whether the entry is a push or signal from an application's transaction (deferred.h). */
+static bool is_deferred(const jobq_journal_entry *entry)
+{
+    return entry->kind == JOBQ_JOURNAL_MESSAGE && entry->id.n > 0;
 }
 
 bool jobq__inputs_omit_deferred(jobq__txn *txn, jobq__inputs *inputs)
@@ -131,21 +155,21 @@ bool jobq__inputs_omit_deferred(jobq__txn *txn, jobq__inputs *inputs)
     size_t count = 0;
 
     for (size_t i = 0; i < read->entry_count; i++)
-        if (read->entries[i].kind != JOBQ_JOURNAL_MESSAGE || read->entries[i].id.n == 0)
+        if (!is_deferred(&read->entries[i]))
             read->entries[count++] = read->entries[i];
     if (count == read->entry_count || inputs->is_retry)
         return false;
     read->entry_count = count;
     jobq__txn_rollback(txn);
     list_new_inputs(txn, inputs);
-    limit_events(txn, inputs);
+    truncate_to_one_commit(txn, inputs);
     return true;
 }
 
 /* ---- one attempt ----------------------------------------------------------------------------- */
 
 /* Returns false if the input is unreadable. */
-static bool show_input(jobq__round *round, const jobq__input *input)
+static bool add_to_round(jobq__round *round, const jobq__input *input)
 {
     jobq_journal_entry entry;
     jobq__timer timer;
@@ -157,7 +181,7 @@ static bool show_input(jobq__round *round, const jobq__input *input)
             jobq__timer_set(round->txn, timer);
         else
             round->timers[round->timer_count++] = timer;
-    } else if (!open_entry(&input->entry, &entry)) {
+    } else if (!decode_entry(&input->entry, &entry)) {
         return false;
     } else if (entry.kind == JOBQ_JOURNAL_ARRIVAL) {
         round->arrivals[round->arrival_count++] = entry;
@@ -209,12 +233,14 @@ void jobq__inputs_begin(const jobq__inputs *inputs, size_t count, const jobq__in
         jobq__input *input = &round->inputs[round->input_count++];
 
         *input = inputs->items[i];
-        input->is_unreadable = rejected ? rejected->is_unreadable : !show_input(round, input);
-        if (rejected)
+        if (rejected) {
+            input->is_unreadable = rejected->is_unreadable;
             input->problem = rejected->problem;
-        else
-            input->problem = input->is_unreadable ? jobq__slice_text("it " JOBQ__IS_UNREADABLE)
-                                                  : jobq__slice(NULL, 0);
+        } else {
+            input->is_unreadable = !add_to_round(round, input);
+            input->problem =
+                jobq__slice_text(input->is_unreadable ? "it " JOBQ__IS_UNREADABLE : NULL);
+        }
     }
 }
 
@@ -223,24 +249,26 @@ void jobq__inputs_end(const jobq__inputs *inputs, const jobq__round *round, char
 {
     jobq__txn *txn = round->txn;
     const size_t count = round->input_count;
-    const jobq__input *first = NULL;
+    const jobq__input *first_failed = NULL;
     char text[JOBQ__INPUT_TEXT_SIZE];
 
     for (size_t i = 0; i < count; i++) {
         jobq__aside_update(txn, &round->inputs[i], i);
-        if (!first && round->inputs[i].problem.p)
-            first = &round->inputs[i];
+        if (!first_failed && round->inputs[i].problem.p)
+            first_failed = &round->inputs[i];
     }
+
     if (inputs->is_retry)
         jobq__aside_end_retry(txn, inputs->retry,
                               count < inputs->count ? inputs->items[count].aside.key
                                                     : inputs->next_aside);
     else
-        jobq__aside_end_round(txn, inputs->retry, first != NULL);
-    if (!first)
+        jobq__aside_end_round(txn, inputs->retry, /* has_added */ first_failed != NULL);
+    if (!first_failed)
         return;
-    jobq__input_describe(first, text);
+
+    jobq__input_describe(first_failed, text);
     jobq__format(warning, size, "queue \"%.*s\" has set aside %s and will try it again: %.*s",
-                 (int)txn->queue.n, (const char *)txn->queue.p, text, (int)first->problem.n,
-                 (const char *)first->problem.p);
+                 (int)txn->queue.n, (const char *)txn->queue.p, text, (int)first_failed->problem.n,
+                 (const char *)first_failed->problem.p);
 }

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the inputs of one round of the coordinator, passes them to the modules, and removes them
- * or sets them aside (txn/aside.h) in the round's commit.
+ * The inputs of one round of the coordinator (round.h): the due timers and a page of the journal,
+ * the queue's event log. round.c reads them once, while it takes the claim (the queue's lock). Each
+ * attempt to process them calls jobq__inputs_begin, then the modules for limits, flows and
+ * schedules, and then jobq__inputs_end. The commit deletes the inputs, or sets those that failed
+ * aside for a retry (txn/aside.h).
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_INPUTS_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_INPUTS_H

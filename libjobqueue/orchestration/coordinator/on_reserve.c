@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs rounds of the coordinator on behalf of jobq_queue_reserve and its jobs.
+ * Runs the coordinator (round.h) for programs that fetch jobs with jobq_queue_reserve instead of
+ * running a worker. Nobody else may be there to fire their schedules, advance their flows or make
+ * the jobs ready that wait for a limit.
+ *
+ * Each fetch reports which queues have such work. This file runs a round (one iteration of the
+ * coordinator) for each, and tells the caller if that may have produced a better job.
  */
 #include "orchestration/coordinator/on_reserve.h"
 
@@ -31,16 +36,20 @@ static bool has_more_work(const jobq__round_params *round)
     return jobq__round_has_work(&round->status, round->demand, round->min_priority, round->now_ms);
 }
 
-/* A caller that has no job must not be told that there is none, only because many held jobs were in
- * front of it. The rounds stop after MAX_SKIP_MS, since a locked job cannot be moved. */
+/* Repeats the round while the caller needs a job, and the rounds only skip jobs that a limit holds
+ * back. The queue would otherwise seem empty. This stops after MAX_SKIP_MS, because a locked job is
+ * skipped again and again. Returns false if a round has failed. */
 static bool run_rounds(jobq_queue *queue, jobq__round_params *round, bool needs_job)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + MAX_SKIP_MS;
 
-    while (run_round(queue, round))
-        if (!needs_job || round->added > 0 || !round->has_skipped_jobs || !has_more_work(round) ||
-            jobq__clock_mono_ms() >= until_ms)
+    while (run_round(queue, round)) {
+        const bool may_find_job =
+            round->added == 0 && round->has_skipped_jobs && has_more_work(round);
+
+        if (!needs_job || !may_find_job || jobq__clock_mono_ms() >= until_ms)
             return true;
+    }
     return false;
 }
 
@@ -49,7 +58,8 @@ int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
     jobq__queue_demand *demands =
         jobq_batch_alloc(fetch->out, fetch->queue_count * sizeof(*demands));
     const jobq_record *job = fetch->out->first;
-    bool precedes_job = true, fetch_again = false, is_claimed = false;
+    bool precedes_job = true; /* the queue has precedence over that of `job` */
+    bool fetch_again = false, is_locked_by_other = false;
 
     if (!demands)
         return jobq__error_nomem();
@@ -66,16 +76,20 @@ int jobq__coordinate_after_fetch(jobq_queue *queue, const jobq_exchange *fetch)
         if (fetch->status[i].claimed_until_ms <= fetch->now_ms &&
             !run_rounds(queue, &round, /* needs_job */ !job))
             continue;
-        is_claimed |= !round.committed;
+        is_locked_by_other |= !round.committed;
+
+        /* Another fetch pays if the round has added a job to an earlier queue, or a more urgent one
+ * to the same queue, or if the caller has no job and work remains. */
         fetch_again |= precedes_job && round.added > 0;
         if (job && demands[i].fetched > 0)
             fetch_again |= round.admitted_priority > job->priority;
         if (!job && round.committed && !round.found_lock)
             fetch_again |= has_more_work(&round);
     }
+
     /* Another process is running a round. Reporting an empty queue would make the caller sleep for
      * much longer than that round takes. */
-    if (is_claimed && !fetch_again && !job)
+    if (is_locked_by_other && !fetch_again && !job)
         return jobq__fd_wait(/* only sleep */ -1, CLAIM_WAIT_MS) >= 0;
     return fetch_again;
 }

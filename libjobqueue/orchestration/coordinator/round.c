@@ -1,14 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * One round of the coordinator. It takes the queue's claim (a lock that expires), reads a page of
- * the journal and the due timers, lets each module react, and commits the result atomically. If the
- * process dies before the commit, nothing has changed and the next round reads the same input.
+ * Runs the coordinator, the code that applies a queue's limits, fires its schedules and advances
+ * its flows (chains, batches and graphs). The coordinator has no process of its own. Any worker
+ * that sees such work pending runs one iteration of it, which is called a round:
  *
- * A round that fails is repeated with the first half of its inputs, and so on. If it still fails
- * with a single input, that input is set aside. If that fails too, the queue's rounds back off.
+ * 1. Take the queue's claim, a lock that expires.
+ * 2. Read the inputs: the timers that are due, and a page of the journal, which is the log in which
+ *    the store records events such as "job 7 is done".
+ * 3. Let limits/, flows/ and schedules/ add the consequences to a transaction.
+ * 4. Commit. This also deletes the inputs and releases the claim, so if the process dies earlier,
+ *    the next round reads the same inputs.
+ * 5. Deliver the messages that step 3 has produced for other queues.
  *
- * A round that finds a job locked is repeated without its deferred pushes and signals. All of them
- * stay in the journal, which keeps their order.
+ * One bad input must not stop the queue. A round that fails is therefore repeated with the first
+ * half of its inputs, and so on. If a single input still fails, it is set aside for a later retry
+ * (txn/aside.h). If that fails too, all processes back off from the queue's rounds.
  */
 #include "orchestration/coordinator/round.h"
 
@@ -28,31 +34,34 @@ enum { MIN_BACKOFF_MS = 250, MAX_BACKOFF_DOUBLINGS = 5 };
 
 /* A claim must outlast its round, or processes would keep invalidating each other's work. It must
  * also be short, because the queue waits for it to expire if its process dies. */
-enum { MIN_CLAIM_MS = 250, MAX_CLAIM_MS = 10000, CLAIM_PER_DURATION = 4 };
+enum { MIN_CLAIM_MS = 250, MAX_CLAIM_MS = 10000, CLAIM_SAFETY_FACTOR = 4 };
 
 static int64_t claim_length(int64_t last_duration_ms)
 {
-    const int64_t ms = CLAIM_PER_DURATION * last_duration_ms;
+    const int64_t ms = CLAIM_SAFETY_FACTOR * last_duration_ms;
 
-    return ms < MIN_CLAIM_MS ? MIN_CLAIM_MS : ms > MAX_CLAIM_MS ? MAX_CLAIM_MS : ms;
+    return jobq__min(jobq__max(ms, MIN_CLAIM_MS), MAX_CLAIM_MS);
 }
 
+/* The state of one round, which may need several attempts under the same claim. */
 typedef struct {
     jobq__round_params *params;
     jobq__txn txn;
     jobq__inputs inputs;
     /* Of the current attempt: */
-    jobq__round round;
-    jobq_kv_range next_groups;
-    jobq__outbox outbox;
-    const jobq__tick_result *ticks;
+    jobq__round round;              /* what limits/, flows/ and schedules/ see */
+    jobq_kv_range next_groups;      /* the groups of jobs that limits/ serves next */
+    jobq__outbox outbox;            /* messages for other queues */
+    const jobq__tick_result *ticks; /* what the schedules have pushed or skipped */
 } runner;
 
+/* The key that holds the error of the queue's last round, for `jobqueue doctor`. */
 static jobq_slice failure_key(jobq__txn *txn)
 {
     return jobq__txn_key(txn, JOBQ__KEY_FAILURE, jobq__slice(NULL, 0));
 }
 
+/* Adds the keys that every round needs to the next read, which saves round trips. */
 static void prefetch(runner *self)
 {
     jobq__txn_prefetch(&self->txn, failure_key(&self->txn));
@@ -61,9 +70,10 @@ static void prefetch(runner *self)
     jobq__outbox_init(&self->outbox, &self->txn);
 }
 
-/* A round that a failover loses is run again, because its journal entries and timers reappear. That
- * is not enough if another queue has acted on it. The destination of a message would ignore a
- * different message with the same number, and a sender would have deleted its reminder. */
+/* Commits, and records the result in `params`. Losing the claim is not an error. The commit usually
+ * need not wait for replicas: if a failover loses it, its inputs reappear and the round is run
+ * again. It must wait if messages between queues are involved, because the other queue would keep
+ * the effects of the lost commit. */
 static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
 {
     jobq_kv_commit *commit = &outbox->txn->commit;
@@ -83,7 +93,8 @@ static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
     return 0;
 }
 
-/* Handles the first `count` inputs and commits. See jobq__inputs_begin for `rejected`. */
+/* Handles the first `count` inputs and commits. If `rejected` is not NULL, the inputs are instead
+ * set aside with its error. */
 static int attempt(runner *self, size_t count, const jobq__input *rejected)
 {
     jobq__round_params *params = self->params;
@@ -94,11 +105,14 @@ static int attempt(runner *self, size_t count, const jobq__input *rejected)
     jobq__txn_fetch(&self->txn);
     jobq__txn_delete(&self->txn, failure_key(&self->txn));
     jobq__inputs_begin(&self->inputs, count, rejected, round);
-    jobq__limits_run(round, &self->next_groups); /* first, because it cannot postpone its writes */
+
+    /* Limits go first, because they cannot postpone their writes if the commit is full. */
+    jobq__limits_run(round, &self->next_groups);
     params->added = jobq__deferred_run(round);
     params->added += jobq__flows_run(round, &self->outbox, params->warning, size);
     jobq__outbox_store(&self->outbox);
     self->ticks = jobq__schedules_tick(round, params->warning, size);
+
     jobq__inputs_end(&self->inputs, round, params->warning, size);
     return commit_round(&self->outbox, params);
 }
@@ -113,7 +127,7 @@ static int attempt_again(runner *self, size_t count, const jobq__input *rejected
 }
 
 /* Whether the same attempt would probably fail again. It has then changed nothing. */
-static bool is_repeatable(int rc)
+static bool is_permanent_error(int rc)
 {
     return rc < 0 && rc != JOBQ_EUNKNOWN && rc != JOBQ_ENOMEM &&
            !jobq_error_is_retryable(jobq_error_last());
@@ -129,16 +143,19 @@ static int run_attempts(runner *self)
     size_t count = self->inputs.count;
     int rc = attempt(self, count, /* rejected */ NULL);
 
+    /* A push or signal from an application's transaction (deferred.h) may need a job that is
+ * locked. All of them then stay in the journal, which keeps their order. */
     if (rc == JOBQ_EBUSY && jobq__inputs_omit_deferred(&self->txn, &self->inputs)) {
         self->params->found_lock = true;
         count = self->inputs.count;
         rc = self->txn.error ? self->txn.error : attempt_again(self, count, /* rejected */ NULL);
     }
+
     /* A single input is tried twice too, so that one unlucky call does not set it aside. */
-    while (count > 0 && is_repeatable(rc)) {
+    while (count > 0 && is_permanent_error(rc)) {
         count = (count + 1) / 2;
         rc = attempt_again(self, count, /* rejected */ NULL);
-        if (count == 1 && is_repeatable(rc)) {
+        if (count == 1 && is_permanent_error(rc)) {
             const jobq__input rejected = {.problem = copy_last_error(&self->txn),
                                           .is_unreadable = self->txn.has_unreadable_input};
 
@@ -150,7 +167,7 @@ static int run_attempts(runner *self)
 
 /* Stores the error for `doctor`, and takes a claim that nobody will use. Until that expires, the
  * store reports to no process that the queue needs a round. */
-static void share_backoff(jobq__txn *txn, jobq__round_params *params)
+static void make_all_processes_back_off(jobq__txn *txn, jobq__round_params *params)
 {
     jobq_kv_read read = {.claim_ms = params->backoff_ms};
     struct jobq_error cause;
@@ -161,6 +178,7 @@ static void share_backoff(jobq__txn *txn, jobq__round_params *params)
     jobq__txn_put(txn, failure_key(txn), jobq__txn_sealed(txn));
     txn->commit.replicas = JOBQ_REPLICAS_NO_WAIT;
     jobq__txn_commit(txn);
+
     jobq__txn_rollback(txn);
     params->is_backoff_shared = jobq__txn_try_claim(txn, &read) > 0;
     jobq__error_restore(&cause);
@@ -178,16 +196,21 @@ static void back_off(jobq__txn *txn, jobq__round_params *params, int rc)
                  "again: %s",
                  (int)txn->queue.n, (const char *)txn->queue.p,
                  jobq_error_message(jobq_error_last()));
-    if (is_repeatable(rc))
-        share_backoff(txn, params);
+    if (is_permanent_error(rc))
+        make_all_processes_back_off(txn, params);
 }
 
 /* ---- delivering messages --------------------------------------------------------------------- */
 
-/* After the commit, the messages in the outbox (txn/outbox.h) are delivered to other queues. A
- * destination may have no worker, so the sender also runs its rounds. If it cannot finish them, it
- * leaves a reminder in the outbox: an empty message, which is not delivered but makes the sender's
- * later rounds try again. */
+/* A commit changes only one queue, so a round stores its messages for other queues in its own, as a
+ * transactional outbox (txn/outbox.h). After the commit, it does this for each destination:
+ *
+ * 1. Append the messages to the destination's journal, oldest first.
+ * 2. Run the destination's rounds, which process them, because that queue may have no worker.
+ * 3. Delete the messages from the outbox. If step 2 could not finish, an empty message is left as a
+ *    reminder. It is never delivered, but makes the sender's later rounds repeat step 2.
+ *
+ * Step 2 is recursive, because those rounds may send messages too. */
 
 enum {
     ROUNDS_PER_DESTINATION = 4,
@@ -229,21 +252,23 @@ static int append_messages(jobq__store *store, jobq__round_params *round, const 
 }
 
 /* Runs rounds for `queue`. Returns true if the sender no longer has to look after it. */
-static bool run_rounds(jobq__store *store, jobq__round_params *sender, jobq_slice queue)
+static bool run_destination_rounds(jobq__store *store, jobq__round_params *sender, jobq_slice queue)
 {
-    jobq__round_params round = {.queue = queue, .sender = sender}, *first = sender;
+    jobq__round_params round = {.queue = queue, .sender = sender};
+    jobq__round_params *outer = sender;
 
-    /* If a round of that queue led to this one, its caller runs the next. Two queues that send to
-     * each other would otherwise keep their reminders forever. */
-    while (first->sender && !jobq__slice_equal(first->queue, queue))
-        first = first->sender;
-    if (jobq__slice_equal(first->queue, queue)) {
-        first->unfinished = true;
-        first->status.due_at_ms = first->now_ms;
+    /* Walk up to the outermost round. If one on the way belongs to `queue`, its caller is told to
+ * run another. Two queues that send to each other would otherwise never finish. */
+    while (outer->sender && !jobq__slice_equal(outer->queue, queue))
+        outer = outer->sender;
+    if (jobq__slice_equal(outer->queue, queue)) {
+        outer->unfinished = true;
+        outer->status.due_at_ms = outer->now_ms;
         return true;
     }
-    for (int i = 0; i < ROUNDS_PER_DESTINATION && first->nested_rounds < MAX_NESTED_ROUNDS; i++) {
-        first->nested_rounds++;
+
+    for (int i = 0; i < ROUNDS_PER_DESTINATION && outer->nested_rounds < MAX_NESTED_ROUNDS; i++) {
+        outer->nested_rounds++;
         jobq__coordinator_run_round(store, &round);
         if (round.warning[0])
             memcpy(sender->warning, round.warning, sizeof(round.warning));
@@ -266,10 +291,11 @@ static void deliver_to(jobq__txn *cleanup, jobq__round_params *round, const jobq
         round->unfinished = true;
         return;
     }
+
     round->added += (size_t)appended; /* the worker may also serve the destination */
     for (const jobq_kv *item = items; item < last; item++)
         jobq__txn_delete(cleanup, item->key);
-    if (run_rounds(cleanup->store, round, destination_of(items))) {
+    if (run_destination_rounds(cleanup->store, round, destination_of(items))) {
         jobq__txn_delete(cleanup, last->key);
         return;
     }
@@ -281,24 +307,27 @@ static void deliver_to(jobq__txn *cleanup, jobq__round_params *round, const jobq
 /* Updates the output in `round`. Whatever fails is repeated by a later round. */
 static void deliver_messages(jobq__outbox *outbox, jobq__round_params *round)
 {
-    jobq__buf *all = &outbox->written;
+    jobq__buf *messages = &outbox->written;
     jobq__txn cleanup;
     jobq_kv *items;
     size_t count;
 
     /* New messages must not overtake stored ones that this round has not read. */
     if (outbox->stored.more) {
-        jobq__buf_reset(all);
+        jobq__buf_reset(messages);
         round->unfinished = true;
     }
+
     if (outbox->stored.count > 0)
-        jobq__buf_add(all, outbox->stored.items, outbox->stored.count * sizeof(*items));
-    round->unfinished |= all->failed;
-    if (all->n == 0 || all->failed)
+        jobq__buf_add(messages, outbox->stored.items, outbox->stored.count * sizeof(*items));
+    round->unfinished |= messages->failed;
+    if (messages->n == 0 || messages->failed)
         return;
-    items = (void *)all->p;
-    count = all->n / sizeof(*items);
+
+    items = (void *)messages->p;
+    count = messages->n / sizeof(*items);
     qsort(items, count, sizeof(*items), jobq__compare_kv_keys);
+
     /* Removing a delivered message needs no claim. A round that still sees it merely repeats it. */
     jobq__txn_init(&cleanup, outbox->txn->store, outbox->txn->queue);
     cleanup.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
@@ -309,6 +338,7 @@ static void deliver_messages(jobq__outbox *outbox, jobq__round_params *round)
             end++;
         deliver_to(&cleanup, round, &items[start], end - start);
     }
+
     if (cleanup.commit.write_count > 0)
         jobq__txn_commit(&cleanup);
     jobq__txn_free(&cleanup);
@@ -316,6 +346,22 @@ static void deliver_messages(jobq__outbox *outbox, jobq__round_params *round)
 }
 
 /* ---- the round ------------------------------------------------------------------------------- */
+
+/* Reports the runs that schedules have skipped, and completes the output in self->params. */
+static void report_outcome(runner *self)
+{
+    jobq__round_params *params = self->params;
+    const jobq__txn *txn = &self->txn;
+    const bool is_due_again = txn->wake_at_ms > 0 && txn->wake_at_ms <= txn->now_ms;
+
+    if (params->committed &&
+        jobq__schedules_report(txn, self->ticks, params->on_skip, params->user_data))
+        params->status.due_at_ms = params->now_ms;
+    params->has_skipped_jobs = params->committed && self->round.has_skipped_jobs;
+    params->admitted_priority = params->committed ? self->round.admitted_priority : 0;
+    params->unreplicated = txn->commit.unreplicated;
+    params->unfinished = self->round.has_backlog || params->unreplicated || is_due_again;
+}
 
 int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
 {
@@ -325,28 +371,24 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
                              .demand = params->demand,
                              .min_priority = params->min_priority}};
     jobq__txn *txn = &self.txn;
-    int rc;
+    int claimed, rc;
 
     params->committed = params->found_lock = params->is_backoff_shared = false;
     params->added = 0;
     params->nested_rounds = 0;
     params->warning[0] = '\0';
+
     jobq__txn_init(txn, store, params->queue);
     prefetch(&self);
-    rc = jobq__inputs_read(txn, claim_length(params->duration_ms), &self.inputs);
+    claimed = jobq__inputs_read(txn, claim_length(params->duration_ms), &self.inputs);
     params->now_ms = self.inputs.read.now_ms;
-    if (rc > 0) {
+    rc = claimed < 0 ? claimed : 0;
+    if (claimed > 0) {
         rc = run_attempts(&self);
         params->duration_ms = jobq__clock_mono_ms() - started_ms;
     }
-    if (params->committed &&
-        jobq__schedules_report(txn, self.ticks, params->on_skip, params->user_data))
-        params->status.due_at_ms = params->now_ms;
-    params->has_skipped_jobs = params->committed && self.round.has_skipped_jobs;
-    params->admitted_priority = params->committed ? self.round.admitted_priority : 0;
-    params->unreplicated = txn->commit.unreplicated;
-    params->unfinished = self.round.has_backlog || params->unreplicated ||
-                         (txn->wake_at_ms > 0 && txn->wake_at_ms <= txn->now_ms);
+
+    report_outcome(&self);
     if (params->committed && !params->unreplicated)
         deliver_messages(&self.outbox, params);
     if (rc < 0)
@@ -356,14 +398,22 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     return rc;
 }
 
+/* Whether the round found only jobs that cannot start, although others may be behind them. */
+static bool has_only_skipped_jobs(const jobq__round_params *params)
+{
+    return params->has_skipped_jobs && params->added == 0 &&
+           params->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
+}
+
 int jobq__coordinator_meet_demand(jobq__store *store, jobq__round_params *params)
 {
     enum { MAX_ROUNDS = 4 };
-    int rc, rounds = 0;
+    int rc = 0;
 
-    do
+    for (int i = 0; i < MAX_ROUNDS; i++) {
         rc = jobq__coordinator_run_round(store, params);
-    while (++rounds < MAX_ROUNDS && params->has_skipped_jobs && params->added == 0 &&
-           !params->warning[0] && params->status.flags & JOBQ_QUEUE_HAS_RUNNABLE);
+        if (!has_only_skipped_jobs(params) || params->warning[0])
+            break;
+    }
     return rc;
 }

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the coordinator, which implements limits, schedules and flows. Any process may run it for
- * any queue. See doc/internals/coordination.md.
+ * The coordinator is the code that applies limits, fires schedules and advances flows. It has no
+ * process of its own: any process may run one iteration, a "round", for any queue. A round takes
+ * the queue's claim (a lock that expires), processes due timers and the journal (the store's log of
+ * job events), and commits the result atomically. See doc/internals/coordination.md.
+ *
+ * A job to which a limit applies is "blocked" until a round "admits" it, which makes it ready.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_ROUND_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_ROUND_H
@@ -33,7 +37,8 @@ typedef struct jobq__round_params {
     /* A locked job has kept the deferred pushes and signals in the journal. `status` then says that
      * a round is due, but the next one should wait for JOBQ__LOCK_RETRY_MS. */
     bool found_lock;
-    /* The round has skipped held or removed jobs, behind which the next may find one to admit. */
+    /* The round has skipped jobs that a limit holds back or that were deleted. The next round may
+ * find a job to admit behind them. */
     bool has_skipped_jobs;
     uint8_t admitted_priority; /* the highest among the admitted jobs without a group, or 0 */
     size_t added;              /* jobs that were admitted, pushed or woken, and sent messages */

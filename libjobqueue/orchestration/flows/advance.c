@@ -1,15 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies events to flows during a round of the coordinator. An event says what has happened to a
- * member, or what a client wants. Events for a flow whose home is another queue are forwarded
- * there. The summary of a flow holds its state and counters (format.h).
+ * Advances flows (chains, batches and graphs of jobs) when their jobs, the "members", end.
+ *
+ * A flow's state and counters are one record, its "summary", which is stored in its "home" queue
+ * (format.h). Each round of the coordinator (coordinator/round.h) calls jobq__flows_run, which:
+ *
+ * 1. turns the entries of the queue's journal (its event log) into events, such as "member 3 is
+ *    done" or "cancel the flow";
+ * 2. applies each event to its flow's counters, or forwards it if the home is another queue;
+ * 3. runs the follow-up tasks, such as pushing the next job of a chain (tasks.c);
+ * 4. derives each flow's state from its counters, and pushes the callbacks of finished flows;
+ * 5. stores the summaries, and cancels the jobs of stopped flows (cancel_members.c).
+ *
+ * A flow has a "parent" if a job has started the members as its child jobs (parent.h).
  */
 #include "orchestration/flows/advance.h"
 
 #include "core/job/result.h"
+#include "orchestration/flows/cancel_members.h"
 #include "orchestration/flows/failure.h"
 #include "orchestration/flows/parent.h"
-#include "orchestration/flows/sweep.h"
 #include "orchestration/flows/tasks.h"
 #include "payload/header.h"
 #include "util/error.h"
@@ -20,7 +30,8 @@ enum { MAX_EVENTS = 500, MAX_ENTRY_BYTES = 2 << 20 };
 typedef struct pending_event {
     struct pending_event *next;
     jobq__flow_event event;
-    jobq__live_flow *flow; /* NULL unless this queue is the flow's home and must apply the event */
+    jobq__loaded_flow
+        *flow; /* NULL unless this queue is the flow's home and must apply the event */
 } pending_event;
 
 size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count, bool *is_full_out)
@@ -53,16 +64,17 @@ static jobq_slice result_key(jobq__txn *txn, const jobq__flow_event *event)
     return jobq__member_result_key(txn, event->flow, event->key, event->index);
 }
 
-/* The stored result of such a member of a batch is kept for its name and run time. */
+/* The first members of a batch appear in listings, so their results are stored even if they are
+ * null. The stored form also has the job's name and run time. */
 static bool is_listed(int64_t index)
 {
     return index < JOBQ_FLOW_LISTED_MEMBERS;
 }
 
-static void complete_member(jobq__flow_pass *pass, jobq__live_flow *flow,
+static void complete_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                             const jobq__flow_event *event)
 {
-    jobq__txn *txn = pass->txn;
+    jobq__txn *txn = updater->txn;
     const bool is_batch = flow->summary.kind == JOBQ_FLOW_BATCH;
 
     flow->summary.done++;
@@ -79,31 +91,47 @@ static void complete_member(jobq__flow_pass *pass, jobq__live_flow *flow,
     if (is_batch || event->index >= JOBQ__FIRST_ADDED_INDEX)
         return;
     flow->summary.notifying++;
-    jobq__task_add(pass,
+    jobq__task_add(updater,
                    (jobq__task){.type = JOBQ__TASK_NOTIFY, .flow = flow, .index = event->index});
 }
 
 /* The dependents of a failed member need no change. They keep waiting for it, so a retry of the
  * member resumes the flow. */
-static void fail_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
+static void fail_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                        const jobq__flow_event *event)
 {
     flow->summary.failed++;
-    jobq__member_result_put(pass->txn, result_key(pass->txn, event),
+    jobq__member_result_put(updater->txn, result_key(updater->txn, event),
                             jobq__slice_text(JOBQ__RESULT_OF_FAILED));
     if (flow->summary.parent.p)
-        jobq__child_failure_store(pass->txn, &flow->summary, event);
+        jobq__child_failure_store(updater->txn, &flow->summary, event);
     if (jobq__flow_is_stopped(&flow->summary))
         return;
     if (!flow->summary.has_failure)
-        flow->summary.failure = jobq__failure_read(pass->txn, event);
+        flow->summary.failure = jobq__failure_read(updater->txn, event);
     flow->summary.has_failure = true;
-    jobq__pass_trigger(pass, flow, JOBQ_FLOW_CATCH);
+    jobq__flow_trigger_callback(updater, flow, JOBQ_FLOW_CATCH);
     if (flow->summary.cancels_on_failure)
-        jobq__pass_stop(pass, flow, JOBQ_FLOW_CANCELLED);
+        jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
-/* Whether a worker or the sweep has deleted the member instead of running it. */
-static bool is_skip(const jobq__live_flow *flow, const jobq__flow_event *event)
+/* Reverses fail_member for a dead member that was retried. */
+static void retry_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                         const jobq__flow_event *event)
+{
+    flow->summary.failed--;
+    if (flow->summary.is_reported) /* the parent may be about to reopen the flow */
+        jobq__parent_watch_after(updater->txn, flow->id, JOBQ__MIN_WATCH_MS);
+    else if (flow->summary.parent.p && jobq__flow_is_stopped(&flow->summary))
+        jobq__parent_watch_after(updater->txn, flow->id, 0);
+    if (jobq__slice_equal(flow->summary.failure.job_id, event->job_id))
+        flow->summary.has_failure = false;
+    flow->summary.finished_at_ms = 0;
+    jobq__txn_delete(updater->txn, result_key(updater->txn, event));
+}
+
+/* Whether the member was deleted instead of being run, because its flow is stopped. */
+static bool is_skip(const jobq__loaded_flow *flow, const jobq__flow_event *event)
 {
     if (event->type == JOBQ_JOB_EVENT_CLEARED)
         return jobq__flow_is_stopped(&flow->summary) && !flow->summary.parent.p;
@@ -111,6 +139,7 @@ static bool is_skip(const jobq__live_flow *flow, const jobq__flow_event *event)
            jobq__slice_equal(event->data, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
 }
 
+/* Whether the member was deleted by a request to erase data (api/admin/erase.c). */
 static bool is_erasure(jobq__txn *txn, const jobq__flow_event *event)
 {
     return event->type == JOBQ_JOB_EVENT_CLEARED &&
@@ -118,7 +147,9 @@ static bool is_erasure(jobq__txn *txn, const jobq__flow_event *event)
                              jobq__slice_text(JOBQ__RESULT_OF_ERASED));
 }
 
-static void track_dead_job(jobq__txn *txn, jobq__live_flow *flow, const jobq__flow_event *event)
+/* Keeps a count of the flow's dead jobs, and a key for each. The key's value is not empty if the
+ * job also counts as cancelled. */
+static void track_dead_job(jobq__txn *txn, jobq__loaded_flow *flow, const jobq__flow_event *event)
 {
     if (event->type == JOBQ_JOB_EVENT_DEAD) {
         const bool is_cancelled =
@@ -135,66 +166,64 @@ static void track_dead_job(jobq__txn *txn, jobq__live_flow *flow, const jobq__fl
         flow->summary.dead--;
         if (jobq__txn_get(txn, key).n > 0)
             flow->summary.cancelled--;
-        else
-            flow->summary.retrying -= flow->summary.retrying > 0;
+        else if (flow->summary.retrying > 0)
+            flow->summary.retrying--;
         jobq__txn_delete(txn, key);
     }
 }
 
-static void apply_job_event(jobq__flow_pass *pass, jobq__live_flow *flow,
+static void apply_job_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
                             const jobq__flow_event *event)
 {
-    track_dead_job(pass->txn, flow, event);
+    track_dead_job(updater->txn, flow, event);
     if (event->index >= JOBQ__FIRST_CALLBACK_INDEX) {
         if (event->type != JOBQ_JOB_EVENT_DEAD && event->type != JOBQ_JOB_EVENT_RETRIED)
             flow->summary.open_callbacks--;
-    } else if (is_erasure(pass->txn, event)) {
+    } else if (is_erasure(updater->txn, event)) {
         flow->summary.skipped++;
         flow->withholds_callbacks = !jobq__flow_has_active_members(&flow->summary);
     } else if (is_skip(flow, event)) {
         flow->summary.skipped++;
-        jobq__member_result_put(pass->txn, result_key(pass->txn, event),
+        jobq__member_result_put(updater->txn, result_key(updater->txn, event),
                                 jobq__slice_text(JOBQ__RESULT_OF_SKIPPED));
     } else if (event->type == JOBQ_JOB_EVENT_DONE) {
-        complete_member(pass, flow, event);
+        complete_member(updater, flow, event);
     } else if (event->type == JOBQ_JOB_EVENT_DEAD || event->type == JOBQ_JOB_EVENT_CLEARED) {
-        fail_member(pass, flow, event);
+        fail_member(updater, flow, event);
     } else if (event->type == JOBQ_JOB_EVENT_RETRIED) {
-        flow->summary.failed--;
-        if (flow->summary.is_reported) /* the parent may be about to reopen the flow */
-            jobq__parent_watch_after(pass->txn, flow->id, JOBQ__MIN_WATCH_MS);
-        else if (flow->summary.parent.p && jobq__flow_is_stopped(&flow->summary))
-            jobq__parent_watch_after(pass->txn, flow->id, 0);
-        if (jobq__slice_equal(flow->summary.failure.job_id, event->job_id))
-            flow->summary.has_failure = false;
-        flow->summary.finished_at_ms = 0;
-        jobq__txn_delete(pass->txn, result_key(pass->txn, event));
+        retry_member(updater, flow, event);
     }
 }
 
 /* ---- events of clients ----------------------------------------------------------------------- */
 
-static void apply_chunk(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
+/* A producer stores a large flow in several chunks. The last one "seals" the flow, which can finish
+ * only after that. If the chunks stop coming, the flow is abandoned. */
+static void apply_chunk(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                        const jobq__flow_event *event)
 {
     jobq__flow_summary *summary = &flow->summary;
-    const int64_t now_ms = pass->txn->now_ms;
+    const int64_t now_ms = updater->txn->now_ms;
     jobq_slice queues = event->data, queue;
 
     summary->created = event->index;
     summary->started += event->count;
     summary->is_sealed |= event->type == JOBQ__FLOW_EVENT_SEAL;
     while (jobq__flow_next_queue(&queues, &queue))
-        jobq__flow_note_queue(pass->txn, summary, queue);
+        jobq__flow_note_queue(updater->txn, summary, queue);
     if (!summary->is_sealed && summary->last_chunk_at_ms == 0)
-        jobq__task_defer(pass, &(jobq__task){.type = JOBQ__TASK_ABANDON, .flow = flow},
+        jobq__task_defer(updater, &(jobq__task){.type = JOBQ__TASK_ABANDON, .flow = flow},
                          now_ms + JOBQ__ABANDON_AFTER_MS);
     summary->last_chunk_at_ms = now_ms;
+
+    /* The flow was stopped before this chunk arrived, so its members must be cancelled too. */
     if (jobq__flow_is_stopped(summary) && event->count > 0)
-        jobq__pass_stop(pass, flow,
-                        JOBQ_FLOW_CANCELLED); /* the earlier sweep did not cover this chunk */
+        jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
 }
 
-static void add_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
+/* Pushes a job that a running member has added to its flow. */
+static void add_member(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                       const jobq__flow_event *event)
 {
     jobq__flow_summary *summary = &flow->summary;
     jobq__decoder in = jobq__decoder_of(event->data);
@@ -205,51 +234,54 @@ static void add_member(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq_
     jobq__decode_push(&in, &push);
     if (in.failed || summary->finished_at_ms > 0)
         return;
+
     jobq__member_id(flow->id, JOBQ__FIRST_ADDED_INDEX + summary->added++, push.queue, id);
     if (jobq__flow_is_stopped(summary))
         return;
     summary->started++;
-    jobq__flow_note_queue(pass->txn, summary, push.queue);
+    jobq__flow_note_queue(updater->txn, summary, push.queue);
     push.id = jobq__slice_text(id);
-    jobq__encode_push(jobq__txn_encoder(pass->txn), &push);
-    jobq__pass_send(pass, &(jobq__flow_event){.type = JOBQ__FLOW_EVENT_PUSH,
-                                              .to = push.queue,
-                                              .data = jobq__txn_encoded(pass->txn)});
+    jobq__encode_push(jobq__txn_encoder(updater->txn), &push);
+    jobq__updater_route_event(updater,
+                              &(jobq__flow_event){.type = JOBQ__FLOW_EVENT_PUSH,
+                                                  .to = push.queue,
+                                                  .data = jobq__txn_encoded(updater->txn)});
 }
 
-static void apply_event(jobq__flow_pass *pass, jobq__live_flow *flow, const jobq__flow_event *event)
+static void apply_event(jobq__flow_updater *updater, jobq__loaded_flow *flow,
+                        const jobq__flow_event *event)
 {
     if (flow->summary.is_discarded)
         return;
     switch (event->type) {
     case JOBQ__FLOW_EVENT_CHUNK:
     case JOBQ__FLOW_EVENT_SEAL:
-        apply_chunk(pass, flow, event);
+        apply_chunk(updater, flow, event);
         break;
     case JOBQ__FLOW_EVENT_ABANDON:
-        jobq__pass_abandon(pass, flow);
+        jobq__flow_abandon(updater, flow);
         break;
     case JOBQ__FLOW_EVENT_CANCEL:
         flow->summary.cancels_hard |= event->count;
         if (flow->summary.finished_at_ms == 0)
-            jobq__pass_stop(pass, flow, JOBQ_FLOW_CANCELLED);
+            jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
         break;
     case JOBQ__FLOW_EVENT_WITHDRAW:
         if (event->index < flow->summary.generation)
             break;
         flow->summary.cancels_hard |= event->count;
-        jobq__pass_withdraw(pass, flow);
+        jobq__flow_withdraw(updater, flow);
         break;
     case JOBQ__FLOW_EVENT_ADD:
-        add_member(pass, flow, event);
+        add_member(updater, flow, event);
         break;
     default:
-        apply_job_event(pass, flow, event);
+        apply_job_event(updater, flow, event);
     }
 }
 
 /* Derives the state from the counters, once all events of the round have been applied. */
-static void update_state(jobq__flow_pass *pass, jobq__live_flow *flow)
+static void update_state(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     jobq__flow_summary *summary = &flow->summary;
     const bool is_finished = summary->is_sealed && !jobq__flow_has_active_members(summary) &&
@@ -257,55 +289,59 @@ static void update_state(jobq__flow_pass *pass, jobq__live_flow *flow)
     /* Unless the flow is stopped, its skipped members were erased, and it does without them. */
     const bool is_complete = summary->done + summary->skipped >= summary->created + summary->added;
 
-    if (!jobq__flow_is_stopped(summary))
-        summary->state = !is_finished  ? JOBQ_FLOW_RUNNING
-                         : is_complete ? JOBQ_FLOW_DONE
-                                       : JOBQ_FLOW_FAILED;
+    if (!jobq__flow_is_stopped(summary)) {
+        if (is_finished)
+            summary->state = is_complete ? JOBQ_FLOW_DONE : JOBQ_FLOW_FAILED;
+        else
+            summary->state = JOBQ_FLOW_RUNNING;
+    }
+
     if (!is_finished) {
         summary->finished_at_ms = 0;
         return;
     }
-    /* The report cannot be undone, so it waits until this round has been committed. */
+
+    /* Reporting to the parent cannot be undone, so it waits for the commit of this round. */
     if (summary->finished_at_ms == 0 && summary->parent.p)
-        jobq__task_defer(pass, &(jobq__task){.type = JOBQ__TASK_REPORT, .flow = flow},
-                         pass->txn->now_ms);
+        jobq__task_defer(updater, &(jobq__task){.type = JOBQ__TASK_REPORT, .flow = flow},
+                         updater->txn->now_ms);
     if (summary->finished_at_ms == 0)
-        summary->finished_at_ms = pass->txn->now_ms;
+        summary->finished_at_ms = updater->txn->now_ms;
     if (summary->state == JOBQ_FLOW_DONE)
-        jobq__pass_trigger(pass, flow, JOBQ_FLOW_THEN);
-    jobq__pass_trigger(pass, flow, JOBQ_FLOW_FINALLY);
+        jobq__flow_trigger_callback(updater, flow, JOBQ_FLOW_THEN);
+    jobq__flow_trigger_callback(updater, flow, JOBQ_FLOW_FINALLY);
 }
 
-static void schedule_expiry(jobq__flow_pass *pass, jobq__live_flow *flow)
+static void schedule_expiry(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
     jobq__flow_summary *summary = &flow->summary;
 
     if (summary->expires_at_ms == 0 && jobq__flow_may_expire(summary)) {
-        summary->expires_at_ms = pass->txn->now_ms + summary->keep_for_ms;
-        jobq__task_defer(pass, &(jobq__task){.type = JOBQ__TASK_EXPIRE, .flow = flow},
+        summary->expires_at_ms = updater->txn->now_ms + summary->keep_for_ms;
+        jobq__task_defer(updater, &(jobq__task){.type = JOBQ__TASK_EXPIRE, .flow = flow},
                          summary->expires_at_ms);
     }
 }
 
 /* ---- the round ------------------------------------------------------------------------------- */
 
-static void load_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
+static void load_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
-    jobq__txn *txn = pass->txn;
+    jobq__txn *txn = updater->txn;
 
     flow->exists = jobq__flow_summary_get(txn, flow->id, &flow->summary);
     flow->is_unreadable = !flow->exists && jobq__flow_exists(txn, flow->id);
     if (flow->is_unreadable)
-        jobq__format(pass->warning, pass->warning_size,
+        jobq__format(updater->warning, updater->warning_size,
                      "flow \"%.*s\" in queue \"%.*s\" is damaged or was written by a later "
                      "version; upgrade, or cancel the flow",
                      (int)flow->id.n, (const char *)flow->id.p, (int)txn->queue.n,
                      (const char *)txn->queue.p);
 }
 
-static void store_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
+static void store_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
-    jobq__txn *txn = pass->txn;
+    jobq__txn *txn = updater->txn;
     const bool is_unfinished =
         flow->is_unreadable || (flow->exists && flow->summary.finished_at_ms == 0);
 
@@ -313,43 +349,47 @@ static void store_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
                   jobq__slice_text(is_unfinished ? "" : NULL));
     if (!flow->exists)
         return;
-    schedule_expiry(pass, flow);
+    schedule_expiry(updater, flow);
     flow->summary.changed_at_ms = txn->now_ms;
     jobq__flow_summary_put(txn, &flow->summary);
 }
 
-static void dispatch_event(jobq__flow_pass *pass, const pending_event *pending)
+static void dispatch_event(jobq__flow_updater *updater, const pending_event *pending)
 {
-    jobq__live_flow *flow = pending->flow;
+    jobq__loaded_flow *flow = pending->flow;
 
     if (!flow)
-        jobq__pass_send(pass, &pending->event);
+        jobq__updater_route_event(updater, &pending->event);
     else if (flow->is_unreadable) /* setting the input aside would hold up limits and other flows */
-        jobq__pass_report_damage(pass, flow, "its count of members");
+        jobq__flow_report_damage(updater, flow, "its count of members");
     else if (flow->exists)
-        apply_event(pass, flow, &pending->event);
+        apply_event(updater, flow, &pending->event);
 }
 
 /* Appends the event to the list that ends at `end`, and returns the new end. */
-static pending_event **queue_event(jobq__flow_pass *pass, pending_event **end,
+static pending_event **queue_event(jobq__flow_updater *updater, pending_event **end,
                                    const jobq__flow_event *event)
 {
-    pending_event *pending = jobq__txn_alloc(pass->txn, sizeof(*pending));
-    const jobq__live_flow *previous_first = pass->flows;
+    pending_event *pending = jobq__txn_alloc(updater->txn, sizeof(*pending));
+    const jobq__loaded_flow *previous_first = updater->flows;
 
     if (!pending)
         return end;
     pending->event = *event;
-    if (event->type < JOBQ__FLOW_EVENT_PUSH && jobq__slice_equal(event->to, pass->txn->queue))
-        pending->flow = jobq__pass_flow(pass, event->flow);
-    /* This saves a chain one round trip per member, and costs a batch one key per round. */
-    if (pass->flows != previous_first && event->type == JOBQ_JOB_EVENT_DONE)
-        jobq__txn_prefetch(pass->txn, jobq__member_node_key(pass->txn, event->flow, event->index));
+    if (event->type < JOBQ__FLOW_EVENT_PUSH && jobq__slice_equal(event->to, updater->txn->queue))
+        pending->flow = jobq__updater_get_flow(updater, event->flow);
+
+    /* Prefetch what applying the event will read. A done member's dependents are prefetched only
+ * for the first event of a flow: that suffices for a chain, and a batch has none. */
+    if (updater->flows != previous_first && event->type == JOBQ_JOB_EVENT_DONE)
+        jobq__txn_prefetch(updater->txn,
+                           jobq__member_node_key(updater->txn, event->flow, event->index));
     if (pending->flow &&
         (event->type == JOBQ_JOB_EVENT_RETRIED || event->type == JOBQ_JOB_EVENT_DEAD_DELETED))
-        jobq__txn_prefetch(pass->txn, jobq__member_dead_key(pass->txn, event->flow, event->job_id));
+        jobq__txn_prefetch(updater->txn,
+                           jobq__member_dead_key(updater->txn, event->flow, event->job_id));
     if (pending->flow && event->type == JOBQ_JOB_EVENT_CLEARED)
-        jobq__txn_prefetch(pass->txn, result_key(pass->txn, event));
+        jobq__txn_prefetch(updater->txn, result_key(updater->txn, event));
     *end = pending;
     return &pending->next;
 }
@@ -376,64 +416,74 @@ static bool read_job_event(jobq__txn *txn, const jobq_journal_entry *entry, jobq
 }
 
 /* Returns the events in the order of the journal. */
-static pending_event *collect_events(jobq__flow_pass *pass, const jobq__round *round)
+static pending_event *collect_events(jobq__flow_updater *updater, const jobq__round *round)
 {
     pending_event *first = NULL, **end = &first;
     jobq__flow_event event;
 
     for (size_t i = 0; i < round->entry_count; i++)
-        jobq__message_prefetch(pass->txn, &round->entries[i]);
+        jobq__message_prefetch(updater->txn, &round->entries[i]);
     for (size_t i = 0; i < round->entry_count; i++) {
-        jobq__decoder in = jobq__decoder_of(jobq__message_receive(pass->txn, &round->entries[i]));
+        jobq__decoder in =
+            jobq__decoder_of(jobq__message_receive(updater->txn, &round->entries[i]));
 
-        if (read_job_event(pass->txn, &round->entries[i], &event))
-            end = queue_event(pass, end, &event);
+        if (read_job_event(updater->txn, &round->entries[i], &event))
+            end = queue_event(updater, end, &event);
         while (in.n > 0 && !in.failed) {
             jobq__flow_event_decode(&in, &event);
             if (!in.failed)
-                end = queue_event(pass, end, &event);
+                end = queue_event(updater, end, &event);
         }
         if (in.failed)
-            jobq__txn_fail_input(pass->txn);
+            jobq__txn_fail_input(updater->txn);
     }
     return first;
 }
 
-/* Calls `visit` for the timers that are sweeps, or for the other timers of flows. */
-static void visit_timers(jobq__flow_pass *pass, const jobq__round *round, bool sweeps,
-                         void (*visit)(jobq__flow_pass *pass, jobq_slice subject))
+static bool is_flow_timer(const jobq__timer *timer)
 {
-    for (size_t i = 0; i < round->timer_count; i++) {
-        const jobq__timer *timer = &round->timers[i];
+    return timer->owner == JOBQ__OWNER_FLOWS && timer->subject.n > 0;
+}
 
-        if (timer->owner == JOBQ__OWNER_FLOWS && timer->subject.n > 0 &&
-            sweeps == (*(const char *)timer->subject.p == JOBQ__TASK_SWEEP))
-            visit(pass, timer->subject);
-    }
+static bool is_cancellation_timer(const jobq__timer *timer)
+{
+    return is_flow_timer(timer) && *(const char *)timer->subject.p == JOBQ__TASK_CANCEL_MEMBERS;
+}
+
+static void resume_tasks(jobq__flow_updater *updater, const jobq__round *round)
+{
+    for (size_t i = 0; i < round->timer_count; i++)
+        if (is_flow_timer(&round->timers[i]) && !is_cancellation_timer(&round->timers[i]))
+            jobq__task_resume(updater, round->timers[i].subject);
 }
 
 size_t jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size)
 {
     jobq__txn *txn = round->txn;
-    jobq__flow_pass pass = {.txn = txn, .outbox = outbox, .has_backlog = round->has_backlog};
+    jobq__flow_updater updater = {.txn = txn, .outbox = outbox, .has_backlog = round->has_backlog};
     const pending_event *events;
 
-    pass.warning = warning;
-    pass.warning_size = size;
-    pass.tasks_end = &pass.tasks;
-    visit_timers(&pass, round, /* sweeps */ false, jobq__task_resume);
-    events = collect_events(&pass, round);
-    for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
-        load_flow(&pass, flow);
+    updater.warning = warning;
+    updater.warning_size = size;
+    updater.tasks_end = &updater.tasks;
+
+    resume_tasks(&updater, round);
+    events = collect_events(&updater, round);
+    for (jobq__loaded_flow *flow = updater.flows; flow; flow = flow->next)
+        load_flow(&updater, flow);
     for (; events; events = events->next)
-        dispatch_event(&pass, events);
-    jobq__tasks_run(&pass);
-    for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
+        dispatch_event(&updater, events);
+    jobq__tasks_run(&updater);
+
+    for (jobq__loaded_flow *flow = updater.flows; flow; flow = flow->next)
         if (flow->exists)
-            update_state(&pass, flow);
-    jobq__tasks_run(&pass); /* the callbacks of the flows that have just finished */
-    for (jobq__live_flow *flow = pass.flows; flow; flow = flow->next)
-        store_flow(&pass, flow);
-    visit_timers(&pass, round, /* sweeps */ true, jobq__sweep_continue);
-    return pass.woken;
+            update_state(&updater, flow);
+    jobq__tasks_run(&updater); /* the callbacks of the flows that have just finished */
+
+    for (jobq__loaded_flow *flow = updater.flows; flow; flow = flow->next)
+        store_flow(&updater, flow);
+    for (size_t i = 0; i < round->timer_count; i++)
+        if (is_cancellation_timer(&round->timers[i]))
+            jobq__cancel_members_continue(&updater, round->timers[i].subject);
+    return updater.woken;
 }

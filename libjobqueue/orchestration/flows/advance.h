@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The part of a round of the coordinator that advances flows (doc/internals/flows.md).
+ * Advances flows (chains, batches and graphs): counts the jobs that have ended, and pushes the jobs
+ * and callbacks that waited for them. Each round of the coordinator (coordinator/round.h) calls
+ * this with the new entries of the queue's journal, its event log. See doc/internals/flows.md.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_ADVANCE_H
 #define JOBQ_ORCHESTRATION_FLOWS_ADVANCE_H
@@ -11,7 +13,7 @@
  * handle, which is at least one if there are any. Sets *is_full_out if they reach that limit. */
 size_t jobq__flows_limit_entries(const jobq_journal_entry *entries, size_t count,
                                  bool *is_full_out);
-/* Handles the entries and timers that concern flows. Call it before the other modules, because the
+/* Handles the entries and timers that concern flows. Call it before the schedules, because the
  * events may need half of the commit's pushes. Damaged records are reported in `warning`.
  * Returns the number of jobs that were woken because their children have ended. */
 size_t jobq__flows_run(const jobq__round *round, jobq__outbox *outbox, char *warning, size_t size);

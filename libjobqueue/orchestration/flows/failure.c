@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the cause of a flow's failure from the dead job, and passes it to the callback `catch`.
+ * Records why a flow (a chain, batch or graph) has failed. When its first job dies, advance.c has
+ * the job's id, name and error copied into the flow, because the dead job may be deleted. tasks.c
+ * later adds them to the context of the `catch` callback, as failed_job_id, failed_error and so on.
  */
 #include "orchestration/flows/failure.h"
 
@@ -34,7 +36,8 @@ jobq_slice jobq__failure_text(jobq__txn *txn, const jobq_record *job)
     return jobq__txn_copy(txn, jobq__slice(text, n));
 }
 
-/* The error in the summary can outlast the dead job. */
+/* Stores the failed job's name, tags and arguments. The copied error outlasts the job, and a
+ * request to erase data (api/admin/erase.c) needs them to find it. */
 static void describe_failure(jobq__txn *txn, jobq_slice flow, const jobq_record *job,
                              jobq_slice error)
 {
@@ -63,6 +66,7 @@ jobq__flow_failure jobq__failure_read(jobq__txn *txn, const jobq__flow_event *ev
     } else if (rc < 0 && rc != JOBQ_ENOTFOUND) { /* one bad row must not fail every round */
         failure.error = jobq__slice_text("the dead job could not be read");
     }
+
     if (!txn->error)
         jobq__error_clear();
     jobq__batch_free(&found);

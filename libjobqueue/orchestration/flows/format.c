@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the ids, keys, values and events of flows. format.h explains them.
+ * Encodes and decodes what is stored about flows (chains, batches and graphs): their ids, their
+ * summaries (state and counters), the nodes and results of their jobs ("members"), and the events
+ * that change them. format.h documents each record.
+ *
+ * Values are "sealed": they end with a format version and checksum, which jobq__record_open
+ * verifies.
  */
 #include "orchestration/flows/format.h"
 
@@ -126,6 +131,18 @@ jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow)
                          jobq__slice(uuid_of(flow), JOBQ__TAGGED_ID_LENGTH));
 }
 
+/* A data key is JOBQ__KEY_FLOW_DATA, the flow's UUID, one of these, and often a member. */
+enum {
+    DATA_NODE = 'n',
+    DATA_UNMET_DEPENDENCIES = 'u',
+    DATA_DEAD_JOB = 'd',
+    DATA_CHILD_FAILURE = 'e',
+    DATA_PARENT = 'p',
+    DATA_FIRST_FAILURE = 'f',
+    DATA_RESULT = 'r',
+    DATA_OUTLINE = 'o'
+};
+
 static jobq__buf *begin_data_key(jobq__txn *txn, jobq_slice flow, char kind)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
@@ -138,19 +155,19 @@ static jobq__buf *begin_data_key(jobq__txn *txn, jobq_slice flow, char kind)
 
 jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
-    jobq__encode_int(begin_data_key(txn, flow, 'n'), index);
+    jobq__encode_int(begin_data_key(txn, flow, DATA_NODE), index);
     return jobq__txn_encoded(txn);
 }
 
 jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
-    jobq__encode_int(begin_data_key(txn, flow, 'u'), index);
+    jobq__encode_int(begin_data_key(txn, flow, DATA_UNMET_DEPENDENCIES), index);
     return jobq__txn_encoded(txn);
 }
 
 jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id)
 {
-    jobq__buf *key = begin_data_key(txn, flow, 'd');
+    jobq__buf *key = begin_data_key(txn, flow, DATA_DEAD_JOB);
 
     if (job_id.p)
         jobq__buf_add(key, job_id.p, job_id.n);
@@ -159,19 +176,19 @@ jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job
 
 jobq_slice jobq__member_failure_key(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
-    jobq__encode_int(begin_data_key(txn, flow, 'e'), index);
+    jobq__encode_int(begin_data_key(txn, flow, DATA_CHILD_FAILURE), index);
     return jobq__txn_encoded(txn);
 }
 
 jobq_slice jobq__flow_parent_key(jobq__txn *txn, jobq_slice flow)
 {
-    begin_data_key(txn, flow, 'p');
+    begin_data_key(txn, flow, DATA_PARENT);
     return jobq__txn_encoded(txn);
 }
 
 jobq_slice jobq__flow_failure_key(jobq__txn *txn, jobq_slice flow)
 {
-    begin_data_key(txn, flow, 'f');
+    begin_data_key(txn, flow, DATA_FIRST_FAILURE);
     return jobq__txn_encoded(txn);
 }
 
@@ -179,7 +196,7 @@ jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice k
 {
     if (!key.p)
         key = jobq__member_default_key(txn, index);
-    jobq__buf_add(begin_data_key(txn, flow, 'r'), key.p, key.n);
+    jobq__buf_add(begin_data_key(txn, flow, DATA_RESULT), key.p, key.n);
     return jobq__txn_encoded(txn);
 }
 
@@ -208,7 +225,9 @@ int64_t jobq__member_unmet_get(jobq__txn *txn, jobq_slice flow, int64_t index)
     const int64_t count = jobq__decode_int_in(&in, 1, JOBQ__FIRST_ADDED_INDEX);
     const jobq__record_state state = jobq__record_close(&in);
 
-    return state == JOBQ__RECORD_ABSENT ? 1 : state == JOBQ__RECORD_READABLE ? count : 0;
+    if (state == JOBQ__RECORD_ABSENT)
+        return 1;
+    return state == JOBQ__RECORD_READABLE ? count : 0;
 }
 
 void jobq__member_unmet_put(jobq__txn *txn, jobq_slice flow, int64_t index, int64_t count)
@@ -233,18 +252,19 @@ static bool is_between(int64_t value, int64_t min, int64_t max)
     return value >= min && value <= max;
 }
 
-static bool is_valid_summary(const jobq__flow_summary *s)
+static bool is_valid_summary(const jobq__flow_summary *summary)
 {
-    jobq_slice queues = s->queues, queue;
+    jobq_slice queues = summary->queues, queue;
 
     while (jobq__flow_next_queue(&queues, &queue))
         if (!is_between((int64_t)queue.n, 1, MAX_QUEUE_BYTES))
             return false;
-    return is_between(s->kind, 0, JOBQ_FLOW_UNKNOWN) &&
-           is_between(s->state, 0, JOBQ_FLOW_ABANDONED) &&
-           is_between(s->created, 0, JOBQ__FIRST_ADDED_INDEX) &&
-           is_between(s->added, 0, JOBQ__FIRST_ADDED_INDEX) && s->alias.n < JOBQ_ID_SIZE &&
-           s->keep_for_ms >= 0 && s->keep_dead_ms >= 0;
+    return is_between(summary->kind, 0, JOBQ_FLOW_UNKNOWN) &&
+           is_between(summary->state, 0, JOBQ_FLOW_ABANDONED) &&
+           is_between(summary->created, 0, JOBQ__FIRST_ADDED_INDEX) &&
+           is_between(summary->added, 0, JOBQ__FIRST_ADDED_INDEX) &&
+           summary->alias.n < JOBQ_ID_SIZE && summary->keep_for_ms >= 0 &&
+           summary->keep_dead_ms >= 0;
 }
 
 bool jobq__flow_summary_decode(jobq_slice flow, jobq_slice value, jobq__flow_summary *out)
@@ -418,9 +438,9 @@ int jobq__flow_job_decode(jobq_kv item, jobq__arena *arena, jobq__flow_job *out)
     jobq__stored_result result;
 
     *out = (jobq__flow_job){0};
-    if (kind == 'n') {
+    if (kind == DATA_NODE) {
         jobq__decode_bytes(&in); /* the dependents */
-    } else if (kind == 'r' || kind == 'p' || kind == 'f') {
+    } else if (kind == DATA_RESULT || kind == DATA_PARENT || kind == DATA_FIRST_FAILURE) {
         out->stored_result = jobq__decode_rest(&in);
         if (jobq__stored_result_decode(out->stored_result, arena, &result) == JOBQ_ENOMEM)
             return jobq__error_nomem();
@@ -428,6 +448,7 @@ int jobq__flow_job_decode(jobq_kv item, jobq__arena *arena, jobq__flow_job *out)
     } else {
         return 0;
     }
+
     memcpy(flow + PREFIX_LENGTH, key + 1, JOBQ__TAGGED_ID_LENGTH);
     out->created_at_ms = jobq__flow_id_time_ms(jobq__slice(flow, sizeof(flow) - 1));
     jobq__decode_push(&in, &out->push);
@@ -438,7 +459,7 @@ int jobq__flow_job_decode(jobq_kv item, jobq__arena *arena, jobq__flow_job *out)
 
 jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index)
 {
-    jobq__encode_int(begin_data_key(txn, flow, 'o'), index / JOBQ__OUTLINE_PAGE);
+    jobq__encode_int(begin_data_key(txn, flow, DATA_OUTLINE), index / JOBQ__OUTLINE_PAGE);
     return jobq__txn_encoded(txn);
 }
 
@@ -490,7 +511,7 @@ void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out)
         *strings[i] = jobq__decode_bytes(in);
     in->failed |= !is_between((int64_t)out->to.n, 1, MAX_QUEUE_BYTES) ||
                   !(is_between(out->type, JOBQ_JOB_EVENT_DONE, JOBQ_JOB_EVENT_DEAD_DELETED) ||
-                    is_between(out->type, JOBQ__FLOW_EVENT_CHUNK, JOBQ__FLOW_EVENT_SWEEP));
+                    is_between(out->type, JOBQ__FLOW_EVENT_CHUNK, JOBQ__FLOW_EVENT_CANCEL_MEMBERS));
 }
 
 int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)

@@ -1,8 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * How flows are stored (doc/internals/flows.md). A flow's data is in the keys of its home queue,
- * which is the queue of its first member. Each member and callback has an index, from which its job
- * id is derived. An event is an item of a journal message that concerns a flow.
+ * How flows (chains, batches and graphs) are stored. See also doc/internals/flows.md.
+ *
+ * The jobs of a flow are its "members". Each member and callback has an index, from which its job
+ * id is derived. The flow's data is in the key-value map of its "home" queue, which is the queue of
+ * its first member. It consists of:
+ *
+ * - the summary, one record with the flow's state and counters;
+ * - a node for each job that waits for others or is waited for;
+ * - the members' results, and the ids of the dead ones;
+ * - the outline, which lists the members of a chain or graph for display.
+ *
+ * A flow changes through events, such as "member 3 is done", which advance.c applies.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_FORMAT_H
 #define JOBQ_ORCHESTRATION_FLOWS_FORMAT_H
@@ -92,6 +101,7 @@ typedef struct {
     jobq_slice queues; /* the queues of all members, each followed by a newline */
     jobq_slice parent; /* the job that has called the members (parent.h), or absent */
     jobq__flow_failure failure;
+    /* From here on, all fields are int64_t, because format.c stores them as an array. */
     int64_t kind, state;
     int64_t has_failure; /* 0 once that member was retried; `catch` may still need `failure` */
     int64_t cancels_on_failure, keep_for_ms;
@@ -108,10 +118,13 @@ typedef struct {
     int64_t triggered;                           /* a bit for each callback */
     int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
     int64_t changed_at_ms; /* the last round that concerned the flow; 0 = none */
-    int64_t is_withdrawn, is_reported, result_bytes; /* with a parent */
-    int64_t generation; /* how often the parent has reopened the flow */
-    int64_t retrying;   /* dead members whose retry by the parent has not been counted yet */
-    int64_t cancelled;  /* those of the dead jobs that were cancelled, but not by a withdrawal */
+    /* Only with a parent: */
+    int64_t is_withdrawn; /* the parent no longer waits for the members */
+    int64_t is_reported;  /* the parent has been given their outcomes */
+    int64_t result_bytes; /* the size of those outcomes so far */
+    int64_t generation;   /* how often the parent has reopened the flow */
+    int64_t retrying;     /* dead members whose retry by the parent has not been counted yet */
+    int64_t cancelled;    /* those of the dead jobs that were cancelled, but not by a withdrawal */
 } jobq__flow_summary;
 
 /* Returns false if the flow does not exist or its summary is unreadable. The slices live as long as
@@ -239,7 +252,7 @@ enum {
     /* For the queue of a member: */
     JOBQ__FLOW_EVENT_PUSH, /* `data` is the encoded job */
     JOBQ__FLOW_EVENT_POLL, /* does nothing, but its delivery runs the rounds of the queue */
-    JOBQ__FLOW_EVENT_SWEEP /* `data` is the subject of a timer (sweep.c) */
+    JOBQ__FLOW_EVENT_CANCEL_MEMBERS /* cancel_members.c defines `data` */
 };
 
 typedef struct {

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Collects the members of a chain or graph, validates their dependencies and encodes their nodes
- * (the stored form of a member; see format.h).
+ * Builds a chain or dependency graph of jobs ("members") in memory while a producer creates it.
+ *
+ * 1. jobq__graph_add collects the members. Each names those that it runs `after` by their keys.
+ * 2. jobq__graph_link resolves the keys to indexes, and visits the members in topological order
+ *    (Kahn's algorithm) to reject cycles and to pass tags on.
+ * 3. jobq__graph_store_member writes a member's "node": its job and its dependents. It also writes
+ *    the "outline", the list of members for display (format.h).
  */
 #include "orchestration/flows/graph.h"
 
@@ -221,9 +226,11 @@ static int replace_tags(jobq__graph *graph, jobq__graph_member *member, jobq_sli
     jobq__decode_push(&in, &push);
     rc = jobq__header_read(push.header, &graph->arena, &header);
     header.tags = tags;
-    rc = rc < 0 ? rc : jobq__header_write(&encoded, &header);
+    if (rc >= 0)
+        rc = jobq__header_write(&encoded, &header);
     push.header = jobq__slice(encoded.p, encoded.n);
-    rc = rc < 0 ? rc : set_job(graph, member, &push, tags);
+    if (rc >= 0)
+        rc = set_job(graph, member, &push, tags);
     jobq__buf_free(&encoded);
     return rc;
 }
@@ -281,7 +288,8 @@ int jobq__graph_link(jobq__graph *graph)
 {
     int rc = find_dependencies(graph);
 
-    rc = rc < 0 ? rc : find_dependents(graph);
+    if (rc >= 0)
+        rc = find_dependents(graph);
     return rc < 0 ? rc : visit_in_order(graph);
 }
 
@@ -326,6 +334,7 @@ size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jo
         jobq__dependent_encode(&graph->scratch,
                                (jobq__dependent){(int64_t)member->dependents[k], (int64_t)bytes});
     }
+
     if (graph->scratch.failed)
         jobq__txn_fail(txn, jobq__error_nomem());
     node.dependents = jobq__slice(graph->scratch.p, graph->scratch.n);

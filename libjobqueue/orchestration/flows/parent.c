@@ -1,6 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reports the outcomes of child jobs to their parent, and stops children that it no longer wants.
+ * Connects child jobs with the job that has started them and waits for them, their parent.
+ *
+ * The children of one call form a batch, which is a kind of flow (format.h). The link is kept in
+ * the parent's attachments, the key-value pairs that are stored with a job:
+ *
+ * 1. The parent writes a "marker" for the batch, and is suspended.
+ * 2. When all children have ended, jobq__parent_report replaces the marker by the "report", which
+ *    lists their results and errors. That write wakes the parent.
+ * 3. If the parent ends or deletes the marker first, the batch is "withdrawn": its children are
+ *    cancelled. jobq__parent_watch checks for this periodically.
+ *
+ * A retried parent can reopen its batch. That increments the batch's "generation", which is part of
+ * both keys, so that a late report or withdrawal has no effect.
  */
 #include "orchestration/flows/parent.h"
 
@@ -13,13 +25,13 @@
 
 enum { MAX_WATCH_MS = 3600 * 1000, REPORT_RETRY_MS = 1000 };
 
-jobq_slice jobq__call_key_make(jobq__step_key *out, char letter, jobq_slice flow,
+jobq_slice jobq__call_key_make(jobq__step_key *out, char key_type, jobq_slice flow,
                                int64_t generation)
 {
     char name[JOBQ_FLOW_ID_SIZE];
 
     jobq__format(name, sizeof(name), "%.*s", (int)flow.n, (const char *)flow.p);
-    return jobq__step_key_make(out, letter, name, generation);
+    return jobq__step_key_make(out, key_type, name, generation);
 }
 
 void jobq__child_outcome_encode(jobq__buf *out, const jobq_step *outcome)
@@ -50,8 +62,10 @@ jobq_step jobq__child_outcome_decode(jobq__decoder *in)
 
 /* ---- whether the parent waits ---------------------------------------------------------------- */
 
-/* Returns 1, 0 or an error code. Deleting a key on the condition that it does not exist changes
- * nothing, and avoids reading all of the parent's steps, but it needs the parent's lock. */
+/* Returns 1 if the parent has the marker, 0 or an error code. The store can only read all of a
+ * job's attachments at once, which may be large. This function therefore asks to delete the key if
+ * it does not exist, which changes nothing but tells whether it does. If the parent is locked, it
+ * falls back to reading everything. */
 static int has_marker(jobq__store *store, jobq_slice home, const jobq__flow_summary *summary)
 {
     jobq__step_key key;
@@ -129,36 +143,35 @@ bool jobq__calls_withdraw(jobq__store *store, const jobq__cancelled_job *job, jo
 
 void jobq__parent_watch_after(jobq__txn *txn, jobq_slice id, int64_t ms)
 {
-    jobq__live_flow flow = {.id = id};
+    jobq__loaded_flow flow = {.id = id};
 
-    jobq__task_defer(&(jobq__flow_pass){.txn = txn},
+    jobq__task_defer(&(jobq__flow_updater){.txn = txn},
                      &(jobq__task){.type = JOBQ__TASK_WATCH, .flow = &flow}, txn->now_ms + ms);
 }
 
-bool jobq__parent_watch(jobq__flow_pass *pass, jobq__live_flow *flow)
+bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
-    jobq__txn *txn = pass->txn;
+    jobq__txn *txn = updater->txn;
     jobq__flow_event poll = {.type = JOBQ__FLOW_EVENT_POLL};
     jobq_slice queues = flow->summary.queues;
     const int64_t age_ms = txn->now_ms - flow->summary.created_at_ms;
 
     if (flow->summary.is_reported && flow->summary.finished_at_ms > 0)
         return true;
-    if (!jobq__pass_has_time(pass))
+    if (!jobq__updater_has_time(updater))
         return false;
     if (jobq__parent_is_waiting(txn->store, txn->queue, &flow->summary) == 0)
-        jobq__pass_withdraw(pass, flow);
-    else if (jobq__flow_is_stopped(&flow->summary)) /* a child was retried after the sweep */
-        jobq__pass_stop(pass, flow, JOBQ_FLOW_CANCELLED);
+        jobq__flow_withdraw(updater, flow);
+    else if (jobq__flow_is_stopped(&flow->summary)) /* a child was retried after the cancellation */
+        jobq__flow_stop(updater, flow, JOBQ_FLOW_CANCELLED);
     jobq__error_clear();
+
     /* A child may have ended in a queue that has no worker to read its journal. */
     while (jobq__flow_next_queue(&queues, &poll.to))
-        jobq__pass_send(pass, &poll);
+        jobq__updater_route_event(updater, &poll);
     /* The interval is the age of the flow, within bounds, so that long waits cost little. */
     jobq__parent_watch_after(txn, flow->id,
-                             age_ms < JOBQ__MIN_WATCH_MS ? JOBQ__MIN_WATCH_MS
-                             : age_ms > MAX_WATCH_MS     ? MAX_WATCH_MS
-                                                         : age_ms);
+                             jobq__min(jobq__max(age_ms, JOBQ__MIN_WATCH_MS), MAX_WATCH_MS));
     return true;
 }
 
@@ -226,6 +239,7 @@ void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
     } else if (rc < 0 && rc != JOBQ_ENOTFOUND) {
         outcome = failure("unknown", "the dead job could not be read");
     }
+
     if (!txn->error)
         jobq__error_clear();
     jobq__child_outcome_encode(jobq__txn_encoder(txn), &outcome);
@@ -265,10 +279,12 @@ static jobq_step read_outcome(jobq__txn *txn, const jobq__flow_summary *summary,
         return failure("deleted", "the job was deleted");
     if (has_failed && !summary->is_withdrawn)
         return read_failure(txn, summary->id, index);
-    if (has_failed || !stored.p)
-        return summary->finished_at_ms > 0 && !summary->is_withdrawn
-                   ? failure("cancelled", "the flow of the call was cancelled")
-                   : (jobq_step){.state = JOBQ_STEP_RUNNING};
+    if (has_failed || !stored.p) {
+        if (summary->finished_at_ms > 0 && !summary->is_withdrawn)
+            return failure("cancelled", "the flow of the call was cancelled");
+        return (jobq_step){.state = JOBQ_STEP_RUNNING};
+    }
+
     if (!read_result(txn, stored, &result))
         return failure("result_lost",
                        "the job is done, but its result was not recorded or is damaged");
@@ -298,14 +314,17 @@ void jobq__call_report_encode(jobq__txn *txn, const jobq__flow_summary *summary,
 /* This is not part of the round's commit. A repetition finds no marker, and writes nothing. */
 static int write_report(jobq__txn *txn, const jobq__flow_summary *summary)
 {
+    enum { DELETE_MARKER, PUT_REPORT, WRITE_COUNT };
     jobq__step_key marker, report;
     jobq_kv writes[] = {
-        {.key = jobq__call_key_make(&marker, JOBQ__KEY_MARKER, summary->id, summary->generation)},
-        {.key = jobq__call_key_make(&report, JOBQ__KEY_REPORT, summary->id, summary->generation)}};
+        [DELETE_MARKER] = {.key = jobq__call_key_make(&marker, JOBQ__KEY_MARKER, summary->id,
+                                                      summary->generation)},
+        [PUT_REPORT] = {.key = jobq__call_key_make(&report, JOBQ__KEY_REPORT, summary->id,
+                                                   summary->generation)}};
     jobq_attachments change = {.queue = txn->queue,
                                .id = summary->parent,
                                .writes = writes,
-                               .write_count = 2,
+                               .write_count = WRITE_COUNT,
                                .no_wait = true,
                                .out = &txn->batch};
     jobq__buf value = {0};
@@ -314,35 +333,37 @@ static int write_report(jobq__txn *txn, const jobq__flow_summary *summary)
     if (rc <= 0)
         return rc;
     jobq__call_report_encode(txn, summary, &value);
-    writes[1].value = jobq__slice(value.p, value.n);
+    writes[PUT_REPORT].value = jobq__slice(value.p, value.n);
     rc = txn->error ? txn->error : jobq__store_attachments(txn->store, &change);
     jobq__buf_free(&value);
     return rc;
 }
 
-bool jobq__parent_report(jobq__flow_pass *pass, const jobq__task *task)
+bool jobq__parent_report(jobq__flow_updater *updater, const jobq__task *task)
 {
     jobq__flow_summary *summary = &task->flow->summary;
     int rc;
 
     if (summary->is_reported || summary->finished_at_ms == 0) /* a child may have been retried */
         return true;
-    if (!jobq__pass_has_time(pass))
+    if (!jobq__updater_has_time(updater))
         return false;
-    if ((rc = write_report(pass->txn, summary)) == 0) {
+
+    rc = write_report(updater->txn, summary);
+    if (rc == 0) {
         summary->is_reported = true;
         summary->is_withdrawn = false;
-        pass->woken++;
-    } else if (rc == JOBQ_EBUSY && !pass->txn->error) {
+        updater->woken++;
+    } else if (rc == JOBQ_EBUSY && !updater->txn->error) {
         jobq__error_clear();
-        jobq__task_defer(pass, task, pass->txn->now_ms + JOBQ__LOCK_RETRY_MS);
-    } else if (!pass->txn->error) {
-        jobq__format(pass->warning, pass->warning_size,
+        jobq__task_defer(updater, task, updater->txn->now_ms + JOBQ__LOCK_RETRY_MS);
+    } else if (!updater->txn->error) {
+        jobq__format(updater->warning, updater->warning_size,
                      "cannot report the end of its child jobs to job \"%.*s\", will try again: %s",
                      (int)summary->parent.n, (const char *)summary->parent.p,
                      jobq_error_message(jobq_error_last()));
         jobq__error_clear();
-        jobq__task_defer(pass, task, pass->txn->now_ms + REPORT_RETRY_MS);
+        jobq__task_defer(updater, task, updater->txn->now_ms + REPORT_RETRY_MS);
     }
     return true;
 }

@@ -1,22 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Links a flow to the job that has called its members as children (doc/internals/steps.md). Such a
- * flow is a batch whose home is the parent's queue. The link consists of two attachments of the
- * parent: a marker, which exists while the parent wants the children, and the report, which
- * replaces the marker once all children have ended.
+ * Connects child jobs with the job that has started ("called") them and waits for them, their
+ * parent. See also doc/internals/steps.md.
+ *
+ * The children of one call form a batch, a kind of flow, which is stored in the parent's queue
+ * (`home`). The link consists of two key-value pairs that are attached to the parent. The "marker"
+ * exists while the parent wants the children. The "report" has their outcomes, and replaces the
+ * marker once all have ended. `generation` counts how often a retried parent has reopened the flow.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_PARENT_H
 #define JOBQ_ORCHESTRATION_FLOWS_PARENT_H
 
 #include "orchestration/cancel.h"
-#include "orchestration/flows/pass.h"
+#include "orchestration/flows/updater.h"
 #include "orchestration/steps/record.h"
 
 enum { JOBQ__CALL_MAX_CHILDREN = 10000, JOBQ__CALL_MAX_RESULT_BYTES = 4 << 20 };
 enum { JOBQ__MIN_WATCH_MS = 60000 };
 
 /* Returns the key JOBQ__KEY_MARKER or JOBQ__KEY_REPORT of a flow, as a slice of `out`. */
-jobq_slice jobq__call_key_make(jobq__step_key *out, char letter, jobq_slice flow,
+jobq_slice jobq__call_key_make(jobq__step_key *out, char key_type, jobq_slice flow,
                                int64_t generation);
 
 /* The report is a record with one outcome for each member. RUNNING means that the child has not
@@ -45,7 +48,7 @@ jobq_slice jobq__child_result_limit(jobq__txn *txn, jobq__flow_summary *summary,
 void jobq__child_failure_store(jobq__txn *txn, jobq__flow_summary *summary,
                                const jobq__flow_event *event);
 /* These run the tasks REPORT and WATCH. They return false if the round has no time for them. */
-bool jobq__parent_report(jobq__flow_pass *pass, const jobq__task *task);
-bool jobq__parent_watch(jobq__flow_pass *pass, jobq__live_flow *flow);
+bool jobq__parent_report(jobq__flow_updater *updater, const jobq__task *task);
+bool jobq__parent_watch(jobq__flow_updater *updater, jobq__loaded_flow *flow);
 
 #endif

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the state of the flows of fetched members, and decides what becomes of the members that
- * must not start.
+ * Keeps the jobs ("members") of a cancelled chain, batch or graph from starting. Removing them from
+ * their queues takes time (cancel_members.c), so a worker may still fetch some.
+ *
+ * After each fetch, jobq__members_check_flows reads the state of the members' flows, with one read
+ * for each "home" queue in which flows are stored, and notes a verdict in each job's record. Before
+ * a job starts, jobq__member_may_start acts on that verdict: the job runs, is dropped, or is
+ * postponed.
  */
 #include "orchestration/flows/start_check.h"
 
@@ -37,22 +42,23 @@ static int collect_member(jobq_batch *fetched, jobq_record *record, fetched_memb
     return 0;
 }
 
-/* The members of a call run only for a parent that waits for them. The others are postponed
- * and left to the sweep, because the parent may reopen the flow before they are settled. */
+/* Child jobs run only while their parent waits for them. Otherwise their flow is cancelled, but the
+ * fetched job is only postponed, because a retried parent may want it again at any moment. */
 static uint8_t check_parent(jobq__txn *txn, const jobq__flow_summary *summary)
 {
-    int rc;
+    int is_waiting, rc;
 
     if (summary->is_reported || jobq__flow_is_stopped(summary))
         return JOBQ__FLOW_CHECK_UNWANTED;
-    rc = jobq__parent_is_waiting(txn->store, txn->queue, summary);
-    if (rc == 0)
-        rc = jobq__call_withdraw(txn->store, txn->queue, summary->id, summary->generation,
-                                 /* hard */ false);
+    is_waiting = jobq__parent_is_waiting(txn->store, txn->queue, summary);
+    jobq__txn_fail(txn, is_waiting);
+    if (is_waiting != 0)
+        return is_waiting > 0 ? JOBQ__FLOW_CHECK_PASSED : JOBQ__FLOW_CHECK_FAILED;
+
+    rc = jobq__call_withdraw(txn->store, txn->queue, summary->id, summary->generation,
+                             /* hard */ false);
     jobq__txn_fail(txn, rc);
-    return rc < 0   ? JOBQ__FLOW_CHECK_FAILED
-           : rc > 0 ? JOBQ__FLOW_CHECK_PASSED
-                    : JOBQ__FLOW_CHECK_UNWANTED;
+    return rc < 0 ? JOBQ__FLOW_CHECK_FAILED : JOBQ__FLOW_CHECK_UNWANTED;
 }
 
 static uint8_t check_flow(jobq__txn *txn, jobq_slice flow)
@@ -88,20 +94,23 @@ static int check_home(jobq__store *store, fetched_member **list)
             list = &(*list)->next;
             continue;
         }
-        member->record->flow_check = previous && jobq__slice_equal(previous->flow, member->flow)
-                                         ? previous->record->flow_check
-                                         : check_flow(&txn, member->flow);
+        if (previous && jobq__slice_equal(previous->flow, member->flow))
+            member->record->flow_check = previous->record->flow_check;
+        else
+            member->record->flow_check = check_flow(&txn, member->flow);
         previous = member;
         if (member->record->flow_check == JOBQ__FLOW_CHECK_UNREADABLE)
             rc = jobq__flow_unreadable(member->flow);
         *list = member->next;
     }
-    rc = txn.error ? txn.error : rc;
+
+    if (txn.error)
+        rc = txn.error;
     jobq__txn_free(&txn);
     return rc;
 }
 
-/* A member that is being undone runs, whatever has become of its flow. */
+/* A member that must compensate its completed steps runs, whatever has become of its flow. */
 static int pass_if_being_undone(jobq__store *store, jobq_record *record)
 {
     const int rc =
@@ -124,12 +133,14 @@ int jobq__members_check_flows(jobq__store *store, jobq_batch *fetched)
     while (list) {
         const int rc = check_home(store, &list);
 
-        result = rc < 0 ? rc : result;
+        if (rc < 0)
+            result = rc;
     }
     for (jobq_record *record = fetched->first; record; record = record->next) {
         const int rc = pass_if_being_undone(store, record);
 
-        result = rc < 0 ? rc : result;
+        if (rc < 0)
+            result = rc;
         if (record->cancel && record->flow_check == JOBQ__FLOW_CHECK_UNWANTED)
             record->flow_check = JOBQ__FLOW_CHECK_PASSED; /* it ends like any cancelled job */
     }

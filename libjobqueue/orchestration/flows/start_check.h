@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the members of a stopped flow from starting. Whoever fetches members reads the state of
- * their flows before it starts them. Other jobs cause no read.
+ * Keeps the jobs ("members") of a cancelled chain, batch or graph from starting. Whoever fetches
+ * members reads the state of their flows before it starts them. Other jobs cause no read.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_START_CHECK_H
 #define JOBQ_ORCHESTRATION_FLOWS_START_CHECK_H
@@ -12,10 +12,10 @@
 /* The values of jobq_record.flow_check. 0 means that the job is not a member. */
 enum {
     JOBQ__FLOW_CHECK_PASSED = 1,
-    JOBQ__FLOW_CHECK_STOPPED,
-    JOBQ__FLOW_CHECK_UNWANTED, /* a child for which its parent does not wait */
-    JOBQ__FLOW_CHECK_FAILED,
-    JOBQ__FLOW_CHECK_UNREADABLE
+    JOBQ__FLOW_CHECK_STOPPED,   /* the flow is cancelled or abandoned */
+    JOBQ__FLOW_CHECK_UNWANTED,  /* a child for which its parent does not wait */
+    JOBQ__FLOW_CHECK_FAILED,    /* the check met an error */
+    JOBQ__FLOW_CHECK_UNREADABLE /* the flow's record is damaged */
 };
 
 /* Sets `flow_check` in the members among the fetched jobs, with one read per home queue. Returns 0,

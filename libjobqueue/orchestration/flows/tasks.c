@@ -1,14 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tasks: the work on flows whose size is unbounded, such as enqueueing the dependents of a member.
- * A round of the coordinator does as much of it as its commit has room for, and stores the rest in
- * timers. A node is the stored form of a job that has not been enqueued yet (format.h).
+ * Runs the follow-up work ("tasks") that advance.c creates for chains, batches and graphs: pushing
+ * the jobs that waited for a finished one, pushing callbacks, and deleting expired flows. updater.h
+ * lists all types.
+ *
+ * This work is unbounded, since one job may have thousands of dependents. A round of the
+ * coordinator (coordinator/round.h) does as much as its commit has room for, and saves each
+ * unfinished task in a timer, from which the next round resumes it.
+ *
+ * A flow's jobs are its "members". A member's "node" is the record that holds its dependents, and
+ * the job itself until that is pushed (format.h).
  */
 #include "orchestration/flows/tasks.h"
 
+#include "orchestration/flows/cancel_members.h"
 #include "orchestration/flows/failure.h"
 #include "orchestration/flows/parent.h"
-#include "orchestration/flows/sweep.h"
 
 enum {
     MAX_READ_NODES = 500,
@@ -18,12 +25,12 @@ enum {
     UNREADABLE_RETRY_MS = 10000
 };
 
-void jobq__task_resume(jobq__flow_pass *pass, jobq_slice subject)
+void jobq__task_resume(jobq__flow_updater *updater, jobq_slice subject)
 {
     jobq__decoder in = jobq__decoder_of(subject);
     jobq__task task = {.type = (jobq__task_type)jobq__decode_byte(&in)};
 
-    task.flow = jobq__pass_flow(pass, jobq__decode_bytes(&in));
+    task.flow = jobq__updater_get_flow(updater, jobq__decode_bytes(&in));
     task.index = jobq__decode_int_in(&in, 0, UINT32_MAX);
     task.position = jobq__decode_int_in(&in, 0, JOBQ__FIRST_ADDED_INDEX - 1);
     if (task.type == JOBQ__TASK_CALLBACK &&
@@ -31,7 +38,7 @@ void jobq__task_resume(jobq__flow_pass *pass, jobq_slice subject)
          task.index >= JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CALLBACKS))
         return;
     if (task.flow && !in.failed)
-        jobq__task_add(pass, task);
+        jobq__task_add(updater, task);
 }
 
 jobq_slice jobq__flow_deleted_by(const jobq__timer *timer)
@@ -40,59 +47,61 @@ jobq_slice jobq__flow_deleted_by(const jobq__timer *timer)
     const uint8_t type = jobq__decode_byte(&in);
     const jobq_slice id = jobq__decode_bytes(&in);
 
-    return timer->owner == JOBQ__OWNER_FLOWS && type == JOBQ__TASK_EXPIRE &&
-                   jobq_id_is_flow(id.p, id.n)
-               ? id
-               : jobq__slice(NULL, 0);
+    if (timer->owner != JOBQ__OWNER_FLOWS || type != JOBQ__TASK_EXPIRE)
+        return jobq__slice(NULL, 0);
+    return jobq_id_is_flow(id.p, id.n) ? id : jobq__slice(NULL, 0);
 }
 
 /* ---- enqueueing ------------------------------------------------------------------------------ */
 
 /* Returns false if the round has already read as many nodes as it may. */
-static bool prefetch_node(jobq__flow_pass *pass, const jobq__live_flow *flow, jobq__dependent node)
+static bool prefetch_node(jobq__flow_updater *updater, const jobq__loaded_flow *flow,
+                          jobq__dependent node)
 {
-    if (pass->read_nodes >= MAX_READ_NODES || pass->read_bytes >= MAX_READ_BYTES)
+    if (updater->read_nodes >= MAX_READ_NODES || updater->read_bytes >= MAX_READ_BYTES)
         return false;
-    pass->read_nodes++;
-    pass->read_bytes += (size_t)node.bytes;
-    jobq__txn_prefetch(pass->txn, jobq__member_node_key(pass->txn, flow->id, node.index));
+    updater->read_nodes++;
+    updater->read_bytes += (size_t)node.bytes;
+    jobq__txn_prefetch(updater->txn, jobq__member_node_key(updater->txn, flow->id, node.index));
     if (flow->summary.kind == JOBQ_FLOW_GRAPH)
-        jobq__txn_prefetch(pass->txn, jobq__member_unmet_key(pass->txn, flow->id, node.index));
+        jobq__txn_prefetch(updater->txn,
+                           jobq__member_unmet_key(updater->txn, flow->id, node.index));
     return true;
 }
 
 /* Returns false if there is no job to enqueue. */
-static bool enqueue_node(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t index)
+static bool enqueue_node(jobq__flow_updater *updater, jobq__loaded_flow *flow, int64_t index)
 {
-    jobq__node node = jobq__node_get(pass->txn, flow->id, index);
+    jobq__node node = jobq__node_get(updater->txn, flow->id, index);
     jobq__decoder in = jobq__decoder_of(node.push);
     jobq_push push;
 
     if (node.is_damaged)
-        jobq__pass_set_aside(pass, flow, index);
+        jobq__flow_report_damaged_node(updater, flow, index);
     jobq__decode_push(&in, &push);
     if (in.failed)
         return false;
     if (index == JOBQ__FIRST_CALLBACK_INDEX + JOBQ_FLOW_CATCH)
-        node.push = jobq__failure_attach(pass->txn, &flow->summary.failure, push);
-    jobq__pass_send(pass, &(jobq__flow_event){
-                              .type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = node.push});
-    jobq__node_put(pass->txn, flow->id, index, (jobq__node){.dependents = node.dependents});
+        node.push = jobq__failure_attach(updater->txn, &flow->summary.failure, push);
+    jobq__updater_route_event(
+        updater,
+        &(jobq__flow_event){.type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = node.push});
+    jobq__node_put(updater->txn, flow->id, index, (jobq__node){.dependents = node.dependents});
     return true;
 }
 
 /* Counts one finished dependency of a member. Returns true if that was the last. */
-static bool meet_dependency(jobq__flow_pass *pass, jobq__live_flow *flow, int64_t index)
+static bool meet_dependency(jobq__flow_updater *updater, jobq__loaded_flow *flow, int64_t index)
 {
     int64_t unmet;
 
     if (flow->summary.kind != JOBQ_FLOW_GRAPH)
         return true;
-    unmet = jobq__member_unmet_get(pass->txn, flow->id, index);
-    if (unmet == 0)
-        jobq__pass_set_aside(pass, flow, index);
+    unmet = jobq__member_unmet_get(updater->txn, flow->id, index);
+    if (unmet == 0) /* the count is unreadable */
+        jobq__flow_report_damaged_node(updater, flow, index);
     else
-        jobq__member_unmet_put(pass->txn, flow->id, index, unmet - 1);
+        jobq__member_unmet_put(updater->txn, flow->id, index, unmet - 1);
     return unmet == 1;
 }
 
@@ -104,95 +113,100 @@ static jobq_slice dependents_of(jobq__txn *txn, const jobq__task *task)
 }
 
 /* Prefetches the nodes that the task will enqueue, and sets its `end`. */
-static void prefetch_task(jobq__flow_pass *pass, jobq__task *task)
+static void prefetch_task(jobq__flow_updater *updater, jobq__task *task)
 {
-    const jobq__live_flow *flow = task->flow;
+    const jobq__loaded_flow *flow = task->flow;
 
     task->end = task->position;
     if (task->type == JOBQ__TASK_CALLBACK) {
         const int64_t which = task->index - JOBQ__FIRST_CALLBACK_INDEX;
 
-        task->end += prefetch_node(
-            pass, flow, (jobq__dependent){task->index, flow->summary.callback_bytes[which]});
+        if (prefetch_node(updater, flow,
+                          (jobq__dependent){task->index, flow->summary.callback_bytes[which]}))
+            task->end++;
     } else if (task->type == JOBQ__TASK_NOTIFY) {
-        const jobq_slice dependents = dependents_of(pass->txn, task);
+        const jobq_slice dependents = dependents_of(updater->txn, task);
 
         while ((size_t)task->end < dependents.n / JOBQ__DEPENDENT_SIZE &&
-               prefetch_node(pass, flow, jobq__dependent_at(dependents, task->end)))
+               prefetch_node(updater, flow, jobq__dependent_at(dependents, task->end)))
             task->end++;
     }
 }
 
 /* The functions that run a task return false if it must continue in the next round. */
 
-static bool notify_dependents(jobq__flow_pass *pass, jobq__task *task)
+static bool notify_dependents(jobq__flow_updater *updater, jobq__task *task)
 {
-    jobq__live_flow *flow = task->flow;
-    const jobq_slice dependents = dependents_of(pass->txn, task);
+    jobq__loaded_flow *flow = task->flow;
+    const jobq_slice dependents = dependents_of(updater->txn, task);
 
     for (; (size_t)task->position < dependents.n / JOBQ__DEPENDENT_SIZE; task->position++) {
         const int64_t index = jobq__dependent_at(dependents, task->position).index;
 
-        if (task->position >= task->end || !jobq__txn_has_room(pass->txn))
+        if (task->position >= task->end || !jobq__txn_has_room(updater->txn))
             return false;
-        if (meet_dependency(pass, flow, index))
-            flow->summary.started += enqueue_node(pass, flow, index);
+        if (meet_dependency(updater, flow, index) && enqueue_node(updater, flow, index))
+            flow->summary.started++;
     }
-    if (dependents.n == 0 && jobq__node_get(pass->txn, flow->id, task->index).is_damaged)
-        jobq__pass_set_aside(pass, flow, task->index);
+    if (dependents.n == 0 && jobq__node_get(updater->txn, flow->id, task->index).is_damaged)
+        jobq__flow_report_damaged_node(updater, flow, task->index);
     else
-        jobq__node_put(pass->txn, flow->id, task->index, (jobq__node){0});
+        jobq__node_put(updater->txn, flow->id, task->index, (jobq__node){0});
     flow->summary.notifying--;
     return true;
 }
 
-static bool enqueue_callback(jobq__flow_pass *pass, const jobq__task *task)
+static bool enqueue_callback(jobq__flow_updater *updater, const jobq__task *task)
 {
-    if (task->end == task->position)
+    if (task->end == task->position) /* the round had no room to read the node */
         return false;
-    if (!enqueue_node(pass, task->flow, task->index))
+    if (!enqueue_node(updater, task->flow, task->index))
         task->flow->summary.open_callbacks--;
     return true;
 }
 
 /* ---- abandoning and deleting ----------------------------------------------------------------- */
 
-static void check_creator(jobq__flow_pass *pass, const jobq__task *task)
+/* A large flow is stored in chunks, and the last one "seals" it. Abandons the flow if its creator
+ * has stored no chunk for too long. */
+static void check_creator(jobq__flow_updater *updater, const jobq__task *task)
 {
     const int64_t deadline_ms = task->flow->summary.last_chunk_at_ms + JOBQ__ABANDON_AFTER_MS;
 
     if (task->flow->summary.is_sealed)
         return;
-    if (deadline_ms > pass->txn->now_ms)
-        jobq__task_defer(pass, task, deadline_ms);
-    else if (pass->has_backlog) /* a chunk may be unread */
-        jobq__task_defer(pass, task, pass->txn->now_ms + ABANDON_RECHECK_MS);
+    if (deadline_ms > updater->txn->now_ms)
+        jobq__task_defer(updater, task, deadline_ms);
+    else if (updater->has_backlog) /* a chunk may be unread */
+        jobq__task_defer(updater, task, updater->txn->now_ms + ABANDON_RECHECK_MS);
     else
-        jobq__pass_abandon(pass, task->flow);
+        jobq__flow_abandon(updater, task->flow);
 }
 
 /* The summary is deleted first, so that no reader sees a flow whose results are missing. */
-static bool delete_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
+static bool delete_flow(jobq__flow_updater *updater, jobq__loaded_flow *flow)
 {
-    jobq__txn *txn = pass->txn;
+    jobq__txn *txn = updater->txn;
     jobq_kv_range range;
 
     if (flow->exists && !jobq__flow_may_expire(&flow->summary)) {
         flow->summary.expires_at_ms = 0;
         return true;
     }
+
     if (flow->exists)
         jobq__flow_alias_release(txn, &flow->summary);
     flow->exists = false;
     jobq__txn_delete(txn, jobq__flow_summary_key(txn, flow->id));
     jobq__txn_delete(txn, jobq__flow_damage_key(txn, flow->id));
-    if (pass->read_bytes >= MAX_READ_BYTES || !jobq__pass_has_time(pass))
+    if (updater->read_bytes >= MAX_READ_BYTES || !jobq__updater_has_time(updater))
         return false;
+
     range = jobq__txn_prefix_range(txn, jobq__flow_data_prefix(txn, flow->id), DELETE_PAGE);
     jobq__txn_prefetch_range(txn, &range);
     jobq__txn_fetch(txn);
     for (size_t i = 0; i < range.count; i++) {
-        pass->read_bytes += range.items[i].value.n;
+        updater->read_bytes += range.items[i].value.n;
         jobq__txn_delete(txn, range.items[i].key);
     }
     return !range.more;
@@ -200,58 +214,60 @@ static bool delete_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-static bool run_task(jobq__flow_pass *pass, jobq__task *task)
+static bool run_task(jobq__flow_updater *updater, jobq__task *task)
 {
-    const jobq__live_flow *flow = task->flow;
+    const jobq__loaded_flow *flow = task->flow;
 
     if (flow->is_unreadable) {
-        jobq__task_defer(pass, task, pass->txn->now_ms + UNREADABLE_RETRY_MS);
+        jobq__task_defer(updater, task, updater->txn->now_ms + UNREADABLE_RETRY_MS);
         return true;
     }
+
     if ((!flow->exists || flow->summary.is_discarded) && task->type != JOBQ__TASK_EXPIRE)
         return true;
-    if (!jobq__txn_has_room(pass->txn))
+    if (!jobq__txn_has_room(updater->txn))
         return false;
+
     switch (task->type) {
     case JOBQ__TASK_NOTIFY:
-        return notify_dependents(pass, task);
+        return notify_dependents(updater, task);
     case JOBQ__TASK_CALLBACK:
-        return enqueue_callback(pass, task);
+        return enqueue_callback(updater, task);
     case JOBQ__TASK_STOP:
-        jobq__sweeps_start(pass, &task->flow->summary);
+        jobq__cancel_members_start(updater, &task->flow->summary);
         return true;
     case JOBQ__TASK_ABANDON:
-        check_creator(pass, task);
+        check_creator(updater, task);
         return true;
     case JOBQ__TASK_REPORT:
-        return jobq__parent_report(pass, task);
+        return jobq__parent_report(updater, task);
     case JOBQ__TASK_WATCH:
-        return jobq__parent_watch(pass, task->flow);
+        return jobq__parent_watch(updater, task->flow);
     case JOBQ__TASK_EXPIRE:
-        return delete_flow(pass, task->flow);
+        return delete_flow(updater, task->flow);
     default:
         return true;
     }
 }
 
-void jobq__tasks_run(jobq__flow_pass *pass)
+void jobq__tasks_run(jobq__flow_updater *updater)
 {
-    jobq__txn *txn = pass->txn;
+    jobq__txn *txn = updater->txn;
 
-    while (pass->tasks) {
-        jobq__task *const first = pass->tasks;
+    while (updater->tasks) {
+        jobq__task *const first = updater->tasks;
 
-        pass->tasks = NULL;
-        pass->tasks_end = &pass->tasks;
+        updater->tasks = NULL;
+        updater->tasks_end = &updater->tasks;
         /* One read fetches the lists of dependents, and another one the dependents. */
         for (const jobq__task *task = first; task; task = task->next)
             if (task->type == JOBQ__TASK_NOTIFY)
                 jobq__txn_prefetch(txn, jobq__member_node_key(txn, task->flow->id, task->index));
         for (jobq__task *task = first; task; task = task->next)
             if (task->flow->exists)
-                prefetch_task(pass, task);
+                prefetch_task(updater, task);
         for (jobq__task *task = first; task; task = task->next)
-            if (!run_task(pass, task))
-                jobq__task_defer(pass, task, txn->now_ms);
+            if (!run_task(updater, task))
+                jobq__task_defer(updater, task, txn->now_ms);
     }
 }

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the tasks of a pass (pass.h).
+ * Runs the follow-up work ("tasks") on chains, batches and graphs, such as pushing the jobs that
+ * waited for a finished one. updater.h defines the tasks, and advance.c calls these functions. A
+ * task that does not fit into the current commit is saved in a timer.
  */
 #ifndef JOBQ_ORCHESTRATION_FLOWS_TASKS_H
 #define JOBQ_ORCHESTRATION_FLOWS_TASKS_H
 
-#include "orchestration/flows/pass.h"
+#include "orchestration/flows/updater.h"
 
 /* Adds the task of a timer that is due. */
-void jobq__task_resume(jobq__flow_pass *pass, jobq_slice subject);
+void jobq__task_resume(jobq__flow_updater *updater, jobq_slice subject);
 /* Runs or defers all tasks, including those that are added meanwhile. */
-void jobq__tasks_run(jobq__flow_pass *pass);
+void jobq__tasks_run(jobq__flow_updater *updater);
 /* Returns the id of the flow that a timer would delete, or an absent slice. */
 jobq_slice jobq__flow_deleted_by(const jobq__timer *timer);
 

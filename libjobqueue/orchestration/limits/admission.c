@@ -1,8 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Admits blocked jobs during a round of the coordinator. A round loads only the groups that its
- * journal entries and timers mention, and those whose turn is next. Its cost is therefore
- * independent of the number of groups and of blocked jobs. state.h explains turns.
+ * Enforces concurrency limits, rate limits and pauses. A job to which one applies is "blocked"
+ * until this code "admits" it, which makes it ready. Blocked jobs belong to groups, such as one per
+ * customer, which take turns.
+ *
+ * Each round of the coordinator (coordinator/round.h) calls jobq__limits_run, which:
+ *
+ * 1. loads the groups that the new journal entries (the queue's job events) and timers mention, and
+ *    those whose turn is next, so its cost does not grow with the number of groups or jobs;
+ * 2. updates their counts from those entries; for example, a finished job frees a slot;
+ * 3. blocks admitted jobs again if more urgent jobs keep them from starting;
+ * 4. admits as many jobs as the worker wants and the limits allow (fairness.c);
+ * 5. saves the groups, and sets the flags that tell workers whether to run another round.
+ *
+ * Two sorted indexes say whose turn is next. The "runnable" keys list the groups that nothing holds
+ * back (state.h). The "wait lists" have the parts of groups ("lanes") that depend on the limit of a
+ * job name, tag or argument, or have too low a priority (lanes.h).
  */
 #include "orchestration/limits/admission.h"
 
@@ -10,8 +23,8 @@
 
 #include "driver/common.h"
 #include "orchestration/limits/candidates.h"
+#include "orchestration/limits/fairness.h"
 #include "orchestration/limits/state.h"
-#include "orchestration/limits/turns.h"
 #include "util/error.h"
 
 enum {
@@ -61,11 +74,12 @@ static jobq_slice announced_group(const jobq_journal_entry *entry)
     return jobq__decode_rest(&in);
 }
 
-/* A worker blocks the jobs whose lane lacks a new selector itself, when it fetches them. */
+/* Whether the limit applies to the jobs of a lane. Lanes do not reflect a new limit of a name, tag
+ * or argument yet; a worker blocks such jobs itself when it fetches them. */
 static bool covers_lane(jobq__txn *txn, const jobq__shared_rule *limit, jobq_slice lane)
 {
     if (jobq__rule_has_selector(limit))
-        return jobq__suffix_includes(jobq__lane_suffix(lane), jobq__selector_id(txn, limit));
+        return jobq__selectors_include(jobq__lane_suffix(lane), jobq__selector_id(txn, limit));
     return !limit->subject.p || jobq__rule_covers_group(limit, jobq__lane_group(lane));
 }
 
@@ -101,7 +115,8 @@ static void expire_pauses(jobq__txn *txn, jobq__shared_rules *rules)
         jobq__shared_rules_save(txn, rules);
 }
 
-/* Returns the next page of active groups if a changed prefix rule has not reached them all yet. */
+/* A changed limit for a prefix, such as "customer-*", may concern any group, so all groups are then
+ * loaded, one page per round. Returns this round's page, which is usually empty. */
 static jobq_kv_range scan_groups(admitter *self, const jobq__round *round)
 {
     jobq__txn *txn = self->txn;
@@ -113,6 +128,7 @@ static jobq_kv_range scan_groups(admitter *self, const jobq__round *round)
         if (group.n > 0 && ((const char *)group.p)[group.n - 1] == '*')
             self->queue.scan_from = jobq__slice_text("");
     }
+
     if (!self->queue.scan_from.p)
         return (jobq_kv_range){0};
     page = jobq__txn_prefix_range(txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)),
@@ -145,8 +161,9 @@ static void prefetch_wait_lists(admitter *self, const jobq__round *round, int64_
         total += is_worth_reading(self, round, list);
     total = jobq__min(total, MAX_NEXT_GROUPS);
     for (jobq__wait_list *list = lanes->lists; list && read < total; list = list->next) {
-        const int64_t wanted = jobq__min(demand, jobq__suffix_room(lanes, list->condition.suffix)) +
-                               self->queue.lookahead;
+        const int64_t wanted =
+            jobq__min(demand, jobq__selectors_room(lanes, list->condition.selectors)) +
+            self->queue.lookahead;
 
         if (!is_worth_reading(self, round, list))
             continue;
@@ -157,7 +174,8 @@ static void prefetch_wait_lists(admitter *self, const jobq__round *round, int64_
     }
 }
 
-/* Reads the keys of the groups whose turn is next, unless the claim's read has returned them. */
+/* Reads the keys of the groups whose turn is next, unless the round's first read has returned
+ * them. */
 static void read_next_groups(admitter *self, const jobq__round *round)
 {
     const int64_t demand = jobq__queue_admissible(&self->queue, round->demand);
@@ -237,6 +255,7 @@ static void load_groups(admitter *self, const jobq__round *round)
         names[distinct++] = names[i];
         jobq__group_state_prefetch(self->txn, names[i]);
     }
+
     self->groups = jobq__txn_alloc(self->txn, distinct * sizeof(*self->groups));
     self->group_count = self->groups ? distinct : 0;
     for (size_t i = 0; i < self->group_count; i++)
@@ -269,18 +288,20 @@ static jobq_slice group_of_input(const jobq__input *input)
     jobq_journal_entry entry = input->entry;
     jobq__timer timer;
 
-    if (input->timer.key.p)
-        return jobq__timer_decode(input->timer, &timer) && timer.owner == JOBQ__OWNER_LIMITS
-                   ? timer.subject
-                   : jobq__slice(NULL, 0);
+    if (input->timer.key.p) {
+        if (jobq__timer_decode(input->timer, &timer) && timer.owner == JOBQ__OWNER_LIMITS)
+            return timer.subject;
+        return jobq__slice(NULL, 0);
+    }
     if (entry.kind != JOBQ_JOURNAL_MESSAGE)
         return entry.group;
-    entry.data.n = jobq__record_open(entry.data).n;
+    entry.data.n = jobq__record_open(entry.data).n; /* without the checksum */
     return announced_group(&entry);
 }
 
-/* Sets aside the inputs that need an unreadable record. Failing the round would do so too, but
- * would also delay their events for flows, and keep the queue's slots from other groups. */
+/* Postpones the timers and entries whose group or queue has an unreadable record (see
+ * coordinator/txn/aside.h). Failing the round would do so too, but would also delay flows and keep
+ * the queue's slots from other groups. */
 static void set_aside_inputs(const admitter *self, const jobq__round *round)
 {
     for (jobq__input *input = round->inputs; input < round->inputs + round->input_count; input++) {
@@ -293,10 +314,14 @@ static void set_aside_inputs(const admitter *self, const jobq__round *round)
             continue;
         jobq__buf_addf(jobq__txn_encoder(self->txn), "%s " JOBQ__IS_UNREADABLE, record);
         input->problem = jobq__txn_encoded(self->txn);
-        entry->reason = group ? REASON_GROUP_ONLY : entry->reason;
+
+        /* The retry must repeat only what this round leaves undone. */
+        if (group)
+            entry->reason = REASON_GROUP_ONLY;
         entry->event = JOBQ_JOB_EVENT_NONE;
         entry->id = entry->header = jobq__slice(NULL, 0);
-        entry->data = entry->kind == JOBQ_JOURNAL_MESSAGE ? entry->data : jobq__slice(NULL, 0);
+        if (entry->kind != JOBQ_JOURNAL_MESSAGE)
+            entry->data = jobq__slice(NULL, 0);
     }
 }
 
@@ -322,9 +347,9 @@ static void check_runnable_keys(admitter *self)
     jobq__txn *txn = self->txn;
     jobq__queue_state *queue = &self->queue;
     const int64_t count = (int64_t)next_groups->count;
+    const bool has_read_all = next_groups->limit > 0 && !next_groups->more;
     bool is_damaged =
-        count > queue->runnable_groups ||
-        (next_groups->limit > 0 && !next_groups->more && count < queue->runnable_groups);
+        count > queue->runnable_groups || (has_read_all && count < queue->runnable_groups);
 
     if (is_damaged)
         queue->runnable_groups = count;
@@ -369,29 +394,37 @@ static void check_wait_list(admitter *self, jobq__wait_list *list)
         list->has_keys = list->page.more;
 }
 
-/* Returns false if the key has been read and does not exist. */
-static bool may_exist(jobq__txn *txn, jobq_slice key, bool is_read)
+static void prefetch_index_keys(jobq__txn *txn, const jobq__group_state *group)
 {
-    jobq__txn_prefetch(txn, key);
-    return !is_read || jobq__txn_get(txn, key).p;
+    jobq__txn_prefetch(txn, jobq__runnable_key(txn, group->runnable_turn, group->name));
+    for (const jobq__lane *lane = &group->base; lane; lane = lane->next)
+        if (lane->key.p)
+            jobq__txn_prefetch(txn, lane->key);
 }
 
+/* Notes which index keys of the loaded groups are missing, so that saving the groups adds them. */
 static void forget_missing_keys(admitter *self)
 {
-    for (int is_read = 0; is_read <= 1 && self->queue.may_lack_keys; is_read++)
-        for (size_t i = 0; i < self->group_count; i++) {
-            jobq__group_state *group = &self->groups[i];
-            const jobq_slice key = jobq__runnable_key(self->txn, group->runnable_turn, group->name);
+    jobq__txn *txn = self->txn;
 
-            if (!may_exist(self->txn, key, is_read))
-                group->runnable_turn = 0;
-            for (jobq__lane *lane = &group->base; lane; lane = lane->next)
-                if (lane->key.p && !may_exist(self->txn, lane->key, is_read))
-                    lane->key = jobq__slice(NULL, 0);
-        }
+    for (size_t i = 0; i < self->group_count; i++)
+        prefetch_index_keys(txn, &self->groups[i]);
+    for (size_t i = 0; i < self->group_count; i++) {
+        jobq__group_state *group = &self->groups[i];
+
+        if (!jobq__txn_get(txn, jobq__runnable_key(txn, group->runnable_turn, group->name)).p)
+            group->runnable_turn = 0;
+        for (jobq__lane *lane = &group->base; lane; lane = lane->next)
+            if (lane->key.p && !jobq__txn_get(txn, lane->key).p)
+                lane->key = jobq__slice(NULL, 0);
+    }
 }
 
 /* ---- the journal ----------------------------------------------------------------------------- */
+
+/* Three kinds of entries concern limits. ARRIVAL: jobs became blocked. CHANGE: a job's admission
+ * flags changed, for example because it ended. SHORTFALL: the store had fewer blocked jobs than an
+ * earlier round told it to admit. */
 
 /* Returns the number of jobs whose admission flags the entry changes. */
 static int64_t count_changed_jobs(const jobq_journal_entry *entry)
@@ -416,18 +449,18 @@ static void apply_to_queue(admitter *self, const jobq_journal_entry *entry)
 
 static void apply_to_group(admitter *self, const jobq_journal_entry *entry)
 {
-    const jobq_slice suffix = jobq__lane_suffix(entry->group);
+    const jobq_slice selectors = jobq__lane_suffix(entry->group);
     jobq__group_state *group = find_group(self, entry->group);
 
     if (!group)
         return;
     jobq__usage_change(&group->usage, entry->old_admission, entry->new_admission,
                        count_changed_jobs(entry));
-    if (suffix.n > 0) {
+    if (selectors.n > 0) {
         /* A job that gives up the slot of an ordered group may have returned to its lane. The next
          * job must not overtake it, even if a later round reads that arrival. */
         if (entry->kind == JOBQ_JOURNAL_ARRIVAL || entry->old_admission & JOBQ_ADMISSION_ORDERED)
-            jobq__lane_get(self->txn, &group->base, suffix)->has_jobs = true;
+            jobq__lane_get(self->txn, &group->base, selectors)->has_jobs = true;
     } else if (entry->kind == JOBQ_JOURNAL_ARRIVAL) {
         jobq__group_set_counts(group, group->arrived + entry->count, group->taken);
     } else if (entry->kind == JOBQ_JOURNAL_SHORTFALL) {
@@ -438,7 +471,8 @@ static void apply_to_group(admitter *self, const jobq_journal_entry *entry)
 
 /* ---- the round ------------------------------------------------------------------------------- */
 
-/* Their slots become free when the next round reads the resulting journal entries. */
+/* Blocks the admitted jobs again that more urgent jobs have overtaken. Their slots become free when
+ * the next round reads the resulting journal entries. */
 static void revoke_overtaken_jobs(admitter *self)
 {
     for (size_t i = 0; i < self->overtaken.count; i++) {
@@ -479,7 +513,9 @@ static void update_groups(admitter *self, const jobq__round *round)
     check_runnable_keys(self);
     for (jobq__wait_list *list = self->queue.lanes.lists; list; list = list->next)
         check_wait_list(self, list);
-    forget_missing_keys(self);
+    if (self->queue.may_lack_keys)
+        forget_missing_keys(self);
+
     for (size_t i = 0; i < round->entry_count; i++)
         apply_to_group(self, &round->entries[i]);
     for (size_t i = 0; i < round->arrival_count; i++)
@@ -498,9 +534,15 @@ static uint8_t describe_remaining_work(admitter *self, uint8_t min_priority)
 
     if (has_room && jobq__queue_has_runnable(queue, /* min_priority */ 0))
         flags |= JOBQ_QUEUE_HAS_RUNNABLE;
-    if (flags && !(has_room && jobq__queue_has_runnable(queue, min_priority)) &&
-        self->overtaken.count < self->overtaken.limit)
-        flags |= (uint8_t)(min_priority << JOBQ_QUEUE_PRIORITY_SHIFT);
+
+    /* If nothing is left to admit or revoke at this priority, the flags record it. Further fetches
+ * of jobs with the same priority then need no round (see jobq__round_has_work). */
+    if (flags && self->overtaken.count < self->overtaken.limit) {
+        const bool can_admit = has_room && jobq__queue_has_runnable(queue, min_priority);
+
+        if (!can_admit)
+            flags |= (uint8_t)(min_priority << JOBQ_QUEUE_PRIORITY_SHIFT);
+    }
     return flags;
 }
 
@@ -516,8 +558,9 @@ void jobq__limits_run(jobq__round *round, const jobq_kv_range *next_groups)
     txn->flags &= JOBQ_QUEUE_LIMITED | JOBQ_QUEUE_SELECTIVE;
     if (txn->error || !self.groups)
         return;
+
     update_groups(&self, round);
-    jobq__turns_grant(round, &self.queue, self.groups, self.group_count, last_known_place(&self));
+    jobq__admit_fairly(round, &self.queue, self.groups, self.group_count, last_known_place(&self));
     for (size_t i = 0; i < self.group_count; i++)
         jobq__group_state_save(txn, &self.queue, &self.groups[i]);
     jobq__queue_state_save(txn, &self.queue);

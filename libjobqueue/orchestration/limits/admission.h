@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The part of a coordinator's round that admits blocked jobs, which makes them ready. It enforces
- * the pauses and limits of the queue, its groups, job names and tags, and lets groups take turns.
+ * Enforces the pauses and limits of a queue, its groups, job names, tags and arguments. A job to
+ * which one applies is "blocked" until it is "admitted", which makes it ready. Each round of the
+ * coordinator (coordinator/round.h) admits as many jobs as a worker wants and the limits allow, and
+ * lets groups take turns.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
 #define JOBQ_ORCHESTRATION_LIMITS_ADMISSION_H
@@ -9,7 +11,7 @@
 #include "orchestration/coordinator/txn/round.h"
 #include "orchestration/limits/rules.h"
 
-/* Call this before the round takes its claim, so that the same read serves both. That read fills
+/* Call this before the round locks the queue, so that the same read serves both. That read fills
  * `next_groups`, which must then be passed to jobq__limits_run. */
 void jobq__limits_prefetch(const jobq__round *round, jobq_kv_range *next_groups);
 /* Updates the groups from the round's journal entries, admits up to `demand` jobs, and sets

@@ -1,6 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the first blocked jobs of groups, and chooses among them (see candidates.h).
+ * Chooses which blocked job of a group to admit (make ready) next, when that depends on the jobs'
+ * names, tags, arguments or priorities.
+ *
+ * A "selector" is a job name, tag or argument that has a limit or pause. The blocked (waiting) jobs
+ * of a group are divided into "lanes" by the selectors that they match, so that jobs whose limit is
+ * full do not hold up the others. New jobs enter the "base" lane, which has no selectors.
+ *
+ * fairness.c calls these functions in each round of the coordinator that needs them:
+ *
+ * 1. jobq__candidates_read peeks at the first jobs of each lane, and merges them into one sorted
+ *    list of candidates.
+ * 2. jobq__candidates_next returns the first candidate that its limits allow to start.
+ * 3. jobq__candidates_finish moves the candidates that are in the wrong lane, and records what each
+ *    lane waits for.
+ *
+ * For example, a group has the jobs Export, Export, Mail, and Export has a concurrency of 1. The
+ * first Export and Mail are admitted, and the second Export moves to the lane for Export. In an
+ * "ordered" group no job may overtake another, so Mail would wait too.
  */
 #include "orchestration/limits/candidates.h"
 
@@ -19,7 +36,7 @@ static bool is_ordered(const jobq__candidates *self)
 /* Whether the lane's jobs can affect which job of the group is next. */
 static bool is_relevant(const jobq__candidates *self, const jobq__lane *lane)
 {
-    return is_ordered(self) || jobq__suffix_room(self->queue, lane->suffix) > 0;
+    return is_ordered(self) || jobq__selectors_room(self->queue, lane->selectors) > 0;
 }
 
 static bool has_unread_jobs(const jobq__lane *lane)
@@ -48,8 +65,9 @@ static int compare_candidates(const void *a, const void *b)
     return compare_jobs(&((const jobq__candidate *)a)->job, &((const jobq__candidate *)b)->job);
 }
 
-/* An admission overwrites the job's due time. The time of its push is no later than that was, so it
- * puts the job ahead of those that it preceded, but not of more urgent ones. */
+/* Returns the time by which to sort a job that is blocked again. Its admission has overwritten its
+ * original due time. The time of its push is no later, so the job stays ahead of those that it
+ * preceded. */
 static int64_t time_before_admission(const jobq_peeked_job *job)
 {
     return jobq__min(job->enqueued_at_ms, job->available_at_ms);
@@ -89,11 +107,11 @@ static size_t add_ranges(const jobq__candidates *self, int64_t max_jobs, jobq_pe
 
     for (jobq__lane *lane = &self->group->base; lane; lane = lane->next) {
         const int64_t wanted =
-            jobq__min(demand, jobq__suffix_room(self->queue, lane->suffix)) + self->lookahead;
+            jobq__min(demand, jobq__selectors_room(self->queue, lane->selectors)) + self->lookahead;
 
         if (!is_relevant(self, lane))
             continue;
-        ranges[count].lane = jobq__lane_name(self->queue->txn, self->group->name, lane->suffix);
+        ranges[count].lane = jobq__lane_name(self->queue->txn, self->group->name, lane->selectors);
         ranges[count].limit = 1 + (size_t)jobq__min(is_ordered(self) ? 1 : wanted, max_jobs);
         lane->peeked = &ranges[count++];
     }
@@ -109,9 +127,10 @@ static bool has_more_urgent_job(const jobq__candidates *self, uint8_t priority)
     return false;
 }
 
-/* A job that has returned goes first, and thereby hides more urgent ones. The retry of an ordered
- * group must do so. Any other job of such a group stays first while it hides none, because its time
- * would not keep it ahead of the jobs that were pushed after the clock stepped back. */
+/* The store puts a job that was admitted before at the front of its lane (`goes_first`), even ahead
+ * of more urgent jobs. Returns whether it should stay there, which only an ordered group needs. A
+ * retry always stays. Another job stays unless a more urgent one waits, because sorting it by time
+ * could change the order if the clock has stepped back. */
 static bool stays_first(const jobq__candidates *self, const jobq_peeked_job *job)
 {
     return is_ordered(self) && (job->was_attempted || !has_more_urgent_job(self, job->priority));
@@ -121,12 +140,12 @@ static jobq__candidate make_candidate(const jobq__candidates *self, jobq__lane *
                                       const jobq_peeked_job *job)
 {
     jobq__txn *txn = self->queue->txn;
-    const jobq_slice suffix =
-        jobq__suffix_for_job(txn, self->queue->rules, job->name, job->header, job->body);
+    const jobq_slice selectors =
+        jobq__selectors_for_job(txn, self->queue->rules, job->name, job->header, job->body);
     jobq__candidate candidate = {.stored = job, .job = *job, .source = source, .lane = source};
 
-    if (!jobq__suffix_includes(source->suffix, suffix)) {
-        candidate.lane = jobq__lane_get(txn, &self->group->base, suffix);
+    if (!jobq__selectors_include(source->selectors, selectors)) {
+        candidate.lane = jobq__lane_get(txn, &self->group->base, selectors);
         if (candidate.lane->turn == 0) /* it waits from now, whatever this round admits */
             candidate.lane->turn = self->group->turn;
     }
@@ -191,7 +210,7 @@ static jobq__condition condition_of(const jobq__candidates *self, const jobq__ca
     const uint8_t priority = candidate->job.priority;
 
     /* The priority is recorded only if it holds the job back, which keeps the wait lists few. */
-    return (jobq__condition){candidate->lane->suffix,
+    return (jobq__condition){candidate->lane->selectors,
                              priority < self->min_priority ? priority : JOBQ__TOP_PRIORITY};
 }
 
@@ -245,8 +264,9 @@ static void finish_ordered_group(jobq__candidates *self)
         lane->condition = condition;
 }
 
-/* The store skips the move of a locked job, so a moved job still counts for its old lane. Its
- * arrival makes the next round examine the group again. */
+/* Records whether the lane still has jobs, and what the first of them waits for. The store skips
+ * the move of a locked job, so a moved job still counts for its old lane. Its arrival makes the
+ * next round examine the group again. */
 static void update_lane(jobq__candidates *self, jobq__lane *lane)
 {
     const jobq__candidate *first = NULL;
@@ -254,7 +274,8 @@ static void update_lane(jobq__candidates *self, jobq__lane *lane)
 
     for (const jobq__candidate *item = self->items; item < self->items + self->count; item++)
         if (item->source == lane && (!item->is_admitted || needs_move(item))) {
-            first = first ? first : item;
+            if (!first)
+                first = item;
             remaining++;
         }
     if (first && !needs_move(first) && !is_ordered(self))
@@ -270,7 +291,7 @@ static void move_job(const jobq__candidates *self, const jobq__candidate *candid
     jobq__txn *txn = self->queue->txn;
     const jobq_move move = {.job = candidate->stored,
                             .lane =
-                                jobq__lane_name(txn, self->group->name, candidate->lane->suffix),
+                                jobq__lane_name(txn, self->group->name, candidate->lane->selectors),
                             .available_at_ms = candidate->job.available_at_ms,
                             .goes_first = candidate->job.goes_first,
                             .admission = candidate->job.admission};
@@ -284,7 +305,7 @@ static bool was_skipped(const jobq__lane *lane)
 {
     return lane->admitting == 0 &&
            (!lane->has_jobs || lane->condition.priority < lane->stored_condition.priority ||
-            !jobq__suffix_includes(lane->stored_condition.suffix, lane->condition.suffix));
+            !jobq__selectors_include(lane->stored_condition.selectors, lane->condition.selectors));
 }
 
 int64_t jobq__candidates_finish(jobq__candidates *self)

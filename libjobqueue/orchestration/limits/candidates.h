@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Chooses the next job of a group when counting its blocked jobs is not enough, because rules for
- * names and tags or priorities matter. The round peeks at the first jobs of the group's lanes.
- * Those are its candidates. It moves each one that is in the wrong lane, and admits the first that
- * nothing holds back. In an ordered group, only the very first can be admitted.
+ * Chooses which blocked job of a group to admit (make ready) next, when that depends on the jobs'
+ * names, tags, arguments or priorities. fairness.c is the caller.
+ *
+ * A group's blocked jobs are divided into "lanes" by the limits that they match (lanes.h). The
+ * candidates are the first few jobs of each lane. The first candidate that no limit holds back is
+ * admitted, and those in the wrong lane are moved. In an ordered group, whose jobs run one after
+ * another, only the very first can be admitted.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_CANDIDATES_H
 #define JOBQ_ORCHESTRATION_LIMITS_CANDIDATES_H

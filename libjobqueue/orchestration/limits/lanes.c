@@ -1,6 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and writes the lanes of groups, the usage of selectors and the wait lists (see lanes.h).
+ * Loads and stores the bookkeeping for limits and pauses of job names, tags and arguments, as part
+ * of the records that state.c keeps for a queue and its groups.
+ *
+ * A "selector" is a job name, tag or argument that has a limit or pause. The blocked (waiting) jobs
+ * of a group are divided into "lanes" by the selectors that they match, so that jobs whose limit is
+ * full do not hold up the others. New jobs enter the "base" lane, which has no selectors.
+ *
+ * The queue's record has how much of each selector's limit is in use, and names the "wait lists". A
+ * wait list is a sorted range of keys, one for each lane that waits for the same "condition": room
+ * in certain selectors, and no more urgent work. A group's record has its lanes. lanes.h has an
+ * example.
  */
 #include "orchestration/limits/lanes.h"
 
@@ -14,7 +24,7 @@ enum { END, MORE };
 /* Finds the selector's usage, or adds an unused one. Returns NULL after an error. */
 static jobq__usage *find_usage(jobq__queue_lanes *queue, jobq_slice id)
 {
-    jobq__selector_usage **link = &queue->selectors;
+    jobq__selector_usage **link = &queue->usages;
 
     for (; *link; link = &(*link)->next)
         if (jobq__slice_equal((*link)->id, id))
@@ -36,10 +46,10 @@ jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id)
     return usage ? *usage : (jobq__usage){0};
 }
 
-void jobq__suffix_change_usage(jobq__queue_lanes *queue, jobq_slice suffix, uint8_t old_flags,
-                               uint8_t new_flags, int64_t count)
+void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors, uint8_t old_flags,
+                                  uint8_t new_flags, int64_t count)
 {
-    for (jobq_slice id; jobq__suffix_next(&suffix, &id);) {
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);) {
         jobq__usage *usage = find_usage(queue, id);
 
         if (usage)
@@ -47,11 +57,11 @@ void jobq__suffix_change_usage(jobq__queue_lanes *queue, jobq_slice suffix, uint
     }
 }
 
-int64_t jobq__suffix_room(jobq__queue_lanes *queue, jobq_slice suffix)
+int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors)
 {
     int64_t room = INT32_MAX;
 
-    for (jobq_slice id; jobq__suffix_next(&suffix, &id);) {
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);) {
         const jobq__usage *usage = find_usage(queue, id);
 
         room = usage ? jobq__min(room, jobq__usage_room(usage)) : 0;
@@ -59,9 +69,9 @@ int64_t jobq__suffix_room(jobq__queue_lanes *queue, jobq_slice suffix)
     return room;
 }
 
-bool jobq__suffix_has_rate(jobq__queue_lanes *queue, jobq_slice suffix)
+bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors)
 {
-    for (jobq_slice id; jobq__suffix_next(&suffix, &id);)
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
         if (jobq__selector_usage_get(queue, id).rule.rate)
             return true;
     return false;
@@ -72,26 +82,27 @@ bool jobq__suffix_has_rate(jobq__queue_lanes *queue, jobq_slice suffix)
 bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
                            uint8_t min_priority)
 {
-    return condition.priority >= min_priority && jobq__suffix_room(queue, condition.suffix) > 0;
+    return condition.priority >= min_priority &&
+           jobq__selectors_room(queue, condition.selectors) > 0;
 }
 
 static void encode_condition(jobq__buf *out, jobq__condition condition)
 {
-    jobq__encode_bytes(out, condition.suffix);
+    jobq__encode_bytes(out, condition.selectors);
     jobq__buf_addc(out, (char)condition.priority);
 }
 
-static jobq_slice decode_suffix(jobq__decoder *in)
+static jobq_slice decode_selectors(jobq__decoder *in)
 {
-    const jobq_slice suffix = jobq__decode_bytes(in);
+    const jobq_slice selectors = jobq__decode_bytes(in);
 
-    in->failed |= !suffix.p || suffix.n > JOBQ__SUFFIX_MAX;
-    return in->failed ? jobq__slice_text("") : suffix;
+    in->failed |= !selectors.p || selectors.n > JOBQ__SELECTOR_SET_SIZE;
+    return in->failed ? jobq__slice_text("") : selectors;
 }
 
 static jobq__condition decode_condition(jobq__decoder *in)
 {
-    jobq__condition condition = {.suffix = decode_suffix(in)};
+    jobq__condition condition = {.selectors = decode_selectors(in)};
 
     condition.priority = jobq__decode_byte(in);
     in->failed |= condition.priority > JOBQ__TOP_PRIORITY;
@@ -101,7 +112,7 @@ static jobq__condition decode_condition(jobq__decoder *in)
 /* ---- wait lists ------------------------------------------------------------------------------ */
 
 /* A key consists of its kind, the condition, the turn and the lane's name. */
-static jobq__buf *begin_key(jobq__txn *txn, jobq__condition condition)
+static jobq__buf *begin_wait_list_key(jobq__txn *txn, jobq__condition condition)
 {
     jobq__buf *key = jobq__txn_encoder(txn);
 
@@ -110,10 +121,10 @@ static jobq__buf *begin_key(jobq__txn *txn, jobq__condition condition)
     return key;
 }
 
-static jobq_slice make_key(jobq__txn *txn, jobq_slice group, const jobq__lane *lane)
+static jobq_slice wait_list_key(jobq__txn *txn, jobq_slice group, const jobq__lane *lane)
 {
-    const jobq_slice name = jobq__lane_name(txn, group, lane->suffix);
-    jobq__buf *key = begin_key(txn, lane->stored_condition);
+    const jobq_slice name = jobq__lane_name(txn, group, lane->selectors);
+    jobq__buf *key = begin_wait_list_key(txn, lane->stored_condition);
 
     jobq__encode_int(key, lane->turn);
     jobq__buf_add(key, name.p, name.n);
@@ -122,7 +133,7 @@ static jobq_slice make_key(jobq__txn *txn, jobq_slice group, const jobq__lane *l
 
 jobq_kv_range jobq__wait_list_range(jobq__txn *txn, const jobq__wait_list *list, size_t limit)
 {
-    begin_key(txn, list->condition);
+    begin_wait_list_key(txn, list->condition);
     return jobq__txn_prefix_range(txn, jobq__txn_encoded(txn), limit);
 }
 
@@ -140,14 +151,16 @@ jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *
 }
 
 /* Records that a lane waits in the list with this condition, with or without a key. */
-static void use_list(jobq__queue_lanes *queue, jobq__condition condition, bool has_key)
+static void register_wait_list(jobq__queue_lanes *queue, jobq__condition condition, bool has_key)
 {
     jobq__wait_list **link = &queue->lists;
 
     while (*link && ((*link)->condition.priority != condition.priority ||
-                     !jobq__slice_equal((*link)->condition.suffix, condition.suffix)))
+                     !jobq__slice_equal((*link)->condition.selectors, condition.selectors)))
         link = &(*link)->next;
-    if (!*link && (*link = jobq__txn_alloc(queue->txn, sizeof(**link))) == NULL)
+    if (!*link)
+        *link = jobq__txn_alloc(queue->txn, sizeof(**link));
+    if (!*link)
         return;
     (*link)->condition = condition;
     (*link)->has_keys |= has_key;
@@ -172,7 +185,7 @@ bool jobq__wait_lists_are_runnable(jobq__queue_lanes *queue, uint8_t min_priorit
 void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in)
 {
     while (jobq__decode_byte(in) == MORE) {
-        jobq__usage *usage = find_usage(queue, decode_suffix(in));
+        jobq__usage *usage = find_usage(queue, decode_selectors(in));
         jobq__decoder fields = jobq__decoder_of(jobq__decode_bytes(in));
 
         if (usage)
@@ -180,13 +193,13 @@ void jobq__queue_lanes_decode(jobq__queue_lanes *queue, jobq__decoder *in)
         in->failed |= fields.failed;
     }
     while (jobq__decode_byte(in) == MORE)
-        use_list(queue, decode_condition(in), /* has_key */ true);
+        register_wait_list(queue, decode_condition(in), /* has_key */ true);
 }
 
 static bool is_awaited(const jobq__queue_lanes *queue, jobq_slice id)
 {
     for (const jobq__wait_list *list = queue->lists; list; list = list->next)
-        if (has_lanes(list) && jobq__suffix_includes(list->condition.suffix, id))
+        if (has_lanes(list) && jobq__selectors_include(list->condition.selectors, id))
             return true;
     return false;
 }
@@ -195,7 +208,7 @@ bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue)
 {
     bool is_in_use = false;
 
-    for (jobq__selector_usage *item = queue->selectors; item; item = item->next) {
+    for (jobq__selector_usage *item = queue->usages; item; item = item->next) {
         /* The timer names a lane without a group, because it only has to cause a round. */
         const jobq_slice subject = jobq__lane_name(queue->txn, jobq__slice_text(""), item->id);
         const bool has_waiting =
@@ -209,9 +222,10 @@ bool jobq__queue_lanes_end_round(jobq__queue_lanes *queue)
 
 jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue)
 {
-    jobq__buf *out = jobq__txn_encoder(queue->txn), fields = {0};
+    jobq__buf *out = jobq__txn_encoder(queue->txn);
+    jobq__buf fields = {0};
 
-    for (const jobq__selector_usage *item = queue->selectors; item; item = item->next) {
+    for (const jobq__selector_usage *item = queue->usages; item; item = item->next) {
         if (jobq__usage_is_zero(&item->usage))
             continue;
         jobq__buf_reset(&fields);
@@ -221,6 +235,7 @@ jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue)
         jobq__encode_bytes(out, item->id);
         jobq__encode_bytes(out, jobq__slice(fields.p, fields.n));
     }
+
     jobq__buf_free(&fields);
     jobq__buf_addc(out, END);
     for (const jobq__wait_list *list = queue->lists; list; list = list->next)
@@ -234,31 +249,32 @@ jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue)
 
 /* ---- the lanes of a group -------------------------------------------------------------------- */
 
-void jobq__lane_init(jobq__lane *lane, jobq_slice suffix)
+void jobq__lane_init(jobq__lane *lane, jobq_slice selectors)
 {
-    const jobq__condition condition = {suffix, JOBQ__TOP_PRIORITY};
+    const jobq__condition condition = {selectors, JOBQ__TOP_PRIORITY};
 
-    *lane = (jobq__lane){.suffix = suffix, .stored_condition = condition, .condition = condition};
+    *lane =
+        (jobq__lane){.selectors = selectors, .stored_condition = condition, .condition = condition};
 }
 
-jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice suffix)
+jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selectors)
 {
     jobq__lane *lane = base;
 
-    for (; !jobq__slice_equal(lane->suffix, suffix); lane = lane->next) {
+    for (; !jobq__slice_equal(lane->selectors, selectors); lane = lane->next) {
         if (lane->next)
             continue;
         lane->next = jobq__txn_alloc(txn, sizeof(*lane));
         if (!lane->next)
             return base;
-        jobq__lane_init(lane->next, suffix);
+        jobq__lane_init(lane->next, selectors);
     }
     return lane;
 }
 
 bool jobq__lane_is_conditional(const jobq__lane *lane)
 {
-    return lane->suffix.n > 0 || lane->condition.suffix.n > 0 ||
+    return lane->selectors.n > 0 || lane->condition.selectors.n > 0 ||
            lane->condition.priority < JOBQ__TOP_PRIORITY;
 }
 
@@ -266,13 +282,13 @@ void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, job
 {
     jobq__lane_init(base, jobq__slice_text(""));
     while (jobq__decode_byte(in) == MORE) {
-        jobq__lane *lane = jobq__lane_get(txn, base, decode_suffix(in));
+        jobq__lane *lane = jobq__lane_get(txn, base, decode_selectors(in));
 
         lane->has_jobs = true;
         lane->turn = jobq__decode_int_in(in, 0, JOBQ__MAX_TURN);
         lane->stored_condition = decode_condition(in);
-        if (jobq__decode_byte(in))
-            lane->key = make_key(txn, group, lane);
+        if (jobq__decode_byte(in)) /* the lane is in a wait list */
+            lane->key = wait_list_key(txn, group, lane);
     }
 }
 
@@ -283,7 +299,7 @@ void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base)
         if (!lane->has_jobs || (lane == base && lane->turn == 0))
             continue;
         jobq__buf_addc(out, MORE);
-        jobq__encode_bytes(out, lane->suffix);
+        jobq__encode_bytes(out, lane->selectors);
         jobq__encode_int(out, lane->turn);
         encode_condition(out, lane->stored_condition);
         jobq__buf_addc(out, (char)(lane->key.p != NULL));
@@ -294,7 +310,8 @@ void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base)
 void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_slice group,
                              int64_t group_turn, bool group_has_room)
 {
-    /* Every round loads the default group, which can have a lane for each rule. */
+    /* Jobs without a group belong to a hidden default group. Every round loads that group, so its
+ * lanes need no keys to be found. */
     const bool needs_keys = jobq__group_is_visible(group);
 
     for (jobq__lane *lane = base; lane; lane = lane->next) {
@@ -306,9 +323,9 @@ void jobq__lanes_update_keys(jobq__queue_lanes *queue, jobq__lane *base, jobq_sl
         if (is_waiting && lane->turn == 0)
             lane->turn = group_turn;
         if (is_listed)
-            use_list(queue, lane->condition, needs_keys);
+            register_wait_list(queue, lane->condition, needs_keys);
         if (is_listed && needs_keys)
-            key = make_key(queue->txn, group, lane);
+            key = wait_list_key(queue->txn, group, lane);
         if (jobq__slice_equal(key, lane->key))
             continue;
         if (lane->key.p)

@@ -1,12 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the coordinator stores about lanes (selectors.h): which lanes each group has, how much of
- * each selector's limit is in use, and the wait lists.
+ * The bookkeeping for limits and pauses of job names, tags and arguments.
  *
- * A lane's condition is what its next job needs besides the limits of its group and queue. A wait
- * list has a key for each lane with the same condition, sorted by turn (state.h). A round reads
- * only the lists whose condition holds. Lanes that are held back therefore cost nothing, and a
- * limit that fills up or gains room changes none of their keys.
+ * A "selector" is a job name, tag or argument that has a limit or pause. The blocked (waiting) jobs
+ * of a group are divided into "lanes" by the selectors that they match, so that jobs whose limit is
+ * full do not hold up the others. New jobs enter the "base" lane, which has no selectors.
+ *
+ * A lane's "condition" is what its next job needs besides room in its group and queue. A "wait
+ * list" is an index of all lanes with the same condition, sorted by whose turn is next
+ * (fairness.h).
+ *
+ * For example, if the job name Export has a concurrency of 2, each customer's waiting exports are
+ * one lane, and all those lanes are in one wait list. The coordinator reads that list only while
+ * fewer than 2 exports are admitted (ready or running), so waiting exports cost nothing.
  */
 #ifndef JOBQ_ORCHESTRATION_LIMITS_LANES_H
 #define JOBQ_ORCHESTRATION_LIMITS_LANES_H
@@ -17,7 +23,7 @@
 #define JOBQ__MAX_TURN (INT64_MAX / 2)
 
 typedef struct {
-    jobq_slice suffix; /* each of these selectors must have room */
+    jobq_slice selectors; /* each of these selectors must have room */
     /* No job of the lane is more urgent than this. JOBQ__TOP_PRIORITY if that is not known. */
     uint8_t priority;
 } jobq__condition;
@@ -35,7 +41,7 @@ typedef struct jobq__wait_list {
     jobq__condition condition;
     bool has_keys; /* may stay true after the last one is deleted, until the list is next read */
     /* Not stored: */
-    bool has_default_lane; /* a lane of the default group waits here, which needs no key */
+    bool has_default_lane; /* jobs without a group wait here; their lanes need no key */
     jobq_kv_range page;    /* the keys that this round has read */
 } jobq__wait_list;
 
@@ -43,7 +49,7 @@ typedef struct jobq__wait_list {
 typedef struct {
     jobq__txn *txn;
     const jobq__shared_rules *rules;
-    jobq__selector_usage *selectors;
+    jobq__selector_usage *usages;
     jobq__wait_list *lists;
 } jobq__queue_lanes;
 
@@ -55,11 +61,11 @@ jobq_slice jobq__queue_lanes_encode(const jobq__queue_lanes *queue);
 
 /* Returns the usage and the rule of one selector. */
 jobq__usage jobq__selector_usage_get(jobq__queue_lanes *queue, jobq_slice id);
-/* These apply to all selectors of a suffix; see jobq__usage_change and jobq__usage_room. */
-void jobq__suffix_change_usage(jobq__queue_lanes *queue, jobq_slice suffix, uint8_t old_flags,
-                               uint8_t new_flags, int64_t count);
-int64_t jobq__suffix_room(jobq__queue_lanes *queue, jobq_slice suffix);
-bool jobq__suffix_has_rate(jobq__queue_lanes *queue, jobq_slice suffix);
+/* These apply to each of the selectors; see jobq__usage_change and jobq__usage_room. */
+void jobq__selectors_change_usage(jobq__queue_lanes *queue, jobq_slice selectors, uint8_t old_flags,
+                                  uint8_t new_flags, int64_t count);
+int64_t jobq__selectors_room(jobq__queue_lanes *queue, jobq_slice selectors);
+bool jobq__selectors_have_rate(jobq__queue_lanes *queue, jobq_slice selectors);
 
 /* Whether a round that admits no job below `min_priority` could admit one with this condition. */
 bool jobq__condition_holds(jobq__queue_lanes *queue, jobq__condition condition,
@@ -76,7 +82,7 @@ jobq_slice jobq__wait_list_lane(const jobq__wait_list *list, size_t i, int64_t *
 
 typedef struct jobq__lane {
     struct jobq__lane *next;
-    jobq_slice suffix; /* empty for the base lane, into which the group's jobs are pushed */
+    jobq_slice selectors; /* empty for the base lane, into which the group's jobs are pushed */
     /* The group's turn when the lane began to wait, or 0. The lane keeps this place in its list
      * while the group's other lanes take turns, because it could otherwise starve. */
     int64_t turn;
@@ -84,18 +90,18 @@ typedef struct jobq__lane {
     jobq__condition stored_condition; /* as the last round left it */
     /* Not stored: */
     bool has_jobs; /* it may have blocked jobs */
-    /* Initially the lane's own suffix and any priority, because jobs may have arrived. */
+    /* Initially the lane's own selectors and any priority, because jobs may have arrived. */
     jobq__condition condition;
     const jobq_peek_range *peeked; /* its first jobs, if this round has read them */
     int64_t admitting;             /* jobs that this round admits */
 } jobq__lane;
 
-void jobq__lane_init(jobq__lane *lane, jobq_slice suffix);
+void jobq__lane_init(jobq__lane *lane, jobq_slice selectors);
 /* A group's lanes are a list that starts with its base lane, which this function initializes. */
 void jobq__lanes_decode(jobq__txn *txn, jobq__decoder *in, jobq_slice group, jobq__lane *base);
 void jobq__lanes_encode(jobq__buf *out, const jobq__lane *base);
 /* Finds a lane, or adds one without jobs. After an error, returns the base lane. */
-jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice suffix);
+jobq__lane *jobq__lane_get(jobq__txn *txn, jobq__lane *base, jobq_slice selectors);
 /* Whether the lane belongs in a wait list. Otherwise its group's runnable key stands for it. */
 bool jobq__lane_is_conditional(const jobq__lane *lane);
 /* Updates the keys of a group's lanes. While the group's own limits hold it back, it has none. */

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and writes rules (the limits as the user set them), and combines those that match a group.
+ * Reads and writes rules: the limits and pauses of a queue, as the user set them. A limit for one
+ * group has its own key. All other rules are "shared": they are one record, which has the queue's
+ * own limit, the pauses, and the limits for prefixes of groups and for "selectors" (job names, tags
+ * and arguments).
+ *
+ * Several rules can match a group. Each option then comes from the most specific rule that sets it,
+ * so "customer-7" overrides "customer-*", which overrides "*".
  */
 #include "orchestration/limits/rules.h"
 
@@ -44,7 +50,7 @@ static jobq__rule decode_rule(jobq__decoder *in)
 
     rule.concurrency = jobq__decode_int_in(in, 0, INT32_MAX);
     rule.rate = jobq__decode_int_in(in, 0, INT32_MAX);
-    rule.per_ms = jobq__decode_int_in(in, rule.rate > 0, JOBQ__TEN_YEARS_MS);
+    rule.per_ms = jobq__decode_int_in(in, rule.rate > 0 ? 1 : 0, JOBQ__TEN_YEARS_MS);
     rule.weight = jobq__decode_int_in(in, 0, MAX_WEIGHT);
     rule.ordered = (jobq__ordered)jobq__decode_byte(in);
     rule.attribution = jobq__decode_bytes(in);
@@ -169,6 +175,7 @@ void jobq__rule_override(jobq__rule *rule, const jobq__rule *specific)
         rule->rate = specific->rate;
         rule->per_ms = specific->per_ms;
     }
+
     if (specific->weight)
         rule->weight = specific->weight;
     if (specific->ordered)

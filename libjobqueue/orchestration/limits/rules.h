@@ -21,7 +21,7 @@ typedef struct {
     int64_t concurrency, rate, per_ms, weight;
     jobq__ordered ordered;
     int64_t paused_until_ms; /* a stored rule has either this or the options above */
-    jobq_slice attribution;  /* core/attribution.h */
+    jobq_slice attribution;  /* who set the rule (core/attribution.h) */
 } jobq__rule;
 
 typedef enum {
@@ -34,8 +34,8 @@ typedef enum {
 
 typedef struct {
     jobq__rule_kind kind;
-    jobq_slice
-        subject; /* a display name, a tag, NAME=VALUE, a prefix without its "*", or a group */
+    /* A display name, a tag, NAME=VALUE, a prefix of groups without its "*", or a group. */
+    jobq_slice subject;
     jobq__rule rule;
 } jobq__shared_rule;
 

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Matches jobs with the pauses and limits of job names, tags and arguments (see selectors.h).
+ * Matches jobs with the pauses and limits of job names, tags and arguments.
+ *
+ * A "selector" is a job name, tag or argument that has such a rule. Its id is a hash of 7
+ * characters. A set of selectors is the concatenation of their sorted ids.
+ *
+ * The jobs of one group that match the same set wait together in a "lane", whose name is the group,
+ * a separator and that set. When a job ends, its lane thus tells which limits it was using.
  */
 #include "orchestration/limits/selectors.h"
 
@@ -14,8 +20,8 @@
 
 enum { ID_SIZE = JOBQ__SELECTOR_ID_SIZE };
 
-_Static_assert((1 + JOBQ__TAGS_MAX) * ID_SIZE <= JOBQ__SUFFIX_MAX,
-               "a suffix must have room for a job's name and all of its tags");
+_Static_assert((1 + JOBQ__TAGS_MAX) * ID_SIZE <= JOBQ__SELECTOR_SET_SIZE,
+               "a lane's name must have room for a job's name and all of its tags");
 
 /* ---- selectors ------------------------------------------------------------------------------- */
 
@@ -84,29 +90,29 @@ jobq__rule_kind jobq__selector_kind(const jobq__shared_rules *rules, jobq_slice 
     return JOBQ__BY_NAME;
 }
 
-/* ---- suffixes -------------------------------------------------------------------------------- */
+/* ---- sets of selectors ----------------------------------------------------------------------- */
 
-bool jobq__suffix_next(jobq_slice *suffix, jobq_slice *id_out)
+bool jobq__selectors_next(jobq_slice *selectors, jobq_slice *id_out)
 {
-    if (suffix->n < ID_SIZE)
+    if (selectors->n < ID_SIZE)
         return false;
-    *id_out = jobq__slice(suffix->p, ID_SIZE);
-    *suffix = jobq__slice((const char *)suffix->p + ID_SIZE, suffix->n - ID_SIZE);
+    *id_out = jobq__slice(selectors->p, ID_SIZE);
+    *selectors = jobq__slice((const char *)selectors->p + ID_SIZE, selectors->n - ID_SIZE);
     return true;
 }
 
-static bool has_id(jobq_slice suffix, jobq_slice wanted)
+static bool has_id(jobq_slice selectors, jobq_slice wanted)
 {
-    for (jobq_slice id; jobq__suffix_next(&suffix, &id);)
+    for (jobq_slice id; jobq__selectors_next(&selectors, &id);)
         if (jobq__slice_equal(id, wanted))
             return true;
     return false;
 }
 
-bool jobq__suffix_includes(jobq_slice suffix, jobq_slice other)
+bool jobq__selectors_include(jobq_slice selectors, jobq_slice other)
 {
-    for (jobq_slice id; jobq__suffix_next(&other, &id);)
-        if (!has_id(suffix, id))
+    for (jobq_slice id; jobq__selectors_next(&other, &id);)
+        if (!has_id(selectors, id))
             return false;
     return true;
 }
@@ -145,43 +151,44 @@ static int compare_ids(const void *a, const void *b)
     return memcmp(a, b, ID_SIZE);
 }
 
-jobq_slice jobq__suffix_for_job(jobq__txn *txn, const jobq__shared_rules *rules, jobq_slice name,
-                                jobq_slice header, jobq_slice body)
+jobq_slice jobq__selectors_for_job(jobq__txn *txn, const jobq__shared_rules *rules, jobq_slice name,
+                                   jobq_slice header, jobq_slice body)
 {
     const jobq_slice display_name = jobq__slice_text(jobq_display_name(name.p));
     jobq__header fields = {0};
-    char suffix[JOBQ__SUFFIX_MAX];
+    char selectors[JOBQ__SELECTOR_SET_SIZE];
     size_t n = 0;
 
     /* A job with an unreadable header has no tags. The worker that fetches it reports it. */
     if (!txn->error && jobq__header_read(header, jobq__txn_arena(txn), &fields) == JOBQ_ENOMEM)
         jobq__txn_fail(txn, jobq__error_nomem());
-    for (size_t i = 0; i < rules->count && !txn->error && n + ID_SIZE <= sizeof(suffix); i++) {
+    for (size_t i = 0; i < rules->count && !txn->error && n + ID_SIZE <= sizeof(selectors); i++) {
         const jobq__shared_rule *item = &rules->items[i];
 
         if (jobq__rule_has_ended(txn, &item->rule) ||
             !selects_job(txn, item, display_name, &fields, body))
             continue;
-        write_id(item, suffix + n);
+        write_id(item, selectors + n);
         /* A selector can have both a pause and a limit. */
-        if (!has_id(jobq__slice(suffix, n), jobq__slice(suffix + n, ID_SIZE)))
+        if (!has_id(jobq__slice(selectors, n), jobq__slice(selectors + n, ID_SIZE)))
             n += ID_SIZE;
     }
+
     if (n == 0)
         return jobq__slice_text("");
-    qsort(suffix, n / ID_SIZE, ID_SIZE, compare_ids);
-    return jobq__txn_copy(txn, jobq__slice(suffix, n));
+    qsort(selectors, n / ID_SIZE, ID_SIZE, compare_ids);
+    return jobq__txn_copy(txn, jobq__slice(selectors, n));
 }
 
-jobq_slice jobq__lane_name(jobq__txn *txn, jobq_slice group, jobq_slice suffix)
+jobq_slice jobq__lane_name(jobq__txn *txn, jobq_slice group, jobq_slice selectors)
 {
     jobq__buf *name;
 
-    if (suffix.n == 0)
+    if (selectors.n == 0)
         return group;
     name = jobq__txn_encoder(txn);
     jobq__buf_add(name, group.p, group.n);
     jobq__buf_addc(name, JOBQ_LANE_SEPARATOR);
-    jobq__buf_add(name, suffix.p, suffix.n);
+    jobq__buf_add(name, selectors.p, selectors.n);
     return jobq__txn_encoded(txn);
 }

@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and writes the coordinator's state for a queue and for each of its groups (see state.h).
+ * Loads and saves what the coordinator (coordinator/round.h) remembers about limits between its
+ * rounds. admission.c is the main caller. There are three kinds of keys:
+ *
+ *     QUEUE_STATE             the usage of the queue's limits, and its counts of groups
+ *     GROUP, name             the usage of the group's limits, its next turn, and its lanes
+ *     RUNNABLE, turn, name    an index of the groups that could start a job, in serving order
+ *
+ * A "turn" is the virtual time at which a group is served next (fairness.h). A "lane" is the part
+ * of a group's blocked jobs that matches the same limits of names, tags and arguments (lanes.h).
+ * The keys of an idle group or queue are deleted. The end of the file rebuilds damaged records.
  */
 #include "orchestration/limits/state.h"
 
@@ -78,14 +87,15 @@ void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
         put_queue(txn, queue);
 }
 
-void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice suffix, uint8_t old_flags,
+void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice selectors, uint8_t old_flags,
                               uint8_t new_flags, int64_t count)
 {
     /* A job that waits for a retry holds up its ordered group, but not the rest of the queue. */
     const uint8_t mask = (uint8_t)~JOBQ_ADMISSION_ORDERED;
 
     jobq__usage_change(&queue->usage, old_flags & mask, new_flags & mask, count);
-    jobq__suffix_change_usage(&queue->lanes, suffix, old_flags & mask, new_flags & mask, count);
+    jobq__selectors_change_usage(&queue->lanes, selectors, old_flags & mask, new_flags & mask,
+                                 count);
 }
 
 int64_t jobq__queue_admissible(const jobq__queue_state *queue, size_t demand)
@@ -295,16 +305,17 @@ static void find_lanes(jobq__txn *txn, jobq__group_state *group)
         jobq__batch_reset(&page);
         jobq__txn_fail(txn, jobq__store_list(txn->store, &list));
         for (const jobq_record *job = page.first; job && !txn->error; job = job->next) {
-            const jobq_slice suffix = jobq__txn_copy(txn, jobq__lane_suffix(job->group));
+            const jobq_slice selectors = jobq__txn_copy(txn, jobq__lane_suffix(job->group));
 
-            jobq__lane_get(txn, &group->base, suffix)->has_jobs = true;
+            jobq__lane_get(txn, &group->base, selectors)->has_jobs = true;
         }
         list.after = txn->error ? jobq__slice(NULL, 0) : jobq__txn_copy(txn, list.next);
     } while (list.after.p);
     jobq__batch_free(&page);
 }
 
-/* The first admission that finds too few jobs corrects the count. */
+/* The number of blocked jobs is unknown, so a huge one is assumed. The first admission that finds
+ * too few jobs corrects the count. */
 static void rebuild_group(jobq__txn *txn, jobq_slice key)
 {
     jobq__group_state group = {.name = jobq__key_group(key),

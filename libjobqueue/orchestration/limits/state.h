@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the coordinator stores about a queue's groups between rounds.
+ * What the coordinator (coordinator/round.h) remembers between its rounds in order to apply
+ * limits to a queue and to its groups of jobs. A job that waits for a limit is "blocked".
  *
- * A group is active, and has a key, while it has blocked jobs or uses a slot or permit (usage.h).
+ * A group is active, and has a key, while it has blocked jobs or uses part of a limit (usage.h).
  * It is runnable if it has blocked jobs and its own limits allow another one to be admitted (made
  * ready). Each runnable group has a second key that sorts by the group's next turn, so that a round
  * finds the groups to serve without reading the others. Jobs that wait for something else, such as
@@ -54,7 +55,7 @@ void jobq__queue_state_prefetch(jobq__txn *txn);
 void jobq__queue_state_load(jobq__txn *txn, jobq__queue_state *out);
 void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue);
 /* Like jobq__usage_change, for the queue and for the selectors of the jobs' lane. */
-void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice suffix, uint8_t old_flags,
+void jobq__queue_change_usage(jobq__queue_state *queue, jobq_slice selectors, uint8_t old_flags,
                               uint8_t new_flags, int64_t count);
 /* Whether a group may have a job of at least that priority which only the queue's own limit could
  * hold back. Call it after the groups have been saved. */
@@ -69,7 +70,8 @@ jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state
 void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group);
 /* Whether the group's own limits allow another job. */
 bool jobq__group_has_room(const jobq__group_state *group);
-/* Neither count may decrease, because a shortfall in the journal refers to an earlier `arrived`. */
+/* Neither count may decrease: when the store finds a lane empty, it reports the value that
+ * `arrived` had at that admission, and a later round compares it with these counts. */
 void jobq__group_set_counts(jobq__group_state *group, int64_t arrived, int64_t taken);
 /* Records that the base lane has at most `count` jobs, apart from arrivals in the journal. */
 void jobq__group_recount(jobq__group_state *group, int64_t count);

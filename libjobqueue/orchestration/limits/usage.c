@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts the concurrency slots and rate permits that a group or a queue is using (see usage.h).
+ * Counts how much of its concurrency limit and rate limit a group, job name, tag or queue is using.
+ *
+ * A job occupies a concurrency slot from its "admission", when the coordinator makes it ready,
+ * until its attempt ends.
+ *
+ * The rate limit is a sliding window log. An admitted job takes one of `rate` permits, which
+ * returns one period after the job starts. The starts within the last period are stored as pairs of
+ * a time and a count, oldest first. If jobs wait for a permit, a timer runs the coordinator when
+ * the next one returns.
  */
 #include "orchestration/limits/usage.h"
 
@@ -11,7 +19,7 @@ enum {
     MAX_MARGIN_MS = 100,
     /* Starts within the same hundredth of a period are stored as one pair with the latest of their
      * times. That bounds the list at about 100 pairs, whatever the rate. */
-    STEPS_PER_PERIOD = 100,
+    BUCKETS_PER_PERIOD = 100,
     PAIR_SIZE = 16
 };
 
@@ -53,8 +61,10 @@ void jobq__usage_encode(jobq__buf *out, const jobq__usage *usage)
 
 typedef struct {
     jobq__buf *out;
-    int64_t step_ms;
+    int64_t bucket_ms;
     int64_t at_ms, count; /* the last pair, which is not written yet */
+    int64_t ended;        /* how many of the starts still to come belong to jobs that have ended */
+    int64_t ended_by_ms;  /* the latest time that such a start can have */
 } start_writer;
 
 static void flush_pair(start_writer *writer)
@@ -66,15 +76,24 @@ static void flush_pair(start_writer *writer)
     writer->count = 0;
 }
 
-static void write_starts(start_writer *writer, int64_t at_ms, int64_t count)
+static void add_to_bucket(start_writer *writer, int64_t at_ms, int64_t count)
 {
     if (count == 0)
         return;
-    if (at_ms / writer->step_ms > writer->at_ms / writer->step_ms)
+    if (at_ms / writer->bucket_ms > writer->at_ms / writer->bucket_ms)
         flush_pair(writer);
     if (at_ms > writer->at_ms)
         writer->at_ms = at_ms;
     writer->count += count;
+}
+
+static void add_starts(start_writer *writer, int64_t at_ms, int64_t count)
+{
+    const int64_t ended = writer->ended > 0 ? jobq__min(writer->ended, count) : 0;
+
+    writer->ended -= ended;
+    add_to_bucket(writer, jobq__min(at_ms, writer->ended_by_ms), ended);
+    add_to_bucket(writer, at_ms, count - ended);
 }
 
 /* Adds the new starts to usage->starts.
@@ -89,26 +108,22 @@ static void store_starts(jobq__txn *txn, jobq__usage *usage)
     /* A start must not be dated before it happened. The time of the round's first read may precede
      * a start that the same read returned, so this uses the time of the last read. */
     const int64_t now_ms = txn->last_read_ms;
-    const int64_t soonest_ms = now_ms + 1; /* the clock is rounded down */
+    const int64_t running = usage->admitted - usage->unstarted;
     start_writer writer = {.out = jobq__txn_encoder(txn),
-                           .step_ms = 1 + usage->rule.per_ms / STEPS_PER_PERIOD};
+                           .bucket_ms = 1 + usage->rule.per_ms / BUCKETS_PER_PERIOD,
+                           .ended = usage->started - running,
+                           .ended_by_ms = now_ms + 1 /* the clock is rounded down */};
     jobq__decoder in = jobq__decoder_of(usage->starts);
-    int64_t ended = usage->started - (usage->admitted - usage->unstarted);
 
-    while (in.n >= PAIR_SIZE || usage->new_starts > 0) {
-        int64_t at_ms = now_ms + jobq__min(margin_ms, MAX_MARGIN_MS), count = usage->new_starts;
-        int64_t early;
+    while (in.n >= PAIR_SIZE) {
+        const int64_t at_ms = jobq__decode_int(&in);
+        const int64_t count = jobq__decode_int(&in);
 
-        if (in.n >= PAIR_SIZE) {
-            at_ms = jobq__decode_int(&in);
-            count = jobq__decode_int(&in);
-        } else {
-            usage->new_starts = 0;
-        }
-        early = ended > 0 ? jobq__min(ended, count) : 0;
-        ended -= early;
-        write_starts(&writer, jobq__min(at_ms, soonest_ms), early);
-        write_starts(&writer, at_ms, count - early);
+        add_starts(&writer, at_ms, count);
+    }
+    if (usage->new_starts > 0) {
+        add_starts(&writer, now_ms + jobq__min(margin_ms, MAX_MARGIN_MS), usage->new_starts);
+        usage->new_starts = 0;
     }
     flush_pair(&writer);
     usage->starts = jobq__txn_encoded(txn);
@@ -131,9 +146,9 @@ void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags
     count_jobs(usage, old_flags, -count);
     count_jobs(usage, new_flags, count);
     if (usage->is_rebuilt) {
-        usage->admitted -= jobq__min(usage->admitted, 0);
-        usage->retrying -= jobq__min(usage->retrying, 0);
-        usage->unstarted -= jobq__min(usage->unstarted, 0);
+        usage->admitted = jobq__max(usage->admitted, 0);
+        usage->retrying = jobq__max(usage->retrying, 0);
+        usage->unstarted = jobq__max(usage->unstarted, 0);
     }
     if (usage->rule.rate && new_flags & ~old_flags & JOBQ_ADMISSION_STARTED) {
         usage->started += count;

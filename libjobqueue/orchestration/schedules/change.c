@@ -1,11 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes schedules on behalf of API calls and of workers that declare them. Each change takes the
- * claim (lock) of the schedule's queue, so that it cannot interleave with a tick, which is a time
- * at which the schedule pushes its job.
+ * Creates, updates, pauses and removes schedules, for API calls and for workers that declare them
+ * in their code. Each change takes the claim (lock) of the schedule's queue, so that it cannot
+ * interleave with a tick, which is a time at which the schedule pushes its job.
  *
- * The index (txn/index.h) has a "location" for each name, which decides where the schedule belongs.
- * doc/internals/coordination.md explains why a move cannot repeat or lose a tick.
+ * A schedule is stored in the queue of its job, but its name is unique in the whole store. The
+ * index (coordinator/txn/index.h) therefore maps each name to a "location". No commit spans two
+ * queues, so moving a schedule to another queue takes five steps:
+ *
+ * 1. Set the location to the old queue, the new queue and the new definition.
+ * 2. Stop the ticks in the old queue.
+ * 3. Store the schedule in the new queue, with the next tick of the old one.
+ * 4. Delete the schedule from the old queue.
+ * 5. Set the location to the new queue alone.
+ *
+ * A removal omits steps 2 and 3. Any process that finds an unfinished move completes it. Each step
+ * checks that the location is unchanged; if not, the operation starts again (LOCATION_CHANGED).
  */
 #include "orchestration/schedules/change.h"
 
@@ -34,13 +44,12 @@ typedef struct change {
     jobq_batch *memory;
     jobq_slice entry; /* the encoded location, as it was last read or written */
     schedule_location location;
-    /* The arguments of the current step, and whether it found another location: */
-    void (*step)(jobq__txn *txn, struct change *c);
-    bool is_outdated;
-    const jobq__schedule *wanted;
-    bool paused;
-    jobq_slice new_entry;
-    jobq__schedule found; /* output of jobq__schedule_find */
+    const jobq__schedule *wanted;                      /* the definition to store, or NULL */
+    bool paused;                                       /* the argument of set_paused */
+    jobq_slice new_entry;                              /* the argument of put_location */
+    void (*step)(jobq__txn *txn, struct change *self); /* what run_step is running */
+    bool is_outdated;                                  /* that step found another location */
+    jobq__schedule found;                              /* output of jobq__schedule_find */
 } change;
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -52,7 +61,8 @@ static int fail_not_found(jobq_slice name)
 }
 
 /* Reads the key for the schedule's name without the claim. An absent queue has no keys. */
-static int read_key(const change *c, jobq_slice queue, jobq__key_kind kind, jobq_slice *value_out)
+static int read_key(const change *self, jobq_slice queue, jobq__key_kind kind,
+                    jobq_slice *value_out)
 {
     jobq__txn txn;
     int rc;
@@ -60,9 +70,9 @@ static int read_key(const change *c, jobq_slice queue, jobq__key_kind kind, jobq
     *value_out = jobq__slice(NULL, 0);
     if (!queue.p)
         return 0;
-    jobq__txn_init(&txn, c->store, queue);
-    if (!jobq__batch_copy_slice(c->memory, value_out,
-                                jobq__txn_get(&txn, jobq__txn_key(&txn, kind, c->name))))
+    jobq__txn_init(&txn, self->store, queue);
+    if (!jobq__batch_copy_slice(self->memory, value_out,
+                                jobq__txn_get(&txn, jobq__txn_key(&txn, kind, self->name))))
         jobq__txn_fail(&txn, jobq__error_nomem());
     rc = txn.error;
     jobq__txn_free(&txn);
@@ -70,14 +80,15 @@ static int read_key(const change *c, jobq_slice queue, jobq__key_kind kind, jobq
 }
 
 /* Returns 1, 0 if the queue has no such schedule, or an error code. */
-static int read_schedule(const change *c, jobq_slice queue, jobq__schedule *schedule_out)
+static int read_schedule(const change *self, jobq_slice queue, jobq__schedule *schedule_out)
 {
     jobq_slice value;
-    const int rc = read_key(c, queue, JOBQ__KEY_SCHEDULE, &value);
+    const int rc = read_key(self, queue, JOBQ__KEY_SCHEDULE, &value);
 
     if (rc < 0 || !value.p)
         return rc;
-    return jobq__schedule_decode(value, schedule_out) ? 1 : jobq__schedule_fail_unreadable(c->name);
+    return jobq__schedule_decode(value, schedule_out) ? 1
+                                                      : jobq__schedule_fail_unreadable(self->name);
 }
 
 /* ---- locations ------------------------------------------------------------------------------- */
@@ -105,79 +116,84 @@ static void encode_location(jobq__buf *out, schedule_location location)
     jobq__record_seal(out, /* start */ 0);
 }
 
-static int read_location(change *c)
+static int read_location(change *self)
 {
-    const int rc = read_key(c, JOBQ__INDEX_QUEUE, JOBQ__KEY_SCHEDULE_LOCATION, &c->entry);
+    const int rc = read_key(self, JOBQ__INDEX_QUEUE, JOBQ__KEY_SCHEDULE_LOCATION, &self->entry);
 
-    if (rc < 0 || decode_location(c->entry, &c->location))
+    if (rc < 0 || decode_location(self->entry, &self->location))
         return rc;
     return jobq__error_set(JOBQ_EPROTO,
                            "cannot find schedule \"%.*s\": its index entry " JOBQ__IS_UNREADABLE
                            "; upgrade, or remove the schedule",
-                           (int)c->name.n, (const char *)c->name.p);
+                           (int)self->name.n, (const char *)self->name.p);
 }
 
-/* Returns 0 if the location is still the one in `c`, LOCATION_CHANGED or an error code. */
-static int check_location(const change *c)
+/* Returns 0 if the location is still the one in `self`, LOCATION_CHANGED or an error code. */
+static int check_location(const change *self)
 {
     jobq_slice entry;
-    const int rc = read_key(c, JOBQ__INDEX_QUEUE, JOBQ__KEY_SCHEDULE_LOCATION, &entry);
+    const int rc = read_key(self, JOBQ__INDEX_QUEUE, JOBQ__KEY_SCHEDULE_LOCATION, &entry);
 
-    return rc < 0 || jobq__slice_equal(entry, c->entry) ? rc : LOCATION_CHANGED;
+    if (rc < 0)
+        return rc;
+    return jobq__slice_equal(entry, self->entry) ? 0 : LOCATION_CHANGED;
 }
 
 static void run_step_in_txn(jobq__txn *txn, void *user_data)
 {
-    change *c = user_data;
-    const int rc = check_location(c);
+    change *self = user_data;
+    const int rc = check_location(self);
 
     jobq__txn_fail(txn, rc);
-    c->is_outdated = rc == LOCATION_CHANGED;
+    self->is_outdated = rc == LOCATION_CHANGED;
     if (rc == 0)
-        c->step(txn, c);
+        self->step(txn, self);
 }
 
 /* Runs `step` in a transaction on `queue`, unless the location has changed. It may still change
  * before the commit, but whoever acts on that takes the same claim, which makes this commit fail.
  * Returns like check_location. */
-static int run_step(change *c, jobq_slice queue, void (*step)(jobq__txn *txn, change *c))
+static int run_step(change *self, jobq_slice queue, void (*step)(jobq__txn *txn, change *self))
 {
     int rc;
 
-    c->step = step;
-    rc = jobq__txn_run(c->store, queue, run_step_in_txn, c);
-    return rc == 0 && c->is_outdated ? LOCATION_CHANGED : rc;
+    self->step = step;
+    rc = jobq__txn_run(self->store, queue, run_step_in_txn, self);
+    return rc == 0 && self->is_outdated ? LOCATION_CHANGED : rc;
 }
 
-static void put_location(jobq__txn *txn, change *c)
+static void put_location(jobq__txn *txn, change *self)
 {
-    jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_LOCATION, c->name), c->new_entry);
+    jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_LOCATION, self->name),
+                  self->new_entry);
 }
 
 /* Copies what was encoded to the call's memory, and frees the buffer. */
-static int keep_encoded(change *c, jobq__buf *encoded, jobq_slice *copy_out)
+static int keep_encoded(change *self, jobq__buf *encoded, jobq_slice *copy_out)
 {
-    *copy_out =
-        encoded->failed ? jobq__slice(NULL, 0) : jobq_batch_copy(c->memory, encoded->p, encoded->n);
+    *copy_out = encoded->failed ? jobq__slice(NULL, 0)
+                                : jobq_batch_copy(self->memory, encoded->p, encoded->n);
     jobq__buf_free(encoded);
     return copy_out->p ? 0 : jobq__error_nomem();
 }
 
 /* Replaces the location that was read. One without queues is deleted. Returns like run_step. */
-static int replace_location(change *c, schedule_location location)
+static int replace_location(change *self, schedule_location location)
 {
     jobq__buf encoded = {0};
     int rc = 0;
 
-    c->new_entry = jobq__slice(NULL, 0);
+    self->new_entry = jobq__slice(NULL, 0);
     if (location.queue.p || location.old_queue.p) {
         encode_location(&encoded, location);
-        rc = keep_encoded(c, &encoded, &c->new_entry);
+        rc = keep_encoded(self, &encoded, &self->new_entry);
     }
-    rc = rc ? rc : run_step(c, JOBQ__INDEX_QUEUE, put_location);
+
+    if (rc == 0)
+        rc = run_step(self, JOBQ__INDEX_QUEUE, put_location);
     if (rc == 0) {
-        c->entry = c->new_entry;
-        c->location = location;
+        self->entry = self->new_entry;
+        self->location = location;
     }
     return rc;
 }
@@ -209,21 +225,22 @@ static void put_with_timer(jobq__txn *txn, jobq__schedule *schedule, int64_t old
         jobq__timer_set(txn, jobq__schedule_timer(schedule->name, schedule->next_ms));
 }
 
-static void set_paused(jobq__txn *txn, change *c)
+static void set_paused(jobq__txn *txn, change *self)
 {
     jobq__schedule schedule;
     int64_t old_next_ms;
 
-    if (!jobq__schedule_get(txn, c->name, &schedule)) {
+    if (!jobq__schedule_get(txn, self->name, &schedule)) {
         if (!txn->error)
-            jobq__txn_fail(txn, fail_not_found(c->name));
+            jobq__txn_fail(txn, fail_not_found(self->name));
         return;
     }
-    if (schedule.is_paused == c->paused)
+
+    if (schedule.is_paused == self->paused)
         return;
     old_next_ms = schedule.next_ms;
-    schedule.is_paused = c->paused;
-    if (!c->paused && schedule.next_ms <= txn->now_ms)
+    schedule.is_paused = self->paused;
+    if (!self->paused && schedule.next_ms <= txn->now_ms)
         restart_timing(txn, &schedule);
     put_with_timer(txn, &schedule, old_next_ms);
 }
@@ -248,16 +265,17 @@ static bool has_same_definition(const jobq__schedule *a, const jobq__schedule *b
 }
 
 /* The state comes from the schedule in this queue, or else from the one in the old queue. */
-static void put_definition(jobq__txn *txn, const change *c, jobq__schedule schedule)
+static void put_definition(jobq__txn *txn, const change *self, jobq__schedule schedule)
 {
     jobq__schedule old = {0};
-    int existed = jobq__schedule_get(txn, c->name, &old);
+    int existed = jobq__schedule_get(txn, self->name, &old);
 
     if (!existed && !txn->error)
-        existed = read_schedule(c, c->location.old_queue, &old);
+        existed = read_schedule(self, self->location.old_queue, &old);
     jobq__txn_fail(txn, existed);
     if (txn->error)
         return;
+
     schedule.is_paused = old.is_paused;
     schedule.next_ms = old.next_ms;
     schedule.last_ms = old.last_ms;
@@ -267,153 +285,164 @@ static void put_definition(jobq__txn *txn, const change *c, jobq__schedule sched
     put_with_timer(txn, &schedule, old.next_ms);
 }
 
-static void put_wanted(jobq__txn *txn, change *c)
+static void put_wanted(jobq__txn *txn, change *self)
 {
-    put_definition(txn, c, *c->wanted);
+    put_definition(txn, self, *self->wanted);
 }
 
-static void put_moved(jobq__txn *txn, change *c)
+static void put_moved(jobq__txn *txn, change *self)
 {
     jobq__schedule schedule;
 
-    if (jobq__schedule_decode(c->location.definition, &schedule))
-        put_definition(txn, c, schedule);
+    if (jobq__schedule_decode(self->location.definition, &schedule))
+        put_definition(txn, self, schedule);
     else
-        jobq__txn_fail(txn, jobq__schedule_fail_unreadable(c->name));
+        jobq__txn_fail(txn, jobq__schedule_fail_unreadable(self->name));
 }
 
-static void stop_ticks(jobq__txn *txn, change *c)
+static void stop_ticks(jobq__txn *txn, change *self)
 {
     jobq__schedule schedule;
 
-    if (!jobq__schedule_get(txn, c->name, &schedule))
+    if (!jobq__schedule_get(txn, self->name, &schedule))
         return;
     schedule.held = JOBQ__HELD_MOVING;
     jobq__schedule_put(txn, &schedule);
 }
 
-static void delete_schedule(jobq__txn *txn, change *c)
+static void delete_schedule(jobq__txn *txn, change *self)
 {
     jobq_kv_range all = jobq__schedule_range(txn, /* limit */ 2);
     jobq__schedule schedule;
 
     if (jobq__txn_next_page(txn, &all) && all.count == 1 && !all.more &&
-        jobq__schedule_record(txn, c->name).p) /* this is the queue's last schedule */
+        jobq__schedule_record(txn, self->name).p) /* this is the queue's last schedule */
         jobq__txn_delete(txn, jobq__schedule_clock_key(txn));
-    if (jobq__schedule_decode(jobq__schedule_record(txn, c->name), &schedule))
-        jobq__timer_cancel(txn, jobq__schedule_timer(c->name, schedule.next_ms));
-    jobq__txn_delete(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, c->name));
+    if (jobq__schedule_decode(jobq__schedule_record(txn, self->name), &schedule))
+        jobq__timer_cancel(txn, jobq__schedule_timer(self->name, schedule.next_ms));
+    jobq__txn_delete(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, self->name));
 }
 
 /* ---- moving ---------------------------------------------------------------------------------- */
 
 /* Completes the move or removal that the location describes. Any process may do so, because each
  * step can be repeated. Returns LOCATION_CHANGED if another process was faster. */
-static int finish_move(change *c)
+static int finish_move(change *self)
 {
-    const schedule_location move = c->location;
+    const schedule_location move = self->location;
     int rc = 0;
 
     if (move.queue.p) {
-        rc = run_step(c, move.old_queue, stop_ticks);
-        rc = rc ? rc : run_step(c, move.queue, put_moved);
+        rc = run_step(self, move.old_queue, stop_ticks);
+        if (rc == 0)
+            rc = run_step(self, move.queue, put_moved);
     }
-    rc = rc ? rc : run_step(c, move.old_queue, delete_schedule);
-    return rc ? rc : replace_location(c, (schedule_location){.queue = move.queue});
+    if (rc == 0)
+        rc = run_step(self, move.old_queue, delete_schedule);
+    return rc ? rc : replace_location(self, (schedule_location){.queue = move.queue});
 }
 
-/* Moves the schedule to the queue of c->wanted, or removes it if that is NULL. Returns 1, 0 if the
- * old queue did not have the schedule, LOCATION_CHANGED or an error code. */
-static int leave_queue(change *c)
+/* Moves the schedule to the queue of self->wanted, or removes it if that is NULL. Sets whether the
+ * old queue had the schedule. Returns 0, LOCATION_CHANGED or an error code. */
+static int leave_queue(change *self, bool *existed_out)
 {
-    schedule_location move = {.old_queue = c->location.queue, .nonce = (int64_t)jobq__rng_u64()};
+    schedule_location move = {.old_queue = self->location.queue, .nonce = (int64_t)jobq__rng_u64()};
     jobq__buf encoded = {0};
     jobq_slice record;
-    int rc = read_key(c, move.old_queue, JOBQ__KEY_SCHEDULE, &record);
-    const int existed = record.p != NULL;
+    int rc = read_key(self, move.old_queue, JOBQ__KEY_SCHEDULE, &record);
 
-    if (rc == 0 && c->wanted) {
+    *existed_out = record.p != NULL;
+    if (rc == 0 && self->wanted) {
         /* An unreadable schedule can be removed, but not moved. */
-        if (existed && !jobq__schedule_decode(record, &c->found))
-            return jobq__schedule_fail_unreadable(c->name);
-        move.queue = c->wanted->job.queue;
-        jobq__schedule_encode(&encoded, c->wanted);
-        rc = keep_encoded(c, &encoded, &move.definition);
+        if (record.p && !jobq__schedule_decode(record, &self->found))
+            return jobq__schedule_fail_unreadable(self->name);
+        move.queue = self->wanted->job.queue;
+        jobq__schedule_encode(&encoded, self->wanted);
+        rc = keep_encoded(self, &encoded, &move.definition);
     }
-    if (rc < 0 || (rc = replace_location(c, move)) != 0)
+
+    if (rc == 0)
+        rc = replace_location(self, move);
+    if (rc != 0)
         return rc;
-    rc = finish_move(c);
-    return rc < 0 ? rc : existed;
+    rc = finish_move(self);
+    return rc == LOCATION_CHANGED ? 0 : rc; /* another process has finished the move */
 }
 
 /* ---- operations ------------------------------------------------------------------------------ */
 
 /* Calls `attempt` with the current location, and again while it returns LOCATION_CHANGED. An
  * attempt to write first completes a move that is in progress or was interrupted. */
-static int run_attempts(change *c, int (*attempt)(change *c), bool writes)
+static int run_attempts(change *self, int (*attempt)(change *self), bool writes)
 {
     for (int i = 0; i < MAX_ATTEMPTS; i++) {
-        int rc = read_location(c);
+        int rc = read_location(self);
 
-        if (rc == 0 && writes && c->location.old_queue.p)
-            rc = finish_move(c);
-        rc = rc ? rc : attempt(c);
+        if (rc == 0 && writes && self->location.old_queue.p)
+            rc = finish_move(self);
+        if (rc == 0)
+            rc = attempt(self);
         if (rc != LOCATION_CHANGED)
             return rc;
     }
     return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, NULL, 0,
                                   "cannot access schedule \"%.*s\": other processes keep moving it "
                                   "between queues",
-                                  (int)c->name.n, (const char *)c->name.p);
+                                  (int)self->name.n, (const char *)self->name.p);
 }
 
-static int run_change(change c, int (*attempt)(change *c))
+static int run_change(change self, int (*attempt)(change *self))
 {
     jobq_batch memory = {0};
     int rc;
 
-    c.memory = &memory;
-    rc = run_attempts(&c, attempt, /* writes */ true);
+    self.memory = &memory;
+    rc = run_attempts(&self, attempt, /* writes */ true);
     jobq__batch_free(&memory);
     return rc;
 }
 
-static int try_find(change *c)
+static int try_find(change *self)
 {
     /* The old queue is read first, because it loses the schedule after the new one has got it. */
-    int rc = read_schedule(c, c->location.old_queue, &c->found);
+    int found = read_schedule(self, self->location.old_queue, &self->found);
+    int rc;
 
-    rc = rc ? rc : read_schedule(c, c->location.queue, &c->found);
-    if (rc != 0)
-        return rc < 0 ? rc : 0;
-    rc = check_location(c);
-    return rc ? rc : fail_not_found(c->name);
+    if (found == 0)
+        found = read_schedule(self, self->location.queue, &self->found);
+    if (found != 0)
+        return found < 0 ? found : 0;
+    rc = check_location(self);
+    return rc ? rc : fail_not_found(self->name);
 }
 
 int jobq__schedule_find(jobq__store *store, jobq_slice name, jobq_batch *memory,
                         jobq__schedule *schedule_out)
 {
-    change c = {.store = store, .name = name, .memory = memory};
-    const int rc = run_attempts(&c, try_find, /* writes */ false);
+    change self = {.store = store, .name = name, .memory = memory};
+    const int rc = run_attempts(&self, try_find, /* writes */ false);
 
     if (rc == 0)
-        *schedule_out = c.found;
+        *schedule_out = self.found;
     return rc;
 }
 
-static int try_remove(change *c)
+static int try_remove(change *self)
 {
-    const int rc = c->location.queue.p ? leave_queue(c) : 0;
+    bool existed = false;
+    const int rc = self->location.queue.p ? leave_queue(self, &existed) : 0;
 
-    return rc == 0 ? fail_not_found(c->name) : rc == 1 ? 0 : rc;
+    if (rc != 0)
+        return rc;
+    return existed ? 0 : fail_not_found(self->name);
 }
 
 /* Replaces an unreadable location by searching the queues. `txn` has the index's claim. */
 static void find_location(jobq__txn *txn, void *name)
 {
-    const change c = {
+    const change self = {
         .store = txn->store, .name = *(const jobq_slice *)name, .memory = &txn->batch};
-    const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_LOCATION, c.name);
+    const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_LOCATION, self.name);
     jobq_batch queues = {0};
     jobq_slice schedule = {0};
     schedule_location location;
@@ -422,10 +451,11 @@ static void find_location(jobq__txn *txn, void *name)
         return;
     jobq__txn_delete(txn, key);
     jobq__txn_fail(txn, jobq__index_queues(txn->store, JOBQ__KEY_SCHEDULE, &queues));
-    for (const jobq_record *q = queues.first; q && !schedule.p && !txn->error; q = q->next) {
-        jobq__txn_fail(txn, read_key(&c, q->queue, JOBQ__KEY_SCHEDULE, &schedule));
+    for (const jobq_record *listed = queues.first; listed && !schedule.p && !txn->error;
+         listed = listed->next) {
+        jobq__txn_fail(txn, read_key(&self, listed->queue, JOBQ__KEY_SCHEDULE, &schedule));
         if (schedule.p) {
-            encode_location(jobq__txn_encoder(txn), (schedule_location){.queue = q->queue});
+            encode_location(jobq__txn_encoder(txn), (schedule_location){.queue = listed->queue});
             jobq__txn_put(txn, key, jobq__txn_encoded(txn));
         }
     }
@@ -434,19 +464,19 @@ static void find_location(jobq__txn *txn, void *name)
 
 int jobq__schedule_remove(jobq__store *store, jobq_slice name)
 {
-    const change c = {.store = store, .name = name};
-    int rc = run_change(c, try_remove);
+    const change self = {.store = store, .name = name};
+    int rc = run_change(self, try_remove);
 
     if (rc != JOBQ_EPROTO)
         return rc;
     rc = jobq__txn_run(store, JOBQ__INDEX_QUEUE, find_location, &name);
-    return rc < 0 ? rc : run_change(c, try_remove);
+    return rc < 0 ? rc : run_change(self, try_remove);
 }
 
-static int try_set_paused(change *c)
+static int try_set_paused(change *self)
 {
-    return c->location.queue.p ? run_step(c, c->location.queue, set_paused)
-                               : fail_not_found(c->name);
+    return self->location.queue.p ? run_step(self, self->location.queue, set_paused)
+                                  : fail_not_found(self->name);
 }
 
 int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused)
@@ -454,41 +484,46 @@ int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused)
     return run_change((change){.store = store, .name = name, .paused = paused}, try_set_paused);
 }
 
-/* Creates or updates the schedule in c->location.queue, without moving it to another queue. */
-static int store_in_place(change *c)
+/* Creates or updates the schedule in self->location.queue, without moving it to another queue. */
+static int store_in_place(change *self)
 {
-    const int existed = read_schedule(c, c->location.queue, &c->found);
-    const bool is_unchanged = existed > 0 && has_same_definition(c->wanted, &c->found);
+    const int existed = read_schedule(self, self->location.queue, &self->found);
+    const bool is_unchanged = existed > 0 && has_same_definition(self->wanted, &self->found);
     int rc = existed < 0 ? existed : 0;
 
     /* A tick that has been waiting for this worker is retried now, because the worker may exit
      * before the next regular retry. A schedule is still moving only if a failover has lost the
      * location of the move. */
-    if (rc == 0 && (!is_unchanged || c->found.held == JOBQ__HELD_NOT_DECLARED ||
-                    c->found.held == JOBQ__HELD_MOVING))
-        rc = run_step(c, c->location.queue, put_wanted);
+    if (rc == 0 && (!is_unchanged || self->found.held == JOBQ__HELD_NOT_DECLARED ||
+                    self->found.held == JOBQ__HELD_MOVING))
+        rc = run_step(self, self->location.queue, put_wanted);
     if (rc != 0)
         return rc;
-    return is_unchanged ? JOBQ_SCHEDULE_UNCHANGED
-           : existed    ? JOBQ_SCHEDULE_UPDATED
-                        : JOBQ_SCHEDULE_CREATED;
+    if (is_unchanged)
+        return JOBQ_SCHEDULE_UNCHANGED;
+    return existed ? JOBQ_SCHEDULE_UPDATED : JOBQ_SCHEDULE_CREATED;
 }
 
-static int try_store(change *c)
+static int try_store(change *self)
 {
-    const jobq_slice queue = c->wanted->job.queue;
+    const jobq_slice queue = self->wanted->job.queue;
+    bool existed;
     int rc;
 
-    if (jobq__slice_equal(c->location.queue, queue))
-        return store_in_place(c);
-    if ((rc = jobq__index_add_queue(c->store, JOBQ__KEY_SCHEDULE, queue)) < 0)
+    if (jobq__slice_equal(self->location.queue, queue))
+        return store_in_place(self);
+    rc = jobq__index_add_queue(self->store, JOBQ__KEY_SCHEDULE, queue);
+    if (rc < 0)
         return rc;
-    if (!c->location.queue.p) {
-        rc = replace_location(c, (schedule_location){.queue = queue});
-        return rc ? rc : store_in_place(c);
+    if (!self->location.queue.p) {
+        rc = replace_location(self, (schedule_location){.queue = queue});
+        return rc ? rc : store_in_place(self);
     }
-    rc = leave_queue(c);
-    return rc == 0 ? JOBQ_SCHEDULE_CREATED : rc == 1 ? JOBQ_SCHEDULE_UPDATED : rc;
+
+    rc = leave_queue(self, &existed);
+    if (rc != 0)
+        return rc;
+    return existed ? JOBQ_SCHEDULE_UPDATED : JOBQ_SCHEDULE_CREATED;
 }
 
 int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted)
@@ -496,31 +531,42 @@ int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted)
     return run_change((change){.store = store, .name = wanted->name, .wanted = wanted}, try_store);
 }
 
-/* Returns 1 if a live worker declares the definition in c->found, 0 or an error code. */
-static int has_declaring_worker(change *c)
+/* Returns 1 if a live worker declares the definition in self->found, 0 or an error code. */
+static int has_declaring_worker(change *self)
 {
     jobq__buf line = {0};
     jobq_batch workers = {0};
     jobq_slice declaration;
     int rc;
 
-    jobq__schedule_add_declaration(&line, &c->found);
-    rc = keep_encoded(c, &line, &declaration);
-    rc = rc ? rc : jobq__store_workers(c->store, &workers);
-    rc = rc ? rc : jobq__declaration_is_listed(declaration, workers.first_worker);
+    jobq__schedule_add_declaration(&line, &self->found);
+    rc = keep_encoded(self, &line, &declaration);
+    if (rc == 0)
+        rc = jobq__store_workers(self->store, &workers);
+    if (rc == 0)
+        rc = jobq__declaration_is_listed(declaration, workers.first_worker);
     jobq__batch_free(&workers);
     return rc;
 }
 
 /* The workers are read after the schedule, because a worker registers before it stores one. */
-static int try_restore(change *c)
+static int try_restore(change *self)
 {
-    int rc = read_schedule(c, c->location.queue, &c->found);
+    const int exists = read_schedule(self, self->location.queue, &self->found);
+    int is_declared;
 
-    if (rc > 0 && (!has_same_definition(c->wanted, &c->found) ||
-                   !jobq__slice_equal(c->wanted->job.queue, c->found.job.queue)))
-        rc = has_declaring_worker(c);
-    return rc == 0 ? try_store(c) : rc < 0 ? rc : JOBQ_SCHEDULE_UNCHANGED;
+    if (exists < 0)
+        return exists;
+    if (!exists)
+        return try_store(self);
+    if (has_same_definition(self->wanted, &self->found) &&
+        jobq__slice_equal(self->wanted->job.queue, self->found.job.queue))
+        return JOBQ_SCHEDULE_UNCHANGED;
+
+    is_declared = has_declaring_worker(self);
+    if (is_declared < 0)
+        return is_declared;
+    return is_declared ? JOBQ_SCHEDULE_UNCHANGED : try_store(self);
 }
 
 int jobq__schedule_restore(jobq__store *store, const jobq__schedule *wanted)

@@ -83,6 +83,7 @@ static uint64_t read_range(jobq__scanner *in, int field)
         else if (in->p == in->end || *in->p != '/') /* "A/STEP" continues to the maximum */
             to = from;
     }
+
     if (jobq__scan_accept(in, "/"))
         step = (int)jobq__scan_number(in, 1, 2);
     if (field == WEEKDAY && to == SUNDAY && from > to) /* as in "fri-sun" */
@@ -209,6 +210,7 @@ int jobq__cron_parse(jobq_slice expression, jobq__cron *cron_out)
                 length, text, fields[i].label, (int)(words[i].end - words[i].p), words[i].p,
                 fields[i].allowed, fields[i].max - fields[i].min + 1);
     }
+
     cron = (jobq__cron){.minutes = sets[MINUTE],
                         .hours = sets[HOUR],
                         .days = sets[DAY],

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes a job for each tick (due time) of a schedule. The same commit stores the next tick, so no
- * tick is pushed twice, however many workers run rounds.
+ * Pushes a job for each tick (due time) of a schedule. Every schedule has a timer for its next
+ * tick, and each round of the coordinator (coordinator/round.h) passes the due timers to
+ * jobq__schedules_tick. The commit that pushes the job also stores the next tick, so no tick is
+ * pushed twice, however many workers there are.
  *
- * A tick that cannot be pushed now is "held": the schedule keeps it as its next tick, and a new
- * timer tries again. The option `missed` then decides about the ticks that have piled up.
+ * A tick that cannot be pushed now, for example because the queue is paused or full, is "held": the
+ * schedule keeps it as its next tick, and a new timer tries again. The option `missed` then decides
+ * about the ticks that have piled up.
  */
 #include "orchestration/schedules/fire.h"
 
@@ -27,10 +30,11 @@ enum {
 struct jobq__tick_result {
     const struct jobq__tick_result *next;
     jobq_slice name;
-    int64_t missed, skipped;       /* in this round, and the schedule's total */
+    int64_t missed;                /* the ticks that this round has skipped */
+    int64_t skipped;               /* the schedule's total of skipped ticks */
     size_t first_push, push_count; /* in the commit's pushes */
-    int64_t previous_ms, first_ms; /* last_ms before the round, and the tick of the first push */
-    int64_t last_ms;
+    int64_t previous_ms;           /* the last tick that was pushed before this round */
+    int64_t first_ms, last_ms;     /* the first and last tick that this round has pushed */
 };
 
 /* What the round has read about the queue and the workers. Each part is read when first needed. */
@@ -56,12 +60,14 @@ static void read_queue(tick_state *state)
     if (state->knows_queue || txn->error)
         return;
     rc = jobq__store_control(txn->store, &control);
-    rc = rc ? rc : jobq__store_capacity(txn->store, &capacity);
+    if (rc == 0)
+        rc = jobq__store_capacity(txn->store, &capacity);
     if (rc == 0 && capacity.capacity > 0)
         rc = jobq__store_counts(txn->store, txn->queue, &counts);
     jobq__txn_fail(txn, rc);
     if (rc < 0)
         return;
+
     state->knows_queue = true;
     state->is_queue_paused = jobq__pause_is_active(
         jobq__pause_until(control.pauses, txn->queue, /* ignore_global */ false), control.now_ms);
@@ -69,6 +75,7 @@ static void read_queue(tick_state *state)
                            counts.delayed - counts.blocked - counts.reserved - counts.dead;
 }
 
+/* A schedule that was declared in a worker's code runs only while such a worker is alive. */
 static bool has_declaring_worker(tick_state *state, const jobq__schedule *schedule)
 {
     jobq__txn *txn = state->txn;
@@ -120,6 +127,7 @@ static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jo
         tick_ms = jobq__timing_next(timing, tick_ms);
     if (!result)
         return;
+
     *result = (jobq__tick_result){.next = state->results,
                                   .name = schedule->name,
                                   .missed = jobq__timing_count(timing, schedule->next_ms, tick_ms),
@@ -136,6 +144,7 @@ static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jo
         schedule->last_ms = tick_ms;
         tick_ms = jobq__timing_next(timing, tick_ms);
     }
+
     schedule->skipped += result->missed;
     result->skipped = schedule->skipped;
     result->push_count = txn->commit.push_count - result->first_push;
@@ -164,6 +173,7 @@ static void run_schedule(tick_state *state, jobq__schedule *schedule)
     schedule->held = (uint8_t)reason_to_hold(state, schedule);
     if (schedule->held != JOBQ__HELD_NO || state->txn->error)
         return;
+
     rc = jobq__timing_load(&schedule->timing, &timing);
     if (rc == 0) {
         push_due_ticks(state, schedule, &timing);
@@ -191,6 +201,7 @@ static void handle_timer(tick_state *state, jobq__timer timer)
             postpone_unreadable(state, timer.subject);
         return;
     }
+
     /* The timer of a held tick becomes obsolete if the schedule is changed in the meantime. */
     if (schedule.is_paused || schedule.held == JOBQ__HELD_MOVING || schedule.next_ms > txn->now_ms)
         return;
@@ -224,6 +235,8 @@ static void correct_schedule(jobq__txn *txn, jobq_slice key)
     jobq__timer_set(txn, jobq__schedule_timer(schedule.name, schedule.next_ms));
 }
 
+/* If the store's clock has stepped back, the next ticks may be far in the future. This corrects all
+ * schedules of the queue, one page per round. */
 static void check_clock(jobq__txn *txn)
 {
     const jobq__schedule_clock clock = jobq__schedule_clock_get(txn);
@@ -235,7 +248,8 @@ static void check_clock(jobq__txn *txn)
     if (!has_stepped_back && !clock.cursor.p)
         return;
     page = jobq__schedule_range(txn, CHECKS_PER_ROUND);
-    page.from = has_stepped_back ? page.from : clock.cursor;
+    if (!has_stepped_back)
+        page.from = clock.cursor;
     if (!jobq__txn_next_page(txn, &page))
         page.count = 0;
     for (size_t i = 0; i < page.count; i++)
@@ -244,6 +258,7 @@ static void check_clock(jobq__txn *txn)
         cursor = page.items[done].key; /* checking it again is harmless */
         correct_schedule(txn, cursor);
     }
+
     if (done < page.count || page.more)
         jobq__txn_wake_by(txn, txn->now_ms);
     else
@@ -253,8 +268,9 @@ static void check_clock(jobq__txn *txn)
 
 /* ---- skipped runs ---------------------------------------------------------------------------- */
 
-/* Only the commit's result shows that a unique key was in use. The process that made the commit
- * then appends this message to the journal, which needs no claim, and the next round counts it. */
+/* A tick is also skipped if an unfinished job has its unique key, but only the commit's result
+ * shows that. This function then leaves a message in the queue's journal (event log), from which
+ * the next round corrects the schedule's counters. */
 static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, int64_t conflicts)
 {
     jobq__buf *out = jobq__txn_encoder(txn);
@@ -269,6 +285,7 @@ static void append_conflicts(jobq__txn *txn, const jobq__tick_result *result, in
     jobq__txn_append(txn, jobq__txn_sealed(txn));
 }
 
+/* Applies a message from append_conflicts to its schedule. Ignores other entries. */
 static void count_conflicts(jobq__txn *txn, const jobq_journal_entry *entry)
 {
     jobq__decoder in = jobq__decoder_of(entry->data);
@@ -331,6 +348,7 @@ bool jobq__schedules_report(const jobq__txn *txn, const jobq__tick_result *resul
         if (listener && conflicts + result->missed > 0)
             report_skips(result, conflicts, listener, user_data);
     }
+
     messages.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
     has_appended = messages.commit.message_count > 0 && jobq__txn_commit(&messages) == 0;
     if (messages.error)

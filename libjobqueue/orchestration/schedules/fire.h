@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The part of the coordinator's round that pushes the jobs of schedules.
+ * Pushes the jobs of the schedules that are due. Each round of the coordinator
+ * (coordinator/round.h) calls these three functions in order.
  */
 #ifndef JOBQ_ORCHESTRATION_SCHEDULES_FIRE_H
 #define JOBQ_ORCHESTRATION_SCHEDULES_FIRE_H
@@ -9,7 +10,7 @@
 
 enum { JOBQ__CLOCK_STEP_MS = 1000 }; /* smaller steps back of the store's clock are ignored */
 
-/* Adds what every round needs to the read that takes the claim. */
+/* Adds what every round needs to the read that locks the queue. */
 void jobq__schedules_prefetch(jobq__txn *txn);
 /* What a round did for its schedules; a list that the round's transaction owns. */
 typedef struct jobq__tick_result jobq__tick_result;

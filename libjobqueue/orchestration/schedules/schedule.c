@@ -45,17 +45,22 @@ void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule)
     jobq__record_seal(out, start);
 }
 
+static bool is_valid_time(int64_t ms)
+{
+    return ms >= 0 && ms <= JOBQ__NEVER_MS;
+}
+
 static bool is_valid(const jobq__schedule *schedule)
 {
     const int64_t every_ms = schedule->timing.every_ms;
+    const bool has_valid_interval =
+        schedule->timing.cron.p ? every_ms == 0 : every_ms > 0 && every_ms <= JOBQ__TEN_YEARS_MS;
+    const bool has_valid_enums = schedule->missed <= JOBQ__MISSED_ALL &&
+                                 schedule->overlap <= JOBQ__OVERLAP_SKIP &&
+                                 schedule->held < JOBQ__HELD_UNREADABLE;
 
-    return schedule->name.p && schedule->job.name.p &&
-           (schedule->timing.cron.p ? every_ms == 0
-                                    : every_ms > 0 && every_ms <= JOBQ__TEN_YEARS_MS) &&
-           schedule->missed <= JOBQ__MISSED_ALL && schedule->overlap <= JOBQ__OVERLAP_SKIP &&
-           schedule->held < JOBQ__HELD_UNREADABLE && schedule->last_ms >= 0 &&
-           schedule->last_ms <= JOBQ__NEVER_MS && schedule->next_ms >= 0 &&
-           schedule->next_ms <= JOBQ__NEVER_MS;
+    return schedule->name.p && schedule->job.name.p && has_valid_interval && has_valid_enums &&
+           is_valid_time(schedule->last_ms) && is_valid_time(schedule->next_ms);
 }
 
 bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out)
@@ -147,7 +152,7 @@ jobq__schedule_clock jobq__schedule_clock_get(jobq__txn *txn)
     jobq__schedule_clock clock = {.latest_ms = jobq__decode_int(&in)};
 
     clock.cursor = jobq__decode_cursor(&in, JOBQ__KEY_SCHEDULE);
-    /* Assuming a step is always safe, and makes the next round replace the record. */
+    /* Assuming that the clock has stepped back is always safe, and gets the record replaced. */
     if (jobq__record_close(&in) == JOBQ__RECORD_UNREADABLE)
         return (jobq__schedule_clock){.latest_ms = JOBQ__NEVER_MS};
     return clock;

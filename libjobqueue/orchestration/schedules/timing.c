@@ -18,7 +18,8 @@ int jobq__timing_load(const jobq__timing_spec *spec, jobq__timing *timing_out)
 
     if (spec->cron.p) {
         rc = jobq__cron_parse(spec->cron, &timing.cron);
-        rc = rc ? rc : jobq__zone_load(spec->timezone, &timing.zone);
+        if (rc == 0)
+            rc = jobq__zone_load(spec->timezone, &timing.zone);
     }
     if (rc == 0)
         *timing_out = timing;

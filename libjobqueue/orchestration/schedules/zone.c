@@ -58,6 +58,7 @@ static bool read_block(jobq_slice *rest, size_t time_size, jobq__zone *zone)
         counts[i] = (uint32_t)jobq__read_int_be(header + COUNTS_OFFSET + 4 * i, 4);
     size = HEADER_SIZE + counts[TIME_COUNT] * (time_size + 1) + counts[TYPE_COUNT] * TYPE_SIZE +
            counts[CHAR_COUNT] + counts[STD_COUNT] + counts[UT_COUNT];
+
     /* The zones below "right/" count leap seconds, which the store's clock does not. */
     if (counts[LEAP_COUNT] > 0 || size > rest->n)
         return false;
@@ -138,6 +139,7 @@ int jobq__zone_load(jobq_slice name, jobq__zone *zone_out)
         *zone_out = (jobq__zone){0};
         return 0;
     }
+
     if (!is_zone_name(name))
         return jobq__error_invalid(
             "timezone", "invalid time zone \"%.*s\": expected an IANA name such as Europe/Berlin",
@@ -147,6 +149,7 @@ int jobq__zone_load(jobq_slice name, jobq__zone *zone_out)
     file = jobq__alloc(MAX_FILE_SIZE);
     if (!file)
         return jobq__error_nomem();
+
     n = read_zone_file(path, file);
     if (n >= 0 && jobq__zone_parse(jobq__slice(file, (size_t)n), zone_out)) {
         zone_out->file = file;
@@ -181,10 +184,12 @@ jobq__zone_period jobq__zone_period_at(const jobq__zone *zone, int64_t at)
         else
             limit = middle;
     }
+
     if (passed > 0) {
         period.start = transition_time(zone, passed - 1);
         period.offset = type_offset(zone, zone->type_indexes[passed - 1]);
     }
+
     if (passed < zone->transition_count)
         period.end = transition_time(zone, passed);
     if (passed < zone->transition_count || !zone->has_rule)

@@ -88,6 +88,7 @@ bool jobq__zone_rule_parse(jobq_slice text, jobq__zone_rule *rule_out)
         rule.dst_start = read_change(&in);
         rule.dst_end = read_change(&in);
     }
+
     if (in.failed || in.p != in.end)
         return false;
     *rule_out = rule;

@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Delivers signals to jobs.
+ * Delivers a signal: a named value, such as an approval, for which a job's handler can wait.
+ *
+ * The sender reads the job's attachments (key-value pairs that are stored with the job), and adds
+ * these keys atomically, on the condition that none of them exists:
+ *
+ * - the signal, under its name and the next number for that name;
+ * - an "arrival" key, numbered across all names, which wakes a job that waits for several names;
+ * - the sender's idempotency token, if it has one, so that a repeated call stores nothing.
+ *
+ * If a concurrent sender has taken one of the numbers, it starts again.
  */
 #include "orchestration/steps/deliver_signal.h"
 
@@ -23,6 +32,7 @@ int jobq__signal_read_job(jobq__store *store, const char *id, jobq_batch *batch,
     *out = (jobq_attachments){.id = jobq__slice_text(id), .read = true, .out = batch};
     if (jobq__check_id(id, out->id.n) < 0) /* no job can have an invalid id */
         return fail_not_found(id, "does not exist");
+
     rc = jobq__store_find(store, jobq__slice(NULL, 0), out->id, batch);
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         return rc;
@@ -30,7 +40,8 @@ int jobq__signal_read_job(jobq__store *store, const char *id, jobq_batch *batch,
         return fail_not_found(
             id, "does not exist; it may be done, or be a flow member that has not started");
     out->queue = batch->first->queue;
-    if ((rc = jobq__store_attachments(store, out)) < 0)
+    rc = jobq__store_attachments(store, out);
+    if (rc < 0)
         return rc;
     return out->result < 0 ? fail_not_found(id, "does not exist") : 0;
 }
@@ -54,6 +65,7 @@ static int number_signal(const jobq_attachments *stored, const char *name, size_
             bytes += stored->items[i].value.n;
         }
     }
+
     if (unused < JOBQ__UNUSED_SIGNALS_MAX && bytes <= JOBQ__STEPS_MAX_BYTES)
         return 0;
     return jobq__error_set_subject(JOBQ_ELIMIT, name, strlen(name),
@@ -80,15 +92,17 @@ static int try_delivery(jobq__store *store, const jobq_attachments *job, const c
                                       .position = jobq__signal_count(job->items, job->item_count),
                                       .started_at_ms = job->now_ms,
                                       .value = value};
+    enum { SIGNAL, ARRIVAL, TOKEN, WRITE_COUNT };
     jobq__step_key key, arrival_key, token_key;
-    jobq_kv writes[3] = {
-        [1] = {jobq__step_key_make(&arrival_key, JOBQ__KEY_ARRIVAL, "*", record.position),
-               jobq__slice_text("1")},
-        [2] = {jobq__step_key_make(&token_key, JOBQ__KEY_TOKEN, name, token), jobq__slice("", 0)}};
+    jobq_kv writes[WRITE_COUNT] = {
+        [ARRIVAL] = {jobq__step_key_make(&arrival_key, JOBQ__KEY_ARRIVAL, "*", record.position),
+                     jobq__slice_text("1")},
+        [TOKEN] = {jobq__step_key_make(&token_key, JOBQ__KEY_TOKEN, name, token),
+                   jobq__slice("", 0)}};
     jobq_attachments call = {.queue = job->queue,
                              .id = job->id,
                              .writes = writes,
-                             .write_count = token ? 3 : 2,
+                             .write_count = token ? WRITE_COUNT : WRITE_COUNT - 1,
                              .only_new = true,
                              .no_wait = no_wait,
                              .out = job->out};
@@ -96,13 +110,14 @@ static int try_delivery(jobq__store *store, const jobq_attachments *job, const c
     int64_t number = 0;
     int rc;
 
-    if (token && has_attachment(job, writes[2].key))
+    if (token && has_attachment(job, writes[TOKEN].key))
         return 0;
     jobq__step_record_encode(&encoded, &record);
     rc = encoded.failed ? jobq__error_nomem() : number_signal(job, name, encoded.n, &number);
-    writes[0] = (jobq_kv){jobq__step_key_make(&key, JOBQ__KEY_SIGNAL, name, number),
-                          jobq__slice(encoded.p, encoded.n)};
-    rc = rc < 0 ? rc : jobq__store_attachments(store, &call);
+    writes[SIGNAL] = (jobq_kv){jobq__step_key_make(&key, JOBQ__KEY_SIGNAL, name, number),
+                               jobq__slice(encoded.p, encoded.n)};
+    if (rc >= 0)
+        rc = jobq__store_attachments(store, &call);
     jobq__buf_free(&encoded);
     if (rc == 0 && call.result == JOBQ_ENOTFOUND)
         return fail_not_found(job->id.p, "is done or was deleted");
@@ -112,17 +127,21 @@ static int try_delivery(jobq__store *store, const jobq_attachments *job, const c
 int jobq__signal_deliver(jobq__store *store, const char *id, const char *name,
                          jobq_step_value value, int64_t token, bool no_wait)
 {
-    int rc, misses = 0; /* the job may move to another queue between two calls */
+    int rc, misses = 0;
 
     do {
         jobq_batch batch = {0};
         jobq_attachments job;
 
         rc = jobq__signal_read_job(store, id, &batch, &job);
-        rc = rc < 0 ? rc : try_delivery(store, &job, name, value, token, no_wait);
+        if (rc >= 0)
+            rc = try_delivery(store, &job, name, value, token, no_wait);
         if (rc == 0 && (batch.first->state == JOBQ_DEAD || batch.first->state == JOBQ_DONE))
             rc = JOBQ_SIGNAL_JOB_ENDED;
         jobq__batch_free(&batch);
-    } while (rc == JOBQ_EEXISTS || (rc == JOBQ_ENOTFOUND && misses++ == 0));
+        /* A missing job is looked up once more, because it may have moved to another queue. */
+        if (rc == JOBQ_ENOTFOUND)
+            misses++;
+    } while (rc == JOBQ_EEXISTS || (rc == JOBQ_ENOTFOUND && misses == 1));
     return rc;
 }

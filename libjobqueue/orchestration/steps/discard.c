@@ -1,6 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which attachments are deleted when the steps of a job run again (rules S16 and S20).
+ * Decides which stored steps of a retried job are discarded, so that they run again. A step is a
+ * named part of a handler whose outcome is stored among the job's attachments (key-value pairs that
+ * are stored with the job). It may have an "undo", a function that compensates it. There are two
+ * cases:
+ *
+ * - jobq__discard_undone_steps: the job was undone and then retried. The steps since its last
+ *   commit (the point before which nothing is undone) run again. Those that were undone get a new
+ *   idempotency key, or an external service would ignore the second call.
+ * - jobq__discard_for_retry: the user retries the job from a given step, or from the beginning.
+ *
+ * Both only compute a list of writes. A "fence" is the number of a job's delivery. A failure whose
+ * `failed_in_fence` precedes the retry is tried again instead of being replayed. record.h lists the
+ * keys, and rules S16 and S20 in doc/reference/behaviour.md specify the behaviour.
  */
 #include "orchestration/steps/discard.h"
 
@@ -27,31 +39,31 @@ static void add_deletion(const write_list *list, jobq_slice key)
     list->out->items[list->out->count++] = (jobq_kv){.key = key};
 }
 
-/* Adds a write of the step's attachment with this letter, and frees `value`. */
-static void add_write(write_list *list, char letter, const jobq__stored_step *step,
+/* Adds a write of the step's attachment with this key type, and frees `value`. */
+static void add_write(write_list *list, char key_type, const jobq__stored_step *step,
                       jobq__buf *value)
 {
     jobq_kv *write = &list->out->items[list->out->count++];
     jobq__step_key key;
 
-    jobq__step_key_make(&key, letter, step->name, step->occurrence);
+    jobq__step_key_make(&key, key_type, step->name, step->occurrence);
     write->key = jobq__arena_slice(list->arena, key.bytes, key.n);
     write->value = jobq__arena_slice(list->arena, value->p, value->n);
     list->is_out_of_memory |= value->failed || !write->key.p || !write->value.p;
     jobq__buf_free(value);
 }
 
-static void add_record(write_list *list, char letter, const jobq__stored_step *step)
+static void add_record(write_list *list, char key_type, const jobq__stored_step *step)
 {
     jobq__buf encoded = {0};
 
     jobq__step_record_encode(&encoded, &step->record);
-    add_write(list, letter, step, &encoded);
+    add_write(list, key_type, step, &encoded);
 }
 
 /* Gives an undone step a new idempotency key, and lets it have a pending undo again. */
-static void renew_key(write_list *list, const jobq__stored_step *step,
-                      const jobq__step_record *undo)
+static void renew_idempotency_key(write_list *list, const jobq__stored_step *step,
+                                  const jobq__step_record *undo)
 {
     jobq__buf generation = {0};
     jobq__step_key key;
@@ -65,23 +77,24 @@ static void renew_key(write_list *list, const jobq__stored_step *step,
     add_deletion(list, copy);
 }
 
-static bool read_other_record(const jobq__undos *undos, char letter, const jobq__stored_step *step,
-                              jobq__step_record *out)
+static bool read_other_record(const jobq__undos *undos, char key_type,
+                              const jobq__stored_step *step, jobq__step_record *out)
 {
-    const jobq_slice stored = jobq__step_attachment_find(undos->items, undos->item_count, letter,
+    const jobq_slice stored = jobq__step_attachment_find(undos->items, undos->item_count, key_type,
                                                          step->name, step->occurrence);
 
     return stored.p && jobq__step_record_decode(stored, out);
 }
 
-static char letter_of(jobq_kv item)
+static char key_type_of(jobq_kv item)
 {
     return *(const char *)item.key.p;
 }
 
 /* ---- beginning again ------------------------------------------------------------------------- */
 
-/* New child jobs would have new keys, so a call that nothing has undone continues its old ones. */
+/* Deletes the attachment if it is a step after the last commit. A step that has started child jobs
+ * and has no undo is kept instead, because new child jobs would repeat their effects. */
 static void prepare_to_run_again(write_list *list, jobq_kv item)
 {
     const jobq__undos *undos = list->undos;
@@ -95,7 +108,7 @@ static void prepare_to_run_again(write_list *list, jobq_kv item)
         step.record.failed_in_fence = undos->last_fence; /* reopens even a caught failure */
         if (jobq__step_has_failed(&step.record))
             add_record(list, JOBQ__KEY_STEP, &step);
-    } else if (letter_of(item) == JOBQ__KEY_STEP || letter_of(item) == JOBQ__KEY_DISCARDED) {
+    } else if (key_type_of(item) == JOBQ__KEY_STEP || key_type_of(item) == JOBQ__KEY_DISCARDED) {
         add_deletion(list, item.key);
     }
 }
@@ -103,7 +116,7 @@ static void prepare_to_run_again(write_list *list, jobq_kv item)
 int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
                                jobq__attachment_writes *out)
 {
-    write_list list = {undos, arena, out, false};
+    write_list list = {.undos = undos, .arena = arena, .out = out};
     jobq__stored_step undo;
 
     if (!allocate(&list))
@@ -113,23 +126,26 @@ int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
     for (size_t i = 0; i < undos->item_count; i++)
         if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_UNDO, &undo) &&
             undo.record.state == JOBQ_STEP_DONE)
-            renew_key(&list, &undo, &undo.record);
+            renew_idempotency_key(&list, &undo, &undo.record);
     add_deletion(&list, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY));
     return list.is_out_of_memory ? jobq__error_nomem() : 0;
 }
 
 /* ---- retries --------------------------------------------------------------------------------- */
 
-/* A step that was concurrent with `from` stays, and so does a signal, which nobody sends again. */
-static bool follows(const jobq__step_record *step, const jobq__step_record *from)
+/* Whether a retry from the step `from` must also repeat `step`. */
+static bool must_repeat(const jobq__step_record *step, const jobq__step_record *from)
 {
-    return step->started_at_ms >= from->ended_at_ms &&
-           (step->started_at_ms == from->started_at_ms
-                ? step->position > from->position
-                : step->started_at_ms > from->started_at_ms) &&
-           !(step->kind == JOBQ_STEP_KIND_WAIT && step->state == JOBQ_STEP_DONE);
+    if (step->kind == JOBQ_STEP_KIND_WAIT && step->state == JOBQ_STEP_DONE)
+        return false; /* nobody would send its signal again */
+    if (step->started_at_ms < from->ended_at_ms)
+        return false; /* it ran before `from`, or concurrently with it */
+    if (step->started_at_ms == from->started_at_ms)
+        return step->position > from->position;
+    return step->started_at_ms > from->started_at_ms;
 }
 
+/* Whether the step was undone because the handler caught its failure and continued. */
 static bool was_undone_alone(const jobq__undos *undos, const jobq__stored_step *step,
                              jobq__step_record *undo_out)
 {
@@ -137,24 +153,32 @@ static bool was_undone_alone(const jobq__undos *undos, const jobq__stored_step *
            undo_out->is_for_caught_failure && undo_out->state == JOBQ_STEP_DONE;
 }
 
-/* While undos are pending, a replay must be able to reach them even if the step does not succeed
- * again, so its record is kept under another key. */
+/* Whether an earlier retry has kept a copy of the step that got further than this record. */
+static bool has_better_copy(const jobq__undos *undos, const jobq__stored_step *step)
+{
+    jobq__step_record copy;
+
+    return read_other_record(undos, JOBQ__KEY_DISCARDED, step, &copy) &&
+           jobq__step_got_further(&copy, &step->record);
+}
+
+/* Deletes the record of a step. If the job has pending undos, a copy is kept under another key: to
+ * reach those undos, the handler must be able to replay this step even if it never succeeds
+ * again. */
 static int discard_step(write_list *list, const jobq__stored_step *step)
 {
-    jobq__step_record other;
+    jobq__step_record undo;
 
     if (step->record.kind == JOBQ_STEP_KIND_COMMIT)
         return 0;
-    if (step->record.flow_id && read_other_record(list->undos, JOBQ__KEY_UNDO, step, &other) &&
-        other.state != JOBQ_STEP_DONE)
+    if (step->record.flow_id && read_other_record(list->undos, JOBQ__KEY_UNDO, step, &undo) &&
+        undo.state != JOBQ_STEP_DONE)
         return jobq__error_set(JOBQ_EINVAL,
                                "step \"%s\" has not been undone, and would push new child jobs",
                                step->name);
-    if (was_undone_alone(list->undos, step, &other))
-        renew_key(list, step, &other);
-    if (list->undos->pending > 0 &&
-        !(read_other_record(list->undos, JOBQ__KEY_DISCARDED, step, &other) &&
-          jobq__step_got_further(&other, &step->record)))
+    if (was_undone_alone(list->undos, step, &undo))
+        renew_idempotency_key(list, step, &undo);
+    if (list->undos->pending > 0 && !has_better_copy(list->undos, step))
         add_record(list, JOBQ__KEY_DISCARDED, step);
     add_deletion(list, step->key);
     return 0;
@@ -176,27 +200,30 @@ static int repeat_step(write_list *list, jobq__stored_step step, int64_t fence)
 
 static bool belongs_to_undos(jobq_kv item)
 {
-    const char letter = letter_of(item);
+    const char key_type = key_type_of(item);
 
-    return letter == JOBQ__KEY_UNDO || letter == JOBQ__KEY_GENERATION ||
-           letter == JOBQ__KEY_DISCARDED || letter == *JOBQ__UNDO_REQUEST_KEY;
+    return key_type == JOBQ__KEY_UNDO || key_type == JOBQ__KEY_GENERATION ||
+           key_type == JOBQ__KEY_DISCARDED || key_type == *JOBQ__UNDO_REQUEST_KEY;
 }
 
 int jobq__discard_for_retry(const jobq__undos *undos, const jobq__stored_step *from, int64_t fence,
                             jobq__arena *arena, jobq__attachment_writes *out)
 {
-    write_list list = {undos, arena, out, false};
+    write_list list = {.undos = undos, .arena = arena, .out = out};
     jobq__stored_step step;
     int rc = allocate(&list) ? 0 : jobq__error_nomem();
 
     /* Nothing has caught this failure, so the later steps are those of other branches. */
     if (from && from->record.state != JOBQ_STEP_DONE && from->record.failed_in_fence)
         return rc;
+
     for (size_t i = 0; rc == 0 && i < undos->item_count; i++) {
-        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_STEP, &step))
-            rc = !from || follows(&step.record, &from->record) ? discard_step(&list, &step) : 0;
-        else if (!from && !belongs_to_undos(undos->items[i]))
+        if (jobq__stored_step_read(undos->items[i], JOBQ__KEY_STEP, &step)) {
+            if (!from || must_repeat(&step.record, &from->record))
+                rc = discard_step(&list, &step);
+        } else if (!from && !belongs_to_undos(undos->items[i])) {
             add_deletion(&list, undos->items[i].key);
+        }
     }
     if (rc == 0 && from) /* it comes last, so that the retry can be repeated after an error */
         rc = repeat_step(&list, *from, fence);

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Computes the writes that discard a job's steps, so that they run again. They must be applied in
- * order, in chunks of JOBQ_ATTACHMENT_MAX_WRITES. After any chunk, they can be computed again.
+ * Decides which stored steps of a retried job are discarded, so that they run again. A step is a
+ * named part of a handler whose outcome is stored among the job's attachments (key-value pairs that
+ * are stored with the job). It may have an "undo", a function that compensates it.
  *
- * The functions allocate in the arena, and return 0 or an error code.
+ * The functions only compute writes, which the caller must apply in order, in chunks of
+ * JOBQ_ATTACHMENT_MAX_WRITES. After an interruption, they can be computed again. The functions
+ * allocate in the arena, and return 0 or an error code.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_DISCARD_H
 #define JOBQ_ORCHESTRATION_STEPS_DISCARD_H
@@ -15,8 +18,9 @@ typedef struct {
     size_t count;
 } jobq__attachment_writes;
 
-/* For a job that begins again: discards the steps since the last commit except calls without an
- * undo, gives the undone ones a new idempotency key, and deletes the request. */
+/* For a job that was undone and then retried: discards its uncommitted steps, except calls of child
+ * jobs that have no undo. Gives the undone steps a new idempotency key, and deletes the request to
+ * undo the job. */
 int jobq__discard_undone_steps(const jobq__undos *undos, jobq__arena *arena,
                                jobq__attachment_writes *out);
 /* For a retry from the step `from`, which it reopens with the job's `fence`. If `from` is NULL, for

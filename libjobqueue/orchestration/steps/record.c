@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the keys and records of steps and signals, and validates their names and
- * values.
+ * How steps and signals are stored. A step is a named part of a handler whose outcome is saved, so
+ * that a later run of the job replays it instead of repeating it. A signal is a named value that is
+ * sent to a job. Both are attachments (key-value pairs that are stored with the job).
+ *
+ * This file encodes and decodes their keys and records, which record.h describes, and validates
+ * their names and values.
  */
 #include "orchestration/steps/record.h"
 
@@ -14,13 +18,14 @@
 #include "util/sha256.h"
 #include "util/str.h"
 
-enum { NUMBER_SIZE = 8 };
+/* Besides its name, a key has a type byte, a NUL and a big-endian number. */
+enum { NUMBER_SIZE = 8, KEY_OVERHEAD = 2 + NUMBER_SIZE };
 
-jobq_slice jobq__step_key_make(jobq__step_key *out, char letter, const char *name, int64_t number)
+jobq_slice jobq__step_key_make(jobq__step_key *out, char key_type, const char *name, int64_t number)
 {
     const size_t size = strlen(name) + 1;
 
-    out->bytes[0] = letter;
+    out->bytes[0] = key_type;
     memcpy(out->bytes + 1, name, size);
     out->n = 1 + size;
     for (int i = NUMBER_SIZE - 1; i >= 0; i--)
@@ -33,7 +38,7 @@ char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number
     const char *p = key.p;
     jobq__decoder in;
 
-    if (key.n < 3 + NUMBER_SIZE || key.n > 2 + JOBQ__STEP_NAME_MAX + NUMBER_SIZE ||
+    if (key.n <= KEY_OVERHEAD || key.n > KEY_OVERHEAD + JOBQ__STEP_NAME_MAX ||
         p[key.n - NUMBER_SIZE - 1] != '\0')
         return 0;
     in = jobq__decoder_of(jobq__slice(p + key.n - NUMBER_SIZE, NUMBER_SIZE));
@@ -91,6 +96,7 @@ void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record)
         jobq__buf_addc(out, (char)record->is_started);
         jobq__encode_int(out, record->crashes);
     }
+
     if (record->failures > 0) {
         jobq__encode_text(out, record->error_where);
         jobq__encode_text(out, record->error_trace);
@@ -112,6 +118,7 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
     *out = (jobq__step_record){0};
     if (kind > JOBQ_STEP_KIND_UNDO || state > JOBQ_STEP_SUSPENDED)
         return false;
+
     out->kind = (jobq_step_kind)kind;
     out->state = (jobq_step_state)state;
     out->position = jobq__decode_int(&in);
@@ -132,6 +139,7 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
         out->is_started = jobq__decode_byte(&in);
         out->crashes = jobq__decode_int_in(&in, 0, out->failures);
     }
+
     if (out->failures > 0) {
         out->error_where = jobq__decode_text(&in);
         out->error_trace = jobq__decode_text(&in);
@@ -144,10 +152,10 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out)
     return jobq__record_close(&in) == JOBQ__RECORD_READABLE;
 }
 
-bool jobq__stored_step_read(jobq_kv item, char letter, jobq__stored_step *out)
+bool jobq__stored_step_read(jobq_kv item, char key_type, jobq__stored_step *out)
 {
     *out = (jobq__stored_step){.key = item.key};
-    return jobq__step_key_parse(item.key, &out->name, &out->occurrence) == letter &&
+    return jobq__step_key_parse(item.key, &out->name, &out->occurrence) == key_type &&
            jobq__step_record_decode(item.value, &out->record);
 }
 
@@ -156,11 +164,11 @@ static int compare_with_key(const void *key, const void *item)
     return jobq__slice_compare(*(const jobq_slice *)key, ((const jobq_kv *)item)->key);
 }
 
-jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char letter,
+jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char key_type,
                                       const char *name, int64_t number)
 {
     jobq__step_key buffer;
-    const jobq_slice key = jobq__step_key_make(&buffer, letter, name, number);
+    const jobq_slice key = jobq__step_key_make(&buffer, key_type, name, number);
     const jobq_kv *found = bsearch(&key, items, count, sizeof(*items), compare_with_key);
 
     return found ? found->value : jobq__slice(NULL, 0);

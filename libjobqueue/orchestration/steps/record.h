@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The keys and records in which steps and signals are stored. They are attachments of the job
- * (doc/internals/steps.md).
+ * How steps and signals are stored. A step is a named part of a handler whose outcome is saved, so
+ * that a later run of the job replays it instead of repeating it. A signal is a named value that is
+ * sent to a job. Both are attachments (key-value pairs that are stored with the job).
+ *
+ * A step's "occurrence" counts the earlier steps of the same name in the run. Its "undo" is a
+ * function that compensates it. A "fence" is a number that increases with each delivery of the job,
+ * and so identifies a run. See doc/internals/steps.md.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_RECORD_H
 #define JOBQ_ORCHESTRATION_STEPS_RECORD_H
@@ -17,7 +22,7 @@ enum {
     JOBQ__UNUSED_SIGNALS_MAX = 1000
 };
 
-/* A key is one of these letters, a name, a NUL and a number. */
+/* A key is one of these types, a name, a NUL and a number. */
 enum {
     JOBQ__KEY_STEP = 's',    /* the number is the occurrence */
     JOBQ__KEY_SIGNAL = 'g',  /* the signals of each name are numbered from 0, without gaps */
@@ -37,8 +42,9 @@ typedef struct {
 } jobq__step_key;
 
 /* Returns a slice of `out`. The name must be valid. */
-jobq_slice jobq__step_key_make(jobq__step_key *out, char letter, const char *name, int64_t number);
-/* Returns the key's letter, or 0 if it is malformed. The name points into the key. */
+jobq_slice jobq__step_key_make(jobq__step_key *out, char key_type, const char *name,
+                               int64_t number);
+/* Returns the key's type, or 0 if it is malformed. The name points into the key. */
 char jobq__step_key_parse(jobq_slice key, const char **name_out, int64_t *number_out);
 
 /* The record of a step, or of an unused signal. Times are on the store's clock, or 0. */
@@ -70,10 +76,10 @@ typedef struct {
     jobq__step_record record;
 } jobq__stored_step;
 
-/* Returns false unless the attachment has this letter and a readable record. */
-bool jobq__stored_step_read(jobq_kv item, char letter, jobq__stored_step *out);
+/* Returns false unless the attachment has this key type and a readable record. */
+bool jobq__stored_step_read(jobq_kv item, char key_type, jobq__stored_step *out);
 /* Returns the value of one of the attachments, which must be in key order, or an absent slice. */
-jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char letter,
+jobq_slice jobq__step_attachment_find(const jobq_kv *items, size_t count, char key_type,
                                       const char *name, int64_t number);
 
 #define JOBQ__COMMIT_NAME "commit"
@@ -91,7 +97,7 @@ bool jobq__signal_is_used(jobq_slice stored);
 /* Counts the signals, used or not, among a job's attachments. */
 int64_t jobq__signal_count(const jobq_kv *items, size_t count);
 
-/* Appends the sealed record. */
+/* Appends the record, with its checksum. */
 void jobq__step_record_encode(jobq__buf *out, const jobq__step_record *record);
 /* Returns false if the record is unreadable. It points into `stored`. */
 bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out);
@@ -99,7 +105,8 @@ bool jobq__step_record_decode(jobq_slice stored, jobq__step_record *out);
 bool jobq__step_has_failed(const jobq__step_record *record);
 /* Whether the step has an outcome that a run can replay. */
 bool jobq__step_has_ended(const jobq__step_record *record, int64_t now_ms);
-/* Compares two records of one step, from before and after a retry that discarded it. */
+/* Whether `earlier`, the record of a step before a retry discarded it, is the better one to replay:
+ * `later` has not succeeded, and either `earlier` has or `later` has no outcome yet. */
 bool jobq__step_got_further(const jobq__step_record *earlier, const jobq__step_record *later);
 /* Derives a step's idempotency key. `generation` is that attachment of the step, or absent. The
  * time of the push tells apart two jobs that were given the same id. */

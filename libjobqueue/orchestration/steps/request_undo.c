@@ -1,7 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Requests the undos of a job that is cancelled or has given up, and keeps every other end of a
- * delivery from dropping them.
+ * Decides when a job must be undone instead of simply ending.
+ *
+ * A step of a handler can have an "undo", a function that compensates it, as in a saga. The undo is
+ * "pending" from the step's start until it has succeeded, or the handler commits its steps or
+ * completes. Only a worker can run undos, so this module stores an undo request among the job's
+ * attachments (key-value pairs that are stored with the job) and makes the job run again. That
+ * happens in two places:
+ *
+ * - When the job is cancelled. It is then stopped if it is running, woken if it is delayed, and
+ *   retried if it is dead.
+ * - When a worker is about to store a final outcome (the "disposition"). If the handler gave up or
+ *   was cancelled, the outcome becomes a retry. Otherwise the job is kept as dead, so that the user
+ *   can retry or cancel it.
  */
 #include "orchestration/steps/request_undo.h"
 
@@ -13,7 +24,8 @@
 
 /* ---- cancellations --------------------------------------------------------------------------- */
 
-/* Without the fence, a job that has been undone since it was read would begin again. */
+/* Retries the job only if its fence (its delivery number) is unchanged. If a worker has undone it
+ * since it was read, a retry would run it again from the beginning. */
 static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_run)
 {
     int result = 0;
@@ -30,7 +42,8 @@ static int retry_dead_job(jobq__store *store, const jobq_record *job, bool dry_r
             : "its retention (keep_dead) has expired");
 }
 
-/* Deleting the awaited key ends a wait. With only_new, it cannot delete a signal that has just
+/* Makes a delayed job ready. A job that is suspended at a step wakes when the attachment that it
+ * awaits is written or deleted. `only_new` keeps that deletion from removing a signal that has just
  * arrived. */
 static int end_delay(jobq__store *store, const jobq_record *job, jobq_attachments call)
 {
@@ -71,13 +84,19 @@ static int request_cancellation(jobq__store *store, const jobq_record *job, jobq
     jobq__undo_request request = {.reason = JOBQ__REASON_CANCELLED, .fence = job->fence};
     int rc = job->state == JOBQ_DEAD ? retry_dead_job(store, job, /* dry_run */ true) : 0;
 
-    if (rc < 0 || (rc = jobq__store_now(store, &request.at_ms)) < 0 ||
-        (rc = jobq__undo_request_store(store, call, &request)) < 0)
+    if (rc >= 0)
+        rc = jobq__store_now(store, &request.at_ms);
+    if (rc >= 0)
+        rc = jobq__undo_request_store(store, call, &request);
+    if (rc < 0)
         return rc;
     if (call->result == JOBQ_ENOTFOUND) /* it has just completed */
         return JOBQ__UNDO_NOT_NEEDED;
-    rc = job->state == JOBQ_DEAD ? retry_dead_job(store, job, /* dry_run */ false)
-                                 : make_job_notice(store, call, hard);
+
+    if (job->state == JOBQ_DEAD)
+        rc = retry_dead_job(store, job, /* dry_run */ false);
+    else
+        rc = make_job_notice(store, call, hard);
     if (rc < 0)
         return rc;
     return call->result == JOBQ_EEXISTS ? JOBQ__UNDO_IN_PROGRESS : JOBQ__UNDO_REQUESTED;
@@ -90,11 +109,13 @@ int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool har
     jobq__undos undos = {0};
     int rc = job->state == JOBQ_DONE ? 0 : jobq__undos_read(store, job, &batch, &undos);
 
-    /* A repeated cancellation must neither interrupt an undo nor end its backoff. */
-    if (rc == 0 && undos.pending > 0)
-        rc = undos.has_begun && job->state != JOBQ_DEAD
-                 ? JOBQ__UNDO_IN_PROGRESS
-                 : request_cancellation(store, job, &call, hard);
+    if (rc == 0 && undos.pending > 0) {
+        /* A repeated cancellation must neither interrupt an undo nor end its backoff. */
+        if (undos.has_begun && job->state != JOBQ_DEAD)
+            rc = JOBQ__UNDO_IN_PROGRESS;
+        else
+            rc = request_cancellation(store, job, &call, hard);
+    }
     jobq__batch_free(&batch);
     return rc;
 }
@@ -121,10 +142,15 @@ int jobq__undo_dead_child(jobq__store *store, const jobq_record *child)
     jobq__undos undos;
     int rc = jobq__undos_read(store, child, &batch, &undos);
 
-    if (undos.pending > 0 && (rc = jobq__undo_request_store(store, &call, &request)) == 0)
-        rc = retry_dead_job(store, child, /* dry_run */ false);
+    if (undos.pending > 0) {
+        rc = jobq__undo_request_store(store, &call, &request);
+        if (rc == 0)
+            rc = retry_dead_job(store, child, /* dry_run */ false);
+    }
     jobq__batch_free(&batch);
-    return rc < 0 || undos.pending == 0 ? rc : JOBQ__UNDO_REQUESTED;
+    if (rc < 0)
+        return rc;
+    return undos.pending > 0 ? JOBQ__UNDO_REQUESTED : JOBQ__UNDO_NOT_NEEDED;
 }
 
 /* ---- the end of a delivery ------------------------------------------------------------------- */
@@ -195,7 +221,8 @@ static void keep_as_dead(const jobq__undos *undos, jobq__undo_review *review,
     disposition->keep_tombstone = false;
 }
 
-/* The store would call the dead job cancelled even if its owner has not noticed the request. */
+/* Changes the reason to "cancelled" if a cancel request has arrived that the worker has not seen.
+ * The store would otherwise end the job as cancelled without its undos having run. */
 static int notice_cancellation(jobq__store *store, const jobq__undo_review *review,
                                jobq__disposition *disposition)
 {

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The two places that decide to undo a job instead of ending it: a cancellation, and the end of a
- * delivery (doc/internals/steps.md).
+ * Decides when a job must be undone instead of simply ending: when it is cancelled, and when a
+ * worker is about to store its final outcome (the "disposition").
+ *
+ * A step of a handler can have an "undo", a function that compensates it, as in a saga. The undo is
+ * "pending" from the step's start until it has succeeded, or the handler commits its steps or
+ * completes. See doc/internals/steps.md.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_REQUEST_UNDO_H
 #define JOBQ_ORCHESTRATION_STEPS_REQUEST_UNDO_H
@@ -15,7 +19,7 @@ enum { JOBQ__UNDO_NOT_NEEDED, JOBQ__UNDO_REQUESTED, JOBQ__UNDO_IN_PROGRESS };
 int jobq__cancel_by_undoing(jobq__store *store, const jobq_record *job, bool hard, bool no_wait);
 
 /* The same for a dead child job whose parent is being undone. It keeps its reason and error,
- * because a retry of the parent would not continue a cancelled one (rule S12). */
+ * because a retry of the parent would not continue a cancelled one. */
 int jobq__undo_dead_child(jobq__store *store, const jobq_record *child);
 /* Undoes a job that the store has made dead as cancelled although it has pending undos. Call it
  * after a write that may have raced with a step or a cancel request. Returns 0 or an error code. */

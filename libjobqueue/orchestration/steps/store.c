@@ -1,7 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * The steps of one run of a job: loads its attachments, finds the record of each step that the
- * handler begins, and writes records under the job's lease.
+ * Loads and saves the steps of a running job, for api/steps/. A step is a named part of a handler
+ * whose outcome is stored, so that a later run of the job replays it instead of repeating it. It
+ * may have an "undo", a function that compensates it.
+ *
+ * The records are attachments (key-value pairs that are stored with the job); see record.h.
+ *
+ * 1. jobq__steps_load reads all of them into a hash table when the run reaches its first step.
+ * 2. jobq__steps_begin looks a step up by its name and "occurrence" (0 for the first step of that
+ *    name in the run), and returns its stored outcome or a new RUNNING record.
+ * 3. jobq__steps_write stores a record, provided that the worker still has the job's lease. A new
+ *    outcome or checkpoint is "progress", which resets the job's tries and timeout.
+ *
+ * A "fence" is a number that increases with each delivery of the job. A failed step records the
+ * fence of its run. If the dead job is retried later, that step runs again. If the handler instead
+ * catches the failure and goes on to a new step, the fence is cleared and the failure is final.
  */
 #include "orchestration/steps/store.h"
 
@@ -15,9 +28,9 @@
 #include "util/hash.h"
 
 enum { FIRST_CAPACITY = 16, FIRST_RETRY_MS = 10, MAX_RETRY_MS = 500, FENCE_SIZE = 8 };
-enum { RESERVE_BYTES = 65536 };
-enum { POSITIONS_PER_RUN = 1 << 20 };
-enum { LATE_UNDO_TRIES = 3 }; /* if only retry_until would end the tries */
+enum { RESERVE_BYTES = 65536 };       /* beyond the size limit; see check_size */
+enum { POSITIONS_PER_RUN = 1 << 20 }; /* a step's position is fence * this + its handle */
+enum { LATE_UNDO_TRIES = 3 };         /* for an undo whose job is limited only by retry_until */
 
 /* An attachment, or the counters of a name. The key of those is the name with its NUL, which no
  * attachment has. */
@@ -25,10 +38,10 @@ typedef struct {
     jobq_slice key, value;
     size_t stored_size; /* differs from value.n after a checkpoint, which is not cached */
     int64_t occurrences, used_signals;
-} entry;
+} cache_entry;
 
 struct jobq__steps {
-    entry **table; /* a hash table with linear probing, at most half full */
+    cache_entry **table; /* a hash table with linear probing, at most half full */
     size_t table_capacity, entry_count;
     jobq__begun_step **begun; /* indexed by handle */
     size_t begun_capacity, begun_count;
@@ -47,7 +60,7 @@ struct jobq__steps {
 
 /* ---- the cache ------------------------------------------------------------------------------- */
 
-static entry **find_slot(entry **table, size_t capacity, jobq_slice key)
+static cache_entry **find_slot(cache_entry **table, size_t capacity, jobq_slice key)
 {
     size_t i = jobq__hash32(key.p, key.n) % capacity;
 
@@ -56,7 +69,7 @@ static entry **find_slot(entry **table, size_t capacity, jobq_slice key)
     return &table[i];
 }
 
-static entry *find_entry(const struct jobq__steps *steps, jobq_slice key)
+static cache_entry *find_entry(const struct jobq__steps *steps, jobq_slice key)
 {
     return steps->table ? *find_slot(steps->table, steps->table_capacity, key) : NULL;
 }
@@ -64,7 +77,7 @@ static entry *find_entry(const struct jobq__steps *steps, jobq_slice key)
 static bool grow_table(jobq__arena *arena, struct jobq__steps *steps)
 {
     const size_t capacity = steps->table_capacity * 2 + FIRST_CAPACITY + 1;
-    entry **table = jobq__arena_alloc(arena, capacity * sizeof(entry *));
+    cache_entry **table = jobq__arena_alloc(arena, capacity * sizeof(cache_entry *));
 
     if (!table)
         return false;
@@ -77,40 +90,51 @@ static bool grow_table(jobq__arena *arena, struct jobq__steps *steps)
 }
 
 /* Returns NULL if out of memory. */
-static entry *find_or_add_entry(jobq__arena *arena, struct jobq__steps *steps, jobq_slice key)
+static cache_entry *find_or_add_entry(jobq__arena *arena, struct jobq__steps *steps, jobq_slice key)
 {
-    entry *item = find_entry(steps, key);
+    cache_entry *item = find_entry(steps, key);
 
     if (item)
         return item;
     if (steps->entry_count * 2 >= steps->table_capacity && !grow_table(arena, steps))
         return NULL;
+
     item = jobq__arena_alloc(arena, sizeof(*item));
-    if (!item || !(item->key = jobq__arena_slice(arena, key.p, key.n)).p)
+    if (!item)
+        return NULL;
+    item->key = jobq__arena_slice(arena, key.p, key.n);
+    if (!item->key.p)
         return NULL;
     steps->entry_count++;
-    return *find_slot(steps->table, steps->table_capacity, key) = item;
+    *find_slot(steps->table, steps->table_capacity, key) = item;
+    return item;
 }
 
-static void set_stored_size(struct jobq__steps *steps, entry *item, size_t size)
+static void set_stored_size(struct jobq__steps *steps, cache_entry *item, size_t size)
 {
-    const char letter = *(const char *)item->key.p;
+    const char key_type = *(const char *)item->key.p;
 
-    if (letter == JOBQ__KEY_STEP && item->stored_size == 0)
+    if (key_type == JOBQ__KEY_STEP && item->stored_size == 0)
         steps->stored_steps++;
-    if (letter != JOBQ__KEY_SIGNAL)
+    if (key_type != JOBQ__KEY_SIGNAL)
         steps->stored_bytes = steps->stored_bytes - item->stored_size + size;
     item->stored_size = size;
 }
 
 /* Caches a copy of an attachment. Returns NULL if out of memory. */
-static entry *remember(jobq__arena *arena, struct jobq__steps *steps, jobq_kv attachment)
+static cache_entry *cache_attachment(jobq__arena *arena, struct jobq__steps *steps,
+                                     jobq_kv attachment)
 {
-    entry *item = find_or_add_entry(arena, steps, attachment.key);
+    cache_entry *item = find_or_add_entry(arena, steps, attachment.key);
     jobq_slice value = attachment.value;
 
-    if (!item || (value.p && !(value = jobq__arena_slice(arena, value.p, value.n)).p))
+    if (!item)
         return NULL;
+    if (value.p) {
+        value = jobq__arena_slice(arena, value.p, value.n);
+        if (!value.p)
+            return NULL;
+    }
     item->value = value;
     set_stored_size(steps, item, value.n);
     return item;
@@ -123,14 +147,14 @@ static jobq_slice key_of_name(const char *name)
 
 jobq_slice jobq__steps_get(const jobq_job *job, jobq_slice key)
 {
-    const entry *item = find_entry(job->steps, key);
+    const cache_entry *item = find_entry(job->steps, key);
 
     return item ? item->value : jobq__slice(NULL, 0);
 }
 
 int jobq__steps_next_signal(jobq_job *job, const char *name, jobq__step_key *out)
 {
-    entry *counters = find_or_add_entry(&job->arena, job->steps, key_of_name(name));
+    cache_entry *counters = find_or_add_entry(&job->arena, job->steps, key_of_name(name));
 
     if (!counters)
         return jobq__error_nomem();
@@ -215,11 +239,16 @@ static int call_store(jobq_job *job, struct jobq__steps *steps, jobq_attachments
 {
     const int64_t started_ms = jobq__clock_mono_ms();
     int64_t lease_ms = 0;
-    int pause_ms = FIRST_RETRY_MS, rc;
+    int pause_ms = FIRST_RETRY_MS;
 
-    while ((rc = call_once(job, steps, call, &lease_ms)) < 0) {
-        if ((rc != JOBQ_EUNKNOWN && !jobq_error_is_retryable(jobq_error_last())) ||
-            jobq__clock_mono_ms() - started_ms >= lease_ms)
+    for (;;) {
+        const int rc = call_once(job, steps, call, &lease_ms);
+        bool is_temporary;
+
+        if (rc >= 0)
+            break;
+        is_temporary = rc == JOBQ_EUNKNOWN || jobq_error_is_retryable(jobq_error_last());
+        if (!is_temporary || jobq__clock_mono_ms() - started_ms >= lease_ms)
             return rc;
         poll(NULL, 0, pause_ms);
         pause_ms = pause_ms * 2 < MAX_RETRY_MS ? pause_ms * 2 : MAX_RETRY_MS;
@@ -237,7 +266,8 @@ static int read_attachments(jobq_job *job, struct jobq__steps *steps)
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < call.item_count; i++)
-        if (!find_entry(steps, call.items[i].key) && !remember(&job->arena, steps, call.items[i]))
+        if (!find_entry(steps, call.items[i].key) &&
+            !cache_attachment(&job->arena, steps, call.items[i]))
             return jobq__error_nomem();
     for (size_t i = 0; i < call.item_count && !steps->may_have_unreached; i++)
         steps->may_have_unreached = *(const char *)call.items[i].key.p == JOBQ__KEY_UNDO;
@@ -267,10 +297,10 @@ static int check_size(const jobq_job *job, const jobq__begun_step *step, size_t 
 {
     const jobq_slice other_key = write->other.key;
     const bool has_value = write->record->value.body || write->record->children.p;
-    const entry *old = find_entry(job->steps, step->key);
-    const entry *other = other_key.p && *(const char *)other_key.p != JOBQ__KEY_SIGNAL
-                             ? find_entry(job->steps, other_key)
-                             : NULL;
+    const cache_entry *old = find_entry(job->steps, step->key);
+    const cache_entry *other = other_key.p && *(const char *)other_key.p != JOBQ__KEY_SIGNAL
+                                   ? find_entry(job->steps, other_key)
+                                   : NULL;
     const size_t total = job->steps->stored_bytes + size - (old ? old->stored_size : 0) -
                          (other ? other->stored_size : 0);
 
@@ -296,13 +326,15 @@ static int64_t counted_runs(const jobq_counters *counters)
     return counters->failures + counters->crashes + counters->releases;
 }
 
-/* A checkpoint is only counted. This run never reads it, and there may be millions. */
-static bool remember_record(jobq_job *job, jobq__begun_step *step, jobq_step_state state,
-                            jobq_slice encoded)
+/* Updates the cache after a write. Of a RUNNING record, only the size is kept, because this run
+ * never reads it and a step may write millions of checkpoints. Returns false if out of memory. */
+static bool cache_record(jobq_job *job, jobq__begun_step *step, jobq_step_state state,
+                         jobq_slice encoded)
 {
-    entry *item = state == JOBQ_STEP_RUNNING
-                      ? find_or_add_entry(&job->arena, job->steps, step->key)
-                      : remember(&job->arena, job->steps, (jobq_kv){step->key, encoded});
+    cache_entry *item =
+        state == JOBQ_STEP_RUNNING
+            ? find_or_add_entry(&job->arena, job->steps, step->key)
+            : cache_attachment(&job->arena, job->steps, (jobq_kv){step->key, encoded});
 
     if (!item)
         return false;
@@ -315,7 +347,8 @@ static bool remember_record(jobq_job *job, jobq__begun_step *step, jobq_step_sta
     return true;
 }
 
-/* Encodes the fence as jobq__encode_int does. */
+/* Records which run has last made progress, for jobq__steps_correct_counters. Encodes the fence as
+ * jobq__encode_int does. */
 static jobq_kv progress_attachment(const jobq_job *job, unsigned char fence[FENCE_SIZE])
 {
     for (int i = 0; i < FENCE_SIZE; i++)
@@ -323,20 +356,22 @@ static jobq_kv progress_attachment(const jobq_job *job, unsigned char fence[FENC
     return (jobq_kv){jobq__slice_text(JOBQ__PROGRESS_KEY), jobq__slice(fence, FENCE_SIZE)};
 }
 
-static int remember_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
-                          const jobq_attachments *call)
+static int cache_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *write,
+                       const jobq_attachments *call)
 {
     struct jobq__steps *steps = job->steps;
-    const entry *awaited;
+    const cache_entry *awaited;
 
-    if ((write->record &&
-         !remember_record(job, step, write->record->state, call->writes[0].value)) ||
-        (write->other.key.p && !remember(&job->arena, steps, write->other)))
+    if (write->record && !cache_record(job, step, write->record->state, call->writes[0].value))
         return jobq__error_nomem();
+    if (write->other.key.p && !cache_attachment(&job->arena, steps, write->other))
+        return jobq__error_nomem();
+
     write->awaited_value = jobq__slice(NULL, 0);
     if (!call->awaited_value.p)
         return 0;
-    if (!(awaited = remember(&job->arena, steps, (jobq_kv){call->awaited, call->awaited_value})))
+    awaited = cache_attachment(&job->arena, steps, (jobq_kv){call->awaited, call->awaited_value});
+    if (!awaited)
         return jobq__error_nomem();
     write->awaited_value = awaited->value;
     return 0;
@@ -360,16 +395,21 @@ static int send_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
         writes[call.write_count++] = undo;
     if (is_progress && counted_runs(&job->counters) > 0)
         writes[call.write_count++] = progress_attachment(job, fence);
+
     /* A concurrent step that ends after the suspension must not end the wait. */
     if (job->suspended && steps->awaited.n > 0)
         call.awaited = jobq__slice(steps->awaited.bytes, steps->awaited.n);
-    if ((rc = call_store(job, steps, &call)) < 0)
+    rc = call_store(job, steps, &call);
+    if (rc < 0)
         return rc;
     if (is_progress)
         jobq__job_reset_limits(job);
-    if (!job->suspended && (steps->awaited.n = write->awaited.n) > 0)
-        memcpy(steps->awaited.bytes, write->awaited.p, write->awaited.n);
-    return remember_write(job, step, write, &call);
+    if (!job->suspended) {
+        steps->awaited.n = write->awaited.n;
+        if (write->awaited.n > 0)
+            memcpy(steps->awaited.bytes, write->awaited.p, write->awaited.n);
+    }
+    return cache_write(job, step, write, &call);
 }
 
 /* Adds the record of an undo that has not started to the write. */
@@ -386,7 +426,7 @@ static int send_write_with_undo(jobq_job *job, jobq__begun_step *step, jobq__ste
     jobq__step_record_encode(&value, &record);
     undo.value = jobq__slice(value.p, value.n);
     rc = value.failed ? jobq__error_nomem() : send_write(job, step, write, encoded, undo);
-    if (rc == 0 && !remember(&job->arena, job->steps, undo))
+    if (rc == 0 && !cache_attachment(&job->arena, job->steps, undo))
         rc = jobq__error_nomem();
     step->lacks_undo = rc < 0;
     jobq__buf_free(&value);
@@ -409,6 +449,7 @@ int jobq__steps_write(jobq_job *job, jobq__begun_step *step, jobq__step_write *w
         jobq__step_record_encode(&encoded, &record);
         rc = encoded.failed ? jobq__error_nomem() : check_size(job, step, encoded.n, write);
     }
+
     if (rc == 0 && step->lacks_undo)
         rc = send_write_with_undo(job, step, write, jobq__slice(encoded.p, encoded.n));
     else if (rc == 0)
@@ -424,19 +465,21 @@ int jobq__steps_write_uncached(jobq_job *job, const jobq_kv *writes, size_t coun
     jobq_attachments call = {.writes = writes};
     int rc = 0;
 
-    for (; rc == 0 && count > 0; count -= call.write_count, call.writes += call.write_count) {
+    while (rc == 0 && count > 0) {
         call.write_count = count < JOBQ_ATTACHMENT_MAX_WRITES ? count : JOBQ_ATTACHMENT_MAX_WRITES;
         rc = call_store(job, job->steps, &call);
+        call.writes += call.write_count;
+        count -= call.write_count;
     }
     return rc;
 }
 
 static bool is_started_function(jobq_kv item)
 {
-    const char letter = *(const char *)item.key.p;
+    const char key_type = *(const char *)item.key.p;
     jobq__step_record record;
 
-    return (letter == JOBQ__KEY_STEP || letter == JOBQ__KEY_UNDO) &&
+    return (key_type == JOBQ__KEY_STEP || key_type == JOBQ__KEY_UNDO) &&
            jobq__step_record_decode(item.value, &record) && record.is_started;
 }
 
@@ -466,8 +509,9 @@ void jobq__steps_correct_counters(jobq__store *store, const jobq_record *job,
         else
             in_step |= is_started_function(call.items[i]);
     }
+
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(counts); i++) {
-        *counts[i] = *counts[i] < runs ? *counts[i] : runs;
+        *counts[i] = jobq__min(*counts[i], runs);
         runs -= *counts[i];
     }
     if (in_step && job->was_rescued && counters->crashes > 0) {
@@ -487,12 +531,13 @@ jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options, b
     jobq__policy_apply_step(&policy, options);
     if (is_undo && policy.retry_until_at_ms) { /* that deadline may be why the job gave up */
         policy.retry_until_at_ms = 0;
-        policy.tries = policy.tries ? policy.tries : LATE_UNDO_TRIES;
+        if (policy.tries == 0)
+            policy.tries = LATE_UNDO_TRIES;
     }
     return policy;
 }
 
-/* Of concurrent functions, the one with the shortest timeout stands for all. */
+/* Returns the first running step that has no record in the store. */
 static jobq_running_step first_unstored(const jobq__begun_step *running)
 {
     for (const jobq__begun_step *step = running; step; step = step->next_running)
@@ -501,19 +546,31 @@ static jobq_running_step first_unstored(const jobq__begun_step *running)
     return (jobq_running_step){0};
 }
 
+/* A timeout of 0 is unlimited. Returns NULL if no step is running. */
+static const jobq__begun_step *find_shortest_timeout(const jobq__begun_step *running)
+{
+    const jobq__begun_step *shortest = running;
+
+    for (const jobq__begun_step *step = running; step; step = step->next_running)
+        if (!shortest->timeout_ms || (step->timeout_ms && step->timeout_ms < shortest->timeout_ms))
+            shortest = step;
+    return shortest;
+}
+
 void jobq__steps_set_running(jobq_job *job, jobq__begun_step *step, bool is_running)
 {
     jobq__begun_step **link = &job->steps->running;
-    const jobq__begun_step *shortest = NULL;
+    const jobq__begun_step *shortest;
 
     while (*link && *link != step)
         link = &(*link)->next_running;
-    if (is_running || *link)
-        *link = is_running ? step : step->next_running;
-    for (step = job->steps->running; step; step = step->next_running)
-        if (!shortest || !shortest->timeout_ms ||
-            (step->timeout_ms && step->timeout_ms < shortest->timeout_ms))
-            shortest = step;
+    if (is_running)
+        *link = step;
+    else if (*link)
+        *link = step->next_running;
+
+    /* A job has one timeout, so of concurrent steps the one with the shortest stands for all. */
+    shortest = find_shortest_timeout(job->steps->running);
     job->running_step = shortest ? shortest->where : NULL;
     job->unstored_step = first_unstored(job->steps->running);
     job->step_backoff_ms = shortest ? shortest->backoff_ms : 0;
@@ -528,17 +585,18 @@ bool jobq__steps_was_interrupted(const jobq_job *job, const jobq__begun_step *st
     const jobq_counters *counters = &job->steps->initial_counters;
     const bool was_cut_short = counters->stalls > 0 || counters->crashes > 0;
 
-    return step->is_stored ? step->record.is_started && (was_cut_short || counters->failures > 0)
-                           : was_cut_short && !job->steps->has_ended_step;
+    if (step->is_stored)
+        return step->record.is_started && (was_cut_short || counters->failures > 0);
+    return was_cut_short && !job->steps->has_ended_step;
 }
 
 /* ---- failures and suspensions ---------------------------------------------------------------- */
 
-static jobq_slice get_of_step(const jobq_job *job, char letter, const jobq__begun_step *step)
+static jobq_slice step_attachment(const jobq_job *job, char key_type, const jobq__begun_step *step)
 {
     jobq__step_key key;
 
-    return jobq__steps_get(job, jobq__step_key_make(&key, letter, step->name, step->occurrence));
+    return jobq__steps_get(job, jobq__step_key_make(&key, key_type, step->name, step->occurrence));
 }
 
 /* Returns 1 for a failed function whose undo is pending, 0 or an error code. */
@@ -550,24 +608,32 @@ static int needs_undo(jobq_job *job, const jobq__begun_step *step)
 
     if (!step->has_undo || step->record.kind != JOBQ_STEP_KIND_FUNCTION ||
         step->record.state != JOBQ_STEP_FAILED ||
-        !jobq__step_record_decode(get_of_step(job, JOBQ__KEY_UNDO, step), &undo) ||
+        !jobq__step_record_decode(step_attachment(job, JOBQ__KEY_UNDO, step), &undo) ||
         undo.state == JOBQ_STEP_DONE)
         return 0;
     rc = jobq__steps_undos(job, &undos);
     return rc < 0 ? rc : jobq__undo_is_pending(&undos, &undo);
 }
 
-/* The code that follows a failure may compensate for it, so that failure must never be reopened.
- * That code also assumes that the step had no effect, so the next run first undoes it. */
+/* Makes a failure final, because the handler has caught it and continued. The code that follows may
+ * rely on the failure, so a retry of the job must not repeat the step. That code also assumes that
+ * the step had no effect, so if it has an undo, the job is suspended to run that first. */
 static int mark_handled(jobq_job *job, jobq__begun_step *step)
 {
     jobq__step_write write = {.record = &step->record, .is_repetition = true};
-    int rc;
+    int rc, must_undo;
 
     step->record.failed_in_fence = 0;
-    if ((rc = jobq__steps_write(job, step, &write)) == 0 && (rc = needs_undo(job, step)) > 0)
+    rc = jobq__steps_write(job, step, &write);
+    if (rc < 0)
+        return rc;
+
+    must_undo = needs_undo(job, step);
+    if (must_undo < 0)
+        return must_undo;
+    if (must_undo)
         jobq__job_suspend(job, /* delay_ms */ 0);
-    return rc < 0 ? rc : 0;
+    return 0;
 }
 
 static int mark_failures_handled(jobq_job *job)
@@ -576,9 +642,12 @@ static int mark_failures_handled(jobq_job *job)
     int rc = 0;
 
     while (rc == 0 && *link) {
-        if (job->has_concurrent_steps && !(*link)->is_caught)
+        if (job->has_concurrent_steps && !(*link)->is_caught) {
             link = &(*link)->next_failed;
-        else if ((rc = mark_handled(job, *link)) == 0)
+            continue;
+        }
+        rc = mark_handled(job, *link);
+        if (rc == 0)
             *link = (*link)->next_failed;
     }
     return rc;
@@ -588,12 +657,18 @@ int jobq__steps_undo_caught_failures(jobq_job *job)
 {
     int rc = 0;
 
-    for (jobq__begun_step *step = job->steps->failed; rc == 0 && step; step = step->next_failed)
-        if ((rc = needs_undo(job, step)) > 0)
+    for (jobq__begun_step *step = job->steps->failed; rc == 0 && step; step = step->next_failed) {
+        const int must_undo = needs_undo(job, step);
+
+        if (must_undo < 0)
+            return must_undo;
+        if (must_undo)
             rc = mark_handled(job, step);
+    }
     return rc;
 }
 
+/* Makes a failed step run again if the dead job was retried after that failure. */
 static void reopen_if_retried(const jobq_job *job, jobq__begun_step *step)
 {
     jobq__step_record *record = &step->record;
@@ -629,7 +704,7 @@ bool jobq__steps_suspend_if_stopping(jobq_job *job, jobq_step *step_out)
 static jobq__begun_step *add_begun(jobq_job *job, const char *name)
 {
     struct jobq__steps *steps = job->steps;
-    entry *counters = find_or_add_entry(&job->arena, steps, key_of_name(name));
+    cache_entry *counters = find_or_add_entry(&job->arena, steps, key_of_name(name));
     jobq__begun_step *step = jobq__arena_alloc(&job->arena, sizeof(*step));
     jobq__step_key key;
 
@@ -647,13 +722,16 @@ static jobq__begun_step *add_begun(jobq_job *job, const char *name)
         steps->begun = begun;
         steps->begun_capacity = capacity;
     }
+
     jobq__step_key_make(&key, JOBQ__KEY_STEP, name, counters->occurrences);
-    if (!(step->key = jobq__arena_slice(&job->arena, key.bytes, key.n)).p)
+    step->key = jobq__arena_slice(&job->arena, key.bytes, key.n);
+    if (!step->key.p)
         return NULL;
     step->name = counters->key.p;
     step->occurrence = counters->occurrences++;
     step->handle = steps->begun_count++;
-    return steps->begun[step->handle] = step;
+    steps->begun[step->handle] = step;
+    return step;
 }
 
 static int read_record(const jobq_job *job, jobq__begun_step *step, jobq_step_kind kind)
@@ -674,6 +752,7 @@ static int read_record(const jobq_job *job, jobq__begun_step *step, jobq_step_ki
             "limit; use a checkpoint or continue in another job",
             step->name, job->id, JOBQ__STEPS_MAX);
     }
+
     if (!jobq__step_record_decode(stored, &step->record))
         return jobq__steps_unreadable(job, "step", step->name);
     if (step->record.kind == kind)
@@ -691,35 +770,42 @@ static int add_undo(jobq_job *job, jobq__begun_step *step)
     int rc = 0;
 
     step->has_undo = true;
-    step->lacks_undo = !get_of_step(job, JOBQ__KEY_UNDO, step).p;
+    step->lacks_undo = !step_attachment(job, JOBQ__KEY_UNDO, step).p;
     /* A deployment has added the undo to a step that had already begun. */
     if (step->lacks_undo && step->is_stored)
         rc = jobq__steps_write(job, step, &(jobq__step_write){0});
-    return rc < 0 || step->record.failed_in_fence ? rc : needs_undo(job, step);
+    if (rc < 0)
+        return rc;
+    return step->record.failed_in_fence ? 0 : needs_undo(job, step);
 }
 
 int jobq__steps_begin(jobq_job *job, const char *name, jobq_step_kind kind, bool has_undo,
                       jobq__begun_step **begun_out, jobq_step *step_out)
 {
     jobq__begun_step *step = add_begun(job, name);
-    int rc;
+    int rc, must_undo;
 
     if (!step)
         return jobq__error_nomem();
-    if ((rc = read_record(job, step, kind)) < 0 ||
-        (!step->is_stored && (rc = mark_failures_handled(job)) < 0))
+    rc = read_record(job, step, kind);
+    if (rc == 0 && !step->is_stored)
+        rc = mark_failures_handled(job);
+    if (rc < 0)
         return rc;
+
     reopen_if_retried(job, step);
     track_failure(job->steps, step);
-    if (has_undo && (rc = add_undo(job, step)) < 0)
-        return rc;
+    must_undo = has_undo ? add_undo(job, step) : 0;
+    if (must_undo < 0)
+        return must_undo;
     if (step->record.state == JOBQ_STEP_RUNNING && jobq__steps_suspend_if_stopping(job, step_out))
         return 0;
     if (jobq_job_is_lost(job))
         return jobq__job_lease_lost_error(job);
+
     *step_out = jobq__step_of_record(&step->record);
     step_out->handle = step->handle;
-    if (rc > 0)
+    if (must_undo)
         step_out->state = JOBQ_STEP_UNDO;
     *begun_out = step;
     return 0;
@@ -737,9 +823,11 @@ int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
 
     if (!step)
         return jobq__error_nomem();
-    if ((rc = read_record(job, step, kind)) < 0)
+    rc = read_record(job, step, kind);
+    if (rc < 0)
         return rc;
-    discarded = get_of_step(job, JOBQ__KEY_DISCARDED, step);
+
+    discarded = step_attachment(job, JOBQ__KEY_DISCARDED, step);
     if (discarded.p && jobq__step_record_decode(discarded, &earlier) && earlier.kind == kind &&
         jobq__step_got_further(&earlier, &step->record)) {
         step->record = earlier;
@@ -754,20 +842,18 @@ int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step)
     int rc;
 
     jobq__step_key_make(&key, JOBQ__KEY_UNDO, step->name, step->occurrence);
-    if (!(step->key = jobq__arena_slice(&job->arena, key.bytes, key.n)).p)
+    step->key = jobq__arena_slice(&job->arena, key.bytes, key.n);
+    if (!step->key.p)
         return jobq__error_nomem();
-    if ((rc = read_record(job, step, JOBQ_STEP_KIND_UNDO)) < 0)
+
+    rc = read_record(job, step, JOBQ_STEP_KIND_UNDO);
+    if (rc < 0)
         return rc;
     reopen_if_retried(job, step);
     step->record.is_for_caught_failure = !job->undo_run;
     if (step->record.started_at_ms == 0)
         step->record.started_at_ms = jobq__steps_now(job);
     return 0;
-}
-
-static int compare_keys(const void *a, const void *b)
-{
-    return jobq__slice_compare(((const jobq_kv *)a)->key, ((const jobq_kv *)b)->key);
 }
 
 int jobq__steps_undos(jobq_job *job, jobq__undos *out)
@@ -780,7 +866,7 @@ int jobq__steps_undos(jobq_job *job, jobq__undos *out)
         if (steps->table[i] && steps->table[i]->value.p)
             items[count++] = (jobq_kv){steps->table[i]->key, steps->table[i]->value};
     if (count > 0)
-        qsort(items, count, sizeof(*items), compare_keys);
+        qsort(items, count, sizeof(*items), jobq__compare_kv_keys);
     *out = jobq__undos_of(items, count);
     return items ? 0 : jobq__error_nomem();
 }
@@ -793,7 +879,7 @@ int jobq__steps_find_unreached(jobq_job *job, const char **name_out)
 
     *name_out = NULL;
     for (size_t i = 0; i < undos.item_count && !*name_out; i++) {
-        const entry *counters;
+        const cache_entry *counters;
 
         if (!jobq__stored_step_read(undos.items[i], JOBQ__KEY_UNDO, &undo) ||
             !jobq__undo_is_pending(&undos, &undo.record))

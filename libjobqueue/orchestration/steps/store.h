@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The steps of one run of a job: a cache of its attachments, the steps that the run has begun, and
- * fenced writes. Everything is allocated in the job's arena when the run begins its first step.
- * Functions that return an int return 0 or an error code.
+ * Loads and saves the steps of a running job, for api/steps/. A step is a named part of a handler
+ * whose outcome is stored, so that a later run of the job replays it instead of repeating it. It
+ * may have an "undo", a function that compensates it.
+ *
+ * The records are attachments (key-value pairs that are stored with the job); see record.h. They
+ * are cached in the job's arena when the run begins its first step. Writes are "fenced": they fail
+ * if the worker has lost the job's lease. Functions that return an int return 0 or an error code.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_STORE_H
 #define JOBQ_ORCHESTRATION_STEPS_STORE_H
@@ -43,11 +47,11 @@ int jobq__steps_undo_caught_failures(jobq_job *job);
 /* Begins the next occurrence of a step only to read its record, for a job that is being undone. */
 int jobq__steps_replay(jobq_job *job, const char *name, jobq_step_kind kind,
                        jobq__begun_step **begun_out);
-/* Makes a step stand for its undo from now on. */
+/* Switches `step` to the record of its undo, which later writes then change. */
 int jobq__steps_begin_undo(jobq_job *job, jobq__begun_step *step);
 /* Sets the name of a step with a pending undo that this run has not begun, or NULL. */
 int jobq__steps_find_unreached(jobq_job *job, const char **name_out);
-/* Summarizes the cache. */
+/* Computes the state of the job's undos from the cache. */
 int jobq__steps_undos(jobq_job *job, jobq__undos *out);
 /* Returns the job's policy with the options of a step, which may be NULL. */
 jobq__policy jobq__steps_policy(const jobq_job *job, const jobq_conf *options, bool is_undo);
@@ -73,7 +77,7 @@ int64_t jobq__steps_clock_lag(const jobq_job *job);
 typedef struct {
     /* Becomes the step's record. Unless it is RUNNING, step->record is then a copy of it. */
     const jobq__step_record *record;
-    bool is_repetition;       /* the record is not progress (rule S15) */
+    bool is_repetition;       /* the write does not reset the job's tries and timeout */
     jobq_kv other;            /* another attachment to write; an absent value deletes it */
     jobq_slice awaited;       /* the key whose writing will end the job's suspension */
     jobq_slice awaited_value; /* output: present if that key exists already */

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Summarizes a job's undos from its attachments, and stores the request to run them.
+ * Works out which steps of a job remain to be compensated, from its attachments (key-value pairs
+ * that are stored with the job), and stores the request to do so.
+ *
+ * A step of a handler can have an "undo", a function that compensates it, as in a saga. The undo is
+ * "pending" from the step's start until it has succeeded, or the handler commits its steps or
+ * completes. Each record has a `position` that gives the order in which the steps started. A commit
+ * covers all earlier positions, and undos run from the highest position to the lowest.
  */
 #include "orchestration/steps/undos.h"
 
@@ -83,9 +89,12 @@ static void add_undo(jobq__undos *undos, jobq_kv item)
     }
     if (undo.record.done_in_fence > undos->last_fence)
         undos->last_fence = undo.record.done_in_fence;
-    if (jobq__undo_is_pending(undos, &undo.record) &&
-        (undos->pending++ == 0 || undo.record.position > undos->next.record.position))
+
+    if (!jobq__undo_is_pending(undos, &undo.record))
+        return;
+    if (undos->pending == 0 || undo.record.position > undos->next.record.position)
         undos->next = undo;
+    undos->pending++;
 }
 
 jobq__undos jobq__undos_of(const jobq_kv *items, size_t count)
@@ -96,10 +105,10 @@ jobq__undos jobq__undos_of(const jobq_kv *items, size_t count)
     for (size_t i = 0; i < count; i++) {
         const char *name;
         int64_t number;
-        const char letter = jobq__step_key_parse(items[i].key, &name, &number);
+        const char key_type = jobq__step_key_parse(items[i].key, &name, &number);
 
-        undos.has_records |= letter == JOBQ__KEY_UNDO || letter == JOBQ__KEY_GENERATION;
-        if (letter == JOBQ__KEY_UNDO) {
+        undos.has_records |= key_type == JOBQ__KEY_UNDO || key_type == JOBQ__KEY_GENERATION;
+        if (key_type == JOBQ__KEY_UNDO) {
             add_undo(&undos, items[i]);
         } else if (jobq__slice_equal(items[i].key, jobq__slice_text(JOBQ__UNDO_REQUEST_KEY))) {
             undos.is_requested = true;

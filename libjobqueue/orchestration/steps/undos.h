@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a job's attachments say about its undos (doc/internals/steps.md).
+ * Works out which steps of a job remain to be compensated, from its attachments (key-value pairs
+ * that are stored with the job).
+ *
+ * A step of a handler can have an "undo", a function that compensates it, as in a saga. The undo is
+ * "pending" from the step's start until it has succeeded, or the handler commits its steps or
+ * completes. A job is being undone while it has pending undos and a stored request to run them. A
+ * "fence" is a number that increases with each delivery of the job. See doc/internals/steps.md.
  */
 #ifndef JOBQ_ORCHESTRATION_STEPS_UNDOS_H
 #define JOBQ_ORCHESTRATION_STEPS_UNDOS_H

@@ -1,6 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the inputs that rounds have set aside, and decides when to try them again (see aside.h).
+ * A dead-letter area, with automatic retries, for the coordinator (../round.h). An input (a timer,
+ * or an entry of the queue's event log) that makes a round fail is "set aside": it is moved to a
+ * key of its own, together with the error, so that the other inputs can proceed.
+ *
+ * One more key, the jobq__aside_retry, says when to try these inputs again:
+ *
+ * 1. When it is due, a round processes a page of them, and stores a cursor and at_ms = 0.
+ * 2. The next round is an ordinary one, so that new inputs do not starve. It sets at_ms to now if
+ *    pages remain, and otherwise to the end of a delay that doubles from 1 s to 60 s.
+ * 3. When no input is left, that round deletes the key instead.
  */
 #include "orchestration/coordinator/txn/aside.h"
 
@@ -92,9 +101,11 @@ void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SI
 {
     const jobq_journal_entry *entry = &input->entry;
     const bool is_message = entry->kind == JOBQ_JOURNAL_MESSAGE;
-    const char *what = is_message ? "a message" : "a journal entry", *of = "flow";
+    enum { LABELS_SIZE = 50 }; /* the text around the name */
+    const char *what = is_message ? "a message" : "a journal entry";
+    const char *subject_kind = "flow";
     jobq_slice name = find_flow_id(is_message ? entry->data : entry->header);
-    char printable[JOBQ__INPUT_TEXT_SIZE - 50];
+    char printable[JOBQ__INPUT_TEXT_SIZE - LABELS_SIZE];
     jobq__timer timer;
 
     if (input->timer.key.p) {
@@ -102,19 +113,20 @@ void jobq__input_describe(const jobq__input *input, char out[JOBQ__INPUT_TEXT_SI
         what = "a timer";
         name = find_flow_id(timer.subject);
         if (timer.owner == JOBQ__OWNER_SCHEDULES || timer.owner == JOBQ__OWNER_LIMITS) {
-            of = timer.owner == JOBQ__OWNER_SCHEDULES ? "schedule" : "group";
+            subject_kind = timer.owner == JOBQ__OWNER_SCHEDULES ? "schedule" : "group";
             name = jobq__lane_group(timer.subject);
         }
     } else if (!name.p) {
-        of = entry->id.p ? "job" : "group";
+        subject_kind = entry->id.p ? "job" : "group";
         name = entry->id.p ? entry->id : jobq__lane_group(entry->group);
     }
+
     if (!jobq__group_is_visible(name)) {
         jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s", what);
         return;
     }
     jobq__str_one_line(printable, sizeof(printable), name.p, name.n);
-    jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s of %s \"%s\"", what, of, printable);
+    jobq__format(out, JOBQ__INPUT_TEXT_SIZE, "%s of %s \"%s\"", what, subject_kind, printable);
 }
 
 /* ---- retries --------------------------------------------------------------------------------- */
@@ -186,7 +198,7 @@ size_t jobq__aside_read(jobq__txn *txn, const jobq__aside_retry *retry, jobq__in
 void jobq__aside_end_retry(jobq__txn *txn, jobq__aside_retry retry, jobq_slice next)
 {
     if (!next.p)
-        retry.delay_ms = 2 * retry.delay_ms < MAX_DELAY_MS ? 2 * retry.delay_ms : MAX_DELAY_MS;
+        retry.delay_ms = jobq__min(2 * retry.delay_ms, MAX_DELAY_MS);
     save_retry(txn, (jobq__aside_retry){.delay_ms = retry.delay_ms, .cursor = next});
 }
 

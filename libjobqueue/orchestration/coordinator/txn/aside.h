@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sets aside the inputs that a round of the coordinator cannot handle, so that the others proceed.
+ * A dead-letter area, with automatic retries, for the coordinator (../round.h).
+ *
+ * An input (a timer, or an entry of the journal, the queue's event log) that a round cannot
+ * handle is set aside, so that the others proceed.
  *
  * The commit moves such a timer or journal entry, unchanged, to a key of its own. After a backoff,
  * every second round takes a page of these keys as its input, until all have been tried again.

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and writes the lists of queues in the store-wide index (index.h). An entry is a key that
- * consists of the kind and the queue's name, with an empty value.
+ * Records which queues have schedules, flows or paused jobs, so that listing those need not read
+ * every queue. Each queue has a key-value map (txn.h), and this index is the map of an internal
+ * queue. An entry's key is one byte for the kind of data, followed by the queue's name. Its value
+ * is empty.
  */
 #include "orchestration/coordinator/txn/index.h"
 

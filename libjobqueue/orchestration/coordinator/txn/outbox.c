@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The outbox, which carries messages between queues (see outbox.h). It uses these keys:
+ * A transactional outbox, which carries the events of flows between queues exactly once, although a
+ * commit can change only one queue.
+ *
+ * The sender packs its events into messages, numbers them per destination, and stores them in its
+ * own commit. ../round.c then appends them to the destination's journal (its event log), possibly
+ * more than once. The destination ignores the numbers that it has seen. These keys are used:
  *
  *     OUTBOX, destination, NUL, number   a message, or nothing if it has been delivered
  *     LAST_SENT, destination             a counter with the last number that was assigned
@@ -59,7 +64,7 @@ static void put_counter(jobq__txn *txn, jobq_slice key, counter value)
 
 /* Records a number that has arrived. Returns false if it had arrived before. Waiting for a skipped
  * number would stop all later flows too. */
-static bool count_arrival(jobq__txn *txn, counter *received, int64_t number)
+static bool record_received_number(jobq__txn *txn, counter *received, int64_t number)
 {
     jobq__decoder in = jobq__decoder_of(received->missing);
     jobq__buf *missing = jobq__txn_encoder(txn);
@@ -73,6 +78,7 @@ static bool count_arrival(jobq__txn *txn, counter *received, int64_t number)
         if (skipped != number)
             jobq__encode_int(missing, skipped);
     }
+
     for (int64_t n = last + 1; n < number && n <= last + MAX_MISSING; n++)
         if (missing->n / NUMBER_SIZE < MAX_MISSING)
             jobq__encode_int(missing, n);
@@ -117,18 +123,18 @@ static jobq_slice encode_message(jobq__txn *txn, jobq__event_list *list, jobq_sl
 /* `events` is absent if the message is not for flows, or is unreadable. */
 static message decode_message(jobq__decoder in)
 {
-    message m = {0};
+    message decoded = {0};
 
     if (jobq__decode_byte(&in) != JOBQ__OWNER_FLOWS)
-        return m;
-    m.source = jobq__decode_bytes(&in);
-    m.number = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
-    m.sent_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
-    m.count = jobq__decode_int_in(&in, 0, INT32_MAX);
-    m.events = jobq__decode_rest(&in);
+        return decoded;
+    decoded.source = jobq__decode_bytes(&in);
+    decoded.number = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
+    decoded.sent_at_ms = jobq__decode_int_in(&in, 0, JOBQ__RECORD_NUMBER_MAX);
+    decoded.count = jobq__decode_int_in(&in, 0, INT32_MAX);
+    decoded.events = jobq__decode_rest(&in);
     if (in.failed)
-        m = (message){.is_unreadable = true};
-    return m;
+        decoded = (message){.is_unreadable = true};
+    return decoded;
 }
 
 static message message_of(const jobq_journal_entry *entry)
@@ -152,28 +158,28 @@ size_t jobq__message_event_count(const jobq_journal_entry *entry)
 
 void jobq__message_prefetch(jobq__txn *txn, const jobq_journal_entry *entry)
 {
-    const message m = message_of(entry);
+    const message decoded = message_of(entry);
 
-    if (m.source.p)
-        jobq__txn_prefetch(txn, jobq__txn_key(txn, JOBQ__KEY_LAST_RECEIVED, m.source));
+    if (decoded.source.p)
+        jobq__txn_prefetch(txn, jobq__txn_key(txn, JOBQ__KEY_LAST_RECEIVED, decoded.source));
 }
 
 jobq_slice jobq__message_receive(jobq__txn *txn, const jobq_journal_entry *entry)
 {
-    const message m = message_of(entry);
+    const message decoded = message_of(entry);
     jobq_slice key;
     counter received;
 
-    if (m.is_unreadable)
+    if (decoded.is_unreadable)
         jobq__txn_fail_input(txn);
-    if (!m.source.p)
-        return m.events;
-    key = jobq__txn_key(txn, JOBQ__KEY_LAST_RECEIVED, m.source);
+    if (!decoded.source.p)
+        return decoded.events;
+    key = jobq__txn_key(txn, JOBQ__KEY_LAST_RECEIVED, decoded.source);
     received = get_counter(txn, key);
-    if (!count_arrival(txn, &received, m.number))
+    if (!record_received_number(txn, &received, decoded.number))
         return jobq__slice(NULL, 0);
     put_counter(txn, key, received);
-    return m.events;
+    return decoded.events;
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
@@ -238,6 +244,7 @@ jobq__buf *jobq__outbox_add(jobq__outbox *outbox, jobq_slice queue)
         outbox->destinations = to;
         jobq__txn_prefetch(outbox->txn, to->last_sent_key);
     }
+
     if (jobq__event_list_is_full(&to->list))
         store_message(outbox, to);
     to->list.count++;
@@ -260,11 +267,13 @@ bool jobq__outbox_is_empty(const jobq__outbox *outbox)
 
 jobq_slice jobq__outbox_destination_of(jobq_slice key)
 {
+    enum { OTHER_BYTES = 1 + 1 + NUMBER_SIZE }; /* the kind, the NUL and the number */
     const char *name = (const char *)key.p + 1;
-    const size_t n = key.n > 2 + NUMBER_SIZE ? key.n - 2 - NUMBER_SIZE : 0;
+    const size_t length = key.n > OTHER_BYTES ? key.n - OTHER_BYTES : 0;
 
-    return n > 0 && memchr(name, '\0', n + 1) == name + n ? jobq__slice(name, n)
-                                                          : jobq__slice_text("");
+    if (length == 0 || memchr(name, '\0', length + 1) != name + length)
+        return jobq__slice_text("");
+    return jobq__slice(name, length);
 }
 
 /* ---- diagnosis ------------------------------------------------------------------------------- */
@@ -289,10 +298,10 @@ int jobq__outbox_inspect(jobq__store *store, jobq_slice queue, jobq__outbox_heal
             out->lost += from_source.lost;
     }
     for (size_t i = 0; i < stored.count; i++) {
-        const message m = decode_message(jobq__record_open(stored.items[i].value));
+        const message decoded = decode_message(jobq__record_open(stored.items[i].value));
 
-        if (m.source.p && txn.now_ms - m.sent_at_ms > out->undelivered_ms)
-            out->undelivered_ms = txn.now_ms - m.sent_at_ms;
+        if (decoded.source.p && txn.now_ms - decoded.sent_at_ms > out->undelivered_ms)
+            out->undelivered_ms = txn.now_ms - decoded.sent_at_ms;
     }
     jobq__txn_free(&txn);
     return rc;

@@ -6,6 +6,9 @@
  *
  * A module that cannot handle an input fails the transaction. The round then finds that input and
  * sets it aside (aside.h).
+ *
+ * The journal is the log in which the store records what happens to a queue's jobs. A job that
+ * waits for a limit is "blocked", and to "admit" it is to make it ready.
  */
 #ifndef JOBQ_ORCHESTRATION_COORDINATOR_TXN_ROUND_H
 #define JOBQ_ORCHESTRATION_COORDINATOR_TXN_ROUND_H
@@ -25,18 +28,19 @@ typedef struct {
 } jobq__input;
 
 typedef struct {
-    jobq__txn *txn; /* has the queue's claim */
+    jobq__txn *txn; /* has locked the queue */
     jobq__input *inputs;
     size_t input_count;
     /* The readable inputs, decoded: */
-    jobq_journal_entry *entries;  /* changes, shortfalls and unsealed messages, oldest first */
+    jobq_journal_entry *entries;  /* all but the arrivals, oldest first */
     jobq_journal_entry *arrivals; /* jobs that became blocked */
     jobq__timer *timers;          /* those that are due, earliest first */
     size_t entry_count, arrival_count, timer_count;
     bool has_backlog; /* the journal may have more entries than these */
     size_t demand;    /* how many blocked jobs the worker would like to have admitted; may be 0 */
-    /* As in jobq__round_params. The last two are output. */
-    uint8_t min_priority, admitted_priority;
+    uint8_t min_priority; /* no job of a lower priority is admitted */
+    /* Output; see jobq__round_params: */
+    uint8_t admitted_priority;
     bool has_skipped_jobs;
 } jobq__round;
 

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The coordinator's timers. A timer's key consists of its due time, owner and subject. Its value is
- * the seal (driver/codec.h) of that key.
+ * Durable timers, which make the coordinator (../round.h) run for a queue at a given time, for
+ * example when a schedule is due.
+ *
+ * A timer is a key in the queue's ordered key-value map. The key consists of the due time, the
+ * module that owns the timer, and a subject such as the schedule's name, so the earliest timers
+ * sort first. The value is only the key's "seal": a format version and checksum (driver/codec.h).
  */
 #include "orchestration/coordinator/txn/timers.h"
 

@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * A transaction on the coordinator's data of one queue: a cache of the keys that were read or
- * changed, and the lists that make up the commit.
+ * A client-side transaction on the ordered key-value map in which a queue keeps its limits,
+ * schedules and flows.
+ *
+ * Reads are batched and cached: callers prefetch the keys that they will need, and the first
+ * jobq__txn_get reads them all in one round trip. Writes, pushes and messages are collected in
+ * memory, and jobq__txn_commit sends them as one atomic store call.
+ *
+ * Isolation comes from the queue's "claim", a lock with a random token and an expiry time. A commit
+ * fails if another process has taken the claim since.
  */
 #include "orchestration/coordinator/txn/txn.h"
 
@@ -19,9 +26,9 @@ enum {
     COMMIT_BYTES = 8 << 20 /* a soft limit; see jobq__txn_has_room */
 };
 
-/* jobq__txn_run waits for other processes for POLITE_MS. It then takes the claim by force, because
- * busy workers could otherwise keep it among themselves. */
-enum { RUN_CLAIM_MS = 1000, RUN_POLITE_MS = 100, RUN_TIMEOUT_MS = 10000, RUN_MAX_PAUSE_MS = 16 };
+/* jobq__txn_run waits for other processes for RUN_WAIT_MS. It then takes the claim by force,
+ * because busy workers could otherwise keep it among themselves. */
+enum { RUN_CLAIM_MS = 1000, RUN_WAIT_MS = 100, RUN_TIMEOUT_MS = 10000, RUN_MAX_PAUSE_MS = 16 };
 
 typedef struct jobq__txn_item {
     struct jobq__txn_item *next_in_bucket, *next_unread, *next_changed;
@@ -175,6 +182,7 @@ static item *cache_item(jobq__txn *txn, jobq_slice key)
         txn->buckets = jobq__txn_alloc(txn, BUCKET_COUNT * sizeof(item *));
     if (txn->error || !txn->buckets)
         return NULL;
+
     bucket = &txn->buckets[bucket_of(key)];
     for (found = *bucket; found; found = found->next_in_bucket)
         if (jobq__slice_equal(found->kv.key, key))
@@ -220,6 +228,7 @@ static void store_read_results(jobq__txn *txn, const jobq_kv_read *read)
             unread->kv.value = next++->value;
         unread->is_known = true;
     }
+
     for (size_t i = 0; i < read->range_count; i++)
         *txn->unread_ranges[i] = read->ranges[i];
     txn->unread = NULL;
@@ -239,6 +248,7 @@ static int execute_read(jobq__txn *txn, jobq_kv_read *read)
     read->ranges = jobq__txn_alloc(txn, txn->unread_range_count * sizeof(*read->ranges));
     if (txn->error || !read->keys || !read->ranges)
         return txn->error;
+
     read->key_count = 0;
     for (const item *unread = txn->unread; unread; unread = unread->next_unread)
         if (!unread->is_known)
@@ -342,6 +352,7 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
     if (claimed <= 0)
         return claimed < 0 ? claimed : JOBQ_COMMIT_CLAIM_LOST;
     change(txn, user_data);
+
     /* An idle worker sleeps until the time that it knows, unless the queue needs a round now. That
      * round tells it the new time. */
     if (txn->wake_at_ms != old_wake_at_ms && txn->wake_at_ms > txn->now_ms)
@@ -353,6 +364,7 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
         jobq__error_clear();
         rc = JOBQ_COMMIT_CLAIM_LOST;
     }
+
     if (txn->commit.result == JOBQ_EFULL ||
         (rc == JOBQ_COMMIT_CLAIM_LOST && txn->commit.expected.key.p))
         release_claim(txn, &read);
@@ -363,7 +375,7 @@ int jobq__txn_run(jobq__store *store, jobq_slice queue,
                   void (*change)(jobq__txn *txn, void *user_data), void *user_data)
 {
     const int64_t started_ms = jobq__clock_mono_ms();
-    int64_t force_at_ms = started_ms + RUN_POLITE_MS;
+    int64_t force_at_ms = started_ms + RUN_WAIT_MS;
 
     for (int64_t now_ms = started_ms; now_ms - started_ms < RUN_TIMEOUT_MS;
          now_ms = jobq__clock_mono_ms()) {
@@ -381,6 +393,7 @@ int jobq__txn_run(jobq__store *store, jobq_slice queue,
             force_at_ms = now_ms + (now_ms - started_ms);
         jobq__fd_wait(/* only sleep */ -1, 1 + (int64_t)(jobq__rng_u64() % RUN_MAX_PAUSE_MS));
     }
+
     return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, NULL, 0,
                                   "cannot update queue \"%.*s\": other processes kept it locked "
                                   "for %d seconds",
@@ -389,15 +402,22 @@ int jobq__txn_run(jobq__store *store, jobq_slice queue,
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
+/* An absent value, which stands for a deleted key, differs from an empty one. */
+static bool is_same_value(jobq_slice a, jobq_slice b)
+{
+    if (!a.p || !b.p)
+        return !a.p && !b.p;
+    return jobq__slice_equal(a, b);
+}
+
 void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value)
 {
     item *found = cache_item(txn, key);
 
     if (!found)
         return;
-    if (found->is_known && !found->kv.value.p == !value.p &&
-        (!value.p || jobq__slice_equal(found->kv.value, value)))
-        return; /* the key already has this value */
+    if (found->is_known && is_same_value(found->kv.value, value))
+        return;
     if (found->is_changed) {
         txn->bytes -= found->kv.value.n;
     } else {
@@ -491,6 +511,7 @@ int jobq__txn_commit(jobq__txn *txn)
         fail_out_of_memory(txn);
     if (txn->error || !writes)
         return txn->error;
+
     commit->writes = writes;
     for (const item *changed = txn->changed; changed; changed = changed->next_changed)
         *writes++ = changed->kv;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * A transaction on the coordinator's data of one queue (doc/internals/coordination.md). It caches
- * the keys that it reads, collects changes in memory, and applies them with one atomic commit.
+ * A transaction on the ordered key-value map in which a queue keeps its limits, schedules and
+ * flows (doc/internals/coordination.md). It caches the keys that it reads, collects changes in
+ * memory, and applies them with one atomic commit.
  *
  * A transaction that changes existing keys must first take the queue's claim, a lock that expires.
  * Its commit fails if another process has taken the claim since. Until then it may read keys that
@@ -96,7 +97,7 @@ jobq__arena *jobq__txn_arena(jobq__txn *txn);
  * returns a lasting copy of it. Only one value can be under construction at a time. */
 jobq__buf *jobq__txn_encoder(jobq__txn *txn);
 jobq_slice jobq__txn_encoded(jobq__txn *txn);
-/* Like jobq__txn_encoded, but makes the value a record (driver/codec.h). */
+/* Like jobq__txn_encoded, but appends a format version and checksum (driver/codec.h). */
 jobq_slice jobq__txn_sealed(jobq__txn *txn);
 /* Returns the key that consists of `kind` and `name`. It does not disturb the encoder. */
 jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name);

@@ -1,9 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lets groups take turns (see turns.h). Usually a turn just admits one more job of a group, and the
- * store knows which. If the jobs themselves matter, the round peeks at them first (candidates.h).
+ * Shares a queue fairly between groups of jobs, such as customers, by stride scheduling.
+ *
+ * Each group has a "turn", the virtual time at which it is served next. The group with the earliest
+ * turn has one blocked job admitted (made ready). Its turn then advances by its stride, which is
+ * inversely proportional to its weight. Groups with the weights 2 and 1 thus get two jobs and one
+ * job out of every three.
+ *
+ * admission.c passes in the groups that it has loaded. They are put into a min-heap by turn, and
+ * the root is served until the worker has enough jobs or the limits are full. Usually it is enough
+ * to tell the store how many jobs of each group to admit. If priorities, or limits of job names,
+ * tags or arguments ("selectors") matter, candidates.c peeks at the jobs and chooses. It sorts a
+ * group's jobs into "lanes" by the selectors that they match (lanes.h).
  */
-#include "orchestration/limits/turns.h"
+#include "orchestration/limits/fairness.h"
 
 #include <stdlib.h>
 
@@ -11,7 +21,7 @@
 
 /* The virtual time between two turns of a group of weight 1. Small weights divide it exactly, and
  * the clock lasts for more than 10^12 admissions. */
-enum { TURN_LENGTH = 720720 };
+enum { BASE_STRIDE = 720720 };
 
 /* A group that may be able to run a job. */
 typedef struct {
@@ -19,23 +29,22 @@ typedef struct {
     jobq__place place;
     bool has_admitted;
     jobq__candidates *candidates; /* NULL unless the round has peeked at its jobs */
-} contender;
+} eligible_group;
 
 typedef struct {
     jobq__round *round;
     jobq__queue_state *queue;
-    contender *contenders, **heap; /* the root of the heap has the earliest place */
+    eligible_group *eligible, **heap; /* the root of the heap has the earliest place */
     size_t count, heap_count;
-    contender *default_group; /* the jobs without a group, or NULL */
-    bool peeks;
-    int64_t demand; /* what is left of it */
-} granter;
+    eligible_group *default_group; /* the jobs without a group, or NULL */
+    int64_t demand;                /* how many more jobs to admit */
+} stride_scheduler;
 
 /* ---- places ---------------------------------------------------------------------------------- */
 
-static int64_t turn_length(const jobq__group_state *group)
+static int64_t stride(const jobq__group_state *group)
 {
-    return TURN_LENGTH / group->usage.rule.weight;
+    return BASE_STRIDE / group->usage.rule.weight;
 }
 
 /* A new group joins at the back, because a stream of short-lived groups could otherwise stop the
@@ -43,15 +52,15 @@ static int64_t turn_length(const jobq__group_state *group)
 void jobq__turn_catch_up(jobq__group_state *group, int64_t clock)
 {
     if (!group->was_active)
-        group->turn = clock + turn_length(group);
+        group->turn = clock + stride(group);
     else if (!group->runnable_turn && group->turn < clock)
         group->turn = clock;
 }
 
 void jobq__turn_refund(jobq__group_state *group)
 {
-    if (group->turn > turn_length(group))
-        group->turn -= turn_length(group);
+    if (group->turn > stride(group))
+        group->turn -= stride(group);
 }
 
 /* This is the order of the keys of runnable groups, and of those in a wait list. */
@@ -60,14 +69,16 @@ static bool is_before(jobq__place a, jobq__place b)
     return a.turn != b.turn ? a.turn < b.turn : jobq__slice_compare(a.group, b.group) < 0;
 }
 
-static bool has_finished_waiting(const granter *self, const jobq__lane *lane)
+static bool has_finished_waiting(const stride_scheduler *self, const jobq__lane *lane)
 {
     return lane->turn > 0 && jobq__condition_holds(&self->queue->lanes, lane->stored_condition,
                                                    self->round->min_priority);
 }
 
-/* A lane that has waited in a list lends its earlier turn to its group. */
-static jobq__place find_place(const granter *self, const jobq__group_state *group)
+/* Returns the group's place in the serving order. A lane that has waited for a limit keeps the turn
+ * at which it began to wait. Once it can run, that earlier turn counts, so that the lane does not
+ * starve. */
+static jobq__place find_place(const stride_scheduler *self, const jobq__group_state *group)
 {
     jobq__place place = {group->turn, group->name};
 
@@ -78,7 +89,7 @@ static jobq__place find_place(const granter *self, const jobq__group_state *grou
 }
 
 /* Whether a lane that the round has not read from its wait list may have an earlier place. */
-static bool may_overtake_wait_list(const granter *self, jobq__place place)
+static bool may_overtake_wait_list(const stride_scheduler *self, jobq__place place)
 {
     for (const jobq__wait_list *list = self->queue->lanes.lists; list; list = list->next) {
         jobq__place last;
@@ -87,18 +98,18 @@ static bool may_overtake_wait_list(const granter *self, jobq__place place)
             continue;
         last.group = jobq__lane_group(jobq__wait_list_lane(list, list->page.count - 1, &last.turn));
         if (is_before(last, place) &&
-            jobq__suffix_room(&self->queue->lanes, list->condition.suffix) > 0)
+            jobq__selectors_room(&self->queue->lanes, list->condition.selectors) > 0)
             return true;
     }
     return false;
 }
 
-static void use_turn(const granter *self, const contender *group)
+static void advance_turn(const stride_scheduler *self, const eligible_group *group)
 {
     jobq__group_state *state = group->state;
 
     self->queue->clock = jobq__max(self->queue->clock, group->place.turn);
-    state->turn = jobq__max(state->turn, self->queue->clock) + turn_length(state);
+    state->turn = jobq__max(state->turn, self->queue->clock) + stride(state);
     for (jobq__lane *lane = &state->base; lane; lane = lane->next)
         if (has_finished_waiting(self, lane))
             lane->turn = 0;
@@ -106,36 +117,37 @@ static void use_turn(const granter *self, const contender *group)
 
 /* ---- the heap -------------------------------------------------------------------------------- */
 
-static bool may_run_job(const granter *self, const jobq__group_state *group)
+static bool may_run_job(const stride_scheduler *self, const jobq__group_state *group)
 {
     if (!jobq__group_has_room(group))
         return false;
     for (const jobq__lane *lane = &group->base; lane; lane = lane->next)
-        if (lane->has_jobs && jobq__suffix_room(&self->queue->lanes, lane->suffix) > 0)
+        if (lane->has_jobs && jobq__selectors_room(&self->queue->lanes, lane->selectors) > 0)
             return true;
     return false;
 }
 
-static int compare_contenders(const void *left, const void *right)
+static int compare_places(const void *left, const void *right)
 {
-    const contender *a = left, *b = right;
+    const eligible_group *a = left, *b = right;
 
     return is_before(b->place, a->place) - is_before(a->place, b->place);
 }
 
 /* A sorted array is a heap. */
-static void build_heap(granter *self, jobq__group_state *groups, size_t group_count)
+static void build_heap(stride_scheduler *self, jobq__group_state *groups, size_t group_count)
 {
-    self->contenders = jobq__txn_alloc(self->round->txn, group_count * sizeof(contender));
-    self->heap = jobq__txn_alloc(self->round->txn, group_count * sizeof(contender *));
-    if (!self->contenders || !self->heap)
+    self->eligible = jobq__txn_alloc(self->round->txn, group_count * sizeof(eligible_group));
+    self->heap = jobq__txn_alloc(self->round->txn, group_count * sizeof(eligible_group *));
+    if (!self->eligible || !self->heap)
         return;
+
     for (jobq__group_state *group = groups; group < groups + group_count; group++)
         if (may_run_job(self, group))
-            self->contenders[self->count++] =
-                (contender){.state = group, .place = find_place(self, group)};
-    qsort(self->contenders, self->count, sizeof(contender), compare_contenders);
-    for (contender *group = self->contenders; group < self->contenders + self->count; group++) {
+            self->eligible[self->count++] =
+                (eligible_group){.state = group, .place = find_place(self, group)};
+    qsort(self->eligible, self->count, sizeof(eligible_group), compare_places);
+    for (eligible_group *group = self->eligible; group < self->eligible + self->count; group++) {
         self->heap[self->heap_count++] = group;
         if (!jobq__group_is_visible(group->state->name))
             self->default_group = group;
@@ -143,12 +155,12 @@ static void build_heap(granter *self, jobq__group_state *groups, size_t group_co
 }
 
 /* Moves the root down to its place. */
-static void sift_down(granter *self)
+static void sift_down(stride_scheduler *self)
 {
-    contender **heap = self->heap;
+    eligible_group **heap = self->heap;
 
     for (size_t i = 0, child = 1; child < self->heap_count; i = child, child = 2 * i + 1) {
-        contender *parent = heap[i];
+        eligible_group *parent = heap[i];
 
         if (child + 1 < self->heap_count && is_before(heap[child + 1]->place, heap[child]->place))
             child++;
@@ -159,7 +171,7 @@ static void sift_down(granter *self)
     }
 }
 
-static void remove_root(granter *self)
+static void remove_root(stride_scheduler *self)
 {
     self->heap[0] = self->heap[--self->heap_count];
     sift_down(self);
@@ -167,10 +179,10 @@ static void remove_root(granter *self)
 
 /* Returns the group whose turn is next, or NULL. Admissions only make places later, so it is enough
  * to update a group's place when it reaches the root. */
-static contender *find_next_group(granter *self)
+static eligible_group *find_next_group(stride_scheduler *self)
 {
     while (self->heap_count > 0) {
-        contender *root = self->heap[0];
+        eligible_group *root = self->heap[0];
         const jobq__place place = find_place(self, root->state);
 
         if (!may_run_job(self, root->state)) {
@@ -187,36 +199,40 @@ static contender *find_next_group(granter *self)
 
 /* ---- peeking --------------------------------------------------------------------------------- */
 
-static bool must_peek(const granter *self)
+/* Whether the jobs themselves must be read, because counting them is not enough. */
+static bool must_peek(const stride_scheduler *self)
 {
-    if (self->round->min_priority > 0 || self->queue->lookahead > 0 ||
-        jobq__rules_have_selectors(&self->queue->rules) || (self->default_group && self->count > 1))
+    const bool priorities_matter =
+        self->round->min_priority > 0 || (self->default_group && self->count > 1);
+
+    if (priorities_matter || self->queue->lookahead > 0 ||
+        jobq__rules_have_selectors(&self->queue->rules))
         return true;
     for (size_t i = 0; i < self->count; i++)
-        if (self->contenders[i].state->base.next)
+        if (self->eligible[i].state->base.next) /* the group has several lanes */
             return true;
     return false;
 }
 
 /* Peeks at the jobs of the first groups, in proportion to their weights. The default group is
  * always included, because its urgent jobs need no turn. */
-static void read_candidates(granter *self)
+static void read_candidates(stride_scheduler *self)
 {
     jobq__txn *txn = self->round->txn;
     const int64_t lookahead = self->queue->lookahead;
-    const int64_t first = jobq__min((int64_t)self->count, self->demand + lookahead);
+    const int64_t peeked_groups = jobq__min((int64_t)self->count, self->demand + lookahead);
     jobq__candidates **all = jobq__txn_alloc(txn, self->count * sizeof(jobq__candidates *));
     int64_t total_weight = 0;
     size_t count = 0;
 
-    for (int64_t i = 0; i < first; i++)
-        total_weight += self->contenders[i].state->usage.rule.weight;
+    for (int64_t i = 0; i < peeked_groups; i++)
+        total_weight += self->eligible[i].state->usage.rule.weight;
     if (!all || total_weight == 0)
         return;
-    for (contender *group = self->contenders; group < self->contenders + self->count; group++) {
+    for (eligible_group *group = self->eligible; group < self->eligible + self->count; group++) {
         const int64_t share = self->demand * group->state->usage.rule.weight / total_weight;
 
-        if (group >= self->contenders + first && group != self->default_group)
+        if (group >= self->eligible + peeked_groups && group != self->default_group)
             continue;
         all[count++] = group->candidates = jobq__txn_alloc(txn, sizeof(jobq__candidates));
         if (!group->candidates)
@@ -226,32 +242,32 @@ static void read_candidates(granter *self)
             .group = group->state,
             .min_priority = self->round->min_priority,
             .demand = group == self->default_group ? self->demand : jobq__max(share, 1),
-            .lookahead = lookahead / first};
+            .lookahead = lookahead / peeked_groups};
     }
     jobq__candidates_read(txn, all, count);
 }
 
 /* Each job and lane is skipped only once. Reading twice as many in the next round thus gets past
  * any number of them quickly, and at most doubles the work. */
-static void finish_candidates(granter *self)
+static void finish_candidates(stride_scheduler *self)
 {
     int64_t skipped = 0;
 
     for (size_t i = 0; i < self->count; i++)
-        if (self->contenders[i].candidates)
-            skipped += jobq__candidates_finish(self->contenders[i].candidates);
+        if (self->eligible[i].candidates)
+            skipped += jobq__candidates_finish(self->eligible[i].candidates);
     self->queue->lookahead = jobq__min(2 * skipped, JOBQ__MAX_LOOKAHEAD);
     self->round->has_skipped_jobs = skipped > 0;
 }
 
 /* ---- admitting ------------------------------------------------------------------------------- */
 
-static uint8_t admission_flags(const granter *self, const jobq__group_state *group,
+static uint8_t admission_flags(const stride_scheduler *self, const jobq__group_state *group,
                                const jobq__lane *lane)
 {
     const jobq__rule *rule = &group->usage.rule;
     const bool has_rate = rule->rate || self->queue->usage.rule.rate ||
-                          jobq__suffix_has_rate(&self->queue->lanes, lane->suffix);
+                          jobq__selectors_have_rate(&self->queue->lanes, lane->selectors);
 
     return JOBQ_ADMISSION_ADMITTED |
            (rule->ordered == JOBQ__ORDERED_YES ? JOBQ_ADMISSION_ORDERED : 0) |
@@ -260,18 +276,19 @@ static uint8_t admission_flags(const granter *self, const jobq__group_state *gro
 
 /* The job takes its slots and permits of all limits at once, so that it never occupies one while it
  * waits for another. */
-static void admit_from_lane(granter *self, contender *group, jobq__lane *lane)
+static void admit_from_lane(stride_scheduler *self, eligible_group *group, jobq__lane *lane)
 {
     const uint8_t flags = admission_flags(self, group->state, lane);
 
     jobq__usage_change(&group->state->usage, 0, flags, 1);
-    jobq__queue_change_usage(self->queue, lane->suffix, 0, flags, 1);
+    jobq__queue_change_usage(self->queue, lane->selectors, 0, flags, 1);
     lane->admitting++;
     group->has_admitted = true;
     self->demand--;
 }
 
-static void admit_candidate(granter *self, contender *group, jobq__candidate *candidate)
+static void admit_candidate(stride_scheduler *self, eligible_group *group,
+                            jobq__candidate *candidate)
 {
     candidate->is_admitted = true;
     admit_from_lane(self, group, candidate->lane);
@@ -279,11 +296,12 @@ static void admit_candidate(granter *self, contender *group, jobq__candidate *ca
         self->round->admitted_priority = candidate->job.priority;
 }
 
-/* Without a limit, a job that has no group would be ready, and would start before any less urgent
- * job. It therefore does not wait for the turn of one. */
-static bool admit_more_urgent_job(granter *self, uint8_t priority)
+/* Admits the next job without a group, out of turn, if it has a higher priority than `priority`.
+ * Priorities among such jobs then work as they do in a queue without limits. Returns whether it
+ * did. */
+static bool admit_more_urgent_job(stride_scheduler *self, uint8_t priority)
 {
-    contender *group = self->default_group;
+    eligible_group *group = self->default_group;
     bool is_unknown;
     jobq__candidate *urgent = group ? jobq__candidates_next(group->candidates, &is_unknown) : NULL;
 
@@ -295,7 +313,7 @@ static bool admit_more_urgent_job(granter *self, uint8_t priority)
 
 /* Returns false if the round must end, because it has not read the job whose turn is next. A group
  * that has shown only held jobs does not end it, since very many of those may follow. */
-static bool grant_to_candidate(granter *self, contender *group)
+static bool serve_by_peeking(stride_scheduler *self, eligible_group *group)
 {
     jobq__candidate *next;
     bool is_unknown;
@@ -307,59 +325,65 @@ static bool grant_to_candidate(granter *self, contender *group)
         remove_root(self);
         return !(is_unknown && group->has_admitted);
     }
+
     if (!admit_more_urgent_job(self, next->job.priority)) {
-        use_turn(self, group);
+        advance_turn(self, group);
         admit_candidate(self, group, next);
     }
     return true;
 }
 
-static void grant_by_count(granter *self, contender *group)
+static void serve_by_count(stride_scheduler *self, eligible_group *group)
 {
-    use_turn(self, group);
+    advance_turn(self, group);
     jobq__group_set_counts(group->state, group->state->arrived, group->state->taken + 1);
     admit_from_lane(self, group, &group->state->base);
 }
 
-static void add_admissions(const granter *self, const jobq__group_state *group)
+static void add_admissions(const stride_scheduler *self, const jobq__group_state *group)
 {
     jobq__txn *txn = self->round->txn;
 
     for (const jobq__lane *lane = &group->base; lane; lane = lane->next)
         if (lane->admitting > 0) {
-            const jobq_admission admission = {.group =
-                                                  jobq__lane_name(txn, group->name, lane->suffix),
-                                              .count = lane->admitting,
-                                              .mark = group->arrived,
-                                              .flags = admission_flags(self, group, lane)};
+            const jobq_admission admission = {
+                .group = jobq__lane_name(txn, group->name, lane->selectors),
+                .count = lane->admitting,
+                .mark = group->arrived,
+                .flags = admission_flags(self, group, lane)};
 
             jobq__txn_admit(txn, &admission);
         }
 }
 
-void jobq__turns_grant(jobq__round *round, jobq__queue_state *queue, jobq__group_state *groups,
-                       size_t group_count, jobq__place last)
+void jobq__admit_fairly(jobq__round *round, jobq__queue_state *queue, jobq__group_state *groups,
+                        size_t group_count, jobq__place last)
 {
-    granter self = {
+    stride_scheduler self = {
         .round = round, .queue = queue, .demand = jobq__queue_admissible(queue, round->demand)};
-    contender *next;
+    bool peeks;
 
     if (self.demand == 0)
         return;
     build_heap(&self, groups, group_count);
-    self.peeks = must_peek(&self);
-    if (self.peeks)
+    peeks = must_peek(&self);
+    if (peeks)
         read_candidates(&self);
     if (round->txn->error)
         return;
-    while (self.demand > 0 && (next = find_next_group(&self)) != NULL &&
-           !is_before(last, next->place) && !may_overtake_wait_list(&self, next->place)) {
-        if (!self.peeks)
-            grant_by_count(&self, next);
-        else if (!grant_to_candidate(&self, next))
+
+    while (self.demand > 0) {
+        eligible_group *next = find_next_group(&self);
+
+        /* A group that this round has not loaded may come first. The next round loads it. */
+        if (!next || is_before(last, next->place) || may_overtake_wait_list(&self, next->place))
+            break;
+        if (!peeks)
+            serve_by_count(&self, next);
+        else if (!serve_by_peeking(&self, next))
             break;
     }
     finish_candidates(&self);
     for (size_t i = 0; i < self.count; i++)
-        add_admissions(&self, self.contenders[i].state);
+        add_admissions(&self, self.eligible[i].state);
 }

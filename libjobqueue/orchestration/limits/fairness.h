@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides which of the groups that a round has loaded may run a job, and lets them take turns
- * (state.h).
+ * Shares a queue fairly between groups of jobs, such as customers, by stride scheduling.
+ *
+ * Each group has a "turn", the virtual time at which it is served next. The group with the earliest
+ * turn has one blocked job admitted (made ready). Its turn then advances by its stride, which is
+ * inversely proportional to its weight. Groups with the weights 2 and 1 thus get two jobs and one
+ * job out of every three. admission.c calls this in each round of the coordinator.
  */
-#ifndef JOBQ_ORCHESTRATION_LIMITS_TURNS_H
-#define JOBQ_ORCHESTRATION_LIMITS_TURNS_H
+#ifndef JOBQ_ORCHESTRATION_LIMITS_FAIRNESS_H
+#define JOBQ_ORCHESTRATION_LIMITS_FAIRNESS_H
 
 #include "orchestration/coordinator/txn/round.h"
 #include "orchestration/limits/state.h"
@@ -24,7 +28,7 @@ void jobq__turn_refund(jobq__group_state *group);
 
 /* Adds the admissions for the round's demand to its commit, and updates the states. It grants no
  * turn after `last`, which might overtake a runnable group that the round has not loaded. */
-void jobq__turns_grant(jobq__round *round, jobq__queue_state *queue, jobq__group_state *groups,
-                       size_t group_count, jobq__place last);
+void jobq__admit_fairly(jobq__round *round, jobq__queue_state *queue, jobq__group_state *groups,
+                        size_t group_count, jobq__place last);
 
 #endif

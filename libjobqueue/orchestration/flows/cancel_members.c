@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Cancels the jobs ("members") of a chain, batch or graph that has been stopped: removes the
+ * waiting ones, and asks the running ones to stop. No member can start meanwhile (start_check.h).
+ *
+ * A flow keeps no list of its jobs, but a member's id can be computed from the flow's id, the
+ * member's index and its queue. Therefore:
+ *
+ * 1. jobq__cancel_members_start sends a `cancellation` to each queue that the flow uses.
+ * 2. That queue saves it in a timer that is due at once.
+ * 3. The coordinator (coordinator/round.h) passes the timer to jobq__cancel_members_continue, which
+ *    computes one id after another and cancels the job if the queue has it. When its time is up, it
+ *    saves its position in a new timer.
+ */
+#include "orchestration/flows/cancel_members.h"
+
+#include <jobqueue/sys/array.h>
+
+#include "orchestration/cancel.h"
+#include "orchestration/flows/parent.h"
+#include "util/error.h"
+
+enum { LOCKED_RETRY_MS = 1000 };
+
+/* The progress of cancelling one flow's members in one queue. */
+typedef struct {
+    jobq_slice flow;         /* its id */
+    jobq_slice parent_queue; /* if the members are child jobs, the queue of their parent */
+    int64_t created;         /* how many members the flow was created with */
+    int64_t added;           /* how many were added while it ran */
+    int64_t position, end;   /* the members that remain; positions wrap around after the last */
+    int64_t is_hard;         /* as for jobq_queue_cancel */
+    int64_t keep_dead_ms;    /* how long a cancelled job is retained */
+} cancellation;
+
+static jobq_slice encode_cancellation(jobq__txn *txn, const cancellation *progress)
+{
+    const int64_t numbers[] = {progress->created, progress->added,   progress->position,
+                               progress->end,     progress->is_hard, progress->keep_dead_ms};
+    jobq__buf *out = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(out, JOBQ__TASK_CANCEL_MEMBERS);
+    jobq__encode_bytes(out, progress->flow);
+    jobq__encode_bytes(out, progress->parent_queue);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
+        jobq__encode_int(out, numbers[i]);
+    return jobq__txn_encoded(txn);
+}
+
+static bool decode_cancellation(jobq_slice subject, cancellation *progress)
+{
+    int64_t *const numbers[] = {&progress->created, &progress->added,   &progress->position,
+                                &progress->end,     &progress->is_hard, &progress->keep_dead_ms};
+    jobq__decoder in = jobq__decoder_of(subject);
+
+    jobq__decode_byte(&in); /* JOBQ__TASK_CANCEL_MEMBERS */
+    progress->flow = jobq__decode_bytes(&in);
+    progress->parent_queue = jobq__decode_bytes(&in);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
+        *numbers[i] = jobq__decode_int_in(&in, 0, INT64_MAX / 2);
+    return !in.failed && jobq_id_is_flow(progress->flow.p, progress->flow.n) &&
+           progress->created + progress->added > 0 &&
+           progress->end - progress->position <= progress->created + progress->added;
+}
+
+void jobq__cancel_members_start(jobq__flow_updater *updater, const jobq__flow_summary *summary)
+{
+    /* Members run roughly in order, so those that are about to start are cancelled first. */
+    const int64_t finished = jobq__max(summary->done + summary->failed + summary->skipped, 0);
+    const cancellation progress = {.flow = summary->id,
+                                   .parent_queue = summary->parent.p ? updater->txn->queue
+                                                                     : jobq__slice(NULL, 0),
+                                   .created = summary->created,
+                                   .added = summary->added,
+                                   .position = finished,
+                                   .end = finished + summary->created + summary->added,
+                                   .is_hard = summary->cancels_hard,
+                                   .keep_dead_ms = summary->keep_dead_ms};
+    jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_CANCEL_MEMBERS,
+                              .data = encode_cancellation(updater->txn, &progress)};
+    jobq_slice queues = summary->queues;
+
+    while (jobq__flow_has_active_members(summary) && jobq__flow_next_queue(&queues, &event.to))
+        jobq__updater_route_event(updater, &event);
+}
+
+static void continue_at(jobq__txn *txn, const cancellation *progress, int64_t at_ms)
+{
+    jobq__timer_set(txn,
+                    (jobq__timer){at_ms, JOBQ__OWNER_FLOWS, encode_cancellation(txn, progress)});
+}
+
+static void cancel_member(jobq__txn *txn, const cancellation *progress)
+{
+    const int64_t position = progress->position % (progress->created + progress->added);
+    const int64_t index = position < progress->created
+                              ? position
+                              : JOBQ__FIRST_ADDED_INDEX + position - progress->created;
+    char id[JOBQ__MEMBER_ID_SIZE];
+    jobq__cancelled_job job;
+    int rc;
+
+    jobq__member_id(progress->flow, index, txn->queue, id);
+    /* This is not part of the commit, but repeating it after a lost commit does no harm. */
+    rc = jobq__cancel_member(txn->store, txn->queue, jobq__slice_text(id), progress->is_hard,
+                             /* may_delete */ !progress->parent_queue.p, progress->keep_dead_ms,
+                             &job);
+    if (rc >= 0) /* the member may have child jobs of its own */
+        jobq__calls_withdraw(txn->store, &job, jobq__slice_text(id), progress->is_hard);
+
+    /* An application's transaction may lock the job for long, so it gets a timer of its own. */
+    if (rc == JOBQ_EBUSY) {
+        cancellation later = *progress;
+
+        later.end = progress->position + 1;
+        continue_at(txn, &later, txn->now_ms + LOCKED_RETRY_MS);
+    }
+    if (rc == JOBQ_ENOTFOUND || rc == JOBQ_EBUSY)
+        jobq__error_clear();
+    else
+        jobq__txn_fail(txn, rc);
+}
+
+/* Whether the flow is running again, or has no members left to cancel. Only one queue stores the
+ * flow's state, and the others usually just continue. For child jobs, they read it from the
+ * parent's queue, because a retried parent can resume the flow. */
+static bool is_obsolete(jobq__txn *txn, const cancellation *progress)
+{
+    jobq__flow_summary summary;
+    jobq__txn parent_txn;
+    jobq__txn *reader = progress->parent_queue.p ? &parent_txn : txn;
+    bool result = false;
+
+    jobq__txn_init(&parent_txn, txn->store, progress->parent_queue);
+    if (jobq__flow_summary_get(reader, progress->flow, &summary))
+        result = !jobq__flow_is_stopped(&summary) || !jobq__flow_has_active_members(&summary);
+    jobq__txn_fail(txn, parent_txn.error);
+    jobq__txn_free(&parent_txn);
+    return result;
+}
+
+void jobq__cancel_members_continue(jobq__flow_updater *updater, jobq_slice subject)
+{
+    jobq__txn *txn = updater->txn;
+    cancellation progress;
+
+    if (!decode_cancellation(subject, &progress) || is_obsolete(txn, &progress))
+        return;
+    for (; progress.position < progress.end && jobq__updater_has_time(updater); progress.position++)
+        cancel_member(txn, &progress);
+    if (progress.position < progress.end)
+        continue_at(txn, &progress, txn->now_ms);
+    else
+        jobq__txn_wake_by(txn, txn->now_ms); /* the flow must count the cancelled members */
+}
