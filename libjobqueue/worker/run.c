@@ -42,9 +42,10 @@ static void settle_on_exit(int status)
     if (!job || job->settled)
         return;
     current.job = NULL;
-    jobq_job_set_error(job, "exit", 4, text, (size_t)n, NULL, 0, NULL, 0);
+    jobq_job_set_error(job, "exit", strlen("exit"), text, (size_t)n, NULL, 0, NULL, 0);
     jobq_worker_retire(current.worker, NULL, 0);
-    if (jobq_job_settle(job, jobq_job_resolve_outcome(job, JOBQ_OUTCOME_EXITED), -1) < 0)
+    if (jobq_job_settle(job, jobq_job_resolve_outcome(job, JOBQ_OUTCOME_EXITED),
+                        /* delay_ms */ -1) < 0)
         return;
     jobq_worker_finish(current.worker);
     /* Only a worker without children gets here, because jobq_worker_finish does not return in a
@@ -156,15 +157,18 @@ int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t
     int rc;
 
     jobq__error_clear();
-    if ((rc = jobq__worker_prepare(worker, queues, count, NULL, /* single_job */ true)) < 0)
+    rc = jobq__worker_prepare(worker, queues, count, NULL, /* single_job */ true);
+    if (rc < 0)
         return rc;
     worker->run_conf->s.processes = 0;
     worker->run_conf->s.once = true;
     if (!jobq__conf_is_set(worker->run_conf, max_reserve_failures))
         worker->run_conf->s.max_reserve_failures = RUN_NEXT_MAX_FAILURES;
-    if ((rc = jobq__signals_install(/* pool */ false)) < 0)
+    rc = jobq__signals_install(/* pool */ false);
+    if (rc < 0)
         return rc;
-    if ((rc = jobq__inline_begin(worker, /* single_job */ true)) < 0)
+    rc = jobq__inline_begin(worker, /* single_job */ true);
+    if (rc < 0)
         jobq__signals_restore();
     return rc;
 }

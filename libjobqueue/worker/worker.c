@@ -42,8 +42,8 @@ static int check_scope(const jobq_conf *conf, int scope, const char *operation)
     return 0;
 }
 
-/* Records the restart mark, so that any later request restarts this worker. If the store is
- * unreachable, the mark is read when the run begins. */
+/* Records the store's counters of restart requests (the restart mark), so that any later request
+ * restarts this worker. If the store is unreachable, the mark is read when the run begins. */
 static void read_restart_mark(jobq_worker *worker)
 {
     jobq_control params = {.action = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
@@ -79,7 +79,8 @@ int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **work
     jobq__error_clear();
     if (!queue)
         return jobq__error_set(JOBQ_EINVAL, "queue must not be NULL");
-    if ((rc = check_scope(conf, JOBQ_SCOPE_WORKER, "worker")) < 0)
+    rc = check_scope(conf, JOBQ_SCOPE_WORKER, "worker");
+    if (rc < 0)
         return rc;
     worker = jobq__zalloc(sizeof(*worker));
     if (!worker)
@@ -156,8 +157,12 @@ static int check_handler(const jobq_worker *worker, const char *name, size_t n, 
 {
     int rc;
 
-    if ((rc = check_not_started(worker, "handlers")) < 0 || (rc = jobq__check_name(name, n)) < 0 ||
-        (rc = check_scope(conf, JOBQ_SCOPE_HANDLER, "handler")) < 0)
+    rc = check_not_started(worker, "handlers");
+    if (rc >= 0)
+        rc = jobq__check_name(name, n);
+    if (rc >= 0)
+        rc = check_scope(conf, JOBQ_SCOPE_HANDLER, "handler");
+    if (rc < 0)
         return rc;
     if (version < 1 || version > INT32_MAX)
         return jobq__error_invalid("version", "version must be between 1 and 2147483647, got %lld",
@@ -176,7 +181,8 @@ int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int64_t 
     int rc;
 
     jobq__error_clear();
-    if ((rc = check_handler(worker, name, n, version, conf)) < 0)
+    rc = check_handler(worker, name, n, version, conf);
+    if (rc < 0)
         return rc;
     grown = jobq__realloc(worker->handlers, (worker->handler_count + 1) * sizeof(*grown));
     if (!grown)
@@ -227,7 +233,8 @@ int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks)
     int rc;
 
     jobq__error_clear();
-    if ((rc = check_not_started(worker, "hooks")) < 0)
+    rc = check_not_started(worker, "hooks");
+    if (rc < 0)
         return rc;
     if (hooks->size != sizeof(*hooks))
         return jobq__error_set(JOBQ_EINVAL, "hooks->size is %zu, but this library expects %zu",
@@ -354,12 +361,18 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
         return jobq__error_set(JOBQ_EINVAL, "the worker is already running");
     if (worker->interrupted)
         return jobq__inline_restart_error(worker);
-    if ((rc = check_scope(overrides, JOBQ_SCOPE_WORKER, "run")) < 0 ||
-        (rc = set_run_conf(worker, overrides)) < 0 ||
-        (rc = set_queues(worker, queues, count)) < 0 ||
-        (rc = choose_mode(worker, single_job)) < 0 ||
-        (rc = jobq__worker_check_options(worker->run_conf, worker->queue_count)) < 0)
+    rc = check_scope(overrides, JOBQ_SCOPE_WORKER, "run");
+    if (rc >= 0)
+        rc = set_run_conf(worker, overrides);
+    if (rc >= 0)
+        rc = set_queues(worker, queues, count);
+    if (rc >= 0)
+        rc = choose_mode(worker, single_job);
+    if (rc >= 0)
+        rc = jobq__worker_check_options(worker->run_conf, worker->queue_count);
+    if (rc < 0)
         return rc;
+
     worker->sink_overridden = overrides && jobq__conf_is_set(overrides, output);
     renew_identity(worker);
     accumulate_counters(worker);
@@ -408,15 +421,20 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     int rc;
 
     jobq__error_clear();
-    if ((rc = jobq__worker_prepare(worker, queues, count, overrides, /* single_job */ false)) < 0)
+    rc = jobq__worker_prepare(worker, queues, count, overrides, /* single_job */ false);
+    if (rc < 0)
         return rc;
     pool = worker->run_conf->s.processes > 0;
-    if ((!pool && (rc = check_inline(worker->run_conf)) < 0) ||
-        (rc = jobq__pools_start_unnamed(worker, code_out)) < 0)
+    if (!pool)
+        rc = check_inline(worker->run_conf);
+    if (rc >= 0)
+        rc = jobq__pools_start_unnamed(worker, code_out);
+    if (rc < 0)
         return rc;
     if (rc == JOBQ_POOLS_ENDED)
         return JOBQ_ROLE_MASTER;
-    if ((rc = jobq__signals_install(pool)) < 0)
+    rc = jobq__signals_install(pool);
+    if (rc < 0)
         return rc;
     rc = start_role(worker, code_out);
     if (rc == JOBQ_ROLE_MASTER) {
@@ -534,11 +552,11 @@ static void request_stop(jobq_worker *worker, uint32_t reason)
 
     if (!shared->control_block)
         return;
-    jobq__control_block_stop(shared->control_block, JOBQ__SHUTDOWN_DRAIN, reason, 0);
+    jobq__control_block_stop(shared->control_block, JOBQ__SHUTDOWN_DRAIN, reason, /* number */ 0);
     if (worker->inline_state && !jobq__worker_is_forked(worker))
         jobq__inline_stop(worker);
-    jobq__fd_wake(shared->dispatcher_wakeup[1]);
-    jobq__fd_wake(shared->master_wakeup[1]);
+    jobq__wake_dispatcher(shared);
+    jobq__wake_master(shared);
 }
 
 void jobq_worker_stop(jobq_worker *worker)

@@ -109,7 +109,7 @@ static void push(const char *name, int count, const char *group, int64_t delay_m
 /* Fetches one job, if there is one, without the effects of time that would change the counts. */
 static jobq__inflight *fetch(void)
 {
-    scheduler->active->turn_ms = scheduler->now_ms;
+    scheduler->active->rotated_ms = scheduler->now_ms;
     scheduler->active->reuse_until_ms = 0;
     assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 1));
     return scheduler->jobs->prefetched.first;

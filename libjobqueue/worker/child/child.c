@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Life cycle of a child (a process that runs handlers): startup, the step API (jobq_worker_next),
- * recycling and exit. The step API returns each job to the caller, so no library frame is on the
- * stack while a handler runs.
+ * The life cycle of a child, the process that runs handlers: startup, main loop, recycling and
+ * exit.
+ *
+ * The language binding drives the loop by calling jobq_worker_next (jobq__child_next here). Each
+ * call returns one "step": a job to run, an event for the listeners, or the order to stop. No
+ * library frame is therefore on the stack while a handler runs. A child that reaches a limit
+ * "retires": it exits after its running jobs, and is replaced.
  *
  * The master process forks and supervises the child. The dispatcher process sends it jobs through a
  * ring buffer in the child's slot (its area of shared memory, see ipc/shm.h). Processes forked by a
@@ -31,7 +35,12 @@
 #include "worker/common/spawn.h"
 #include "worker/common/trace.h"
 
-enum { IDLE_SLEEP_MS = 1000, BUFFER_FULL_SLEEP_MS = 20, OOM_SCORE_INCREASE = 200 };
+enum {
+    IDLE_SLEEP_MS = 1000,
+    BUFFER_FULL_SLEEP_MS = 20,
+    OOM_SCORE_INCREASE = 200,
+    OOM_SCORE_MAX = 1000
+};
 enum { CONNECTION_IDLE_MS = 500 }; /* after which an idle child closes a store connection */
 
 /* ---- waking other processes ------------------------------------------------------------------ */
@@ -39,7 +48,7 @@ enum { CONNECTION_IDLE_MS = 500 }; /* after which an idle child closes a store c
 void jobq__child_wake_dispatcher(const jobq_worker *worker)
 {
     if (atomic_load(&worker->shared.control_block->dispatcher_sleeping))
-        jobq__fd_wake(worker->shared.dispatcher_wakeup[1]);
+        jobq__wake_dispatcher(&worker->shared);
 }
 
 void jobq__child_wake_master(const jobq_worker *worker)
@@ -48,12 +57,12 @@ void jobq__child_wake_master(const jobq_worker *worker)
 
     if (atomic_load(&control_block->master_sleeping) &&
         atomic_exchange(&control_block->master_sleeping, 0))
-        jobq__fd_wake(worker->shared.master_wakeup[1]);
+        jobq__wake_master(&worker->shared);
 }
 
 bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen)
 {
-    if (atomic_load(&worker->shared.control_block->settled))
+    if (atomic_load(&worker->shared.control_block->dispatcher_done))
         return false;
     jobq__child_wake_dispatcher(worker);
     jobq__slot_sleep(worker->child->slot, seen, BUFFER_FULL_SLEEP_MS);
@@ -122,7 +131,8 @@ static int64_t measure_memory(const jobq_worker *worker)
     return kb > limit_mb * 1024 ? (kb + 1023) / 1024 : 0;
 }
 
-/* Call this before retiring, or the master could fork a replacement that takes another job. */
+/* With the option recycle_scope, one child's limit recycles the whole pool (master/recycle.c). Call
+ * this before retiring, or the master could fork a replacement that takes another job. */
 static void report_limit(const jobq_worker *worker)
 {
     if (worker->run_conf->s.recycle_scope != JOBQ__RECYCLE_CHILD)
@@ -156,7 +166,7 @@ void jobq__child_check_recycle_due(const jobq_worker *worker)
 {
     const int64_t max = worker->run_conf->s.recycle_jobs;
 
-    if (max && max - atomic_load(&worker->child->slot->jobs_run) <= (max < 8 ? 1 : max / 4))
+    if (max && max - atomic_load(&worker->child->slot->jobs_run) <= jobq__max(max / 4, 1))
         set_recycle_due(worker);
 }
 
@@ -168,7 +178,8 @@ void jobq__child_check_stdio(jobq_worker *worker)
         jobq__child_retire(worker, reason, sizeof(reason) - 1);
 }
 
-/* A job must not be killed for the memory that earlier jobs have left in its process. */
+/* Whether the process has grown halfway to max_memory. It is then replaced, so that a job is not
+ * killed for the memory that earlier jobs have left behind. */
 static bool lacks_free_memory(const struct jobq__child *child, int64_t max_mb)
 {
     return max_mb &&
@@ -225,27 +236,27 @@ static void skip_message(const jobq_worker *worker)
         jobq__child_wake_dispatcher(worker);
 }
 
-/* Returns 0 if a job may start, JOBQ_STEP_EVENT to emit `looping` first, or -1 if a `looping`
- * listener has vetoed new jobs. `looping` is the event that precedes each job. */
-static int emit_looping_before_job(jobq_worker *worker, jobq_event **event_out)
+/* Whether the message is a job that the dispatcher has not revoked. */
+static bool is_assigned_job(const jobq__slot *slot, const jobq__job_message *message)
 {
-    if (!worker->loop.wants_looping)
-        return 0;
-    if (jobq__loop_before_job(worker, &worker->child->event, jobq__clock_mono_ms(), event_out))
-        return JOBQ_STEP_EVENT;
-    return worker->loop.vetoed ? -1 : 0;
+    return message->kind == JOBQ__MSG_JOB &&
+           jobq__slot_delivery_state(slot, message->delivery) == JOBQ__ASSIGNED;
 }
 
+/* Tells the dispatcher whether a listener of `looping`, the event that precedes each job, has
+ * refused new jobs or has failed. */
 static void publish_veto(const jobq_worker *worker)
 {
     jobq__slot *slot = worker->child->slot;
     const jobq__loop *loop = &worker->loop;
-    const uint32_t veto = loop->failed   ? JOBQ__VETO_FAILED
-                          : loop->vetoed ? JOBQ__VETO_REQUESTED
-                                         : 0;
+    uint32_t veto = 0;
 
     if (!loop->wants_looping)
         return;
+    if (loop->failed)
+        veto = JOBQ__VETO_FAILED;
+    else if (loop->vetoed)
+        veto = JOBQ__VETO_REQUESTED;
     if (atomic_exchange(&slot->vetoed, veto) != veto || loop->failed)
         jobq__child_wake_dispatcher(worker);
     /* The cause may be in this process, such as a connection that does not reconnect. */
@@ -264,38 +275,60 @@ static int next_loop_event(jobq_worker *worker, bool idle, jobq_event **event_ou
                 : jobq__loop_on_timer(worker, event, jobq__clock_mono_ms(), event_out);
 }
 
+/* Makes the message, which ends at `cursor`, the current one. Returns a JOBQ_STEP_* value, an error
+ * code, or 0 if the message must be skipped. */
+static int open_message(jobq_worker *worker, const jobq__job_message *message, uint64_t cursor,
+                        jobq_job **job_out, jobq_event **event_out)
+{
+    struct jobq__child *child = worker->child;
+
+    child->has_message = true;
+    child->message_has_overflow = message->body_in_overflow;
+    child->message_is_event = message->kind == JOBQ__MSG_EVENT;
+    child->cursor = cursor;
+
+    if (child->message_is_event)
+        return jobq__child_open_event(worker, message, event_out);
+    if (!jobq__slot_begin(child->slot, message->delivery))
+        return 0; /* the dispatcher has revoked the job */
+    return jobq__child_open_job(worker, message, job_out);
+}
+
+/* A job that is delivered only to look up its handler (scheduler/resolve.h) does not run yet, so no
+ * `looping` event precedes it. */
+static bool needs_looping_event(const jobq_worker *worker, const jobq__job_message *message)
+{
+    return worker->loop.wants_looping && !message->policy.unresolved;
+}
+
 /* Returns a JOBQ_STEP_* value, an error code, or 0 if there is nothing to do. */
 static int next_message(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
     struct jobq__child *child = worker->child;
     jobq__slot *slot = child->slot;
-    const jobq__job_message *message;
-    uint64_t cursor;
-    size_t n;
-    int rc = 0;
 
     for (;;) {
-        cursor = atomic_load(&slot->jobs.tail);
-        message = jobq__ring_peek(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
+        uint64_t cursor = atomic_load(&slot->jobs.tail);
+        size_t n;
+        const jobq__job_message *message =
+            jobq__ring_peek(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
+        bool is_job;
+        int step;
+
         if (!message)
             return 0;
-        if (message->kind == JOBQ__MSG_JOB &&
-            jobq__slot_delivery_state(slot, message->delivery) == JOBQ__ASSIGNED &&
-            (!may_begin(worker) || !jobq__child_can_start(child, message) ||
-             (!message->policy.unresolved &&
-              (rc = emit_looping_before_job(worker, event_out)) != 0)))
-            return rc > 0 ? rc : 0;
-        child->has_message = true;
-        child->message_has_overflow = message->body_in_overflow;
-        child->message_is_event = message->kind == JOBQ__MSG_EVENT;
-        child->cursor = cursor;
-        if (message->kind == JOBQ__MSG_EVENT) {
-            if ((rc = jobq__child_open_event(worker, message, event_out)) != 0)
-                return rc;
-        } else if (jobq__slot_begin(slot, message->delivery) &&
-                   (rc = jobq__child_open_job(worker, message, job_out)) != 0) {
-            return rc;
+        is_job = is_assigned_job(slot, message);
+        if (is_job && (!may_begin(worker) || !jobq__child_can_start(child, message)))
+            return 0;
+        if (is_job && needs_looping_event(worker, message)) {
+            step = jobq__loop_before_job(worker, &child->event, jobq__clock_mono_ms(), event_out);
+            if (step != 0 || worker->loop.vetoed)
+                return step; /* the job stays in the ring */
         }
+
+        step = open_message(worker, message, cursor, job_out, event_out);
+        if (step != 0)
+            return step;
         skip_message(worker);
     }
 }
@@ -331,12 +364,12 @@ static void end_poll(const jobq_worker *worker)
         jobq__fd_drain(fd);
 }
 
-/* The dispatcher sets `settled` at shutdown, once it has stored all job outcomes or has given up on
- * storing them. */
+/* The dispatcher sets `dispatcher_done` at shutdown, once it has stored all job outcomes or has
+ * given up on storing them. */
 static bool should_exit(const jobq_worker *worker)
 {
     return atomic_load(&worker->child->slot->exit_requested) ||
-           atomic_load(&worker->shared.control_block->settled);
+           atomic_load(&worker->shared.control_block->dispatcher_done);
 }
 
 static void sleep_idle(jobq_worker *worker, uint32_t seen)
@@ -382,7 +415,7 @@ static int retry_start(jobq_worker *worker, jobq_event **event_out)
 {
     jobq__slot *slot = worker->child->slot;
 
-    jobq__fd_wake(worker->shared.dispatcher_wakeup[1]); /* it logs the failure */
+    jobq__wake_dispatcher(&worker->shared); /* it logs the failure */
     for (;;) {
         const uint32_t seen = atomic_load(&slot->wakeup);
 
@@ -418,21 +451,28 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
 
     if (jobq__loop_start_failed(&worker->loop))
         return retry_start(worker, event_out);
-    if ((rc = end_step(worker)) < 0)
+    rc = end_step(worker);
+    if (rc < 0)
         return rc;
     end_poll(worker);
     if (!begin_step(worker))
         return JOBQ_STEP_STOP;
+
     for (;;) {
         seen = atomic_load(&slot->wakeup);
         if (atomic_load(&slot->retiring))
             return JOBQ_STEP_STOP;
-        if ((rc = next_loop_event(worker, /* idle */ false, event_out)) != 0 ||
-            (rc = next_message(worker, job_out, event_out)) != 0)
+        rc = next_loop_event(worker, /* idle */ false, event_out);
+        if (rc == 0)
+            rc = next_message(worker, job_out, event_out);
+        if (rc != 0)
             return rc;
+
         if (should_exit(worker))
             return JOBQ_STEP_STOP;
-        if (child->running == 0 && (rc = next_loop_event(worker, /* idle */ true, event_out)) != 0)
+        if (child->running == 0)
+            rc = next_loop_event(worker, /* idle */ true, event_out);
+        if (rc != 0)
             return rc;
         if (retire_if_old(worker, jobq__clock_mono_ms()))
             return JOBQ_STEP_STOP;
@@ -499,7 +539,7 @@ static void raise_oom_score(void)
     int64_t old_score = 0;
 
     if (n > 0 && jobq__str_int(text, strcspn(text, "\n"), &old_score)) {
-        score = old_score + OOM_SCORE_INCREASE > 1000 ? 1000 : (int)old_score + OOM_SCORE_INCREASE;
+        score = (int)jobq__min(old_score + OOM_SCORE_INCREASE, OOM_SCORE_MAX);
         n = snprintf(text, sizeof(text), "%d", score);
         (void)(pwrite(fd, text, (size_t)n, 0) < 0); /* best effort */
     }
@@ -561,12 +601,13 @@ static void initialize(jobq_worker *worker, uint32_t slot)
         write_fatal(jobq__slot_at(&worker->shared, slot), text, sizeof(text) - 1);
         _exit(1);
     }
+
     child->slot = jobq__slot_at(&worker->shared, slot);
     child->overflow = jobq__slot_body_buffer(&worker->shared, slot);
     child->started_ms = jobq__clock_mono_ms();
     for (size_t i = 0; i < JOBQ__CHILD_CONNECTIONS; i++)
         pthread_mutex_init(&child->connections[i].lock, NULL);
-    atomic_store(&child->slot->used, 1);
+    atomic_store(&child->slot->runs_used, 1);
     jobq__signals_child(worker->hooks.interrupt, worker->hooks.user_data);
 }
 

@@ -14,8 +14,9 @@
 
 enum { JOBQ__CHILD_CONNECTIONS = 8 };
 
-/* For steps and fenced statements. It is not the worker's handle, which the application's threads
- * may be using when the idle connection is closed. */
+/* A store connection for the calls that a running job makes (store_access.c). It is separate from
+ * the worker's queue handle, which the application's threads may be using when the idle connection
+ * is closed. */
 typedef struct {
     pthread_mutex_t lock; /* held for one store call */
     jobq_queue *queue;    /* NULL until it is needed */
@@ -84,7 +85,8 @@ int jobq__child_progress(jobq_job *job);
 /* Encodes the job's result. A large result may have to wait for the overflow buffer. */
 void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
                                jobq__result_message *result);
-/* Passes the job's revision in place of a result. If it cannot, the job is requeued. */
+/* Passes the job's revision (a new payload for its retry) in place of a result. If it cannot, the
+ * job is requeued. */
 void jobq__child_encode_revision(const jobq_worker *worker, const jobq_job *job,
                                  jobq__result_message *result);
 int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access);

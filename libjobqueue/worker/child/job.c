@@ -78,8 +78,8 @@ static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_mess
 
     while (child->attempts[i].delivery_number)
         i++;
-    if (i >= atomic_load_explicit(&child->slot->used, memory_order_relaxed))
-        atomic_store(&child->slot->used, i + 1);
+    if (i >= atomic_load_explicit(&child->slot->runs_used, memory_order_relaxed))
+        atomic_store(&child->slot->runs_used, i + 1);
     child->exclusive = message->concurrency <= 1;
     child->running++;
     return i;
@@ -156,9 +156,13 @@ static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_outc
  * does not show where the next job's begins. */
 static void finish_output(jobq__slot *slot)
 {
-    for (int i = 0, n = 0; i < OUTPUT_POLLS && ioctl(STDOUT_FILENO, FIONREAD, &n) == 0 && n > 0;
-         i++)
+    for (int i = 0; i < OUTPUT_POLLS; i++) {
+        int unread_bytes = 0;
+
+        if (ioctl(STDOUT_FILENO, FIONREAD, &unread_bytes) != 0 || unread_bytes <= 0)
+            break;
         usleep(OUTPUT_POLL_US);
+    }
     slot->output_job_id[0] = '\0';
 }
 
@@ -181,6 +185,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         return JOBQ_EFORKED;
     if (!delivery_number)
         return jobq__error_set(JOBQ_EINVAL, "job %s is already settled", job->id);
+
     atomic_store(&run_of(job)->delivery_number, 0);
     result.has_reset_limits = job->has_reset_counters;
     result.in_step = job->running_step != NULL;
@@ -194,9 +199,11 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         if (!is_failure_hook(job))
             atomic_fetch_add(&slot->jobs_run, 1);
     }
+
     result.after_exit = retire_if_unsafe(worker, job, job->handler_outcome);
     jobq__child_check_stdio(worker);
     jobq__child_check_limits(worker, result.ended_mono_ms);
+
     if (!jobq__job_error_is_empty(&job->job_error)) {
         jobq__job_error_write(&child->job_error, &job->job_error);
         result.job_error_n = (uint32_t)child->job_error.n;
@@ -205,6 +212,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         jobq__child_encode_result(worker, job, &result);
     else if (jobq__job_revision(job, outcome).p)
         jobq__child_encode_revision(worker, job, &result);
+
     write_result(job, &result);
     jobq__slot_end(slot, delivery_number);
     release_attempt(child, attempt_of(job));
@@ -233,6 +241,8 @@ static void record_error(const jobq_job *job)
     jobq__buf_free(&error);
 }
 
+/* Saves an outcome that is known before the handler returns, for the dispatcher to use if this
+ * process dies first. */
 static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq__run *run = run_of(job);
@@ -340,11 +350,14 @@ static int receive_interrupt(jobq_job *job)
     jobq__run *run = run_of(job);
     const uint64_t delivery_number = delivery_of(job);
 
-    if (!delivery_number || jobq__worker_is_forked(job->owner) ||
-        atomic_load(&run->delivery_number) != delivery_number ||
-        atomic_load(&run->interrupt_sent_to) != delivery_number ||
-        atomic_load(&run->interrupt_received_by) == delivery_number)
+    if (!delivery_number || jobq__worker_is_forked(job->owner))
         return JOBQ_INTERRUPT_NONE;
+    if (atomic_load(&run->delivery_number) != delivery_number ||
+        atomic_load(&run->interrupt_sent_to) != delivery_number)
+        return JOBQ_INTERRUPT_NONE; /* a late signal for an earlier job */
+    if (atomic_load(&run->interrupt_received_by) == delivery_number)
+        return JOBQ_INTERRUPT_NONE; /* an interrupt is received only once */
+
     atomic_store(&run->interrupt_received_ms, jobq__clock_mono_ms());
     atomic_store(&run->interrupt_received_by, delivery_number);
     return (int)atomic_load(&run->interrupt_kind);
@@ -454,11 +467,13 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     child->attempts[i].started_us = now_us;
     if (child->exclusive)
         jobq__usage_begin(&child->slot->meter, now_us);
+
     atomic_store(&run->started_ms, now_ms);
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
     atomic_store(&run->grace_ms, message->policy.timeout_grace_ms);
     reset_signal_handlers(child, now_us);
     jobq__child_check_recycle_due(worker);
+
     if (!fill_attempt(worker, message, i, now_ms)) /* may release `message` */
         return fail_out_of_memory(worker);
     atomic_store(&run->delivery_number, delivery_number);

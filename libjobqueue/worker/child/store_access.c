@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Progress reports, results and fenced statements of jobs that run in a child process. Progress and
- * results go to the dispatcher process through shared memory (the child's slot).
+ * How a job that runs in a child process gets data into the store.
  *
- * A connection for steps and statements is opened on first use and closed when the child is idle,
- * so that idle children occupy no server connections.
+ * Progress reports and results go through shared memory (the child's slot) to the dispatcher
+ * process, which stores them. So does a revision, which is a new payload for the job's retry.
+ *
+ * Two features need a store connection in the child itself: steps (parts of a handler whose
+ * outcomes are stored) and fenced statements (SQL that takes effect only while the job is still
+ * reserved). That connection is opened on first use and closed when the child is idle, so that idle
+ * children occupy no server connections.
  */
 #include <string.h>
 
@@ -66,7 +70,7 @@ static void attach_result_data(const jobq_worker *worker, jobq__result_message *
     struct jobq__child *child = worker->child;
 
     result->result_n = (uint32_t)child->result_data.n;
-    if (child->result_data.n <= JOBQ__RESULT_RING / 4)
+    if (child->result_data.n <= JOBQ__RING_RESULT_MAX)
         return;
     result->result_in_overflow = write_large_result(worker, result->delivery, &child->result_data);
     if (!result->result_in_overflow)
@@ -113,7 +117,7 @@ int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
     const jobq_worker *worker = job->owner;
     struct jobq__child *child = worker->child;
     jobq__child_connection *connection;
-    int rc;
+    int rc = 0;
 
     access->store = worker->queue->store;
     access->lease_ms = worker->run_conf->s.lease_ms;
@@ -121,7 +125,9 @@ int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
     if (worker->shared.concurrency <= 1 && jobq__store_is_open(access->store))
         return 0; /* the application has a connection already */
     connection = lock_connection(worker, job);
-    if (!connection->queue && (rc = jobq_queue_clone(worker->queue, &connection->queue)) < 0) {
+    if (!connection->queue)
+        rc = jobq_queue_clone(worker->queue, &connection->queue);
+    if (rc < 0) {
         pthread_mutex_unlock(&connection->lock);
         return rc;
     }

@@ -39,6 +39,7 @@ static bool format_address(connection_info *info)
     char host[64], port[8];
 
     if (info->peer.any.sa_family == AF_UNIX) {
+        /* An abstract address starts with a NUL byte, which is shown as "@". */
         snprintf(info->address, sizeof(info->address), "%c%.107s", path[0] ? path[0] : '@',
                  path + 1);
         return path[0] || path[1] || (JOBQ__LINUX && info->peer_size > sizeof(sa_family_t));
@@ -73,10 +74,13 @@ static bool is_exclusive(const jobq_worker *worker, int fd, connection_info *inf
 
     memset(info, 0, sizeof(*info));
     info->peer_size = sizeof(info->peer);
-    return fd > STDERR_FILENO && getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) == 0 &&
-           (type == SOCK_STREAM || type == SOCK_SEQPACKET) &&
-           getpeername(fd, &info->peer.any, &info->peer_size) == 0 && format_address(info) &&
-           !is_worker_output(worker, fd) &&
+    if (fd <= STDERR_FILENO || getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) != 0)
+        return false;
+    if (type != SOCK_STREAM && type != SOCK_SEQPACKET)
+        return false;
+    if (getpeername(fd, &info->peer.any, &info->peer_size) != 0 || !format_address(info))
+        return false;
+    return !is_worker_output(worker, fd) &&
            !contains(worker->run_conf->s.shared_sockets, info->address);
 }
 

@@ -35,8 +35,9 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
                       jobq_job *job)
 {
     const char *p = (const char *)(message + 1);
-    jobq_slice id = next_string(&p, message->id_n), queue = next_string(&p, message->queue_n),
-               name = next_string(&p, message->name_n);
+    const jobq_slice id = next_string(&p, message->id_n);
+    const jobq_slice queue = next_string(&p, message->queue_n);
+    const jobq_slice name = next_string(&p, message->name_n);
 
     jobq__job_reset(job);
     job->header_bytes = next_string(&p, message->header_n);
@@ -45,12 +46,14 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
                     message->body_n);
     if (copy && !copy_payload(copy, job))
         return false;
+
     job->queue = jobq__arena_slice(&job->arena, queue.p, queue.n);
     job->name = jobq__arena_slice(&job->arena, name.p, name.n);
     if (id.n >= sizeof(job->id) || !job->queue.p || !job->name.p)
         return false;
     memcpy(job->id, id.p, id.n);
     job->id[id.n] = '\0';
+
     job->counters = message->counters;
     job->fence = message->fence;
     job->enqueued_at_ms = message->enqueued_at_ms;
@@ -61,6 +64,7 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
     job->version = message->version;
     job->priority = message->priority;
     job->policy = message->policy;
+
     job->header_error = jobq__header_read(job->header_bytes, &job->arena, &job->header);
     if (job->header.sensitive.p)
         jobq__job_add_sensitive_values(job);

@@ -22,7 +22,8 @@ const char *jobq_event_list(size_t i)
     return i < JOBQ_ARRAY_LENGTH(names) ? names[i] : NULL;
 }
 
-/* Lists the events of a Queue, which are the last in the table, or else those of a Worker. */
+/* Returns the i-th event of a Queue if *of_queue (a bool) is true, or else of a Worker, and NULL
+ * after the last. A Queue has one event, the last in the table. */
 static const char *next_name(void *of_queue, size_t i)
 {
     const size_t worker_events = JOBQ_ARRAY_LENGTH(names) - 1;
@@ -51,7 +52,8 @@ int jobq_event_check(const char *name, bool of_queue)
     if (is_event(name, !of_queue))
         return jobq__error_invalid(name, "\"%s\" is an event of a %s, not of a %s", name,
                                    of_queue ? "Worker" : "Queue", owner);
-    if ((similar = jobq__str_nearest(name, next_name, &of_queue)))
+    similar = jobq__str_nearest(name, next_name, &of_queue);
+    if (similar)
         return jobq__error_invalid(name, "unknown event \"%.64s\", did you mean \"%s\"?", name,
                                    similar);
     jobq__str_list(allowed, sizeof(allowed), next_name, &of_queue);

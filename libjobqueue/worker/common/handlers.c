@@ -90,10 +90,12 @@ bool jobq_worker_may_retry(const jobq_worker *worker, const jobq_job *job,
                            bool (*is_instance)(void *exception, const char *class_name),
                            void *exception, bool requested)
 {
-    const jobq_conf *own = conf_for(worker, job);
-    const jobq_conf *shared = worker->run_conf ? worker->run_conf : worker->conf;
-    const jobq_conf *denies = own && jobq__conf_is_set(own, dont_retry) ? own : shared;
-    const jobq_conf *allows = own && jobq__conf_is_set(own, retry_on) ? own : shared;
+    const jobq_conf *handler_conf = conf_for(worker, job);
+    const jobq_conf *worker_conf = worker->run_conf ? worker->run_conf : worker->conf;
+    const jobq_conf *denies =
+        handler_conf && jobq__conf_is_set(handler_conf, dont_retry) ? handler_conf : worker_conf;
+    const jobq_conf *allows =
+        handler_conf && jobq__conf_is_set(handler_conf, retry_on) ? handler_conf : worker_conf;
 
     if (is_listed(&denies->s.dont_retry, is_instance, exception))
         return false;
@@ -160,5 +162,5 @@ int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
     if (worker->role == JOBQ_ROLE_CHILD)
         jobq__policy_init(&jobq__slot_at(&worker->shared, worker->slot)->resolved_policy,
                           worker->run_conf, conf, NULL, 0);
-    return 1;
+    return 1; /* the job was delivered only to learn these options (scheduler/resolve.h) */
 }

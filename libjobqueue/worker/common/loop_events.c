@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Emits two events in the processes that run handlers, if they have listeners.
+ * Emits two events in the processes that run handlers (child/child.c and inline/inline.c), if the
+ * application listens to them:
  *
- * `looping` is emitted before each job, and at the polling interval while idle. If a listener
- * vetoes, no job starts until the next `looping` event. `idle` is emitted once each time the
- * process runs out of jobs.
+ * - `looping` is emitted before each job, and at the polling interval while idle. As in Laravel, a
+ *   listener can veto new jobs, for example in maintenance mode. No job then starts until the next
+ *   `looping` event.
+ * - `idle` is emitted once each time the process runs out of jobs.
  *
- * A failed `looping` or `child.started` listener is a veto with a backoff. It also begins an outage
- * of the whole worker, which ends when the listeners succeed in any process.
+ * A `looping` or `child.started` listener may fail, for example because the application's database
+ * is down. The language binding then calls jobq_worker_back_off. The process starts no job, and
+ * emits the event again after 0.5 s, 1 s and then every 2 s. The failure also begins an application
+ * outage (`app_outage` in shared memory), in which the whole worker reports that it is not ready.
+ * The outage ends when the listeners succeed in any process.
  */
 #include "worker/common/loop_events.h"
 
@@ -50,7 +55,7 @@ static int emit_looping(jobq_worker *worker, jobq_event *event, int64_t now_ms,
     worker->loop.looping_emitted = true;
     worker->loop.vetoed = worker->loop.failed = worker->loop.in_job = false;
     worker->loop.checked_ms = now_ms;
-    worker->loop.at_ms = now_ms + sleep_ms(worker);
+    worker->loop.next_event_ms = now_ms + sleep_ms(worker);
     emit_event(event, "looping", event_out);
     if (block && atomic_load(&block->app_outage.since_ms)) {
         event->data[0].key = "outage";
@@ -71,7 +76,7 @@ int jobq__loop_before_job(jobq_worker *worker, jobq_event *event, int64_t now_ms
 int jobq__loop_on_timer(jobq_worker *worker, jobq_event *event, int64_t now_ms,
                         jobq_event **event_out)
 {
-    if (!worker->loop.wants_looping || now_ms < worker->loop.at_ms)
+    if (!worker->loop.wants_looping || now_ms < worker->loop.next_event_ms)
         return 0;
     return emit_looping(worker, event, now_ms, event_out);
 }
@@ -94,11 +99,11 @@ void jobq__loop_job_started(jobq_worker *worker)
 
 int64_t jobq__loop_wait_ms(const jobq_worker *worker, int64_t now_ms, int64_t wait_ms)
 {
-    const int64_t left_ms = worker->loop.at_ms - now_ms;
+    const int64_t left_ms = worker->loop.next_event_ms - now_ms;
 
-    if (!(worker->loop.wants_looping || worker->loop.failed) || left_ms >= wait_ms)
+    if (!worker->loop.wants_looping && !worker->loop.failed)
         return wait_ms;
-    return left_ms < 0 ? 0 : left_ms;
+    return jobq__min(wait_ms, jobq__max(left_ms, 0));
 }
 
 void jobq_worker_veto(jobq_worker *worker)
@@ -110,9 +115,9 @@ void jobq_worker_veto(jobq_worker *worker)
 
 bool jobq__loop_is_finite(const jobq_worker *worker)
 {
-    const jobq__settings *s = &worker->run_conf->s;
+    const jobq__settings *settings = &worker->run_conf->s;
 
-    return s->once || s->stop_when_empty || s->stop_when_empty_for_ms;
+    return settings->once || settings->stop_when_empty || settings->stop_when_empty_for_ms;
 }
 
 bool jobq__loop_begin_outage(jobq_worker *worker, const char *cause)
@@ -128,6 +133,11 @@ bool jobq__loop_begin_outage(jobq_worker *worker, const char *cause)
     return true;
 }
 
+static int64_t backoff_ms(int64_t earlier_failures)
+{
+    return earlier_failures < 2 ? BACKOFF_FIRST_MS << earlier_failures : BACKOFF_MAX_MS;
+}
+
 bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
 {
     jobq__control_block *block = worker->shared.control_block;
@@ -136,24 +146,31 @@ bool jobq_worker_back_off(jobq_worker *worker, const char *cause)
 
     if (loop->failed || (!worker->child && !worker->inline_state))
         return false;
+
     loop->failed = loop->vetoed = true;
-    loop->wants_looping |= loop->started;
-    loop->at_ms =
-        now_ms + (loop->failures < 2 ? BACKOFF_FIRST_MS << loop->failures : BACKOFF_MAX_MS);
-    if (++loop->failures >= FINITE_MAX_FAILURES && jobq__loop_is_finite(worker) &&
-        jobq__control_block_stop(block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_LISTENER, 0))
+    if (loop->started)
+        loop->wants_looping = true; /* only the next `looping` event ends the backoff */
+    loop->next_event_ms = now_ms + backoff_ms(loop->failures);
+    loop->failures++;
+
+    /* A worker that is meant to end by itself must not wait indefinitely. */
+    if (loop->failures >= FINITE_MAX_FAILURES && jobq__loop_is_finite(worker) &&
+        jobq__control_block_stop(block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_LISTENER, /* number */ 0))
         jobq__control_block_set_exit_code(block, 1);
     if (loop->failures > 1)
         return false;
-    /* Other processes may still succeed with what they have cached. Listeners prove nothing about
-     * a failure inside a job, so that outage lasts until the next job has had time to fail. */
-    atomic_store(&block->app_outage.min_end_ms, loop->at_ms + (loop->in_job ? BACKOFF_MAX_MS : 0));
+
+    /* The outage lasts for at least this backoff, because listeners in other processes may still
+     * succeed with cached data. If the failure happened inside a job, successful listeners do not
+     * show a recovery, so the next job is also given time to fail. */
+    atomic_store(&block->app_outage.min_end_ms,
+                 loop->next_event_ms + (loop->in_job ? BACKOFF_MAX_MS : 0));
     return jobq__loop_begin_outage(worker, cause);
 }
 
 int jobq__loop_retry_start(jobq_worker *worker, jobq_event *event, jobq_event **event_out)
 {
-    if (jobq__clock_mono_ms() < worker->loop.at_ms)
+    if (jobq__clock_mono_ms() < worker->loop.next_event_ms)
         return 0;
     worker->loop.failed = worker->loop.vetoed = false;
     return emit_event(event, "child.started", event_out);
@@ -166,16 +183,20 @@ void jobq__loop_end_step(jobq_worker *worker)
 
     if (loop->failed)
         return;
+
+    /* Without a `looping` listener, a successful startup is the only sign of recovery that will
+     * come. It therefore counts as later than any min_end_ms. */
     if (!loop->started && !loop->wants_looping)
-        loop->checked_ms = INT64_MAX; /* no later check could end an outage */
+        loop->checked_ms = INT64_MAX;
     loop->started = true;
     if (!loop->checked_ms)
-        return;
+        return; /* no `looping` listener has run since the last call */
+
     if (atomic_load(&block->app_outage.since_ms) &&
         loop->checked_ms >= atomic_load(&block->app_outage.min_end_ms)) {
         atomic_store(&block->app_outage.since_ms, 0);
         if (worker->child)
-            jobq__fd_wake(worker->shared.dispatcher_wakeup[1]);
+            jobq__wake_dispatcher(&worker->shared);
     }
     loop->has_succeeded = true;
     loop->failures = loop->checked_ms = 0;

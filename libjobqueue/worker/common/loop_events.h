@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The `looping` and `idle` events. The functions with event_out return JOBQ_STEP_EVENT, or 0 if no
- * event is due.
+ * The events `looping` (before each job, and periodically while idle) and `idle` (when the process
+ * runs out of jobs), and the backoff after a listener has failed. loop_events.c explains the rules.
+ *
+ * The functions with event_out fill `event` and return JOBQ_STEP_EVENT, which makes the language
+ * binding call the listeners. They return 0 if no event is due.
  */
 #ifndef JOBQ_WORKER_COMMON_LOOP_EVENTS_H
 #define JOBQ_WORKER_COMMON_LOOP_EVENTS_H
@@ -11,15 +14,15 @@
 typedef struct {
     bool wants_looping, wants_idle; /* the event has a listener */
     bool looping_emitted;           /* `looping` was emitted since the last job or sleep */
-    bool vetoed;        /* a `looping` listener has called jobq_worker_veto: start no job */
-    bool idle_emitted;  /* since the last job */
-    int64_t at_ms;      /* when the next periodic `looping` event is due */
-    bool started;       /* the `child.started` listeners have succeeded */
-    bool in_job;        /* a job has started since the last event */
-    bool failed;        /* backing off until at_ms; implies `vetoed` */
-    bool has_succeeded; /* the `looping` listeners have, at least once */
-    int64_t failures;   /* in a row */
-    int64_t checked_ms; /* when `looping` was emitted, or 0 once its result is recorded */
+    bool vetoed;           /* a `looping` listener has called jobq_worker_veto: start no job */
+    bool idle_emitted;     /* since the last job */
+    int64_t next_event_ms; /* when the next periodic `looping` event is due */
+    bool started;          /* the `child.started` listeners have succeeded */
+    bool in_job;           /* a job has started since the last event */
+    bool failed;           /* backing off until next_event_ms; implies `vetoed` */
+    bool has_succeeded;    /* the `looping` listeners have succeeded at least once */
+    int64_t failures;      /* consecutive failures of listeners */
+    int64_t checked_ms;    /* when `looping` was emitted, or 0 once its result is recorded */
 } jobq__loop;
 
 static inline bool jobq__loop_start_failed(const jobq__loop *loop)

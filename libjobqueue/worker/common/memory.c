@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tracks private memory. Measuring it is slow, so page faults are used to estimate its growth.
+ * Tracks how much a process that runs handlers has grown, so that it can be replaced at its memory
+ * limit. Only private memory counts, not the pages that it shares with its parent.
+ *
+ * The limit is checked after every job, but measuring private memory is slow. A check therefore
+ * first estimates the growth from cheap figures (page faults and resident size). It measures only
+ * if the limit may have been passed, or if the last measurement is old.
  */
 #include "worker/common/memory.h"
 
@@ -10,16 +15,21 @@
 #include "util/clock.h"
 #include "util/platform.h"
 
-enum { CHECK_INTERVAL_US = 100, MEASUREMENT_MAX_AGE_US = 250000, SMALL_MAX_AGE_US = 5000000 };
+enum {
+    CHECK_INTERVAL_US = 100,
+    MEASUREMENT_MAX_AGE_US = 250000,
+    FAR_BELOW_LIMIT_MAX_AGE_US = 5000000
+};
 
 static int64_t pages_to_kb(int64_t pages)
 {
     return pages * (sysconf(_SC_PAGESIZE) / 1024);
 }
 
-/* Private memory is a part of the resident size, except for hugetlbfs pages. Those are why even a
- * small process is measured now and then. macOS reports bytes, so no process is small there. */
-static bool is_small(const struct rusage *usage, int64_t limit_kb)
+/* The peak resident size is an upper bound for private memory. It omits hugetlbfs pages, so the
+ * caller still measures now and then. macOS reports it in bytes, so this shortcut does not apply
+ * there. */
+static bool is_far_below_limit(const struct rusage *usage, int64_t limit_kb)
 {
     return usage->ru_maxrss > 0 && usage->ru_maxrss < limit_kb / 2;
 }
@@ -33,6 +43,16 @@ static int64_t max_growth_kb(const jobq__memory_gauge *gauge, int64_t faults)
     const int64_t mapped_kb = jobq__os_resident_kb() - gauge->resident_kb;
 
     return pages_to_kb(faults - gauge->page_faults) + (mapped_kb > 0 ? mapped_kb : 0);
+}
+
+static bool needs_measurement(const jobq__memory_gauge *gauge, int64_t now_us, int64_t faults,
+                              int64_t limit_kb)
+{
+    if (!gauge->checked_us || now_us - gauge->measured_us >= MEASUREMENT_MAX_AGE_US)
+        return true;
+    if (faults == gauge->checked_faults)
+        return false; /* memory does not grow without page faults */
+    return gauge->growth_kb + max_growth_kb(gauge, faults) > limit_kb;
 }
 
 void jobq__memory_start(jobq__memory_gauge *gauge, int64_t limit_kb)
@@ -51,17 +71,18 @@ int64_t jobq__memory_check(jobq__memory_gauge *gauge, int64_t limit_kb)
 
     if (now_us - gauge->checked_us < CHECK_INTERVAL_US)
         return gauge->growth_kb;
+
     getrusage(RUSAGE_SELF, &usage);
     faults = usage.ru_minflt + usage.ru_majflt;
-    if (!gauge->checked_us) /* the zeroed figures are a valid basis for max_growth_kb */
+    if (!gauge->checked_us) /* the first check */
         gauge->measured_us = now_us;
-    if (is_small(&usage, limit_kb) && now_us - gauge->measured_us < SMALL_MAX_AGE_US) {
+    if (is_far_below_limit(&usage, limit_kb) &&
+        now_us - gauge->measured_us < FAR_BELOW_LIMIT_MAX_AGE_US) {
         gauge->checked_us = now_us;
         return gauge->growth_kb;
     }
-    if (!gauge->checked_us || now_us - gauge->measured_us >= MEASUREMENT_MAX_AGE_US ||
-        (faults != gauge->checked_faults &&
-         gauge->growth_kb + max_growth_kb(gauge, faults) > limit_kb)) {
+
+    if (needs_measurement(gauge, now_us, faults, limit_kb)) {
         gauge->measured_us = now_us;
         gauge->page_faults = faults;
         gauge->resident_kb = jobq__os_resident_kb();

@@ -46,7 +46,8 @@ int jobq_worker_schedule(jobq_worker *worker, jobq_message *message, const jobq_
     if (worker->role >= 0)
         return jobq__error_set(JOBQ_EINVAL, "schedules must be set before the worker starts");
     name = jobq__slice(message->name.p, message->name.n);
-    if ((rc = jobq__schedule_prepare(worker->queue, name, message, conf, &schedule)) < 0)
+    rc = jobq__schedule_prepare(worker->queue, name, message, conf, &schedule);
+    if (rc < 0)
         return rc;
     for (size_t i = 0; i < jobq__worker_schedule_count(worker); i++)
         if (jobq__slice_equal(schedule_at(worker, i)->name, name))

@@ -8,7 +8,8 @@
  * service. Unlike SIG_IGN, these handlers are reset by exec. In a process forked by a job they
  * perform the default action.
  *
- * The signal state before a worker's first step is its baseline, which is restored between jobs.
+ * A job may change signal handlers, timers or the signal mask. Their state before the first job is
+ * saved as the baseline, and is restored between jobs.
  */
 #include "worker/common/signals.h"
 
@@ -205,7 +206,7 @@ static void reset_after_fork(void (*handler)(int))
             sigaction(SIGCHLD, &installed.old[i], NULL);
         else if (watched[i].signal_number != SIGPIPE)
             set_handler(watched[i].signal_number, handler, SA_RESTART, NULL);
-        else if (handler != SIG_IGN)
+        else if (handler != SIG_IGN) /* the dispatcher keeps ignoring SIGPIPE */
             sigaction(SIGPIPE, &installed.old[i], NULL);
     }
     close_pipe();
@@ -372,8 +373,8 @@ int jobq__signals_next(void)
     while (installed.pipe[0] >= 0 && read(installed.pipe[0], &byte, 1) == 1)
         if (byte)
             return byte;
-    atomic_store(&wakeup_pending,
-                 false); /* the caller checks its state next, so no wakeup is lost */
+    /* The caller checks its state next, so no wakeup is lost. */
+    atomic_store(&wakeup_pending, false);
     return 0;
 }
 

@@ -25,6 +25,8 @@
 #include "util/platform.h"
 #include "worker/common/signals.h"
 
+enum { EXIT_CANNOT_EXECUTE = 127 }; /* as in a shell */
+
 /* A service manager or sudo may start a worker in a directory that its user cannot enter. */
 static bool enter_directory(const char *directory)
 {
@@ -62,42 +64,46 @@ typedef struct {
     const char *directory, *program;
     char **arguments, **environment;
     pid_t parent;
-    int fd;
+    int fd;        /* stays open in the new worker */
     int errors[2]; /* carries errno to the parent; a successful exec closes it */
-} launch;
+} launch_params;
 
 /* Runs after a fork of a process that may have threads, so it allocates nothing. */
-static _Noreturn void execute(const launch *l)
+static _Noreturn void execute(const launch_params *launch)
 {
     leave_terminal();
-    close_other_fds(l->fd, l->errors[1]);
-    fcntl(l->fd, F_SETFD, 0);
+    close_other_fds(launch->fd, launch->errors[1]);
+    fcntl(launch->fd, F_SETFD, 0);
     if (JOBQ__LINUX) /* the fallback would not survive exec */
         jobq__os_kill_on_parent_exit();
     jobq__signals_reset_for_exec();
-    environ = l->environment;
-    if (getppid() == l->parent && enter_directory(l->directory))
-        execvp(l->program, l->arguments);
-    _exit(write(l->errors[1], &errno, sizeof(errno)) < 0 ? 1 : 127);
+    environ = launch->environment;
+    if (getppid() == launch->parent && enter_directory(launch->directory))
+        execvp(launch->program, launch->arguments);
+
+    if (write(launch->errors[1], &errno, sizeof(errno)) < 0)
+        _exit(1);
+    _exit(EXIT_CANNOT_EXECUTE);
 }
 
-static pid_t fork_and_execute(launch *l)
+static pid_t fork_and_execute(launch_params *launch)
 {
     sigset_t all, before;
     int error = 0;
     pid_t pid;
 
-    if (jobq__os_socket_pair(l->errors) != 0)
+    if (jobq__os_socket_pair(launch->errors) != 0)
         return -1;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    if ((pid = fork()) == 0)
-        execute(l);
+    pid = fork();
+    if (pid == 0)
+        execute(launch);
     error = pid < 0 ? errno : 0;
-    close(l->errors[1]);
-    if (pid > 0 && read(l->errors[0], &error, sizeof(error)) > 0)
+    close(launch->errors[1]);
+    if (pid > 0 && read(launch->errors[0], &error, sizeof(error)) > 0)
         waitpid(pid, NULL, 0);
-    close(l->errors[0]);
+    close(launch->errors[0]);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     errno = error;
     return error ? -1 : pid;
@@ -105,20 +111,23 @@ static pid_t fork_and_execute(launch *l)
 
 pid_t jobq__spawn_worker(const char *directory, char *variable, int fd)
 {
-    launch l = {.directory = directory,
-                .environment = jobq__launch_environment(variable),
-                .fd = fd,
-                .parent = getpid()};
+    launch_params launch = {.directory = directory,
+                            .environment = jobq__launch_environment(variable),
+                            .fd = fd,
+                            .parent = getpid()};
     pid_t pid = -1;
 
-    l.arguments = jobq__launch_command(&l.program);
-    if (!l.arguments || !l.environment)
+    launch.arguments = jobq__launch_command(&launch.program);
+    if (!launch.arguments || !launch.environment) {
         jobq__error_set(JOBQ_EIO, "the command line of this process is not known");
-    else if ((pid = fork_and_execute(&l)) < 0)
-        jobq__error_set(JOBQ_EIO, "cannot execute %s in %s: %s", l.program, directory,
-                        strerror(errno));
-    jobq__free(l.arguments);
-    jobq__free(l.environment);
+    } else {
+        pid = fork_and_execute(&launch);
+        if (pid < 0)
+            jobq__error_set(JOBQ_EIO, "cannot execute %s in %s: %s", launch.program, directory,
+                            strerror(errno));
+    }
+    jobq__free(launch.arguments);
+    jobq__free(launch.environment);
     return pid;
 }
 
@@ -192,21 +201,32 @@ static bool copy_to_file(int fd, const jobq__shared *shared)
     return ok;
 }
 
+/* Writes the header and the shared memory to the file, and maps the file in place of that
+ * memory. */
+static bool move_to_file(int fd, file_header *header)
+{
+    off_t size;
+
+    if (pwrite(fd, header, sizeof(*header), 0) != (ssize_t)sizeof(*header))
+        return false;
+    if (!copy_to_file(fd, &header->shared))
+        return false;
+    size = map_file(fd, &header->shared, header->slot_count);
+    return size > 0 && ftruncate(fd, size) == 0;
+}
+
 int jobq__spawn_prepare(const jobq_worker *worker)
 {
     const jobq__shared *shared = &worker->shared;
     const int fd = create_memory_file();
     file_header header;
-    off_t size;
 
     memset(&header, 0, sizeof(header));
     header.version = JOBQ_VERSION_NUMBER;
     header.master_pid = worker->master_pid;
     header.slot_count = shared->control_block->slot_count;
     header.shared = *shared;
-    if (fd >= 0 && pwrite(fd, &header, sizeof(header), 0) == (ssize_t)sizeof(header) &&
-        copy_to_file(fd, shared) && (size = map_file(fd, &header.shared, header.slot_count)) > 0 &&
-        ftruncate(fd, size) == 0)
+    if (fd >= 0 && move_to_file(fd, &header))
         return fd;
     jobq__error_set(JOBQ_EIO, "cannot create the worker's shared memory file: %s", strerror(errno));
     if (fd >= 0)
@@ -268,7 +288,8 @@ static int adopt_pipes(jobq__shared *shared, const int fields[FIELDS])
     shared->master_wakeup[0] = shared->dispatcher_wakeup[0] = -1;
     shared->slot_wakeups = NULL;
     if (fields[FIELD_WAKE_READ_FD] >= 0) {
-        if (!(shared->slot_wakeups = jobq__alloc(size)))
+        shared->slot_wakeups = jobq__alloc(size);
+        if (!shared->slot_wakeups)
             return jobq__error_nomem();
         memset(shared->slot_wakeups, -1, size);
         shared->slot_wakeups[slot][0] = fields[FIELD_WAKE_READ_FD];
@@ -292,14 +313,17 @@ int jobq__spawn_attach(jobq_worker *worker)
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "the child cannot join its worker, which runs another version of "
                                "libjobqueue: restart the worker");
+
     shared->control_block = NULL;
     shared->body_buffers = shared->result_buffers = NULL;
     shared->deliveries = NULL;
     if (map_file(fields[FIELD_MEMORY_FD], shared, header.slot_count) < 0)
         return jobq__error_set(JOBQ_ENOMEM, "cannot map the worker's shared memory: %s",
                                strerror(errno));
-    if ((rc = adopt_pipes(shared, fields)) < 0)
+    rc = adopt_pipes(shared, fields);
+    if (rc < 0)
         return rc;
+
     close(fields[FIELD_MEMORY_FD]);
     unsetenv(variable);
     attached_pid = getpid();

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Calls the binding's `trace` hook before a process dies. A child's hook writes directly to shared
- * memory, so the frames that it has written survive even if the hook crashes.
+ * Records where a handler was when its process crashed or was killed for a timeout, so that the
+ * job's error has a stack trace.
+ *
+ * A signal handler calls the `trace` callback of the language binding (PHP or Python). In a child
+ * process, the callback writes directly to the child's slot of the shared memory. The frames thus
+ * survive even if the callback crashes, and dispatcher/results.c adds them to the error.
  */
 #include "worker/common/trace.h"
 
@@ -33,6 +37,7 @@ static void record_and_die(int signal_number)
     const jobq__slot *slot = jobq__slot_at(&traced_worker->shared, traced_worker->slot);
 
     jobq_worker_record_trace(traced_worker);
+    /* kill_kind is set if the master process sent the signal in order to kill this child. */
     raise(atomic_load(&slot->kill_kind) == JOBQ__KILL_NONE ? signal_number : SIGKILL);
 }
 

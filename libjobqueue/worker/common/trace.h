@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Takes the stack trace of a process that is about to die (rule I6).
+ * Takes the application's stack trace in a process that has crashed or is being killed, so that the
+ * job's error can say where its handler was.
  */
 #ifndef JOBQ_WORKER_COMMON_TRACE_H
 #define JOBQ_WORKER_COMMON_TRACE_H

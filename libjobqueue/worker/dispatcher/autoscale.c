@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Grows and shrinks a pool of children. autoscale.h states the rules.
+ * Varies the number of child processes between the options `processes` and `max_processes`. The
+ * dispatcher (the process that fetches jobs) calls jobq__autoscale_tick in its loop.
+ *
+ * The pool doubles if two checks, one second apart, find all children busy and jobs waiting. It
+ * shrinks by each child that has been idle for `scale_down_after`. The size is kept in shared
+ * memory, where the master process reads it and forks the missing children.
  *
  * A child that is due for recycling gets its replacement in advance. One of the two is on standby,
- * where it receives no jobs. A blocked job waits for the coordinator, which admits it (makes it
- * ready) when its limits allow that.
+ * where it receives no jobs. A blocked job is one that waits until its limits allow it to run.
  */
 #include "worker/dispatcher/autoscale.h"
 
@@ -34,7 +38,7 @@ static void resize(jobq__scheduler *scheduler, int64_t size, const char *reason)
     jobq__logger_info(scheduler->logger, "%s", message);
     jobq__event_queue_add(scheduler, "worker.scaled", jobq__slice(NULL, 0), data, 2);
     atomic_store(&scheduler->control_block->processes, (uint32_t)size);
-    jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+    jobq__wake_master(&scheduler->worker->shared);
     scheduler->input.deadlines.renew_at_ms = scheduler->now_ms; /* the renewal publishes the size */
 }
 
@@ -46,7 +50,7 @@ static bool are_all_busy(const jobq__scheduler *scheduler)
     int64_t working = 0;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
-        working += scheduler->children[i].open || scheduler->children[i].stuck;
+        working += scheduler->children[i].accepts_jobs || scheduler->children[i].stuck;
     return scheduler->input.fetch.idle_children == 0 && working >= pool_size(scheduler);
 }
 
@@ -74,7 +78,8 @@ static int has_startable_job(jobq__scheduler *scheduler, jobq_slice queue)
         return 1;
     jobq__batch_reset(list.out);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    if ((rc = jobq__store_list(scheduler->store, &list)) < 0 || !list.out->first)
+    rc = jobq__store_list(scheduler->store, &list);
+    if (rc < 0 || !list.out->first)
         return rc;
     if (!jobq__coordination_must_block(scheduler, list.out->first))
         return 1;
@@ -96,28 +101,36 @@ static bool are_jobs_waiting(jobq__scheduler *scheduler)
     return rc > 0;
 }
 
-static void grow(jobq__autoscale *state, jobq__scheduler *scheduler)
+static bool could_use_another_child(const jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
+
+    if (input->fetch.idle_children > 0 && jobq__policy_queues_are_empty(input) &&
+        !input->fetch.round_pending)
+        return false; /* an existing child has nothing to do */
+    if (input->fetch.vetoed || atomic_load(&scheduler->control_block->app_outage.since_ms))
+        return false; /* the application accepts no jobs now */
+    return jobq__policy_may_fetch(input) && jobq__scheduler_is_connected(scheduler);
+}
+
+static void grow(jobq__autoscale *state, jobq__scheduler *scheduler)
+{
     const int64_t size = pool_size(scheduler), max = scheduler->settings->max_processes;
-    const bool child_lacks_job = input->fetch.idle_children > 0 &&
-                                 jobq__policy_queues_are_empty(input) &&
-                                 !input->fetch.round_pending;
     const bool waited_before = state->jobs_waited;
 
-    if (size >= max || child_lacks_job || input->fetch.vetoed || !jobq__policy_may_fetch(input) ||
-        !jobq__scheduler_is_connected(scheduler) ||
-        atomic_load(&scheduler->control_block->app_outage.since_ms)) {
+    if (size >= max || !could_use_another_child(scheduler)) {
         state->jobs_waited = false;
         return;
     }
+
     if (scheduler->now_ms < state->next_check_ms || !are_all_busy(scheduler))
         return;
     state->next_check_ms = scheduler->now_ms + CHECK_INTERVAL_MS;
     state->jobs_waited = are_jobs_waiting(scheduler);
     if (!waited_before || !state->jobs_waited)
         return;
-    resize(scheduler, 2 * size < max ? 2 * size : max, "jobs are waiting");
+
+    resize(scheduler, jobq__min(2 * size, max), "jobs are waiting");
     *state = (jobq__autoscale){0}; /* the first check follows when the new children are busy */
 }
 
@@ -132,7 +145,7 @@ static bool is_surplus(const jobq__scheduler *scheduler, const jobq__child_state
     int64_t count = 0;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
-        count += jobq__child_is_open(&scheduler->children[i]) &&
+        count += jobq__child_is_live(&scheduler->children[i]) &&
                  atomic_load(&scheduler->children[i].slot->recycle_due) == recycle_due;
     return count > pool_size(scheduler);
 }
@@ -166,7 +179,7 @@ static void shrink(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
 
-        if (!jobq__child_is_open(child) || jobq__demand_load(child) > 0) {
+        if (!jobq__child_is_live(child) || jobq__demand_load(child) > 0) {
             child->retire_at_ms = 0;
             continue;
         }

@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Autoscaling: the dispatcher (the process that fetches a pool's jobs) varies the number of
- * children between the options `processes` and `max_processes`.
- *
- * The pool doubles if two checks, one second apart, find all children busy and jobs waiting. It
- * shrinks by each child that has been idle for `scale_down_after`. The current size is in shared
- * memory, where the master (the supervising process) reads it to fork the missing children. A new
- * dispatcher finds it there too, and only has to start its timers again.
+ * children between the options `processes` and `max_processes`. autoscale.c states the rules. The
+ * current size is in shared memory, so it survives a restart of the dispatcher.
  */
 #ifndef JOBQ_WORKER_DISPATCHER_AUTOSCALE_H
 #define JOBQ_WORKER_DISPATCHER_AUTOSCALE_H

@@ -32,7 +32,8 @@
 enum {
     MASTER_CHECK_MIN_MS = 200,  /* minimum interval between checks of the master */
     MASTER_CHECK_MAX_MS = 1000, /* maximum interval without event_fd */
-    ORPHAN_TIMEOUT_MS = 5000    /* time allowed for settling after the master dies */
+    RUNNING_LIST_INTERVAL_MS = 1000,
+    ORPHAN_TIMEOUT_MS = 5000 /* time allowed for settling after the master dies */
 };
 
 typedef struct {
@@ -73,7 +74,7 @@ static int next_needed_fd(const jobq_worker *worker, const int log_pipes[JOBQ__P
 /* Closes inherited descriptors, so that the application's sockets and files are not kept open. */
 static void close_inherited_fds(const jobq_worker *worker, const int log_pipes[JOBQ__PIPE_ENDS])
 {
-    unsigned from = 3;
+    unsigned from = STDERR_FILENO + 1;
     int next;
 
     while ((next = next_needed_fd(worker, log_pipes, (int)from)) >= 0) {
@@ -135,7 +136,8 @@ static void check_master(dispatcher_state *dispatcher)
         return;
     dispatcher->master_died = true;
     dispatcher->orphaned_ms = scheduler->now_ms;
-    jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL, 0);
+    jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL,
+                             /* number */ 0);
     jobq__logger_unrelay(scheduler->logger, dispatcher->log_pipes);
     jobq__logger_error(
         scheduler->logger,
@@ -168,12 +170,14 @@ static void refresh_state(dispatcher_state *dispatcher)
 
     scheduler->now_ms = jobq__clock_mono_ms();
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+
     check_master(dispatcher);
     jobq__results_read(scheduler);
     jobq__results_handle_deaths(scheduler);
     jobq__control_tick(scheduler);
     jobq__scheduler_update_input(scheduler);
     jobq__demand_refresh(scheduler);
+
     jobq__event_queue_deliver(scheduler); /* before jobs, which may crash the child */
     jobq__write_ahead_clear_requests(scheduler);
     scheduler->input.deadlines.children_at_ms = 0;
@@ -183,28 +187,29 @@ static void refresh_state(dispatcher_state *dispatcher)
     }
     jobq__scheduler_update_input(scheduler);
     jobq__autoscale_tick(&dispatcher->autoscale, scheduler);
+
     /* A lease renewal also stores the list of running jobs, which count as crashed if this worker
      * dies. Renew immediately if the stored list names a job that has not started after all. After
      * any other change to the list, renew at most once a second. */
     if (scheduler->jobs->running_list_is_stale ||
         (scheduler->jobs->running_list_changed &&
-         scheduler->now_ms - scheduler->heartbeat->sent_ms >= 1000))
+         scheduler->now_ms - scheduler->heartbeat->sent_ms >= RUNNING_LIST_INTERVAL_MS))
         scheduler->input.deadlines.renew_at_ms = scheduler->now_ms;
 }
 
 static void publish_state(jobq__scheduler *scheduler)
 {
-    const bool connected = jobq__scheduler_is_connected(scheduler),
-               ready = !jobq__outage_check_application(scheduler) &&
-                       atomic_load(&scheduler->control_block->child_started) &&
-                       is_active(&scheduler->input) && !scheduler->input.control.all_paused &&
-                       connected;
+    const bool connected = jobq__scheduler_is_connected(scheduler);
+    const bool can_run_jobs = !jobq__outage_check_application(scheduler) &&
+                              atomic_load(&scheduler->control_block->child_started);
+    const bool wants_jobs = is_active(&scheduler->input) && !scheduler->input.control.all_paused;
+    const bool ready = connected && can_run_jobs && wants_jobs;
     const bool newly_registered = connected && !atomic_load(&scheduler->control_block->registered);
 
     if (newly_registered)
         atomic_store(&scheduler->control_block->registered, 1);
     if ((jobq__ready_set(scheduler->worker, ready) && ready) || newly_registered)
-        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]); /* the master notifies systemd */
+        jobq__wake_master(&scheduler->worker->shared); /* the master notifies systemd */
     atomic_store_explicit(&scheduler->control_block->assigned, (uint32_t)scheduler->jobs->assigned,
                           memory_order_relaxed);
 }
@@ -215,8 +220,7 @@ static void publish_state(jobq__scheduler *scheduler)
  * that other rescued jobs are not caught in a second crash while they wait here. */
 static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 {
-    int64_t count =
-        scheduler->input.fetch.idle_children > 1 ? scheduler->input.fetch.idle_children : 1;
+    int64_t count = jobq__max(scheduler->input.fetch.idle_children, 1);
 
     for (const jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)
@@ -234,15 +238,15 @@ static bool needs_death_handling(const jobq__child_state *child)
 }
 
 /* Whether the child's ability to accept jobs has changed since this round read it.
- * jobq__child_is_open() only says that the child is alive and not exiting. The cached child->open
- * is also false for a child that is stuck, on standby or vetoed (scheduler/children.h), so the
- * comparison includes those flags. */
+ * jobq__child_is_live() only says that the child is alive and not exiting. The cached
+ * child->accepts_jobs is also false for a child that is stuck, on standby or vetoed
+ * (scheduler/children.h), so the comparison includes those flags. */
 static bool availability_changed(const jobq__child_state *child)
 {
-    const bool open = jobq__child_is_open(child);
+    const bool is_live = jobq__child_is_live(child);
 
-    return open != (child->open || child->stuck || child->standby || child->vetoed) ||
-           (open && (atomic_load(&child->slot->vetoed) != 0) != child->vetoed);
+    return is_live != (child->accepts_jobs || child->stuck || child->standby || child->vetoed) ||
+           (is_live && (atomic_load(&child->slot->vetoed) != 0) != child->vetoed);
 }
 
 /* Other processes wake the dispatcher only while dispatcher_sleeping is set. This check runs after
@@ -301,6 +305,7 @@ static bool run_round(dispatcher_state *dispatcher)
     dispatcher->stop_seen = atomic_load(&dispatcher->scheduler->control_block->stop);
     dispatcher->paused_seen = atomic_load(&dispatcher->scheduler->control_block->paused);
     refresh_state(dispatcher);
+
     jobq__policy_decide_actions(&dispatcher->scheduler->input, &actions);
     if (actions.requeue)
         jobq__assign_revoke_all(dispatcher->scheduler);
@@ -308,6 +313,7 @@ static bool run_round(dispatcher_state *dispatcher)
                             max_rescued_jobs(dispatcher->scheduler));
     jobq__results_release(dispatcher->scheduler);
     publish_state(dispatcher->scheduler);
+
     if (actions.finished || is_overdue(dispatcher))
         return true;
     wait_for_events(dispatcher, &actions);
@@ -325,12 +331,12 @@ static void finish(jobq__scheduler *scheduler)
     jobq__store_disconnect(scheduler->store);
     jobq__logger_free(scheduler->logger); /* flushes the log */
     jobq__ready_set(scheduler->worker, false);
-    atomic_store(&control_block->settled, 1);
+    atomic_store(&control_block->dispatcher_done, 1);
     for (size_t i = 0; i < scheduler->child_count; i++) {
         atomic_store(&scheduler->children[i].slot->exit_requested, 1);
         jobq__slot_wake(scheduler->children[i].slot);
     }
-    jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+    jobq__wake_master(&scheduler->worker->shared);
 }
 
 _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted,

@@ -71,6 +71,8 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
     inflight->ran_us = message->ran_us;
     inflight->usage = message->usage;
     inflight->ended_mono_ms = clamp_end_time(scheduler, inflight, message->ended_mono_ms);
+
+    /* The job's error, its result and its log follow the message header, in that order. */
     n -= sizeof(*message);
     if (message->job_error_n > 0 && message->job_error_n <= n)
         inflight->job_error = jobq__slice(message + 1, message->job_error_n);
@@ -85,12 +87,14 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
     if (message->has_reset_limits)
         jobq__retry_reset_counters(&inflight->delivery->counters);
     locate_result(scheduler, inflight, message, n);
+
     if (ran && !inflight->delivery->is_hook_job)
         jobq__jobs_count_run(scheduler, inflight);
     if (ran)
         jobq__prefetch_record_job(&scheduler->prefetch, scheduler->now_ms, message->ran_us / 1000);
     if (scheduler->settings->verbose && inflight->ran && !inflight->start_logged)
         jobq__logger_processing(scheduler->logger, inflight->delivery);
+
     inflight->outcome =
         message->outcome < JOBQ_OUTCOMES ? (jobq_outcome)message->outcome : JOBQ_OUTCOME_FAILED;
     /* If the child is exiting because of this job, the outcome is stored only after that exit. A
@@ -114,10 +118,10 @@ static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t de
 
     if (inflight && inflight->delivery->number == delivery_number)
         return inflight;
-    for (inflight = child->assigned.first;
-         inflight && inflight->delivery->number != delivery_number; inflight = inflight->next)
-        ;
-    return inflight;
+    for (inflight = child->assigned.first; inflight; inflight = inflight->next)
+        if (inflight->delivery->number == delivery_number)
+            return inflight;
+    return NULL;
 }
 
 static void read_one(jobq__scheduler *scheduler, jobq__child_state *child, const void *bytes,
@@ -213,9 +217,11 @@ static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_num
     int status = atomic_load(&slot->wait_status); /* macOS takes its address */
     uint32_t kind = atomic_load(&slot->kill_kind);
 
-    if (kind == JOBQ__KILL_STOP || (kind == JOBQ__KILL_MEMORY && !had_concurrent_jobs &&
-                                    atomic_load(&slot->killed_delivery) != delivery_number))
+    if (kind == JOBQ__KILL_STOP)
         return JOBQ_OUTCOME_STOPPED;
+    if (kind == JOBQ__KILL_MEMORY && !had_concurrent_jobs &&
+        atomic_load(&slot->killed_delivery) != delivery_number)
+        return JOBQ_OUTCOME_STOPPED; /* the kill was meant for the previous job */
     if (kind == JOBQ__KILL_TIMEOUT)
         return atomic_load(&slot->killed_delivery) == delivery_number ? JOBQ_OUTCOME_TIMED_OUT
                                                                       : JOBQ_OUTCOME_STOPPED;
@@ -291,6 +297,7 @@ static bool needs_error(const jobq__inflight *inflight, jobq_outcome outcome)
            outcome != JOBQ_OUTCOME_SUSPENDED;
 }
 
+/* Ends a job that was running when its child died, using what the child left in shared memory. */
 static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child,
                             jobq__inflight *inflight, bool had_concurrent_jobs)
 {
@@ -313,6 +320,7 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
         since > 0 && since <= scheduler->now_ms ? (scheduler->now_ms - since) * 1000 : 0;
     if (inflight->delivery->concurrency <= 1)
         inflight->usage = slot->final_usage;
+
     describe_death(slot, text, sizeof(text));
     if (run && atomic_load(&run->reset_limits_delivery) == inflight->delivery->number) {
         jobq__retry_reset_counters(&inflight->delivery->counters);
@@ -324,6 +332,7 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
     jobq__trace_attach(&slot->trace, &error);
     if (needs_error(inflight, outcome))
         set_error(slot, inflight, &error);
+
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
     inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;
     jobq__jobs_count_run(scheduler, inflight);
@@ -345,7 +354,8 @@ static void end_jobs_of_dead_child(jobq__scheduler *scheduler, jobq__child_state
         if (child->assigned.first->awaits_exit)
             jobq__jobs_end(scheduler, child->assigned.first, child->assigned.first->outcome);
         else
-            attribute_crash(scheduler, child, child->assigned.first, started > 1);
+            attribute_crash(scheduler, child, child->assigned.first,
+                            /* had_concurrent_jobs */ started > 1);
     }
 }
 
@@ -387,7 +397,7 @@ void jobq__results_handle_deaths(jobq__scheduler *scheduler)
         }
     }
     if (freed)
-        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+        jobq__wake_master(&scheduler->worker->shared);
 }
 
 /* ---- recovery after the master or dispatcher died -------------------------------------------- */
@@ -423,8 +433,7 @@ static void restore_assignment(jobq__scheduler *scheduler, jobq__inflight *infli
 
     inflight->phase = JOBQ__INFLIGHT_ASSIGNED;
     inflight->marked_running = true; /* assume that the job is running */
-    if (atomic_load(&child->slot->states[delivery->number % JOBQ__SLOT_CAPACITY]) >> 2 ==
-        delivery->number)
+    if (jobq__slot_has_delivery(child->slot, delivery->number))
         child->by_number[delivery->number % JOBQ__SLOT_CAPACITY] = inflight;
     jobq__inflight_list_append(&child->assigned, inflight);
     scheduler->jobs->assigned++;

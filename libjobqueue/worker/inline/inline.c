@@ -5,6 +5,9 @@
  * the process, timeouts and hard stops can only interrupt the handler with a signal.
  *
  * A "hook" job runs the `failed` callback of a dead job.
+ *
+ * The language binding calls jobq__inline_next in a loop. That function runs rounds of the
+ * scheduler (decide, call the store, wait) until it can return a job or an event.
  */
 #include "worker/inline/inline.h"
 
@@ -53,6 +56,7 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
                               inflight);
     if (rc != 0)
         return 0; /* the store is unavailable or the lease was lost */
+
     rc = jobq__job_fill(&worker->job, inflight->record, worker->run_conf, conf,
                         inflight->delivery->delivered_at_ms);
     if (rc < 0)
@@ -115,7 +119,9 @@ static void refresh_state(struct jobq__inline *state)
     jobq__control_tick(scheduler);
     jobq__scheduler_update_input(scheduler);
     input->fetch.vetoed = scheduler->worker->loop.vetoed && !scheduler->worker->loop.failed;
-    input->fetch.demand = input->fetch.idle_children = !scheduler->worker->loop.vetoed;
+    /* To the policy, this process is a single child that takes one job at a time. */
+    input->fetch.demand = input->fetch.idle_children = scheduler->worker->loop.vetoed ? 0 : 1;
+
     if (jobq__scheduler_is_connected(scheduler))
         atomic_store(&scheduler->control_block->registered, 1);
     jobq__ready_set(scheduler->worker, !jobq__outage_check_application(scheduler) &&
@@ -244,16 +250,20 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
                                worker->shared.control_block->app_outage.cause);
     if (jobq__loop_start_failed(&worker->loop))
         return retry_start(worker, event_out);
+
     jobq__signals_reset_timers_and_mask();
     jobq__signals_reset_handlers(/* all */ false);
     for (;;) {
-        if (state->scheduler->events->first && (rc = next_event(worker, event_out)) != 0)
-            return rc;
-        if ((rc = next_loop_event(worker, event_out)) != 0)
+        rc = state->scheduler->events->first ? next_event(worker, event_out) : 0;
+        if (rc == 0)
+            rc = next_loop_event(worker, event_out);
+        if (rc != 0)
             return rc;
         if (worker->loop.vetoed)
             jobq__jobs_requeue_prefetched(state->scheduler);
-        if (may_start(state) && (rc = start_prefetched(worker, job_out)) != 0)
+        if (may_start(state))
+            rc = start_prefetched(worker, job_out);
+        if (rc != 0)
             return rc;
         if (run_round(state))
             return JOBQ_STEP_STOP;
@@ -320,7 +330,8 @@ static void free_inline(jobq_worker *worker)
 
 int jobq__inline_begin(jobq_worker *worker, bool single_job)
 {
-    int rc = jobq__shared_new(&worker->shared, /* processes */ 0, /* concurrency */ 1, 0, 0);
+    int rc = jobq__shared_new(&worker->shared, /* processes */ 0, /* concurrency */ 1,
+                              /* max_body */ 0, /* max_result */ 0);
 
     if (rc < 0)
         return rc;
@@ -335,6 +346,7 @@ int jobq__inline_begin(jobq_worker *worker, bool single_job)
         free_inline(worker);
         return rc;
     }
+
     if (!single_job)
         jobq__notify_begin(&worker->inline_state->notifier,
                            worker->inline_state->scheduler->now_ms);
@@ -352,7 +364,7 @@ static void settle_remaining(struct jobq__inline *state)
     if (state->current)
         jobq__inline_end_current(state, JOBQ_OUTCOME_EXITED, /* delay_ms */ -1);
     jobq__control_block_stop(state->scheduler->control_block, JOBQ__SHUTDOWN_DRAIN,
-                             JOBQ__STOP_SIGNAL, 0);
+                             JOBQ__STOP_SIGNAL, /* number */ 0);
     while (!run_round(state))
         while (state->scheduler->events->first)
             jobq__event_queue_drop(state->scheduler);
@@ -400,7 +412,8 @@ int jobq__inline_finish(jobq_worker *worker)
         scheduler, !scheduler->control->single_job ||
                        jobq__metrics_flush_is_due(scheduler->metrics, jobq__clock_mono_ms()));
     jobq__ready_set(scheduler->worker, false);
-    atomic_store(&control_block->settled, 1);
+    atomic_store(&control_block->dispatcher_done, 1);
+
     code = atomic_load(&control_block->exit_code);
     jobq__control_block_stop_message(control_block, worker->stop_message,
                                      sizeof(worker->stop_message));

@@ -28,7 +28,7 @@ enum { INTERRUPT_REPEAT_MS = 500 };
 /* Schedules the interrupt signal for the monotonic time at_ms; 0 cancels it. */
 static void set_timer(struct jobq__inline *state, int64_t at_ms)
 {
-    const int64_t left = at_ms - jobq__clock_mono_ms(), delay_ms = left > 0 ? left : 0;
+    const int64_t delay_ms = jobq__max(at_ms - jobq__clock_mono_ms(), 0);
 
     if (state->has_timer)
         jobq__os_timer_set(&state->timer, at_ms == 0 ? -1 : delay_ms, INTERRUPT_REPEAT_MS);
@@ -37,12 +37,14 @@ static void set_timer(struct jobq__inline *state, int64_t at_ms)
 /* Returns the time of the next interrupt, or 0. */
 static int64_t next_interrupt(const struct jobq__inline *state)
 {
-    int64_t timeout = state->timeout_received ? 0 : state->deadline_ms,
-            drain = state->stop_received ? 0 : state->drain_at_ms;
+    const int64_t timeout_at_ms = state->timeout_received ? 0 : state->deadline_ms;
+    const int64_t stop_at_ms = state->stop_received ? 0 : state->drain_at_ms;
 
     if (!state->current)
         return 0;
-    return timeout && drain ? (timeout < drain ? timeout : drain) : timeout ? timeout : drain;
+    if (timeout_at_ms && stop_at_ms)
+        return jobq__min(timeout_at_ms, stop_at_ms);
+    return timeout_at_ms ? timeout_at_ms : stop_at_ms;
 }
 
 /* At the first stop request, starts the time that the job has to finish (the option `drain`). */
@@ -110,7 +112,7 @@ void jobq__inline_stop(jobq_worker *worker)
     }
     jobq__signals_wake();
     if (state->scheduler->settings->drain_ms > 0)
-        set_timer(state, 1); /* a time in the past: fires immediately */
+        set_timer(state, JOBQ__DUE_NOW);
 }
 
 /* ---- the current job ------------------------------------------------------------------------- */
@@ -130,7 +132,7 @@ static void stop_interrupted(const struct jobq__inline *state, uint32_t reason)
 {
     jobq__control_block *control_block = state->scheduler->control_block;
 
-    jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, reason, 0);
+    jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, reason, /* number */ 0);
     atomic_store(&control_block->stop_requested, 1);
     jobq__control_block_set_interrupted(control_block);
 }
@@ -185,6 +187,7 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
         requeue_resolved(scheduler, inflight);
         return;
     }
+
     inflight->delay_ms = delay_ms;
     jobq__inflight_set_log(inflight, jobq__log_ring_read(scheduler->worker->job.own_log, log));
     if (jobq__outcome_was_started(outcome)) {
@@ -394,7 +397,8 @@ static void start_heartbeat(struct jobq__inline *state, const jobq__delivery *de
                            delivery->id);
 }
 
-/* The lease must outlast the new deadline. It has a margin of `lease`, so few calls extend it. */
+/* Restarts the job's timeout. The lease must outlast the new deadline, but it has a margin of one
+ * lease period, so it is extended only when a third of that margin is used up. */
 static void reset_limits(jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
@@ -437,6 +441,7 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     state->current = inflight;
     state->started_us = jobq__clock_mono_us();
     jobq__usage_begin(&state->meter, state->started_us);
+
     state->timeout_received = state->stop_received = false;
     state->deadline_ms = inflight->delivery->policy.timeout_ms > 0
                              ? state->started_us / 1000 + inflight->delivery->policy.timeout_ms
@@ -444,12 +449,14 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     state->leased_deadline_ms = state->deadline_ms;
     start_heartbeat(state, inflight->delivery);
     set_timer(state, next_interrupt(state));
+
     atomic_store(&scheduler->control_block->registered, 1);
     jobq__ready_set(scheduler->worker, true); /* the handler may query readiness */
     jobq__notify_tick(&state->notifier, scheduler->control_block, state->started_us / 1000);
     if (scheduler->settings->verbose && !inflight->delivery->is_hook_job &&
         !inflight->delivery->policy.unresolved)
         jobq__logger_processing(scheduler->logger, inflight->delivery);
+
     worker->job.ops = &job_ops;
     worker->job.owner = worker;
     worker->job.started_mono_ms = state->started_us / 1000;

@@ -40,7 +40,7 @@ void jobq__control_block_stop_by_signal(jobq__control_block *control_block, int 
     if (hard)
         atomic_store(&control_block->got_second_signal, 1);
     jobq__control_block_stop(control_block, hard ? JOBQ__SHUTDOWN_HARD : JOBQ__SHUTDOWN_DRAIN,
-                             JOBQ__STOP_SIGNAL, 0);
+                             JOBQ__STOP_SIGNAL, /* number */ 0);
 }
 
 void jobq__control_block_reach_limit(jobq__control_block *control_block)
@@ -69,6 +69,7 @@ void jobq__control_block_set_exit_code(jobq__control_block *control_block, int32
 #define STOP_FORMAT(name, format) format,
 static const char *const stop_formats[] = {JOBQ__STOP_LIST(STOP_FORMAT)};
 
+/* A format may contain "%lld" for stop_number, and after that "%s" for a plural ending. */
 void jobq__control_block_stop_message(const jobq__control_block *control_block, char *out,
                                       size_t size)
 {
@@ -76,16 +77,21 @@ void jobq__control_block_stop_message(const jobq__control_block *control_block, 
     const char *format = stop_formats[reason < JOBQ__STOPS ? reason : JOBQ__STOP_NONE];
     const int64_t number = atomic_load(&control_block->stop_number);
     const char *detail = reason == JOBQ__STOP_EMPTY ? control_block->stop_detail : "";
-    const char *placeholder = strstr(format, "%lld"),
-               *plural = placeholder ? strstr(placeholder + 4, "%s") : NULL;
+    const char *number_at = strstr(format, "%lld");
+    const char *unit, *plural_at;
 
-    if (!placeholder)
+    if (!number_at) {
         snprintf(out, size, "%s%s", format, detail);
-    else if (!plural)
-        snprintf(out, size, "%.*s%lld%s", (int)(placeholder - format), format, (long long)number,
-                 placeholder + 4);
+        return;
+    }
+
+    unit = number_at + strlen("%lld");
+    plural_at = strstr(unit, "%s");
+    if (plural_at)
+        snprintf(out, size, "%.*s%lld%.*s%s%s", (int)(number_at - format), format,
+                 (long long)number, (int)(plural_at - unit), unit, jobq__plural(number),
+                 plural_at + strlen("%s"));
     else
-        snprintf(out, size, "%.*s%lld%.*s%s%s", (int)(placeholder - format), format,
-                 (long long)number, (int)(plural - placeholder - 4), placeholder + 4,
-                 jobq__plural(number), plural + 2);
+        snprintf(out, size, "%.*s%lld%s", (int)(number_at - format), format, (long long)number,
+                 unit);
 }

@@ -21,7 +21,7 @@ enum {
 /* The causes of a pause of the whole worker. */
 enum {
     JOBQ__PAUSED_BY_SIGNAL = 1, /* from SIGUSR2 until SIGCONT */
-    JOBQ__PAUSED_AT_LIMIT = 2   /* see master/recycle.c */
+    JOBQ__PAUSED_AT_LIMIT = 2   /* the pool is about to be recycled (master/recycle.c) */
 };
 
 /* Stop reasons, in order of precedence. The first reason that is set is kept. */
@@ -48,7 +48,8 @@ enum {
 #define JOBQ__STOP_ENUM(name, format) JOBQ__STOP_##name,
 enum { JOBQ__STOP_LIST(JOBQ__STOP_ENUM) JOBQ__STOPS };
 
-/* A jobq_restart_mark (control.h) in shared memory. It is unknown until it has been read. */
+/* The store's counters of restart requests at one moment, by which later requests are recognized.
+ * They are JOBQ__RESTART_MARK_UNKNOWN until they have been read. */
 typedef struct {
     jobq__atomic_i64 generation, control_version;
 } jobq__shared_mark;
@@ -78,13 +79,13 @@ typedef struct {
     jobq__atomic_u32 paused;        /* JOBQ__PAUSED_* flags */
     jobq__atomic_u32 limit_reached; /* the pool stops when it has no jobs (master/recycle.c) */
     /* dispatcher */
-    jobq__shared_mark restart_mark; /* later requests restart the worker */
-    jobq__shared_mark seen_mark;    /* the requests seen so far, which the next worker ignores */
-    jobq__atomic_u32 ready;         /* serving: connected, not draining, not paused */
-    jobq__atomic_u32 registered;    /* the worker has registered in the store */
-    char stop_detail[384];          /* suffix for the stop message, written before stop_reason */
-    jobq__atomic_u32 settled;       /* all outcomes are stored or given up; children may exit */
-    _Atomic int32_t exit_code;      /* the first non-zero code is kept */
+    jobq__shared_mark restart_mark;   /* later requests restart the worker */
+    jobq__shared_mark seen_mark;      /* the requests seen so far, which the next worker ignores */
+    jobq__atomic_u32 ready;           /* serving: connected, not draining, not paused */
+    jobq__atomic_u32 registered;      /* the worker has registered in the store */
+    char stop_detail[384];            /* suffix for the stop message, written before stop_reason */
+    jobq__atomic_u32 dispatcher_done; /* all outcomes are stored or given up; children may exit */
+    _Atomic int32_t exit_code;        /* the first non-zero code is kept */
     /* The dispatcher counts as hung after this monotonic time. It is extended before blocking
      * calls. */
     jobq__atomic_i64 watchdog_deadline_ms;
@@ -115,7 +116,8 @@ typedef struct {
     uint32_t slot_count;
 } jobq__control_block;
 
-/* Requests a shutdown. Returns true if this call raised the level. */
+/* Requests a shutdown at a JOBQ__SHUTDOWN_* level. `number` is shown in the message of the
+ * JOBQ__STOP_* reason. Returns true if this call raised the level. */
 bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level, uint32_t reason,
                               int64_t number);
 /* Applies a stop signal. The first one drains, and a later TERM or INT ends running handlers. */

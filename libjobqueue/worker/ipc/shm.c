@@ -74,14 +74,19 @@ static int map_pool(jobq__shared *shared, uint32_t processes, uint32_t concurren
     shared->body_buffer_size = round_to_pages(max_body);
     shared->delivery_count = deliveries < DELIVERIES_MIN ? DELIVERIES_MIN : deliveries;
     shared->result_buffer_size = round_to_pages(max_result);
-    if (shared->body_buffer_size &&
-        !(shared->body_buffers = map(shared->body_buffer_size * slots, "large bodies")))
-        return JOBQ_ENOMEM;
-    if (shared->result_buffer_size &&
-        !(shared->result_buffers = map(shared->result_buffer_size * slots, "large results")))
-        return JOBQ_ENOMEM;
-    if (!(shared->deliveries =
-              map(round_to_pages(shared->delivery_count * sizeof(jobq__delivery)), "deliveries")))
+    if (shared->body_buffer_size) {
+        shared->body_buffers = map(shared->body_buffer_size * slots, "large bodies");
+        if (!shared->body_buffers)
+            return JOBQ_ENOMEM;
+    }
+    if (shared->result_buffer_size) {
+        shared->result_buffers = map(shared->result_buffer_size * slots, "large results");
+        if (!shared->result_buffers)
+            return JOBQ_ENOMEM;
+    }
+    shared->deliveries =
+        map(round_to_pages(shared->delivery_count * sizeof(jobq__delivery)), "deliveries");
+    if (!shared->deliveries)
         return JOBQ_ENOMEM;
     return concurrency > 1 ? open_slot_wakeups(shared, slots) : 0;
 }
@@ -105,21 +110,26 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
 
     shared->concurrency = concurrency;
     shared->slot_size =
-        round_to_pages(sizeof(jobq__slot) + 64 + JOBQ__JOB_RING + JOBQ__RESULT_RING +
-                       (concurrency - 1) * sizeof(jobq__run) +
+        round_to_pages(sizeof(jobq__slot) + JOBQ__CACHE_LINE + JOBQ__JOB_RING_SIZE +
+                       JOBQ__RESULT_RING_SIZE + (concurrency - 1) * sizeof(jobq__run) +
                        concurrency * (sizeof(jobq__progress_report) + sizeof(jobq__log_ring)));
     shared->size = control_block_size() + slots * shared->slot_size;
-    if (!(shared->control_block = map(shared->size, "slots")))
+    shared->control_block = map(shared->size, "slots");
+    if (!shared->control_block)
         return JOBQ_ENOMEM;
+
     shared->slots = (char *)shared->control_block + control_block_size();
     atomic_store(&shared->control_block->processes, processes);
     shared->control_block->slot_count = slots;
     atomic_store(&shared->control_block->next_delivery, 1);
     atomic_store(&shared->control_block->restart_mark.generation, JOBQ__RESTART_MARK_UNKNOWN);
-    if ((rc = open_wakeup(shared->dispatcher_wakeup)) < 0 ||
-        (rc = open_wakeup(shared->master_wakeup)) < 0)
-        return rc;
-    if (processes && (rc = map_pool(shared, processes, concurrency, max_body, max_result)) < 0)
+
+    rc = open_wakeup(shared->dispatcher_wakeup);
+    if (rc >= 0)
+        rc = open_wakeup(shared->master_wakeup);
+    if (rc >= 0 && processes > 0)
+        rc = map_pool(shared, processes, concurrency, max_body, max_result);
+    if (rc < 0)
         return rc;
     clear_slots(shared);
     return 0;

@@ -43,6 +43,7 @@ typedef struct {
     uint64_t dead_job_n; /* a failure hook's dead job (jobq__info_pack), which follows the body */
 } jobq__job_message;
 
+/* From a child to the dispatcher: how a job has ended. */
 typedef struct {
     uint64_t delivery;
     uint32_t outcome;     /* jobq_outcome */
@@ -58,7 +59,7 @@ typedef struct {
     uint8_t result_in_overflow;
     uint8_t has_done_statement; /* the application's transaction may have completed the job */
     uint8_t has_reset_limits;   /* see jobq__job_reset_limits */
-    uint8_t in_step;            /* see jobq__attempt_end */
+    uint8_t in_step;            /* the attempt ended inside a step */
     uint8_t after_exit; /* store the result only when the child and its subprocesses are gone */
     jobq__cause cause;
 } jobq__result_message;
@@ -72,7 +73,7 @@ enum { JOBQ__SLOT_FREE, JOBQ__SLOT_STARTING, JOBQ__SLOT_LIVE, JOBQ__SLOT_DEAD };
  * child (to RUNNING) and the dispatcher (to REVOKED) compete for an ASSIGNED job by
  * compare-and-swap. The child sets ENDED after publishing the result. */
 enum { JOBQ__ASSIGNED, JOBQ__RUNNING, JOBQ__ENDED, JOBQ__REVOKED };
-enum { JOBQ__SLOT_CAPACITY = 2048 };
+enum { JOBQ__SLOT_CAPACITY = 2048, JOBQ__STATE_BITS = 2 };
 
 /* "Marks" are flags that the dispatcher sets on a running job. An entry of the slot's `marks` holds
  * delivery number << 3 | flags.
@@ -86,7 +87,8 @@ enum { JOBQ__KILL_NONE, JOBQ__KILL_TIMEOUT, JOBQ__KILL_STOP, JOBQ__KILL_MEMORY }
 
 enum { JOBQ__FATAL_SIZE = 8192, JOBQ__RECORDED_ERROR_SIZE = 65536, JOBQ__RUNNING_STEP_SIZE = 144 };
 
-/* A copy of a job's `unstored_step`. The name is empty if it has none. */
+/* The step that a job is running, if the store does not know of it yet. Otherwise `name` is
+ * empty. */
 typedef struct {
     int64_t occurrence, started_at_ms;
     char name[JOBQ__RUNNING_STEP_SIZE];
@@ -135,6 +137,7 @@ enum { JOBQ__VETO_REQUESTED = 1, JOBQ__VETO_FAILED };
  * pipe. */
 enum { JOBQ__AWAKE, JOBQ__ASLEEP, JOBQ__ASLEEP_ON_FD };
 
+/* One child's area of the shared memory. slot.c shows what follows this struct. */
 typedef struct {
     jobq__atomic_u32 state; /* JOBQ__SLOT_* */
     /* Set before the first fork: the maximum number of concurrent jobs, and the write end of the
@@ -158,7 +161,7 @@ typedef struct {
     /* child or master: the child will retire soon, so its replacement is forked in advance */
     jobq__atomic_u32 recycle_due;
     jobq__run run;                /* the first entry; see jobq__slot_run */
-    jobq__atomic_u32 used;        /* child: high-water mark of the run entries */
+    jobq__atomic_u32 runs_used;   /* child: high-water mark of the run entries */
     jobq__atomic_u32 interrupted; /* child: it exits because a job was interrupted */
     /* The master writes these two before it kills the child. */
     jobq__atomic_u32 kill_kind;
@@ -189,12 +192,18 @@ typedef struct {
     jobq__ring jobs, results;
 } jobq__slot;
 
-/* Bodies and results larger than a quarter of the ring use the overflow buffers. */
-enum { JOBQ__JOB_RING = 256 * 1024, JOBQ__RESULT_RING = 256 * 1024 };
+enum {
+    JOBQ__JOB_RING_SIZE = 256 * 1024,
+    JOBQ__RESULT_RING_SIZE = 256 * 1024,
+    /* Larger bodies and results use the overflow buffers. */
+    JOBQ__RING_BODY_MAX = JOBQ__JOB_RING_SIZE / 4,
+    JOBQ__RING_RESULT_MAX = JOBQ__RESULT_RING_SIZE / 4,
+    JOBQ__CACHE_LINE = 64 /* the alignment of the rings */
+};
 
 static inline uint64_t jobq__packed_state(uint64_t number, unsigned state)
 {
-    return number << 2 | state;
+    return number << JOBQ__STATE_BITS | state;
 }
 
 /* ---- delivery table: survives a dispatcher crash; unmapped in children ----------------------- */
@@ -226,8 +235,8 @@ typedef struct {
     uint8_t admission;             /* JOBQ_ADMISSION_* */
     bool was_rescued;              /* its previous worker died */
     bool is_coordinated;           /* its settlement may write to the coordinator's journal */
-    bool in_step;                  /* see jobq__attempt_end */
-    jobq__cause cause;             /* likewise */
+    bool in_step;                  /* the attempt ended inside a step */
+    jobq__cause cause;             /* see jobq__attempt_end */
     uint16_t concurrency;          /* the handler's limit per child */
     struct {
         jobq_outcome outcome;
@@ -238,6 +247,7 @@ typedef struct {
     char id[JOBQ_ID_SIZE], queue[131], name[256];
 } jobq__delivery;
 
+/* One process's pointers into the shared memory, and the pipes that wake the other processes. */
 typedef struct {
     jobq__control_block *control_block; /* start of the mapping */
     char *slots;                        /* slot i at slots + i * slot_size */
@@ -260,6 +270,15 @@ int jobq__shared_new(jobq__shared *shared, uint32_t processes, uint32_t concurre
 void jobq__shared_free(jobq__shared *shared);
 /* In a child: unmaps the delivery table and the other slots, and closes their pipes. */
 void jobq__shared_restrict_to_slot(jobq__shared *shared, uint32_t slot);
+
+static inline void jobq__wake_master(const jobq__shared *shared)
+{
+    jobq__fd_wake(shared->master_wakeup[1]);
+}
+static inline void jobq__wake_dispatcher(const jobq__shared *shared)
+{
+    jobq__fd_wake(shared->dispatcher_wakeup[1]);
+}
 
 static inline jobq__slot *jobq__slot_at(const jobq__shared *shared, uint32_t i)
 {
@@ -297,6 +316,8 @@ bool jobq__slot_begin(jobq__slot *slot, uint64_t number);
 bool jobq__slot_revoke(jobq__slot *slot, uint64_t number);
 void jobq__slot_end(jobq__slot *slot, uint64_t number); /* child: RUNNING -> ENDED */
 unsigned jobq__slot_delivery_state(const jobq__slot *slot, uint64_t number);
+/* Whether the delivery has been published in `states`, and its entry has not been reused. */
+bool jobq__slot_has_delivery(const jobq__slot *slot, uint64_t number);
 /* Only the dispatcher may set marks. */
 void jobq__slot_mark(jobq__slot *slot, uint64_t number, unsigned mark);
 bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark);

@@ -5,6 +5,14 @@
  * (one reservation of a job). A "run entry" describes one running job. A mark is a flag that the
  * dispatcher process sets on a job. Entries of `states` and `marks` hold `number` above 2 state
  * bits or 3 flag bits.
+ *
+ * A slot is laid out as follows, where N is the number of jobs that a child can run at once:
+ *
+ *     jobq__slot, which includes run entry 0
+ *     the data of the job ring, then of the result ring
+ *     run entries 1 to N - 1
+ *     N progress reports
+ *     N job logs
  */
 #include <stddef.h>
 #include <stdio.h>
@@ -14,6 +22,8 @@
 
 #include "util/platform.h"
 #include "worker/ipc/shm.h"
+
+enum { STATE_MASK = (1 << JOBQ__STATE_BITS) - 1, MARK_BITS = 3, MARK_MASK = (1 << MARK_BITS) - 1 };
 
 static void set_ring(jobq__ring *ring, uint32_t size, uint32_t offset)
 {
@@ -25,13 +35,14 @@ static void set_ring(jobq__ring *ring, uint32_t size, uint32_t offset)
 
 void jobq__slot_clear(jobq__slot *slot)
 {
-    const uint32_t start = (uint32_t)((sizeof(jobq__slot) + 63) & ~(size_t)63); /* cache line */
+    const uint32_t start =
+        (sizeof(jobq__slot) + JOBQ__CACHE_LINE - 1) / JOBQ__CACHE_LINE * JOBQ__CACHE_LINE;
     const size_t preserved = offsetof(jobq__slot, started);
 
     memset((char *)slot + preserved, 0, sizeof(*slot) - preserved);
     slot->trace.location[0] = '\0';
-    set_ring(&slot->jobs, JOBQ__JOB_RING, start);
-    set_ring(&slot->results, JOBQ__RESULT_RING, start + JOBQ__JOB_RING);
+    set_ring(&slot->jobs, JOBQ__JOB_RING_SIZE, start);
+    set_ring(&slot->results, JOBQ__RESULT_RING_SIZE, start + JOBQ__JOB_RING_SIZE);
     for (uint32_t i = 1; i < slot->concurrency; i++)
         memset(jobq__slot_run(slot, i), 0, sizeof(jobq__run));
     atomic_store(&slot->state, JOBQ__SLOT_FREE);
@@ -40,7 +51,7 @@ void jobq__slot_clear(jobq__slot *slot)
 jobq__run *jobq__slot_run(const jobq__slot *slot, uint32_t i)
 {
     jobq__slot *writable = (jobq__slot *)slot;
-    char *after_rings = jobq__slot_base(writable) + slot->results.offset + JOBQ__RESULT_RING;
+    char *after_rings = jobq__slot_base(writable) + slot->results.offset + JOBQ__RESULT_RING_SIZE;
 
     return i == 0 ? &writable->run : (jobq__run *)(void *)after_rings + (i - 1);
 }
@@ -58,7 +69,7 @@ jobq__log_ring *jobq__slot_log(const jobq__slot *slot, uint32_t i)
 
 static uint32_t used_runs(const jobq__slot *slot)
 {
-    const uint32_t used = atomic_load_explicit(&slot->used, memory_order_acquire);
+    const uint32_t used = atomic_load_explicit(&slot->runs_used, memory_order_acquire);
 
     return used < slot->concurrency ? used : slot->concurrency;
 }
@@ -144,22 +155,28 @@ unsigned jobq__slot_delivery_state(const jobq__slot *slot, uint64_t number)
 {
     uint64_t value = atomic_load(&slot->states[number % JOBQ__SLOT_CAPACITY]);
 
-    return value >> 2 == number ? (unsigned)(value & 3) : JOBQ__ENDED;
+    return value >> JOBQ__STATE_BITS == number ? (unsigned)(value & STATE_MASK) : JOBQ__ENDED;
+}
+
+bool jobq__slot_has_delivery(const jobq__slot *slot, uint64_t number)
+{
+    return atomic_load(&slot->states[number % JOBQ__SLOT_CAPACITY]) >> JOBQ__STATE_BITS == number;
 }
 
 void jobq__slot_mark(jobq__slot *slot, uint64_t number, unsigned mark)
 {
     jobq__atomic_u64 *entry = &slot->marks[number % JOBQ__SLOT_CAPACITY];
     const uint64_t before = atomic_load(entry);
+    const uint64_t earlier_marks = before >> MARK_BITS == number ? before & MARK_MASK : 0;
 
-    atomic_store(entry, number << 3 | mark | (before >> 3 == number ? before & 7 : 0));
+    atomic_store(entry, number << MARK_BITS | earlier_marks | mark);
 }
 
 bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark)
 {
     const uint64_t value = atomic_load(&slot->marks[number % JOBQ__SLOT_CAPACITY]);
 
-    return value >> 3 == number && value & mark;
+    return value >> MARK_BITS == number && value & mark;
 }
 
 void jobq__slot_release_body(jobq__slot *slot, char *overflow)
@@ -200,6 +217,8 @@ void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, co
     atomic_fetch_add(&slot->progress_updates, 1);
 }
 
+/* Seqlock read. The copy is valid only if the sequence was even (no write in progress) before it,
+ * and is unchanged after it. */
 size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *number_out, void *out)
 {
     const jobq__progress_report *progress = slot_progress(slot, i);
@@ -214,6 +233,7 @@ size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *nu
     return atomic_load(&progress->sequence) == sequence ? n : 0;
 }
 
+/* This function and the next use a seqlock in the same way as the two above. */
 void jobq__slot_write_step(jobq__run *run, jobq_running_step step)
 {
     jobq__step_report *report = &run->step_report;

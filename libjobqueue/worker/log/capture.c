@@ -18,9 +18,6 @@
 #include "util/clock.h"
 #include "worker/log/streams.h"
 
-/* capture->polls holds the caller's descriptors, then the streams, then the outputs. */
-enum { CALLER_FDS = 2 };
-
 enum { FINISH_TIMEOUT_MS = 5000, FINISH_POLL_MS = 100 };
 
 /* ---- forwarding ------------------------------------------------------------------------------ */
@@ -41,16 +38,22 @@ typedef struct {
 static void forward_lines(void *user_data, const char *lines, size_t n)
 {
     const forward_context *context = user_data;
-    const char *end;
 
     if (context->stream->err || context->stream->slot == JOBQ__CAPTURE_DISPATCHER ||
         !jobq__logger_is_json(context->capture->logger)) {
         jobq__output_forward(target_of(context->capture, context->stream), lines, n);
         return;
     }
-    for (; n > 0 && (end = memchr(lines, '\n', n)); n -= (size_t)(end + 1 - lines), lines = end + 1)
+    while (n > 0) {
+        const char *end = memchr(lines, '\n', n);
+
+        if (!end)
+            break;
         jobq__json_output(context->capture->logger, context->stream->pid, context->stream->job_id,
                           lines, (size_t)(end - lines));
+        n -= (size_t)(end + 1 - lines);
+        lines = end + 1;
+    }
 }
 
 static void add_lines(jobq__capture *capture, jobq__stream *stream, const char *p, size_t n)
@@ -71,9 +74,21 @@ void jobq__stream_end_line(jobq__capture *capture, jobq__stream *stream)
  * from job to job. */
 static uint64_t oldest_running(const jobq__capture *capture, const jobq__stream *stream)
 {
-    return stream->exited || stream->slot < 0
+    return stream->exited || stream->slot == JOBQ__CAPTURE_DISPATCHER
                ? 0
                : jobq__slot_oldest(jobq__slot_at(capture->shared, (uint32_t)stream->slot));
+}
+
+/* Whether the job that printed the stream's partial line has ended. A child that is still starting
+ * may yet complete the line. */
+static bool has_writer_finished(const jobq__capture *capture, const jobq__stream *stream,
+                                uint64_t oldest_delivery)
+{
+    if (stream->slot == JOBQ__CAPTURE_DISPATCHER)
+        return false;
+    if (oldest_delivery != 0 && oldest_delivery <= stream->partial_line_delivery)
+        return false;
+    return atomic_load(&jobq__slot_at(capture->shared, (uint32_t)stream->slot)->started);
 }
 
 /* Terminates a partial line once the child has exited or finished the job that printed it.
@@ -85,10 +100,7 @@ static void flush_partial_line(jobq__capture *capture, jobq__stream *stream,
 {
     if (stream->lines.partial.n == 0)
         return;
-    if (stream->exited ||
-        (stream->slot >= 0 &&
-         (oldest_delivery == 0 || oldest_delivery > stream->partial_line_delivery) &&
-         atomic_load(&jobq__slot_at(capture->shared, (uint32_t)stream->slot)->started)))
+    if (stream->exited || has_writer_finished(capture, stream, oldest_delivery))
         jobq__stream_end_line(capture, stream);
 }
 
@@ -148,8 +160,8 @@ static bool poll_children(jobq__capture *capture)
     for (size_t i = 0; i < capture->count; i++) {
         jobq__stream *stream = &capture->streams[i];
 
-        capture->child_polls[i] =
-            (struct pollfd){.fd = stream->slot < 0 ? -1 : stream->fd, .events = POLLIN};
+        capture->child_polls[i] = (struct pollfd){
+            .fd = stream->slot == JOBQ__CAPTURE_DISPATCHER ? -1 : stream->fd, .events = POLLIN};
         stream->oldest_at_child_poll = oldest_running(capture, stream);
     }
     return poll(capture->child_polls, capture->count, 0) >= 0;
@@ -229,25 +241,26 @@ static void forward_deferred(jobq__capture *capture, int64_t now_ms)
 
 static bool is_readable(const jobq__capture *capture, size_t i)
 {
-    return capture->polls[CALLER_FDS + i].fd >= 0 && capture->polls[CALLER_FDS + i].revents;
+    return capture->polls[JOBQ__CALLER_FDS + i].fd >= 0 &&
+           capture->polls[JOBQ__CALLER_FDS + i].revents;
 }
 
 static void watch_output(jobq__capture *capture, const jobq__output *out, size_t i)
 {
-    capture->polls[CALLER_FDS + capture->count + i] =
+    capture->polls[JOBQ__CALLER_FDS + capture->count + i] =
         (struct pollfd){.fd = jobq__output_is_pending(out) ? out->fd : -1, .events = POLLOUT};
 }
 
 /* Fills capture->polls and returns the poll timeout. */
 static int64_t prepare(jobq__capture *capture, const int fds[2], int64_t now_ms, int64_t wait_ms)
 {
-    for (size_t i = 0; i < CALLER_FDS; i++)
+    for (size_t i = 0; i < JOBQ__CALLER_FDS; i++)
         capture->polls[i] = (struct pollfd){.fd = fds[i], .events = POLLIN};
     for (size_t i = 0; i < capture->count; i++) {
         jobq__stream *stream = &capture->streams[i];
         const int64_t left_ms = read_delay_ms(capture, stream, now_ms);
 
-        capture->polls[CALLER_FDS + i] = (struct pollfd){
+        capture->polls[JOBQ__CALLER_FDS + i] = (struct pollfd){
             .fd = left_ms || stream->deferred.n ? -1 : stream->fd, .events = POLLIN};
         stream->oldest_delivery = oldest_running(capture, stream);
         if (left_ms && left_ms < wait_ms)
@@ -267,7 +280,7 @@ static bool read_streams(jobq__capture *capture, bool from_dispatcher)
         jobq__stream *stream = &capture->streams[i];
 
         if ((stream->slot == JOBQ__CAPTURE_DISPATCHER) != from_dispatcher ||
-            capture->polls[CALLER_FDS + i].fd < 0)
+            capture->polls[JOBQ__CALLER_FDS + i].fd < 0)
             continue;
         if (is_readable(capture, i) && !from_dispatcher && !stream->err)
             identify_job(capture, stream);
@@ -286,7 +299,7 @@ static bool poll_streams(jobq__capture *capture, const int fds[2], int64_t wait_
     bool received;
 
     wait_ms = prepare(capture, fds, now_ms, wait_ms);
-    if (poll(capture->polls, CALLER_FDS + capture->count + JOBQ__OUTPUTS, (int)wait_ms) < 0)
+    if (poll(capture->polls, JOBQ__CALLER_FDS + capture->count + JOBQ__OUTPUTS, (int)wait_ms) < 0)
         return false;
     received = read_streams(capture, /* from_dispatcher */ true);
     if (received)

@@ -149,8 +149,14 @@ static void format_stop(jobq__logger *logger, const char *reason, int64_t jobs_r
     end_object(logger);
 }
 
-const jobq__log_formatter jobq__log_formatter_json = {format_start, format_processing, format_end,
-                                                      format_info,  format_pause,      format_stop};
+const jobq__log_formatter jobq__log_formatter_json = {
+    .starting = format_start,
+    .processing = format_processing,
+    .ended = format_end,
+    .info = format_info,
+    .paused = format_pause,
+    .stopping = format_stop,
+};
 
 /* ---- captured output and dropped lines ------------------------------------------------------- */
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Splits a byte stream into lines.
+ * Splits a byte stream into lines. capture.c passes each process's output through it, so that the
+ * output of different processes is never mixed within a line.
  */
 #include "worker/log/lines.h"
 
@@ -45,7 +46,8 @@ static size_t continue_line(jobq__lines *lines, const char *p, size_t n, jobq__l
 {
     const size_t remaining = JOBQ__LINE_MAX - lines->partial.n;
     const char *end = memchr(p, '\n', n > remaining ? remaining + 1 : n);
-    size_t step = end ? (size_t)(end - p) : n > remaining ? remaining : n;
+    const size_t fitting = n > remaining ? remaining : n;
+    const size_t step = end ? (size_t)(end - p) : fitting;
 
     buffer_partial(lines, p, step, emit, user_data);
     if (end || n > remaining)

@@ -71,9 +71,12 @@ static void join_outputs(jobq__logger *logger)
 {
     logger->children_writer =
         is_same_file(&logger->children, &logger->out) ? &logger->out : &logger->children;
-    logger->err_writer = is_same_file(&logger->err, &logger->out)        ? &logger->out
-                         : is_same_file(&logger->err, &logger->children) ? logger->children_writer
-                                                                         : &logger->err;
+    if (is_same_file(&logger->err, &logger->out))
+        logger->err_writer = &logger->out;
+    else if (is_same_file(&logger->err, &logger->children))
+        logger->err_writer = logger->children_writer;
+    else
+        logger->err_writer = &logger->err;
 }
 
 void jobq__logger_share(jobq__logger *logger)
@@ -91,7 +94,8 @@ int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
     logger->worker = worker;
     jobq__output_init(&logger->err, STDERR_FILENO);
     jobq__output_init(&logger->children, STDOUT_FILENO);
-    if ((rc = open_out(logger)) < 0) {
+    rc = open_out(logger);
+    if (rc < 0) {
         jobq__free(logger);
         return rc;
     }
@@ -195,17 +199,20 @@ static const label result_lost = {"Result lost", "result_lost", true};
  * what the retry policy decided. */
 static const label *label_of(jobq_outcome outcome, const jobq__disposition *disposition, int status)
 {
-    if (outcome == JOBQ_OUTCOME_THROTTLED)
-        outcome = JOBQ_OUTCOME_RELEASED;
-    if (status == 0 && disposition->begins_undos)
+    if (status == JOBQ_ELEASE)
+        return &outcomes[JOBQ_OUTCOME_LEASE_LOST];
+    if (status == JOBQ_EUNKNOWN)
+        return &outcome_unknown;
+    if (status != 0)
+        return &result_lost;
+
+    if (disposition->begins_undos)
         return &undoing;
-    if (status == 0)
-        return disposition->reason == JOBQ__REASON_CANCELLED ? &cancelled
-               : outcomes[outcome].verb                      ? &outcomes[outcome]
-                                                             : &failed;
-    return status == JOBQ_ELEASE     ? &outcomes[JOBQ_OUTCOME_LEASE_LOST]
-           : status == JOBQ_EUNKNOWN ? &outcome_unknown
-                                     : &result_lost;
+    if (disposition->reason == JOBQ__REASON_CANCELLED)
+        return &cancelled;
+    if (outcome == JOBQ_OUTCOME_THROTTLED)
+        return &outcomes[JOBQ_OUTCOME_RELEASED];
+    return outcomes[outcome].verb ? &outcomes[outcome] : &failed;
 }
 
 static bool is_enabled(const jobq__logger *logger)
@@ -241,9 +248,12 @@ static bool add_to_summary(jobq__logger *logger, const label *kind)
     logger->window_jobs++;
     if (logger->mode == JOBQ__LOG_SUMMARY ||
         (logger->mode == JOBQ__LOG_AUTO && (logger->busy || logger->window_jobs > BUSY_LINES))) {
-        *(kind == &outcomes[JOBQ_OUTCOME_RELEASED]    ? &logger->summarized_released
-          : kind == &outcomes[JOBQ_OUTCOME_SUSPENDED] ? &logger->summarized_suspended
-                                                      : &logger->summarized) += 1;
+        if (kind == &outcomes[JOBQ_OUTCOME_RELEASED])
+            logger->summarized_released++;
+        else if (kind == &outcomes[JOBQ_OUTCOME_SUSPENDED])
+            logger->summarized_suspended++;
+        else
+            logger->summarized++;
         return true;
     }
     return false;
@@ -254,8 +264,14 @@ void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jo
                         const jobq__job_error *job_error, int status)
 {
     const label *kind = label_of(outcome, disposition, status);
-    jobq__log_attempt end = {kind->verb,  kind->event, delivery, outcome, disposition,
-                             duration_ms, job_error,   status,   false};
+    jobq__log_attempt end = {.verb = kind->verb,
+                             .event = kind->event,
+                             .delivery = delivery,
+                             .outcome = outcome,
+                             .disposition = disposition,
+                             .duration_ms = duration_ms,
+                             .job_error = job_error,
+                             .status = status};
 
     if (!is_enabled(logger) || add_to_summary(logger, kind))
         return;

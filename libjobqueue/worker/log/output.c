@@ -135,8 +135,12 @@ static int64_t count_lines(const char *p, size_t n)
 {
     int64_t lines = 0;
 
-    for (const char *end = p + n; (p = memchr(p, '\n', (size_t)(end - p))) != NULL; p++)
+    for (const char *end = p + n; p < end; p++) {
+        p = memchr(p, '\n', (size_t)(end - p));
+        if (!p)
+            break;
         lines++;
+    }
     return lines;
 }
 
@@ -164,13 +168,18 @@ static void compact_buffer(jobq__output *out)
 static void flush_to_callback(jobq__output *out)
 {
     jobq__buf lines = out->pending;
-    const char *p = lines.p, *end;
+    const char *p = lines.p;
+    size_t left = lines.n;
 
     memset(&out->pending, 0, sizeof(out->pending));
-    for (size_t pending_bytes = lines.n; pending_bytes && (end = memchr(p, '\n', pending_bytes));
-         p = end + 1) {
+    while (left > 0) {
+        const char *end = memchr(p, '\n', left);
+
+        if (!end)
+            break;
         out->line(out->user_data, p, (size_t)(end - p));
-        pending_bytes -= (size_t)(end + 1 - p);
+        left -= (size_t)(end + 1 - p);
+        p = end + 1;
     }
     jobq__buf_free(&lines);
 }
@@ -247,7 +256,7 @@ static bool reserve_space(jobq__output *out, size_t n)
 void jobq__output_line(jobq__output *out, const char *text, size_t n)
 {
     if (pending_bytes(out) + n + 1 > PENDING_MAX && !out->line)
-        write_pending(out, 0);
+        write_pending(out, /* wait_ms */ 0);
     if (pending_bytes(out) + n + 1 > PENDING_MAX || !reserve_space(out, n + 1)) {
         out->dropped++;
         return;
@@ -280,7 +289,7 @@ bool jobq__output_is_pending(const jobq__output *out)
 bool jobq__output_is_congested(jobq__output *out)
 {
     if (pending_bytes(out) > FORWARD_MAX && !out->line)
-        write_pending(out, 0);
+        write_pending(out, /* wait_ms */ 0);
     return pending_bytes(out) > FORWARD_MAX;
 }
 
@@ -293,7 +302,7 @@ void jobq__output_flush(jobq__output *out, int64_t mono_ms)
         return;
     }
     reopen(out, mono_ms);
-    write_pending(out, 0);
+    write_pending(out, /* wait_ms */ 0);
 }
 
 void jobq__output_close(jobq__output *out)

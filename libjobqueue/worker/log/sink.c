@@ -49,7 +49,9 @@ int jobq_worker_set_output_fd(jobq_worker *worker, int fd)
     if (flags >= 0 && (flags & O_ACCMODE) == O_RDONLY)
         return jobq__error_invalid("output", "output: descriptor %d is not open for writing", fd);
     /* The duplicate is above the standard streams, and lets the caller close the original. */
-    if (fd >= 0 && (copy = fcntl(fd, F_DUPFD_CLOEXEC, 3)) < 0)
+    if (fd >= 0)
+        copy = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    if (fd >= 0 && copy < 0)
         return jobq__error_invalid("output", "output: descriptor %d cannot be used: %s", fd,
                                    strerror(errno));
     jobq__sink_clear(worker);
@@ -73,6 +75,10 @@ int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line, vo
         return rc;
     }
     jobq__sink_clear(worker);
-    worker->sink = (jobq__sink){JOBQ__SINK_CALLBACK, -1, line, user_data, destroy};
+    worker->sink = (jobq__sink){.kind = JOBQ__SINK_CALLBACK,
+                                .fd = -1,
+                                .line = line,
+                                .user_data = user_data,
+                                .destroy = destroy};
     return 0;
 }

@@ -29,9 +29,11 @@ int jobq__capture_new(const jobq__shared *shared, jobq__logger *logger, jobq__ca
     capture->shared = shared;
     capture->logger = logger;
     capture->chunk_size = jobq__logger_is_json(logger) ? CHUNK_JSON : JOBQ__CHUNK;
+    /* Two pipes for each child and for the dispatcher. */
     capture->count = 2 * (shared->control_block->slot_count + 1) + ORPHANED_PIPES;
     capture->streams = jobq__zalloc(capture->count * sizeof(*capture->streams));
-    capture->polls = jobq__zalloc((2 + capture->count + JOBQ__OUTPUTS) * sizeof(*capture->polls));
+    capture->polls =
+        jobq__zalloc((JOBQ__CALLER_FDS + capture->count + JOBQ__OUTPUTS) * sizeof(*capture->polls));
     capture->child_polls = jobq__zalloc(capture->count * sizeof(*capture->child_polls));
     if (!capture->streams || !capture->polls || !capture->child_polls) {
         jobq__capture_free(capture);

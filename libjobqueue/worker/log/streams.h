@@ -13,7 +13,11 @@
 #include "worker/log/formatter.h"
 #include "worker/log/lines.h"
 
-enum { JOBQ__CHUNK = 64 * 1024, JOBQ__OUTPUTS = 3 };
+enum {
+    JOBQ__CHUNK = 64 * 1024, /* the most bytes per read */
+    JOBQ__CALLER_FDS = 2,    /* the descriptors passed to jobq__capture_wait */
+    JOBQ__OUTPUTS = 3        /* the log, stderr, and the stdout of the children */
+};
 
 typedef struct {
     int fd; /* -1 = unused entry */

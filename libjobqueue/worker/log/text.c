@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Human-readable log format.
+ * Formats the worker's log lines for people; json.c is the alternative. logger.c decides what to
+ * log, and calls these functions through jobq__log_formatter_text. A job's `disposition` is what
+ * the retry policy has decided for it.
  */
 #include <jobqueue/inspect.h>
 #include <string.h>
@@ -74,10 +76,12 @@ static void begin_line(jobq__logger *logger, const char *verb, const jobq__deliv
 /* Describes an outcome that the store did not confirm. */
 static void add_status(jobq__buf *line, jobq_outcome outcome, int status)
 {
-    const char *detail = status == JOBQ_ELEASE ? "was rejected: the worker no longer owns the job"
-                         : status == JOBQ_EUNKNOWN ? "may or may not have been stored"
-                                                   : "could not be stored";
+    const char *detail = "could not be stored";
 
+    if (status == JOBQ_ELEASE)
+        detail = "was rejected: the worker no longer owns the job";
+    else if (status == JOBQ_EUNKNOWN)
+        detail = "may or may not have been stored";
     jobq__buf_addf(line, " result (%s) %s", jobq_outcome_name(outcome), detail);
 }
 
@@ -229,5 +233,11 @@ static void format_stop(jobq__logger *logger, const char *reason, int64_t jobs_r
                    jobq__plural(jobs_run));
 }
 
-const jobq__log_formatter jobq__log_formatter_text = {format_start, format_processing, format_end,
-                                                      format_info,  format_pause,      format_stop};
+const jobq__log_formatter jobq__log_formatter_text = {
+    .starting = format_start,
+    .processing = format_processing,
+    .ended = format_end,
+    .info = format_info,
+    .paused = format_pause,
+    .stopping = format_stop,
+};

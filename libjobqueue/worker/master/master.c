@@ -3,8 +3,8 @@
  * The main loop of the master, the process that supervises a pool. It forks the dispatcher (which
  * makes the store calls) and the children (which run handlers), then handles signals, enforces
  * timeouts and replaces dead processes. Each child occupies one slot of the shared memory. The loop
- * returns when all job outcomes are stored (`settled`) and every process has been reaped. The
- * watchdog is a deadline that the dispatcher must keep extending, or it is killed as hung.
+ * returns when all job outcomes are stored (`dispatcher_done`) and every process has been reaped.
+ * The watchdog is a deadline that the dispatcher must keep extending, or it is killed as hung.
  */
 #include "worker/master/master.h"
 
@@ -42,12 +42,12 @@ enum {
 
 void jobq__master_wake_dispatcher(const jobq__master *master)
 {
-    jobq__fd_wake(master->shared->dispatcher_wakeup[1]);
+    jobq__wake_dispatcher(master->shared);
 }
 
 void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason)
 {
-    jobq__control_block_stop(master->control_block, level, reason, 0);
+    jobq__control_block_stop(master->control_block, level, reason, /* number */ 0);
     jobq__master_wake_dispatcher(master);
     jobq__master_wake_by(master, master->now_ms);
 }
@@ -69,7 +69,7 @@ static pid_t fork_blocked(jobq_worker *worker)
     const jobq_worker_hooks *hooks = &worker->hooks;
     sigset_t all, before;
     pid_t pid;
-    int saved;
+    int saved_errno;
 
     if (hooks->before_fork) {
         hooks->before_fork(hooks->user_data);
@@ -82,13 +82,13 @@ static pid_t fork_blocked(jobq_worker *worker)
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     pid = fork();
-    saved = errno;
+    saved_errno = errno;
     if (pid != 0) {
         pthread_sigmask(SIG_SETMASK, &before, NULL);
         if (hooks->after_fork_parent)
             hooks->after_fork_parent(hooks->user_data);
     }
-    errno = saved;
+    errno = saved_errno;
     return pid;
 }
 
@@ -97,7 +97,7 @@ static int fork_dispatcher(jobq__master *master)
     const bool restarted = atomic_fetch_add(&master->control_block->dispatcher_starts, 1) > 0;
     jobq__pipes pipes;
     pid_t pid;
-    int saved;
+    int saved_errno;
 
     master->dispatcher_forked_ms = master->now_ms;
     master->first_watchdog_ms = master->now_ms + FIRST_WATCHDOG_MS;
@@ -110,17 +110,17 @@ static int fork_dispatcher(jobq__master *master)
         jobq__signals_dispatcher();
         jobq__dispatcher_main(master->worker, restarted, pipes.ends);
     }
-    saved = errno;
+    saved_errno = errno;
     jobq__capture_register(master->capture, &pipes, pid, JOBQ__CAPTURE_DISPATCHER);
     if (pid < 0)
-        return jobq__error_set(JOBQ_EIO, "cannot fork the dispatcher: %s", strerror(saved));
+        return jobq__error_set(JOBQ_EIO, "cannot fork the dispatcher: %s", strerror(saved_errno));
     master->dispatcher = pid;
     return 0;
 }
 
 static void refork_dispatcher(jobq__master *master)
 {
-    if (master->dispatcher || atomic_load(&master->control_block->settled))
+    if (master->dispatcher || atomic_load(&master->control_block->dispatcher_done))
         return;
     jobq__master_wake_by(master, master->dispatcher_at_ms);
     if (master->now_ms < master->dispatcher_at_ms)
@@ -137,7 +137,7 @@ static int fork_child(jobq__master *master, uint32_t i)
     jobq__slot *slot = jobq__master_slot(master, i);
     jobq__pipes pipes;
     pid_t pid;
-    int saved;
+    int saved_errno;
 
     atomic_store(&slot->state, JOBQ__SLOT_STARTING);
     slot->has_json_output = jobq__logger_is_json(master->logger);
@@ -156,10 +156,11 @@ static int fork_child(jobq__master *master, uint32_t i)
         jobq__child_begin(master->worker, i, preload ? -1 : master->spawn_fd);
         return JOBQ_ROLE_CHILD;
     }
-    saved = errno;
+
+    saved_errno = errno;
     jobq__capture_register(master->capture, &pipes, pid, i);
     if (pid < 0) {
-        snprintf(master->last_death, sizeof(master->last_death), "fork: %s", strerror(saved));
+        snprintf(master->last_death, sizeof(master->last_death), "fork: %s", strerror(saved_errno));
         atomic_store(&slot->state, JOBQ__SLOT_FREE);
         jobq__master_record_failed_start(master);
         return JOBQ_ROLE_MASTER;
@@ -294,7 +295,7 @@ static int run_loop(jobq__master *master)
         jobq__master_supervise_exit(master);
         publish_state(master);
         refork_dispatcher(master);
-        if (!master->dispatcher && atomic_load(&master->control_block->settled) &&
+        if (!master->dispatcher && atomic_load(&master->control_block->dispatcher_done) &&
             !has_children(master))
             return JOBQ_ROLE_MASTER;
         if (fork_missing_children(master) == JOBQ_ROLE_CHILD)
@@ -356,13 +357,17 @@ static int prepare(jobq__master *master)
     master->children = jobq__zalloc(master->control_block->slot_count * sizeof(*master->children));
     if (!master->children)
         return jobq__error_nomem();
-    if ((rc = jobq__logger_new(worker, &master->logger)) < 0)
+
+    rc = jobq__logger_new(worker, &master->logger);
+    if (rc < 0)
         return rc;
     if (master->supervised)
         jobq__logger_share(master->logger);
     jobq__logger_check_queues(master->logger);
-    if ((rc = jobq__capture_new(master->shared, master->logger, &master->capture)) < 0)
+    rc = jobq__capture_new(master->shared, master->logger, &master->capture);
+    if (rc < 0)
         return rc;
+
     jobq_queue_disconnect(worker->queue);
     jobq__master_recycle_init(master);
     rc = jobq__preflight_check(worker, master->logger, master->spawn_reason,
@@ -370,9 +375,12 @@ static int prepare(jobq__master *master)
     if (rc < 0)
         return rc;
     worker->master_pid = getpid();
-    if ((!worker->run_conf->s.preload || master->recycle.may_stop_preloading) &&
-        (master->spawn_fd = jobq__spawn_prepare(worker)) < 0)
-        return master->spawn_fd;
+    if (!worker->run_conf->s.preload || master->recycle.may_stop_preloading) {
+        master->spawn_fd = jobq__spawn_prepare(worker);
+        if (master->spawn_fd < 0)
+            return master->spawn_fd;
+    }
+
     update_clock(master);
     jobq__shared_mark_set(&master->control_block->restart_mark, worker->restart_mark);
     jobq__shared_mark_set(&master->control_block->seen_mark, worker->restart_mark);

@@ -99,8 +99,8 @@ bool jobq__master_recycle_before_fork(jobq__master *master);
 /* Whether this pool stops because new code takes over. */
 bool jobq__master_is_replaced(const jobq__master *master);
 /* Stops this pool in favour of the one that the supervisor starts next. */
-void jobq__master_step_down(jobq__master *master);
-/* Steps down after a restart request, and reports the pool's state to the supervisor. */
+void jobq__master_stop_for_restart(jobq__master *master);
+/* Stops after a restart request, and reports the pool's state to the supervisor. */
 void jobq__master_report(jobq__master *master);
 
 /* timeout.c: interrupts or kills the overdue jobs of child i, or all of its jobs if `hard_stop`.

@@ -2,6 +2,10 @@
  *
  * Checks that the application's process can be forked safely, which open database connections and
  * running threads can prevent. The checks pass if /proc is not mounted.
+ *
+ * With the option `preload`, the application is loaded once and the children are forked from it. If
+ * that is unsafe, preload=auto falls back to loading it in each child, and preload=true is an
+ * error. master.c calls these checks before it forks.
  */
 #include "worker/master/preflight.h"
 
@@ -154,6 +158,7 @@ int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reaso
         jobq__logger_note(logger, "Loading the application in each child, because %s",
                           jobq__buf_text(&found));
     }
+
     is_connected = settings->preload && settings->check_connections &&
                    (describe_subprocess(&found) || describe_socket(worker, client, &found) ||
                     describe_sqlite_file(&found));
@@ -170,6 +175,7 @@ int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reaso
             "false to load the application in each child",
             jobq__buf_text(&found),
             jobq__conf_format_name(worker->run_conf, "preload", option, sizeof(option)));
+
     if (rc == 0)
         jobq__format(reason_out, size, "%s", jobq__buf_text(&found));
     settings->preload = (int8_t)(settings->preload && !is_connected);
@@ -184,13 +190,13 @@ static int is_other_running_thread(void *user_data, int thread)
     const char state = thread == jobq__os_thread_id() ? '\0' : jobq__process_state(thread);
 
     (void)user_data;
-    return state == 'R' || state == 'D';
+    return state == 'R' || state == 'D'; /* running, or in uninterruptible I/O */
 }
 
 void jobq__preflight_wait_for_threads(void)
 {
     const int64_t deadline_ms = jobq__clock_mono_ms() + THREAD_WAIT_MS;
-    const struct timespec pause = {0, 200000};
+    const struct timespec pause = {.tv_nsec = 200000};
     int idle_passes = 0;
 
     /* Two passes, because a thread can wake one that the first pass has already visited. */

@@ -8,7 +8,7 @@
 #include "worker/log/logger.h"
 
 /* Before the first fork: looks for connections that the application has open. With preload=auto,
- * they turn preloading off for this run (rule K6). The reason is logged and written to
+ * they turn preloading off for this run. The reason is logged and written to
  * `reason_out`, which is otherwise empty. With preload=true, a database or subprocess connection
  * gives JOBQ_EUNSUPPORTED. */
 int jobq__preflight_check(jobq_worker *worker, jobq__logger *logger, char *reason_out, size_t size);

@@ -18,6 +18,7 @@
 #include "worker/master/master.h"
 
 enum { BACKOFF_FIRST_MS = 50, BACKOFF_MAX_MS = 5000, MAX_FAILED_STARTS = 5, EARLY_EXIT_MS = 1000 };
+enum { MAX_DOUBLINGS = 6 }; /* one more would exceed BACKOFF_MAX_MS */
 
 static void describe_status(int status, char *out, size_t size)
 {
@@ -86,23 +87,25 @@ static void kill_subprocesses(const jobq__slot *slot, const siginfo_t *info)
 static bool died_early_without_cause(const jobq__master *master, const jobq__child_process *process,
                                      const jobq__slot *slot)
 {
-    return master->now_ms - process->forked_ms < EARLY_EXIT_MS && !process->killed &&
-           atomic_load(&master->control_block->stop) == JOBQ__SHUTDOWN_NONE &&
-           (!atomic_load(&slot->retiring) || atomic_load(&slot->lost_connection)) &&
-           !atomic_load(&slot->exit_requested) && !atomic_load(&slot->jobs_run) &&
-           !jobq__slot_running(slot);
+    const bool was_told_to_exit = process->killed || atomic_load(&slot->exit_requested) ||
+                                  atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE;
+    const bool was_recycled = atomic_load(&slot->retiring) && !atomic_load(&slot->lost_connection);
+    const bool had_job = atomic_load(&slot->jobs_run) || jobq__slot_running(slot);
+
+    return master->now_ms - process->forked_ms < EARLY_EXIT_MS && !was_told_to_exit &&
+           !was_recycled && !had_job;
 }
 
 /* Backs off, and logs the 1st, 2nd, 4th, 8th ... consecutive occurrence. */
 static void record_early_exit(jobq__master *master)
 {
     const unsigned n = master->early_exits++;
-    const int64_t wait_ms = n < 7 ? BACKOFF_FIRST_MS << n : BACKOFF_MAX_MS;
+    const int64_t wait_ms = n <= MAX_DOUBLINGS ? BACKOFF_FIRST_MS << n : BACKOFF_MAX_MS;
 
     master->fork_at_ms = master->now_ms + wait_ms;
     if (master->early_exits >= MAX_FAILED_STARTS)
         jobq__loop_begin_outage(master->worker, "children keep dying before their first job");
-    if ((master->early_exits & n) == 0)
+    if ((master->early_exits & n) == 0) /* a power of two */
         jobq__logger_error(master->logger,
                            "a child died before its first job: %s; starting another in %.2g s",
                            master->last_death, (double)wait_ms / 1000);
@@ -120,7 +123,7 @@ static void classify_exit(jobq__master *master, const jobq__child_process *proce
     else
         describe_status(status, master->last_death, sizeof(master->last_death));
     if (!atomic_load(&slot->started) && !process->killed &&
-        !atomic_load(&master->control_block->settled))
+        !atomic_load(&master->control_block->dispatcher_done))
         jobq__master_record_failed_start(master);
     else if (died_early_without_cause(master, process, slot))
         record_early_exit(master);
@@ -145,6 +148,7 @@ static void reap_child(jobq__master *master, uint32_t i)
     } else if (errno == EINTR) {
         return;
     } /* otherwise it was reaped elsewhere and its status is unknown */
+
     jobq__capture_process_exited(master->capture, process->pid);
     if (atomic_load(&slot->started) && slot->retire_reason[0])
         jobq__logger_info(master->logger, "Recycling child %d: %.*s", (int)process->pid,
@@ -173,7 +177,7 @@ static void give_up(jobq__master *master, const char *cause)
     jobq__logger_error(master->logger, "the dispatcher keeps failing at startup: %s", cause);
     jobq__control_block_set_exit_code(master->control_block, 1);
     jobq__master_stop(master, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_NONE);
-    atomic_store(&master->control_block->settled, 1);
+    atomic_store(&master->control_block->dispatcher_done, 1);
 }
 
 static void replace_dispatcher(jobq__master *master, int status)
@@ -206,7 +210,7 @@ static void reap_dispatcher(jobq__master *master)
     master->dispatcher = 0;
     jobq__ready_set(master->worker, false);
     atomic_store(&master->control_block->dispatcher_sleeping, 0);
-    if (!atomic_load(&master->control_block->settled))
+    if (!atomic_load(&master->control_block->dispatcher_done))
         replace_dispatcher(master, status);
 }
 
@@ -218,7 +222,7 @@ void jobq__master_check_dispatcher(jobq__master *master)
         master->now_ms < master->watchdog_resumes_ms ||
         master->now_ms <= atomic_load(&master->control_block->watchdog_deadline_ms))
         return;
-    if (!atomic_load(&master->control_block->settled))
+    if (!atomic_load(&master->control_block->dispatcher_done))
         jobq__logger_error(master->logger, "the dispatcher is not responding; restarting it");
     master->dispatcher_killed = true;
     kill(master->dispatcher, SIGKILL);

@@ -1,11 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * The master's part of the option recycle_scope (rule G9). A framework's own worker exits at its
- * limits and after a crash, and so comes back with the current code. A forked child would not.
+ * Makes a pool pick up newly deployed code when its processes are recycled. This runs in the master
+ * (the supervising process), if the option recycle_scope is `pool` or `command`.
  *
- * Stopping a pool at once would leave its queues unserved until its longest job ends. At a limit
- * the pool therefore only pauses. The dispatcher stops it when it has no jobs (scheduler/policy.c),
- * and the master ends the pause if a job turns out to be long.
+ * A framework's own worker, such as Laravel's queue:work, exits at its job or time limit and is
+ * started again with the current code. A child that is forked from the master would keep the old
+ * code. So when a child reaches such a limit, the whole pool exits:
+ *
+ * 1. The pool pauses (JOBQ__PAUSED_AT_LIMIT), and starts no more jobs.
+ * 2. When its running jobs have ended, the dispatcher process stops it (scheduler/policy.c).
+ * 3. If a job runs for LONG_JOB_MS, the master ends the pause, so that the queues do not wait for
+ *    that job. The pool then stops the next time that it has no jobs.
+ *
+ * With preload=auto, a child that starts after a limit was reached, or after a source file has
+ * changed, loads the application itself. If a deployment has switched a symbolic link to a new
+ * release directory (pools/release.h), the worker restarts.
  */
 #include "worker/master/master.h"
 
@@ -66,27 +75,32 @@ bool jobq__master_recycle_before_fork(jobq__master *master)
     if ((atomic_load(&control_block->paused) & JOBQ__PAUSED_AT_LIMIT) ||
         restart_for_new_release(master))
         return false;
-    if (settings->preload && master->recycle.may_stop_preloading && master->had_child &&
-        (atomic_load(&control_block->limit_reached) || has_changed_source(master)))
+
+    if (!settings->preload || !master->recycle.may_stop_preloading || !master->had_child)
+        return true;
+    if (atomic_load(&control_block->limit_reached) || has_changed_source(master))
         settings->preload = false;
     return true;
 }
 
-/* Errors that follow a change of the code will not pass, so waiting for them is pointless. */
+/* While the application keeps failing (app_outage), checks once a second whether its code has
+ * changed. The old code is then unlikely to recover, so the pool is recycled. */
 static void check_outage(jobq__master *master)
 {
     if (!atomic_load(&master->control_block->app_outage.since_ms) ||
         master->now_ms < master->recycle.poll_at_ms)
         return;
     master->recycle.poll_at_ms = master->now_ms + JOBQ__IDLE_TICK_MS;
-    if (!restart_for_new_release(master) && has_changed_source(master) &&
-        !atomic_exchange(&master->control_block->limit_reached, 1))
+    if (restart_for_new_release(master) || !has_changed_source(master))
+        return;
+    if (!atomic_exchange(&master->control_block->limit_reached, 1))
         jobq__master_wake_dispatcher(master);
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
 
-/* Children that are replaced for other reasons may never reach recycle_time themselves. */
+/* Applies recycle_time to the pool as a whole, because children that are replaced for other reasons
+ * may never get that old. The first call after a child has started only sets the deadline. */
 static void check_pool_age(jobq__master *master)
 {
     const int64_t max_ms = master->worker->run_conf->s.recycle_time_ms;
@@ -126,5 +140,5 @@ void jobq__master_recycle_tick(jobq__master *master)
         return;
     for (uint32_t i = 0; i < control_block->slot_count; i++)
         if (runs_long_job(master, i))
-            jobq__master_set_paused(master, JOBQ__PAUSED_AT_LIMIT, false);
+            jobq__master_set_paused(master, JOBQ__PAUSED_AT_LIMIT, /* paused */ false);
 }

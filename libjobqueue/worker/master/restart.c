@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * What a master does if it has a supervisor (pools/supervisor.h): it reports its state, and at a
- * restart request it steps down for the process that the supervisor starts next.
+ * The part of a master (the parent process of one pool) that talks to a supervisor. A supervisor
+ * (pools/supervisor.h) is the process above the masters, and exists for named pools, rolling
+ * restarts and --reload.
+ *
+ * The master reports its state whenever that changes, and once a second. At a restart request it
+ * stops taking jobs and reports that it is "replaced". The supervisor can then start a master with
+ * the new code, while this one finishes its running jobs.
  */
 #include <unistd.h>
 
@@ -12,21 +17,24 @@ bool jobq__master_is_replaced(const jobq__master *master)
 {
     const jobq__control_block *control_block = master->control_block;
 
-    return atomic_load(&control_block->replaced) ||
-           (master->supervised && atomic_load(&control_block->stop_reason) == JOBQ__STOP_RESTART &&
-            !atomic_load(&control_block->stop_requested));
+    if (atomic_load(&control_block->replaced))
+        return true;
+    return master->supervised && atomic_load(&control_block->stop_reason) == JOBQ__STOP_RESTART &&
+           !atomic_load(&control_block->stop_requested);
 }
 
-void jobq__master_step_down(jobq__master *master)
+void jobq__master_stop_for_restart(jobq__master *master)
 {
     if (atomic_load(&master->control_block->stop_requested) ||
         atomic_exchange(&master->control_block->replaced, 1))
         return;
     jobq__master_stop(master, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_RESTART);
-    /* The dispatcher could do this too late, and remove the next worker's file. */
+
+    /* The file for readiness probes is removed now, before the next worker can create it. The
+     * binding's timer callback gets the chance to do the same with the application's files. */
     if (master->worker->ready_file)
         unlink(master->worker->ready_file);
-    if (master->worker->hooks.master_timer) /* the application may have such files too */
+    if (master->worker->hooks.master_timer)
         master->worker->hooks.master_timer(master->worker->hooks.user_data);
 }
 
@@ -36,13 +44,14 @@ void jobq__master_report(jobq__master *master)
     int flags = 0;
 
     if (jobq__master_is_replaced(master)) {
-        jobq__master_step_down(master);
+        jobq__master_stop_for_restart(master);
         flags |= JOBQ__REPORT_REPLACED;
     }
     if (atomic_load(&control_block->registered) && master->had_child)
         flags |= JOBQ__REPORT_WORKING;
     if (atomic_load(&control_block->stop_reason) == JOBQ__STOP_STORE_FAILURES)
         flags |= JOBQ__REPORT_NO_STORE;
+
     if (flags == master->reported_flags &&
         master->now_ms - master->reported_ms < JOBQ__IDLE_TICK_MS)
         return;

@@ -4,7 +4,7 @@
  * after the shutdown timeout (the option `drain`), and makes the children exit.
  *
  * Each child has a slot in shared memory, with a "run entry" for each running job (ipc/shm.h). The
- * dispatcher process sets `settled` once it has stored all job outcomes.
+ * dispatcher process sets `dispatcher_done` once it has stored all job outcomes.
  */
 #include <signal.h>
 
@@ -90,6 +90,15 @@ static bool log_run(const jobq__master *master, uint32_t i, const jobq__run *run
     return delivery != NULL;
 }
 
+static const char *describe_child_without_job(const jobq__slot *slot)
+{
+    if (!atomic_load(&slot->started))
+        return "starting";
+    if (atomic_load(&slot->retiring) || atomic_load(&slot->exit_requested))
+        return "exiting";
+    return atomic_load(&slot->recycle_due) ? "idle, due for recycling" : "idle";
+}
+
 static void log_child(const jobq__master *master, uint32_t i)
 {
     const jobq__slot *slot = jobq__master_slot(master, i);
@@ -101,12 +110,7 @@ static void log_child(const jobq__master *master, uint32_t i)
         runs |= log_run(master, i, jobq__slot_run(slot, k));
     if (!runs)
         jobq__logger_info(master->logger, "child %d: %s; %lld job%s so far", pid,
-                          !atomic_load(&slot->started) ? "starting"
-                          : atomic_load(&slot->retiring) || atomic_load(&slot->exit_requested)
-                              ? "exiting"
-                          : atomic_load(&slot->recycle_due) ? "idle, due for recycling"
-                                                            : "idle",
-                          ran, jobq__plural(ran));
+                          describe_child_without_job(slot), ran, jobq__plural(ran));
 }
 
 static const char *describe_readiness(const jobq__control_block *control_block)
@@ -129,14 +133,14 @@ static const char *describe_readiness(const jobq__control_block *control_block)
 
 static void log_status(const jobq__master *master)
 {
-    const uint32_t out = atomic_load(&master->control_block->assigned);
+    const uint32_t assigned = atomic_load(&master->control_block->assigned);
     const long long ran = (long long)atomic_load(&master->control_block->jobs_run);
 
-    if (atomic_load(&master->control_block->settled))
+    if (atomic_load(&master->control_block->dispatcher_done))
         return;
     jobq__logger_info(master->logger, "dispatcher %d: %s, %u job%s in children, %lld job%s run",
-                      (int)master->dispatcher, describe_readiness(master->control_block), out,
-                      jobq__plural(out), ran, jobq__plural(ran));
+                      (int)master->dispatcher, describe_readiness(master->control_block), assigned,
+                      jobq__plural(assigned), ran, jobq__plural(ran));
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
         if (master->children[i].pid)
             log_child(master, i);
@@ -159,7 +163,7 @@ static void handle_signal(jobq__master *master, int signal_number, int *stop_cou
     else if (signal_number == SIGUSR2 || signal_number == SIGCONT)
         pause_by_signal(master, signal_number == SIGUSR2);
     else if (signal_number == SIGHUP && master->supervised)
-        jobq__master_step_down(master);
+        jobq__master_stop_for_restart(master);
     else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
              signal_number == SIGHUP)
         request_stop(master, signal_number, stop_count);
@@ -195,7 +199,7 @@ void jobq__master_kill_child(jobq__master *master, uint32_t i)
 static void check_age(jobq__master *master, uint32_t i)
 {
     const int64_t max_ms = master->worker->run_conf->s.recycle_time_ms;
-    const int64_t lead_ms = max_ms / 4 < RECYCLE_LEAD_MS ? max_ms / 4 : RECYCLE_LEAD_MS;
+    const int64_t lead_ms = jobq__min(max_ms / 4, RECYCLE_LEAD_MS);
     const int64_t at_ms = master->children[i].forked_ms + max_ms - lead_ms;
 
     if (!max_ms || master->worker->run_conf->s.recycle_scope != JOBQ__RECYCLE_CHILD ||
@@ -289,7 +293,7 @@ void jobq__master_supervise_exit(jobq__master *master)
 {
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
         limit_exit_time(master, i);
-    if (!atomic_load(&master->control_block->settled))
+    if (!atomic_load(&master->control_block->dispatcher_done))
         return;
     if (!master->exit_requested_ms) {
         master->exit_requested_ms = master->now_ms;

@@ -94,7 +94,8 @@ static void interrupt_child(const jobq__master *master, uint32_t i, jobq__run *r
     kill(master->children[i].pid, SIGURG);
 }
 
-/* The child normally kills itself at once. It is killed later if it has blocked the signal. */
+/* Signals the child to record its stack trace and kill itself (common/trace.c). If it has not done
+ * so after TRACE_LIMIT_MS, the master kills it. */
 static void kill_with_trace(jobq__master *master, uint32_t i)
 {
     jobq__child_process *process = &master->children[i];
@@ -169,7 +170,7 @@ static void enforce_max_memory(jobq__master *master, uint32_t i)
 void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_stop)
 {
     jobq__slot *slot = jobq__master_slot(master, i);
-    const uint32_t used = atomic_load(&slot->used);
+    const uint32_t used = atomic_load(&slot->runs_used);
 
     for (uint32_t k = 0; k < used && k < slot->concurrency; k++)
         enforce_timeout(master, i, jobq__slot_run(slot, k), hard_stop);

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker's side of the channel to its supervisor (channel.h).
+ * A worker's side of the socket to its supervisor, the process that starts and restarts named pools
+ * (supervisor.h). The worker sends lines of text that report its state, and receives signal
+ * numbers. channel.h defines the formats.
+ *
+ * The supervisor passes the socket in an environment variable, together with:
+ * - the restart mark (generation and control version), which identifies the restart requests that
+ *   the pool's previous process has already seen;
+ * - the instance, a part of the worker id that stays the same when the pool is restarted;
+ * - the name of the pool.
  */
 #include "worker/pools/channel.h"
 
@@ -14,6 +22,7 @@
 #include "util/platform.h"
 #include "util/str.h"
 
+/* The numbers at the start of the environment variable. */
 enum {
     FIELD_FD,
     FIELD_SUPERVISOR,
@@ -78,7 +87,7 @@ static bool send_line(const char *keyword, const char *text, size_t n, int flags
     if (length >= (int)sizeof(line) || !jobq__fd_is(channel.fd, &channel.identity) ||
         send(channel.fd, line, (size_t)length, MSG_NOSIGNAL | flags) != length)
         return false;
-    kill(channel.supervisor, SIGCHLD);
+    kill(channel.supervisor, SIGCHLD); /* only wakes it */
     return true;
 }
 
@@ -90,7 +99,7 @@ static int report_unreachable(void)
 
 int jobq__channel_send(const char *keyword, const char *text, size_t n)
 {
-    return send_line(keyword, text, n, 0) ? 0 : report_unreachable();
+    return send_line(keyword, text, n, /* flags */ 0) ? 0 : report_unreachable();
 }
 
 static bool send_report(const jobq_worker *worker, int flags, jobq_restart_mark seen,
@@ -118,7 +127,9 @@ int jobq__channel_join(jobq_worker *worker)
     if (channel.seen.generation != JOBQ__RESTART_MARK_UNKNOWN)
         worker->restart_mark = channel.seen;
     jobq__os_kill_on_parent_exit();
-    return send_report(worker, 0, worker->restart_mark, 0) ? 0 : report_unreachable();
+    return send_report(worker, /* flags */ 0, worker->restart_mark, /* send_flags */ 0)
+               ? 0
+               : report_unreachable();
 }
 
 bool jobq__channel_report(const jobq_worker *worker, int flags, jobq_restart_mark seen)
@@ -132,7 +143,8 @@ void jobq__channel_leave(const jobq_worker *worker)
 
     if (control_block && atomic_load(&control_block->stop_reason) == JOBQ__STOP_COMMAND &&
         jobq__channel_open())
-        send_report(worker, JOBQ__REPORT_WORKING | JOBQ__REPORT_FINITE, worker->restart_mark, 0);
+        send_report(worker, JOBQ__REPORT_WORKING | JOBQ__REPORT_FINITE, worker->restart_mark,
+                    /* send_flags */ 0);
 }
 
 int jobq__channel_next_signal(void)

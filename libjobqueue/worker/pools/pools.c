@@ -1,6 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates named pools, and decides whether this process supervises them or runs one of them.
+ * Entry points for named pools: several workers, each with its own queues and options, that one
+ * command starts. The same command line is executed in up to three roles, and jobq_pools_start
+ * finds out which one this process has:
+ *
+ * - The process that the user started becomes the supervisor (supervisor.h). It executes the
+ *   command again for each pool, and gets JOBQ_POOLS_ENDED when all have exited.
+ * - A process that the supervisor started gets JOBQ_POOLS_SELECTED and the index of its pool, and
+ *   goes on to run that worker.
+ * - So does a child of that worker that loads the application itself (preload=false).
+ *
+ * A single worker with --reload or rolling_restart also needs a supervisor. It runs as the
+ * "unnamed" pool.
  */
 #include "worker/pools/pools.h"
 
@@ -38,16 +49,18 @@ static int check_name(const char *name)
 int jobq_pool_check(const char *name, const char *const *queues, size_t count,
                     const jobq_conf *conf)
 {
-    size_t distinct = count ? 0 : 1;
+    size_t distinct = count ? 0 : 1; /* without queues, a pool serves the default one */
     int rc;
 
     jobq__error_clear();
-    if ((rc = check_name(name)) < 0)
+    rc = check_name(name);
+    if (rc < 0)
         return rc;
     for (size_t i = 0; i < count; i++) {
         size_t first = 0;
 
-        if ((rc = jobq__check_queue(queues[i], strlen(queues[i]))) < 0)
+        rc = jobq__check_queue(queues[i], strlen(queues[i]));
+        if (rc < 0)
             return rc;
         while (strcmp(queues[first], queues[i]) != 0)
             first++;
@@ -79,16 +92,21 @@ static int supervise(const char *list, bool rolling, int *code_out)
     return rc < 0 ? rc : JOBQ_POOLS_ENDED;
 }
 
-static int make_list(const char *const *names, size_t count, char list[LIST_SIZE])
+static int join_names(const char *const *names, size_t count, char list[LIST_SIZE])
 {
-    int n = 0, rc = 0;
+    int n = 0;
 
     if (count == 0 || count > JOBQ__POOLS_MAX)
         return jobq__error_invalid("pools", "there must be 1 to %d pools, got %zu", JOBQ__POOLS_MAX,
                                    count);
-    for (size_t i = 0; i < count && (rc = check_name(names[i])) == 0; i++)
+    for (size_t i = 0; i < count; i++) {
+        const int rc = check_name(names[i]);
+
+        if (rc < 0)
+            return rc;
         n += jobq__format(list + n, (size_t)(LIST_SIZE - n), "%s%s", i ? " " : "", names[i]);
-    return rc;
+    }
+    return 0;
 }
 
 static int select_pool(const char *const *names, size_t count, const char *pool, int *index_out)
@@ -111,7 +129,8 @@ int jobq_pools_start(const char *const *names, size_t count, int *result_out)
     int rc;
 
     jobq__error_clear();
-    if ((rc = make_list(names, count, list)) < 0)
+    rc = join_names(names, count, list);
+    if (rc < 0)
         return rc;
     if (jobq_worker_is_spawned())
         return select_pool(names, count, getenv(pool_variable), result_out);

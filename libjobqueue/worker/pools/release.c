@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Notices that a deployment has switched a symbolic link to another release (release.h).
+ * Notices that a deployment has switched a symbolic link to another release, such as /app/current
+ * from /app/releases/41 to /app/releases/42. The supervisor and the master need to know, because
+ * their working directory remains the old release.
+ *
+ * jobq__release_init records the paths that lead to the working directory through a link. The
+ * release has been switched once one of them resolves to another directory.
+ * jobq__launch_directory() is the resolved directory at startup, and jobq__launch_pwd() is the
+ * variable PWD from that time.
  */
 #include "worker/pools/release.h"
 
@@ -55,9 +62,10 @@ static void find_links(jobq__release *release, const char *parent)
     closedir(entries);
 }
 
-/* A PWD without a link proves nothing, because a shell script sets it to the resolved directory.
- * Deployment tools keep their link in a directory above the releases, so those are searched. Such a
- * link is never followed, since the service may be meant to stay in its directory. */
+/* If PWD contains no link, there may still be one, because a shell script sets PWD to the resolved
+ * directory. Deployment tools keep their link in a directory above the releases, so those are
+ * searched. A link found that way is only watched. No worker is started through it, since the
+ * service may be meant to stay in its directory. */
 void jobq__release_init(jobq__release *release)
 {
     const char *directory = jobq__launch_directory();
@@ -89,8 +97,9 @@ bool jobq__release_is_switched(const jobq__release *release)
     return false;
 }
 
-/* A script may have resolved the link, as the `activate` of a virtualenv does. */
-static bool command_names(const char *directory)
+/* Whether the program or an argument is a path inside `directory`. That happens if a script has
+ * resolved the link, as the `activate` of a virtualenv does. */
+static bool command_line_refers_to(const char *directory)
 {
     const char *word = NULL;
     char **words = jobq__launch_command(&word);
@@ -109,7 +118,8 @@ static bool command_names(const char *directory)
 bool jobq__release_is_unreachable(const jobq__release *release)
 {
     if (pwd_has_link())
-        return jobq__release_is_switched(release) && command_names(jobq__launch_directory());
+        return jobq__release_is_switched(release) &&
+               command_line_refers_to(jobq__launch_directory());
     return jobq__release_is_switched(release) ||
            (access(jobq__launch_directory(), F_OK) != 0 && errno == ENOENT);
 }

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts a process for the supervisor, reads its messages and signals it (subprocess.h).
+ * The supervisor's handle on the worker process of one pool (supervisor.h): starts the process,
+ * reads the lines in which it reports its state, and passes signals on to it.
+ *
+ * Signals are sent as bytes over a socket, because a real signal could kill an application that is
+ * still loading. channel.h defines the protocol, and channel.c is the worker's side.
  */
 #include "worker/pools/subprocess.h"
 
@@ -18,31 +22,31 @@
 #include "worker/common/spawn.h"
 #include "worker/pools/release.h"
 
-static void send_signal(const jobq__subprocess *sub, int signal_number)
+static void send_signal(const jobq__subprocess *process, int signal_number)
 {
     const char byte = (char)signal_number;
 
-    send(sub->fd, &byte, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+    send(process->fd, &byte, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-int jobq__subprocess_start(jobq__subprocess *sub, const char *pool, bool paused)
+int jobq__subprocess_start(jobq__subprocess *process, const char *pool, bool paused)
 {
     char variable[256];
     int ends[2];
 
     if (jobq__os_socket_pair(ends) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create a socket pair: %s", strerror(errno));
-    sub->fd = ends[0];
+    process->fd = ends[0];
     jobq__format(variable, sizeof(variable), JOBQ__CHANNEL_VARIABLE "=%d %d %lld %lld %u %s",
-                 ends[1], (int)getpid(), (long long)sub->seen.generation,
-                 (long long)sub->seen.control_version, (unsigned)sub->instance, pool);
+                 ends[1], (int)getpid(), (long long)process->seen.generation,
+                 (long long)process->seen.control_version, (unsigned)process->instance, pool);
     if (paused)
-        send_signal(sub, SIGUSR2);
-    sub->pid = jobq__spawn_worker(jobq__release_directory(), variable, ends[1]);
+        send_signal(process, SIGUSR2);
+    process->pid = jobq__spawn_worker(jobq__release_directory(), variable, ends[1]);
     close(ends[1]);
-    if (sub->pid < 0)
+    if (process->pid < 0)
         close(ends[0]);
-    return sub->pid < 0 ? JOBQ_EIO : 0;
+    return process->pid < 0 ? JOBQ_EIO : 0;
 }
 
 /* Takes one complete line from the socket, and removes its newline. */
@@ -57,23 +61,24 @@ static bool read_line(int fd, char line[JOBQ__CHANNEL_LINE_SIZE])
     return true;
 }
 
-void jobq__subprocess_read(jobq__subprocess *sub)
+void jobq__subprocess_read(jobq__subprocess *process)
 {
     char line[JOBQ__CHANNEL_LINE_SIZE], *text;
 
-    while (read_line(sub->fd, line)) {
-        if (!(text = strchr(line, ' ')))
+    while (read_line(process->fd, line)) {
+        text = strchr(line, ' ');
+        if (!text)
             continue;
         *text++ = '\0';
-        if (strcmp(line, "file") == 0 && sub->files) {
-            jobq__watch_list_add(sub->files, text);
+        if (strcmp(line, "file") == 0 && process->files) {
+            jobq__watch_list_add(process->files, text);
         } else if (strcmp(line, "pools") == 0) {
-            jobq__format(sub->pools, sizeof(sub->pools), "%s", text);
+            jobq__format(process->pools, sizeof(process->pools), "%s", text);
         } else if (strcmp(line, "report") == 0) {
-            sub->flags = strtoll(text, &text, 10);
-            sub->seen.generation = strtoll(text, &text, 10);
-            sub->seen.control_version = strtoll(text, &text, 10);
-            sub->reported_ms = jobq__clock_mono_ms();
+            process->flags = strtoll(text, &text, 10);
+            process->seen.generation = strtoll(text, &text, 10);
+            process->seen.control_version = strtoll(text, &text, 10);
+            process->reported_ms = jobq__clock_mono_ms();
         }
     }
 }
@@ -85,18 +90,19 @@ bool jobq__is_stop_signal(int signal_number)
 
 /* A master reports its start before it reads the socket. If there is no report after the signal was
  * written, the process will therefore never take a job, and can be killed. */
-void jobq__subprocess_signal(jobq__subprocess *sub, int signal_number)
+void jobq__subprocess_signal(jobq__subprocess *process, int signal_number)
 {
-    send_signal(sub, signal_number);
-    jobq__subprocess_read(sub);
-    if (sub->flags & JOBQ__REPORT_INLINE) {
-        /* Under nohup it would ignore HUP. */
-        kill(sub->pid, signal_number == SIGHUP ? SIGQUIT : signal_number);
-    } else if (sub->flags) {
-        kill(sub->pid, SIGCHLD);
+    send_signal(process, signal_number);
+    jobq__subprocess_read(process);
+    if (process->flags & JOBQ__REPORT_INLINE) {
+        /* A worker without children does not read the socket. SIGQUIT replaces SIGHUP, which it
+         * would ignore under nohup. */
+        kill(process->pid, signal_number == SIGHUP ? SIGQUIT : signal_number);
+    } else if (process->flags) {
+        kill(process->pid, SIGCHLD); /* wakes it, so that it reads the socket */
     } else if (signal_number == SIGHUP || jobq__is_stop_signal(signal_number)) {
-        sub->killed = true;
-        kill(-sub->pid, SIGKILL);
-        kill(sub->pid, SIGKILL);
+        process->killed = true;
+        kill(-process->pid, SIGKILL);
+        kill(process->pid, SIGKILL);
     }
 }

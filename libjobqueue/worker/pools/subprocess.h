@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A process that the supervisor has started, and the supervisor's side of their channel.
+ * The supervisor's handle on the worker process of one pool (supervisor.h). The two talk over a
+ * socket pair (channel.h).
  */
 #ifndef JOBQ_WORKER_POOLS_SUBPROCESS_H
 #define JOBQ_WORKER_POOLS_SUBPROCESS_H
@@ -10,7 +11,7 @@
 
 typedef struct {
     pid_t pid;
-    int fd;
+    int fd;                  /* the supervisor's end of the socket pair */
     bool killed;             /* by the supervisor, while it was loading */
     jobq__watch_list *files; /* receives the files that it has loaded; set by the caller */
     uint32_t instance;       /* of its worker id (core/job/id.h); set by the caller */
@@ -22,12 +23,12 @@ typedef struct {
 } jobq__subprocess;
 
 /* Executes the command line in the release directory. Returns 0 or JOBQ_EIO. The caller closes
- * sub->fd after reaping the process. */
-int jobq__subprocess_start(jobq__subprocess *sub, const char *pool, bool paused);
+ * process->fd after reaping the process. */
+int jobq__subprocess_start(jobq__subprocess *process, const char *pool, bool paused);
 /* Reads everything that it has sent. */
-void jobq__subprocess_read(jobq__subprocess *sub);
+void jobq__subprocess_read(jobq__subprocess *process);
 /* Passes a signal on. A signal that ends a worker kills one that is still loading. */
-void jobq__subprocess_signal(jobq__subprocess *sub, int signal_number);
+void jobq__subprocess_signal(jobq__subprocess *process, int signal_number);
 
 bool jobq__is_stop_signal(int signal_number);
 

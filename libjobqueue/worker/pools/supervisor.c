@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts, signals and restarts the processes of pools (supervisor.h). A pool has at most one
- * *current* process. Those that it has replaced in a rolling restart may still be finishing jobs.
+ * The supervisor keeps one worker process running for each pool, much as Horizon or supervisord
+ * would. It runs no jobs itself; supervisor.h says when it is used.
+ *
+ * Each iteration of run_loop passes on signals, checks the watched files (--reload), reaps exited
+ * processes, reads the reports of the others (channel.h), and starts the pools that are due. A pool
+ * that fails during startup ends the command. A later failure restarts it after a backoff.
+ *
+ * A pool has at most one current process. Those that it has replaced in a rolling restart may still
+ * be finishing jobs. The "unnamed" pool is a single worker that has no configured name.
  */
 #include "worker/pools/supervisor.h"
 
@@ -29,41 +36,43 @@ enum {
     MIN_SILENCE_MS = 3000, /* a master that has not reported for so long may be hung */
     LABEL_SIZE = JOBQ__POOL_NAME_SIZE + 8,
     EXIT_USAGE = 2,
+    NO_EXIT_CODE = -1,
     SIGNAL_EXIT_BASE = 128
 };
 #define AT_NEXT_RESTART INT64_MAX /* a value of start_at_ms */
 
-typedef struct process {
-    struct process *next;
-    jobq__subprocess sub;
-    struct pool *pool; /* NULL unless it is a pool's current process */
+typedef struct pool_process {
+    struct pool_process *next;
+    jobq__subprocess subprocess;
+    struct pool_state *pool; /* NULL unless it is a pool's current process */
     char label[LABEL_SIZE];
     int64_t number; /* in the order of starting, from 1 */
     int64_t started_ms;
     bool restarting; /* it exits because of a restart request */
-} process;
+} pool_process;
 
-typedef struct pool {
+typedef struct pool_state {
     char name[JOBQ__POOL_NAME_SIZE]; /* empty = unused entry */
     char label[LABEL_SIZE];          /* for messages */
-    process *current;
+    pool_process *current;
     int64_t start_at_ms; /* of the next process, 0 = none */
     int64_t retry_ms;    /* the latest backoff */
-    int code;            /* of the exit that the next start follows, -1 after a restart request */
-    jobq_restart_mark seen;
-    uint32_t instance; /* of its worker ids, so that a pause also holds for its next process */
-    bool starting;     /* part of the start-up, and it has not been able to run jobs yet */
-} pool;
+    int code; /* of its last process; NO_EXIT_CODE while one runs or after a restart request */
+    jobq_restart_mark seen; /* the restart requests that its next process must ignore */
+    uint32_t instance;      /* of its worker ids, so that a pause also holds for its next process */
+    bool starting;          /* part of the start-up, and it has not been able to run jobs yet */
+} pool_state;
 
 typedef struct {
-    pool pools[JOBQ__POOLS_MAX];
-    process *processes;
+    pool_state pools[JOBQ__POOLS_MAX];
+    pool_process *processes;
     jobq__logger *logger;
     jobq__notifier notifier;
     jobq__release release;
     int64_t now_ms;
-    int64_t started, list_number; /* process numbers: the latest, and the source of `pools` */
-    bool rolling;                 /* a pool has the option rolling_restart */
+    int64_t started;     /* the number of processes started so far */
+    int64_t list_number; /* the `number` of the process that sent the current list of pools */
+    bool rolling;        /* a pool has the option rolling_restart */
     bool paused, stopping;
     bool sent_own_stop; /* the pools have had a SIGTERM that this process did not receive */
     int code;
@@ -71,183 +80,188 @@ typedef struct {
     jobq__watch_list *files;
     int64_t poll_at_ms;
     bool files_changed;
-} supervisor;
+} supervisor_state;
 
-static bool is_unnamed(const pool *p)
+static bool is_unnamed(const pool_state *pool)
 {
-    return strcmp(p->name, JOBQ__UNNAMED_POOL) == 0;
+    return strcmp(pool->name, JOBQ__UNNAMED_POOL) == 0;
 }
 
 /* Leaves the pool's current process to finish, and sets when the next one starts. */
-static void replace(pool *p, int64_t at_ms)
+static void set_next_start(pool_state *pool, int64_t at_ms)
 {
-    if (p->current)
-        p->current->pool = NULL;
-    p->current = NULL;
-    p->start_at_ms = at_ms;
-    p->code = -1;
+    if (pool->current)
+        pool->current->pool = NULL;
+    pool->current = NULL;
+    pool->start_at_ms = at_ms;
+    pool->code = NO_EXIT_CODE;
 }
 
 /* ---- signals and changed files --------------------------------------------------------------- */
 
-static void signal_all(supervisor *s, int signal_number)
+static void signal_all(supervisor_state *supervisor, int signal_number)
 {
-    for (process *proc = s->processes; proc; proc = proc->next)
-        jobq__subprocess_signal(&proc->sub, signal_number);
+    for (pool_process *process = supervisor->processes; process; process = process->next)
+        jobq__subprocess_signal(&process->subprocess, signal_number);
 }
 
-static void restart_all(supervisor *s)
+static void restart_all(supervisor_state *supervisor)
 {
-    for (pool *p = s->pools; p < s->pools + JOBQ__POOLS_MAX; p++) {
-        if (p->current) {
-            p->current->restarting = true;
-            jobq__subprocess_signal(&p->current->sub, SIGHUP);
-        } else if (p->start_at_ms) {
-            replace(p, s->now_ms);
+    for (pool_state *pool = supervisor->pools; pool < supervisor->pools + JOBQ__POOLS_MAX; pool++) {
+        if (pool->current) {
+            pool->current->restarting = true;
+            jobq__subprocess_signal(&pool->current->subprocess, SIGHUP);
+        } else if (pool->start_at_ms) {
+            set_next_start(pool, supervisor->now_ms);
         }
     }
 }
 
 /* After a failed start-up the pools have already been told to stop. The first stop signal is then
  * not passed on, because they would take it for a second one and interrupt their jobs. */
-static void stop_all(supervisor *s, int signal_number)
+static void stop_all(supervisor_state *supervisor, int signal_number)
 {
-    if (!s->sent_own_stop)
-        signal_all(s, signal_number);
-    s->sent_own_stop = false;
-    s->stopping = true;
+    if (!supervisor->sent_own_stop)
+        signal_all(supervisor, signal_number);
+    supervisor->sent_own_stop = false;
+    supervisor->stopping = true;
 }
 
 /* Leaves a restart to the service manager. Only that can follow any link to a new release, and run
  * a script that precedes the command. */
-static void exit_for_restart(supervisor *s, const char *cause)
+static void exit_for_restart(supervisor_state *supervisor, const char *cause)
 {
-    jobq__logger_note(s->logger, "%s: exiting after the running jobs, to be started again", cause);
-    s->stopping = true;
-    signal_all(s, SIGHUP);
+    jobq__logger_note(supervisor->logger, "%s: exiting after the running jobs, to be started again",
+                      cause);
+    supervisor->stopping = true;
+    signal_all(supervisor, SIGHUP);
 }
 
-static void enable_rolling_restart(supervisor *s)
+static void enable_rolling_restart(supervisor_state *supervisor)
 {
-    if (!s->rolling && !jobq__release_has_path())
-        jobq__logger_warning(s->logger,
+    if (!supervisor->rolling && !jobq__release_has_path())
+        jobq__logger_warning(supervisor->logger,
                              "a rolling restart needs the variable PWD, so a restart will end this "
                              "command instead. Set PWD to the working directory as the service "
                              "manager names it, including any symbolic link");
-    s->rolling = true;
+    supervisor->rolling = true;
 }
 
-static void handle_signal(supervisor *s, int signal_number)
+static void handle_signal(supervisor_state *supervisor, int signal_number)
 {
     if (jobq__is_stop_signal(signal_number)) {
-        stop_all(s, signal_number);
-    } else if (signal_number == SIGHUP && !s->stopping) {
-        if (s->rolling)
-            restart_all(s);
+        stop_all(supervisor, signal_number);
+    } else if (signal_number == SIGHUP && !supervisor->stopping) {
+        if (supervisor->rolling)
+            restart_all(supervisor);
         else
-            stop_all(s, SIGTERM);
+            stop_all(supervisor, SIGTERM);
     } else if (signal_number == SIGUSR2 || signal_number == SIGCONT) {
-        s->paused = signal_number == SIGUSR2;
-        signal_all(s, signal_number);
+        supervisor->paused = signal_number == SIGUSR2;
+        signal_all(supervisor, signal_number);
     } else if (signal_number == SIGUSR1) {
-        signal_all(s, signal_number);
+        signal_all(supervisor, signal_number);
     }
 }
 
 /* Restarts only after a poll finds no further changes, because editors and checkouts write in
  * several steps. */
-static void poll_files(supervisor *s)
+static void poll_files(supervisor_state *supervisor)
 {
     const char *path;
 
-    if (!s->files || s->stopping || s->now_ms < s->poll_at_ms)
+    if (!supervisor->files || supervisor->stopping || supervisor->now_ms < supervisor->poll_at_ms)
         return;
-    s->poll_at_ms = s->now_ms + TICK_MS;
-    path = jobq__watch_list_poll(s->files);
-    if (path && !s->files_changed)
-        jobq__logger_note(s->logger, "%s has changed: restarting after the running jobs", path);
-    else if (!path && s->files_changed)
-        restart_all(s);
-    s->files_changed = path != NULL;
+    supervisor->poll_at_ms = supervisor->now_ms + TICK_MS;
+    path = jobq__watch_list_poll(supervisor->files);
+    if (path && !supervisor->files_changed)
+        jobq__logger_note(supervisor->logger, "%s has changed: restarting after the running jobs",
+                          path);
+    else if (!path && supervisor->files_changed)
+        restart_all(supervisor);
+    supervisor->files_changed = path != NULL;
 }
 
 /* ---- the set of pools ------------------------------------------------------------------------ */
 
-static pool *find_pool(supervisor *s, const char *name)
+static pool_state *find_pool(supervisor_state *supervisor, const char *name)
 {
-    for (pool *p = s->pools; p < s->pools + JOBQ__POOLS_MAX; p++)
-        if (strcmp(p->name, name) == 0)
-            return p;
+    for (pool_state *pool = supervisor->pools; pool < supervisor->pools + JOBQ__POOLS_MAX; pool++)
+        if (strcmp(pool->name, name) == 0)
+            return pool;
     return NULL;
 }
 
-static void remove_pools(supervisor *s, const char *names)
+static void remove_pools(supervisor_state *supervisor, const char *names)
 {
-    for (pool *p = s->pools; p < s->pools + JOBQ__POOLS_MAX; p++) {
-        if (!p->name[0] || jobq__str_list_contains(names, p->name, strlen(p->name)))
+    for (pool_state *pool = supervisor->pools; pool < supervisor->pools + JOBQ__POOLS_MAX; pool++) {
+        if (!pool->name[0] || jobq__str_list_contains(names, pool->name, strlen(pool->name)))
             continue;
-        if (!is_unnamed(p))
-            jobq__logger_note(s->logger, "stopping %s, which is no longer configured", p->label);
-        if (p->current)
-            jobq__subprocess_signal(&p->current->sub, SIGHUP);
-        replace(p, 0);
-        *p = (pool){0};
+        if (!is_unnamed(pool))
+            jobq__logger_note(supervisor->logger, "stopping %s, which is no longer configured",
+                              pool->label);
+        if (pool->current)
+            jobq__subprocess_signal(&pool->current->subprocess, SIGHUP);
+        set_next_start(pool, /* at_ms */ 0);
+        *pool = (pool_state){0};
     }
 }
 
-static void add_pools(supervisor *s, const char *names)
+static void add_pools(supervisor_state *supervisor, const char *names)
 {
-    for (size_t n; (n = strcspn(names, " ")) > 0; names += n + (names[n] == ' ')) {
-        pool added = {.start_at_ms = s->now_ms,
-                      .code = -1,
-                      .instance = (uint32_t)jobq__rng_u64(),
-                      .seen = {JOBQ__RESTART_MARK_UNKNOWN, JOBQ__RESTART_MARK_UNKNOWN},
-                      .starting = s->started == 0};
-        pool *unused = find_pool(s, "");
+    for (size_t n = strcspn(names, " "); n > 0; n = strcspn(names, " ")) {
+        pool_state added = {.start_at_ms = supervisor->now_ms,
+                            .code = NO_EXIT_CODE,
+                            .instance = (uint32_t)jobq__rng_u64(),
+                            .seen = {JOBQ__RESTART_MARK_UNKNOWN, JOBQ__RESTART_MARK_UNKNOWN},
+                            .starting = supervisor->started == 0};
+        pool_state *unused = find_pool(supervisor, "");
 
         jobq__format(added.name, sizeof(added.name), "%.*s", (int)n, names);
         if (is_unnamed(&added))
             jobq__format(added.label, sizeof(added.label), "the worker");
         else
             jobq__format(added.label, sizeof(added.label), "pool \"%s\"", added.name);
-        if (unused && !find_pool(s, added.name))
+        if (unused && !find_pool(supervisor, added.name))
             *unused = added;
+        names += names[n] == ' ' ? n + 1 : n;
     }
 }
 
-/* Acts on a pool whose current process has obeyed a restart request (rule W7). */
-static void handle_restart(supervisor *s, pool *p)
+/* Acts on a pool whose current process has obeyed a restart request. */
+static void handle_restart(supervisor_state *supervisor, pool_state *pool)
 {
-    if (s->stopping || s->files)
+    if (supervisor->stopping || supervisor->files)
         return;
-    if (!s->rolling || !jobq__release_has_path())
-        exit_for_restart(s, "restart requested");
-    else if (p->current->sub.flags & JOBQ__REPORT_ROLLING)
-        replace(p, s->now_ms);
+    if (!supervisor->rolling || !jobq__release_has_path())
+        exit_for_restart(supervisor, "restart requested");
+    else if (pool->current->subprocess.flags & JOBQ__REPORT_ROLLING)
+        set_next_start(pool, supervisor->now_ms);
 }
 
 /* Acts on what a process has sent. */
-static void watch_process(supervisor *s, process *proc)
+static void watch_process(supervisor_state *supervisor, pool_process *process)
 {
-    const jobq__subprocess *sub = &proc->sub;
+    const jobq__subprocess *subprocess = &process->subprocess;
 
-    jobq__subprocess_read(&proc->sub);
+    jobq__subprocess_read(&process->subprocess);
     /* A process that started earlier may have read an older configuration. */
-    if (sub->pools[0] && proc->number > s->list_number && !s->stopping) {
-        s->list_number = proc->number;
-        remove_pools(s, sub->pools);
-        add_pools(s, sub->pools);
+    if (subprocess->pools[0] && process->number > supervisor->list_number &&
+        !supervisor->stopping) {
+        supervisor->list_number = process->number;
+        remove_pools(supervisor, subprocess->pools);
+        add_pools(supervisor, subprocess->pools);
     }
-    if (sub->flags & JOBQ__REPORT_ROLLING)
-        enable_rolling_restart(s);
-    proc->restarting |= (sub->flags & JOBQ__REPORT_REPLACED) != 0;
-    if (!proc->pool)
+    if (subprocess->flags & JOBQ__REPORT_ROLLING)
+        enable_rolling_restart(supervisor);
+    process->restarting |= (subprocess->flags & JOBQ__REPORT_REPLACED) != 0;
+    if (!process->pool)
         return;
-    proc->pool->seen = sub->seen;
-    if (sub->flags & JOBQ__REPORT_WORKING)
-        proc->pool->starting = false;
-    if (sub->flags & JOBQ__REPORT_REPLACED)
-        handle_restart(s, proc->pool);
+    process->pool->seen = subprocess->seen;
+    if (subprocess->flags & JOBQ__REPORT_WORKING)
+        process->pool->starting = false;
+    if (subprocess->flags & JOBQ__REPORT_REPLACED)
+        handle_restart(supervisor, process->pool);
 }
 
 /* ---- failures and exits ---------------------------------------------------------------------- */
@@ -255,231 +269,249 @@ static void watch_process(supervisor *s, process *proc)
 /* Whether the command ends with this pool's exit. An unnamed pool exits as a worker without a
  * supervisor does, so that the service manager decides what follows. That has to wait while its old
  * processes finish their jobs, and meanwhile it is started again as a named pool is. */
-static bool ends_command(const supervisor *s, const pool *p)
+static bool ends_command(const supervisor_state *supervisor, const pool_state *pool)
 {
-    return is_unnamed(p) && !s->processes && p->code >= 0;
+    return is_unnamed(pool) && !supervisor->processes && pool->code != NO_EXIT_CODE;
 }
 
-static void fail_command(supervisor *s, const pool *p, const char *problem, const char *cause,
-                         int code)
+static void fail_command(supervisor_state *supervisor, const pool_state *pool, const char *problem,
+                         const char *cause, int code)
 {
-    jobq__logger_error(s->logger, "%s %s: %s; stopping all pools", p->label, problem, cause);
-    s->code = code;
-    s->stopping = s->sent_own_stop = true;
-    signal_all(s, SIGTERM);
+    jobq__logger_error(supervisor->logger, "%s %s: %s; stopping all pools", pool->label, problem,
+                       cause);
+    supervisor->code = code;
+    supervisor->stopping = supervisor->sent_own_stop = true;
+    signal_all(supervisor, SIGTERM);
 }
 
-static void handle_failure(supervisor *s, pool *p, const char *cause, int code)
+static void handle_failure(supervisor_state *supervisor, pool_state *pool, const char *cause,
+                           int code)
 {
-    const int64_t doubled_ms = p->retry_ms ? 2 * p->retry_ms : RETRY_FIRST_MS;
+    const int64_t doubled_ms = pool->retry_ms ? 2 * pool->retry_ms : RETRY_FIRST_MS;
 
-    p->code = code;
+    pool->code = code;
     /* A usage error at the first start is probably in the command line, and not in a file. */
-    if (s->files && (code != EXIT_USAGE || s->started > 1)) {
-        jobq__logger_error(s->logger, "%s: %s; waiting for a file change", p->label, cause);
-        replace(p, AT_NEXT_RESTART);
-    } else if (ends_command(s, p)) {
-        jobq__logger_error(s->logger, "%s: %s", p->label, cause);
-    } else if (p->starting) {
-        fail_command(s, p, "cannot start", cause, code);
+    if (supervisor->files && (code != EXIT_USAGE || supervisor->started > 1)) {
+        jobq__logger_error(supervisor->logger, "%s: %s; waiting for a file change", pool->label,
+                           cause);
+        set_next_start(pool, AT_NEXT_RESTART);
+    } else if (ends_command(supervisor, pool)) {
+        jobq__logger_error(supervisor->logger, "%s: %s", pool->label, cause);
+    } else if (pool->starting) {
+        fail_command(supervisor, pool, "cannot start", cause, code);
     } else {
-        p->retry_ms = doubled_ms < RETRY_MAX_MS ? doubled_ms : RETRY_MAX_MS;
-        p->start_at_ms = s->now_ms + p->retry_ms;
-        jobq__logger_error(s->logger, "%s: %s; starting it again in %d s", p->label, cause,
-                           (int)(p->retry_ms / 1000));
+        pool->retry_ms = jobq__min(doubled_ms, RETRY_MAX_MS);
+        pool->start_at_ms = supervisor->now_ms + pool->retry_ms;
+        jobq__logger_error(supervisor->logger, "%s: %s; starting it again in %d s", pool->label,
+                           cause, (int)(pool->retry_ms / 1000));
     }
 }
 
-/* Decides whether and when a pool whose current process has exited starts again (rule W6). */
-static void plan_restart(supervisor *s, pool *p, const process *proc, int code)
+/* Decides whether and when a pool whose current process has exited starts again. */
+static void plan_restart(supervisor_state *supervisor, pool_state *pool,
+                         const pool_process *process, int code)
 {
-    const int64_t flags = proc->sub.flags;
+    const int64_t flags = process->subprocess.flags; /* 0 if its worker never started */
     char cause[96];
 
-    jobq__format(cause, sizeof(cause), "process %d exited with code %d%s", (int)proc->sub.pid, code,
-                 flags ? "" : " before its worker started");
-    replace(p, 0);
-    if (flags && (code == 0 || s->now_ms - proc->started_ms >= STABLE_MS))
-        p->retry_ms = 0;
-    if (proc->restarting) {
-        p->start_at_ms = s->now_ms;
+    jobq__format(cause, sizeof(cause), "process %d exited with code %d%s",
+                 (int)process->subprocess.pid, code, flags ? "" : " before its worker started");
+    set_next_start(pool, /* at_ms */ 0);
+    if (flags && (code == 0 || supervisor->now_ms - process->started_ms >= STABLE_MS))
+        pool->retry_ms = 0;
+
+    if (process->restarting) {
+        pool->start_at_ms = supervisor->now_ms;
     } else if (flags & JOBQ__REPORT_NO_STORE) {
         /* A new process would inherit this one's environment, which may hold an old password. */
-        fail_command(s, p, "cannot use the store", cause, code);
-    } else if (!flags || (code != 0 && p->starting)) {
-        handle_failure(s, p, cause, code ? code : 1);
+        fail_command(supervisor, pool, "cannot use the store", cause, code);
+    } else if (!flags || (code != 0 && pool->starting)) {
+        handle_failure(supervisor, pool, cause, code ? code : 1);
     } else if (flags & JOBQ__REPORT_FINITE) {
-        s->code = s->code ? s->code : code;
-        p->starting = false;
+        supervisor->code = supervisor->code ? supervisor->code : code;
+        pool->starting = false;
         if (code != 0)
-            jobq__logger_error(s->logger, "%s: %s", p->label, cause);
+            jobq__logger_error(supervisor->logger, "%s: %s", pool->label, cause);
     } else if (code != 0) {
-        handle_failure(s, p, cause, code);
+        handle_failure(supervisor, pool, cause, code);
     } else {
-        p->code = 0;
-        p->start_at_ms = proc->started_ms + RETRY_FIRST_MS;
+        pool->code = 0;
+        pool->start_at_ms = process->started_ms + RETRY_FIRST_MS;
     }
 }
 
-static void handle_exit(supervisor *s, process *proc, int code)
+static void handle_exit(supervisor_state *supervisor, pool_process *process, int code)
 {
-    if (proc->pool && !s->stopping) {
-        plan_restart(s, proc->pool, proc, code);
+    if (process->pool && !supervisor->stopping) {
+        plan_restart(supervisor, process->pool, process, code);
         return;
     }
-    if (proc->pool)
-        replace(proc->pool, 0);
-    if (code == 0 || !proc->sub.flags || proc->sub.killed)
+    if (process->pool)
+        set_next_start(process->pool, /* at_ms */ 0);
+    if (code == 0 || !process->subprocess.flags || process->subprocess.killed)
         return;
-    if (s->stopping)
-        s->code = s->code ? s->code : code;
+    if (supervisor->stopping)
+        supervisor->code = supervisor->code ? supervisor->code : code;
     else
-        jobq__logger_error(s->logger, "%s: the old process %d exited with code %d", proc->label,
-                           (int)proc->sub.pid, code);
+        jobq__logger_error(supervisor->logger, "%s: the old process %d exited with code %d",
+                           process->label, (int)process->subprocess.pid, code);
 }
 
 /* A service manager may signal every process. A pool can then stop at this process's request before
  * its own signal arrives. That signal kills it, because only a running worker handles signals. */
-static int exit_code(const supervisor *s, int status)
+static int exit_code(const supervisor_state *supervisor, int status)
 {
     if (!WIFSIGNALED(status))
         return WEXITSTATUS(status);
-    if (s->stopping && jobq__is_stop_signal(WTERMSIG(status)))
+    if (supervisor->stopping && jobq__is_stop_signal(WTERMSIG(status)))
         return 0;
     return SIGNAL_EXIT_BASE + WTERMSIG(status);
 }
 
 /* Reaps every child, because as PID 1 this process also inherits the orphans of a container. */
-static void reap(supervisor *s)
+static void reap(supervisor_state *supervisor)
 {
     int status;
 
     for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
-        process **link = &s->processes, *proc;
+        pool_process **link = &supervisor->processes, *process;
 
-        while (*link && (*link)->sub.pid != pid)
+        while (*link && (*link)->subprocess.pid != pid)
             link = &(*link)->next;
-        if (!(proc = *link))
+        process = *link;
+        if (!process)
             continue;
-        *link = proc->next;
-        watch_process(s, proc);
-        handle_exit(s, proc, exit_code(s, status));
-        close(proc->sub.fd);
-        jobq__free(proc);
+        *link = process->next;
+        watch_process(supervisor, process);
+        handle_exit(supervisor, process, exit_code(supervisor, status));
+        close(process->subprocess.fd);
+        jobq__free(process);
     }
 }
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-static void start_process(supervisor *s, pool *p)
+static void start_process(supervisor_state *supervisor, pool_state *pool)
 {
-    process *proc = jobq__zalloc(sizeof(*proc));
+    pool_process *process = jobq__zalloc(sizeof(*process));
     int rc;
 
-    replace(p, 0);
-    if (proc)
-        proc->sub = (jobq__subprocess){.files = s->files, .seen = p->seen, .instance = p->instance};
-    rc = proc ? jobq__subprocess_start(&proc->sub, p->name, s->paused) : jobq__error_nomem();
-    if (!proc || rc < 0) {
-        jobq__free(proc);
-        handle_failure(s, p, jobq_error_message(jobq_error_last()), 1);
+    set_next_start(pool, /* at_ms */ 0);
+    if (process) {
+        process->subprocess = (jobq__subprocess){
+            .files = supervisor->files, .seen = pool->seen, .instance = pool->instance};
+        rc = jobq__subprocess_start(&process->subprocess, pool->name, supervisor->paused);
+    } else {
+        rc = jobq__error_nomem();
+    }
+    if (!process || rc < 0) {
+        jobq__free(process);
+        handle_failure(supervisor, pool, jobq_error_message(jobq_error_last()), /* code */ 1);
         return;
     }
-    memcpy(proc->label, p->label, sizeof(proc->label));
-    proc->number = ++s->started;
-    proc->started_ms = s->now_ms;
-    proc->pool = p;
-    proc->next = s->processes;
-    s->processes = p->current = proc;
-    if (p->starting || s->files)
+
+    memcpy(process->label, pool->label, sizeof(process->label));
+    process->number = ++supervisor->started;
+    process->started_ms = supervisor->now_ms;
+    process->pool = pool;
+    process->next = supervisor->processes;
+    supervisor->processes = pool->current = process;
+    if (pool->starting || supervisor->files)
         return;
-    jobq__logger_note(s->logger, "starting %s as process %d, in %s", p->label, (int)proc->sub.pid,
-                      jobq__release_directory());
+    jobq__logger_note(supervisor->logger, "starting %s as process %d, in %s", pool->label,
+                      (int)process->subprocess.pid, jobq__release_directory());
 }
 
 /* Returns whether any pool is going to start later. */
-static bool start_due_pools(supervisor *s)
+static bool start_due_pools(supervisor_state *supervisor)
 {
     bool is_pending = false;
 
-    for (pool *p = s->pools; p < s->pools + JOBQ__POOLS_MAX && !s->stopping; p++) {
-        const bool is_due = p->start_at_ms && p->start_at_ms <= s->now_ms && !ends_command(s, p);
+    for (pool_state *pool = supervisor->pools;
+         pool < supervisor->pools + JOBQ__POOLS_MAX && !supervisor->stopping; pool++) {
+        const bool is_due = pool->start_at_ms && pool->start_at_ms <= supervisor->now_ms &&
+                            !ends_command(supervisor, pool);
 
-        if (is_due && jobq__release_is_unreachable(&s->release))
-            exit_for_restart(s,
+        if (is_due && jobq__release_is_unreachable(&supervisor->release))
+            exit_for_restart(supervisor,
                              "the release has changed, but PWD or the command line does not lead "
                              "to the new one");
         else if (is_due)
-            start_process(s, p);
-        if (ends_command(s, p)) {
-            s->code = p->code;
-            s->stopping = true;
+            start_process(supervisor, pool);
+        if (ends_command(supervisor, pool)) {
+            supervisor->code = pool->code;
+            supervisor->stopping = true;
         }
-        is_pending |= p->start_at_ms != 0;
+        is_pending |= pool->start_at_ms != 0;
     }
-    return is_pending && !s->stopping;
+    return is_pending && !supervisor->stopping;
 }
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
-static bool is_hung(const supervisor *s, const process *proc)
+static bool is_hung(const supervisor_state *supervisor, const pool_process *process)
 {
-    const int64_t silence_ms = proc && proc->sub.flags ? s->now_ms - proc->sub.reported_ms : 0;
+    const int64_t silence_ms = process && process->subprocess.flags
+                                   ? supervisor->now_ms - process->subprocess.reported_ms
+                                   : 0;
 
-    return silence_ms > MIN_SILENCE_MS && silence_ms > s->notifier.watchdog_ms;
+    return silence_ms > MIN_SILENCE_MS && silence_ms > supervisor->notifier.watchdog_ms;
 }
 
-static void notify_systemd(supervisor *s)
+static void notify_systemd(supervisor_state *supervisor)
 {
-    jobq__service_state state = {.registered = true, .stopping = s->stopping};
+    jobq__service_state state = {.registered = true, .stopping = supervisor->stopping};
 
-    for (const pool *p = s->pools; p < s->pools + JOBQ__POOLS_MAX; p++) {
-        state.registered &= !p->starting;
-        state.hung |= is_hung(s, p->current);
+    for (const pool_state *pool = supervisor->pools; pool < supervisor->pools + JOBQ__POOLS_MAX;
+         pool++) {
+        state.registered &= !pool->starting;
+        state.hung |= is_hung(supervisor, pool->current);
     }
-    jobq__notify_report(&s->notifier, state, s->now_ms);
+    jobq__notify_report(&supervisor->notifier, state, supervisor->now_ms);
 }
 
-static void run_loop(supervisor *s)
+static void run_loop(supervisor_state *supervisor)
 {
     for (;;) {
         bool is_pending;
 
-        s->now_ms = jobq__clock_mono_ms();
+        supervisor->now_ms = jobq__clock_mono_ms();
         for (int signal_number; (signal_number = jobq__signals_next()) != 0;)
-            handle_signal(s, signal_number);
-        poll_files(s);
-        reap(s);
-        for (process *proc = s->processes; proc; proc = proc->next)
-            watch_process(s, proc);
-        is_pending = start_due_pools(s);
-        notify_systemd(s);
-        if (!s->processes && !is_pending)
+            handle_signal(supervisor, signal_number);
+        poll_files(supervisor);
+        reap(supervisor);
+        for (pool_process *process = supervisor->processes; process; process = process->next)
+            watch_process(supervisor, process);
+        is_pending = start_due_pools(supervisor);
+        notify_systemd(supervisor);
+        if (!supervisor->processes && !is_pending)
             return;
-        jobq__logger_tick(s->logger, s->now_ms);
+        jobq__logger_tick(supervisor->logger, supervisor->now_ms);
         jobq__fd_wait(jobq__signals_fd(), TICK_MS);
     }
 }
 
 int jobq__supervisor_run(const char *pools, bool rolling, jobq__watch_list *files, int *code_out)
 {
-    supervisor s = {.now_ms = jobq__clock_mono_ms(), .files = files};
+    supervisor_state supervisor = {.now_ms = jobq__clock_mono_ms(), .files = files};
     int rc;
 
-    if ((rc = jobq__logger_new(NULL, &s.logger)) < 0)
+    rc = jobq__logger_new(NULL, &supervisor.logger);
+    if (rc < 0)
         return rc;
-    jobq__logger_share(s.logger);
-    if ((rc = jobq__signals_install(/* pool */ true)) == 0) {
-        jobq__notify_begin(&s.notifier, s.now_ms);
-        jobq__release_init(&s.release);
+    jobq__logger_share(supervisor.logger);
+    rc = jobq__signals_install(/* pool */ true);
+    if (rc == 0) {
+        jobq__notify_begin(&supervisor.notifier, supervisor.now_ms);
+        jobq__release_init(&supervisor.release);
         if (rolling)
-            enable_rolling_restart(&s);
-        add_pools(&s, pools);
-        run_loop(&s);
-        jobq__release_free(&s.release);
+            enable_rolling_restart(&supervisor);
+        add_pools(&supervisor, pools);
+        run_loop(&supervisor);
+        jobq__release_free(&supervisor.release);
         jobq__signals_restore();
-        *code_out = s.code;
+        *code_out = supervisor.code;
     }
-    jobq__logger_free(s.logger);
+    jobq__logger_free(supervisor.logger);
     return rc;
 }

@@ -4,8 +4,8 @@
  * line once for each pool, passes signals on, and starts a pool again when it exits. At a restart
  * request it exits itself, unless the restart is a rolling one.
  *
- * Three features use it. Named pools (rules W5 to W8) are the general case. A worker with the
- * option rolling_restart (rule L4) is one unnamed pool. `work --reload` also starts as one unnamed
+ * Three features use it. Named pools are the general case. A worker with the
+ * option rolling_restart is one unnamed pool. `work --reload` also starts as one unnamed
  * pool, and restarts when a file changes.
  *
  * The supervisor knows only the names of the pools. Each process that it starts reads the

@@ -24,9 +24,14 @@ typedef struct {
     file_state state;
 } watched_file;
 
+static size_t file_count(const jobq__watch_list *list)
+{
+    return list->files.n / sizeof(watched_file);
+}
+
 static watched_file *file_at(const jobq__watch_list *list, size_t i)
 {
-    return i < list->files.n / sizeof(watched_file) ? (watched_file *)list->files.p + i : NULL;
+    return (watched_file *)list->files.p + i;
 }
 
 /* Returns the file's mode, or 0 if it is missing. */
@@ -44,19 +49,22 @@ static mode_t stat_file(const char *path, file_state *out)
 /* Returns whether the path was added. */
 static bool add_entry(jobq__watch_list *list, const char *path, bool may_be_missing)
 {
-    watched_file added, *file;
+    watched_file added;
     mode_t mode;
 
     for (size_t i = 0; i < list->ignored_count; i++)
         if (jobq__path_is_within(path, list->ignored[i]))
             return false;
-    for (size_t i = 0; (file = file_at(list, i)) != NULL; i++)
-        if (strcmp(file->path, path) == 0)
+    for (size_t i = 0; i < file_count(list); i++)
+        if (strcmp(file_at(list, i)->path, path) == 0)
             return false;
     mode = stat_file(path, &added.state);
-    if (mode ? !S_ISREG(mode) && !S_ISDIR(mode) : !may_be_missing)
+    if (mode == 0 && !may_be_missing)
         return false;
-    if (!(added.path = jobq__strdup(path)))
+    if (mode != 0 && !S_ISREG(mode) && !S_ISDIR(mode))
+        return false;
+    added.path = jobq__strdup(path);
+    if (!added.path)
         return false;
     jobq__buf_add(&list->files, &added, sizeof(added));
     if (list->files.failed)
@@ -103,10 +111,10 @@ void jobq__watch_list_add_tree(jobq__watch_list *list, const char *path)
 const char *jobq__watch_list_poll(jobq__watch_list *list)
 {
     const char *changed = NULL;
-    watched_file *file;
     file_state now;
 
-    for (size_t i = 0; (file = file_at(list, i)) != NULL; i++) {
+    for (size_t i = 0; i < file_count(list); i++) {
+        watched_file *file = file_at(list, i);
         const char *path = file->path; /* add_contents may move `file` */
         const bool is_directory = S_ISDIR(stat_file(path, &now));
 
@@ -121,9 +129,7 @@ const char *jobq__watch_list_poll(jobq__watch_list *list)
 
 void jobq__watch_list_free(jobq__watch_list *list)
 {
-    watched_file *file;
-
-    for (size_t i = 0; (file = file_at(list, i)) != NULL; i++)
-        jobq__free(file->path);
+    for (size_t i = 0; i < file_count(list); i++)
+        jobq__free(file_at(list, i)->path);
     jobq__buf_free(&list->files);
 }

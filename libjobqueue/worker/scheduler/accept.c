@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns fetched records into in-flight jobs, and ends those that must not start.
+ * Decides what becomes of each job that the worker has just fetched. exchange.c calls
+ * jobq__accept_job, which enters the job in the table of in-flight jobs, finds its handler and
+ * computes its policy (its effective options). The job then waits to be run, unless decide_start
+ * ends it, for example because it has expired or has no handler. Its `disposition` then says what
+ * to write to the store.
  *
- * A "hook" job runs the `failed` callback of a dead job. A job's policy (its effective options) is
- * "unresolved" until the application's resolver callback has supplied its handler (resolve.h).
+ * A "hook" job runs the `failed` callback of a dead job. A "rescued" job was requeued because its
+ * worker died. A policy is "unresolved" until the application's resolver callback has supplied the
+ * job's handler (resolve.h).
  */
 #include "worker/scheduler/accept.h"
 
@@ -79,7 +84,7 @@ static jobq_outcome missing_handler_outcome(const jobq__scheduler *scheduler,
 
 /* A job written by a newer library is postponed without a time limit, until a newer worker takes
  * it. */
-static void snooze_newer_format(jobq__scheduler *scheduler, jobq__inflight *inflight)
+static void postpone_newer_format(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__delivery *delivery = inflight->delivery;
 
@@ -104,7 +109,7 @@ static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
         jobq__inflight_set_result(
             inflight, jobq__result_error_encode(&scheduler->buf, rejection->result_error));
     if (rejection->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
-        snooze_newer_format(scheduler, inflight);
+        postpone_newer_format(scheduler, inflight);
     jobq__jobs_end(scheduler, inflight, rejection->outcome);
 }
 
@@ -123,6 +128,7 @@ static bool awaits_handler_limits(const jobq__inflight *inflight, int reason)
     return policy->unresolved && reason != JOBQ__REASON_EXPIRED && !crash_loop;
 }
 
+/* Returns the job to the store, where it waits until its limit or pause allows it to run. */
 static void block_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->decided = true;
@@ -140,24 +146,27 @@ static int64_t crashes_if_rescued(const jobq__inflight *inflight)
 }
 
 /* One job can kill a whole worker, which counts as a crash of all running jobs. After the second
- * time they are kept apart, so that only that job has a third crash (rule C5). */
+ * time they are kept apart, so that only that job has a third crash. */
 static bool must_run_apart(const jobq__job_table *jobs, const jobq__inflight *inflight)
 {
     const int64_t crashes = crashes_if_rescued(inflight);
 
     for (size_t i = 0; crashes > 0 && i < jobs->capacity; i++) {
         const jobq__inflight *other = &jobs->entries[i];
+        const bool is_unfinished =
+            other->phase == JOBQ__INFLIGHT_PREFETCHED || other->phase == JOBQ__INFLIGHT_ASSIGNED;
 
-        if (other != inflight &&
-            (other->phase == JOBQ__INFLIGHT_PREFETCHED ||
-             other->phase == JOBQ__INFLIGHT_ASSIGNED) &&
-            crashes_if_rescued(other) >= (crashes == 1 ? 2 : 1))
+        if (other == inflight || !is_unfinished)
+            continue;
+        /* Two jobs with only one crash each may still run together. */
+        if (crashes_if_rescued(other) >= (crashes == 1 ? 2 : 1))
             return true;
     }
     return false;
 }
 
-/* The store forgets that the job was rescued, so a stall records it. */
+/* Returns the job to the store for a short random time. That clears its was_rescued flag, so the
+ * counter `stalls` is set for crashes_if_rescued to recognize the job again. */
 static void postpone_rescued(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     enum { MAX_DELAY_MS = 2000 };
@@ -171,17 +180,28 @@ static void postpone_rescued(jobq__scheduler *scheduler, jobq__inflight *infligh
     jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
 }
 
+/* Returns true, and fills `rejection`, if the job's flow or its own state forbids a start. */
+static bool is_rejected(const jobq__inflight *inflight, int header_error,
+                        jobq__start_rejection *rejection)
+{
+    const jobq__delivery *delivery = inflight->delivery;
+
+    if (!jobq__member_may_start(inflight->record->flow_check, &delivery->policy,
+                                &delivery->counters, rejection))
+        return true;
+    if (jobq__start_check(&delivery->policy, &delivery->counters, delivery->delivered_at_ms,
+                          inflight->cancel, header_error, rejection))
+        return false;
+    return !rejection->decided || !awaits_handler_limits(inflight, rejection->disposition.reason);
+}
+
 /* Ends the job if it must not be passed to a handler. */
 static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, int header_error)
 {
     const jobq__delivery *delivery = inflight->delivery;
     jobq__start_rejection rejection;
 
-    if (!jobq__member_may_start(inflight->record->flow_check, &delivery->policy,
-                                &delivery->counters, &rejection) ||
-        (!jobq__start_check(&delivery->policy, &delivery->counters, delivery->delivered_at_ms,
-                            inflight->cancel, header_error, &rejection) &&
-         !(rejection.decided && awaits_handler_limits(inflight, rejection.disposition.reason))))
+    if (is_rejected(inflight, header_error, &rejection))
         reject_job(scheduler, inflight, &rejection);
     else if (delivery->handler < 0 && !scheduler->worker->has_resolver)
         jobq__jobs_end(scheduler, inflight, missing_handler_outcome(scheduler, delivery));
@@ -238,12 +258,14 @@ jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *
 
     if (!inflight)
         return NULL;
+
     delivery = inflight->delivery;
     inflight->record = record;
     inflight->fetch = fetch;
     fetch->jobs++;
     inflight->cancel = record->cancel;
     fill_delivery(scheduler, delivery, record);
+
     delivery->handler =
         jobq__worker_match_handler(scheduler->worker, record->queue, record->name, record->version);
     conf = jobq__worker_handler_conf(scheduler->worker, delivery->handler);
@@ -252,6 +274,7 @@ jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *
     jobq__policy_init(&policy, scheduler->worker->run_conf, conf, NULL, 0);
     policy.unresolved =
         !conf && scheduler->worker->has_resolver && scheduler->worker->expects_resolved_options;
+
     jobq__jobs_add(scheduler, inflight);
     count_received(scheduler, delivery);
     apply_policy(scheduler, inflight, resolved ? resolved : &policy);

@@ -1,6 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Selects the queues that the worker fetches from, coordinates and checks (active.h).
+ * Keeps a worker with very many queues fast, by letting it ignore the idle ones. The queues that it
+ * does fetch from are called active. With up to 64 queues, all are always active. With more,
+ * exchange.c calls jobq__active_select before each fetch, which takes these steps:
+ *
+ * 1. Ask the store which queues have work, or reuse a recent answer. `watch` holds the sorted queue
+ *    names and the answer.
+ * 2. Set `selected` for those queues, and for one more per second, round robin. Other modules have
+ *    already set it for the queues that they still need.
+ * 3. Make the selected and the paused queues active, and all others inactive.
+ * 4. List the names of the active queues for the fetch.
+ *
+ * Each queue has an internal "hook queue", whose jobs run the `failed` callbacks of dead jobs.
  */
 #include "worker/scheduler/active.h"
 
@@ -15,12 +26,13 @@
 
 enum {
     MAX_UNWATCHED_QUEUES = 64,
-    /* While fetches are full, an answer this slow is reused for a multiple of its time. */
+    /* An answer that took the store at least SLOW_ANSWER_MS is reused for REUSE_FACTOR times its
+     * duration, unless a fetch empties the queues first. */
     SLOW_ANSWER_MS = 2,
     REUSE_FACTOR = 10,
     MAX_REUSE_MS = 100,
-    TURN_MS = 1000, /* see keep_next_in_turn */
-    MAX_TURNS_PER_FETCH = 10
+    ROTATION_INTERVAL_MS = 1000, /* see select_round_robin */
+    MAX_ROTATIONS_PER_FETCH = 10
 };
 _Static_assert((int)JOBQ__WEIGHTS_MAX <= (int)MAX_UNWATCHED_QUEUES, "weights.c uses all queues");
 
@@ -29,22 +41,22 @@ int jobq__active_init(jobq__scheduler *scheduler, const jobq_slice *hook_queues)
     const size_t n = scheduler->worker->queue_count + 1; /* never 0 */
     jobq__active *active = scheduler->active;
 
-    *active =
-        (jobq__active){.indexes = jobq__zalloc(n * sizeof(size_t)),
-                       .since_ms = jobq__zalloc(n * sizeof(int64_t)),
-                       .queues = jobq__zalloc(n * sizeof(jobq_slice)),
-                       .hook_queues = jobq__zalloc(n * sizeof(jobq_slice)),
-                       .is_watching = scheduler->worker->queue_count > MAX_UNWATCHED_QUEUES,
-                       .watch = {.worker = scheduler->id,
-                                 .queues = jobq__zalloc(2 * n * sizeof(jobq_slice)),
-                                 .has_work = jobq__zalloc(2 * n * sizeof(bool))},
-                       .owners = jobq__zalloc(2 * n * sizeof(size_t)),
-                       .kept = jobq__zalloc(n * sizeof(bool)),
-                       .all_hook_queues = hook_queues,
-                       .next_in_turn = (size_t)scheduler->now_ms, /* differs after a restart */
-                       .turn_ms = scheduler->now_ms};
+    *active = (jobq__active){.indexes = jobq__zalloc(n * sizeof(size_t)),
+                             .since_ms = jobq__zalloc(n * sizeof(int64_t)),
+                             .queues = jobq__zalloc(n * sizeof(jobq_slice)),
+                             .hook_queues = jobq__zalloc(n * sizeof(jobq_slice)),
+                             .is_watching = scheduler->worker->queue_count > MAX_UNWATCHED_QUEUES,
+                             .watch = {.worker = scheduler->id,
+                                       .queues = jobq__zalloc(2 * n * sizeof(jobq_slice)),
+                                       .has_work = jobq__zalloc(2 * n * sizeof(bool))},
+                             .queue_indexes = jobq__zalloc(2 * n * sizeof(size_t)),
+                             .selected = jobq__zalloc(n * sizeof(bool)),
+                             .all_hook_queues = hook_queues,
+                             .rotation = (size_t)scheduler->now_ms, /* differs after a restart */
+                             .rotated_ms = scheduler->now_ms};
     if (!active->indexes || !active->since_ms || !active->queues || !active->hook_queues ||
-        !active->watch.queues || !active->watch.has_work || !active->owners || !active->kept)
+        !active->watch.queues || !active->watch.has_work || !active->queue_indexes ||
+        !active->selected)
         return jobq__error_nomem();
     return 0;
 }
@@ -59,8 +71,8 @@ void jobq__active_free(jobq__scheduler *scheduler)
     jobq__free(active->hook_queues);
     jobq__free((void *)active->watch.queues);
     jobq__free(active->watch.has_work);
-    jobq__free(active->owners);
-    jobq__free(active->kept);
+    jobq__free(active->queue_indexes);
+    jobq__free(active->selected);
 }
 
 /* ---- the lists ------------------------------------------------------------------------------- */
@@ -78,7 +90,7 @@ size_t jobq__active_find(const jobq__scheduler *scheduler, jobq_slice name)
     const jobq__active *active = scheduler->active;
     const size_t k = jobq__watch_find(&active->watch, name);
 
-    return k < active->watch.count ? active->owners[k] : SIZE_MAX;
+    return k < active->watch.count ? active->queue_indexes[k] : SIZE_MAX;
 }
 
 void jobq__active_add(jobq__scheduler *scheduler, size_t index)
@@ -89,6 +101,8 @@ void jobq__active_add(jobq__scheduler *scheduler, size_t index)
     if (active->since_ms[index])
         return;
     active->since_ms[index] = scheduler->now_ms > 0 ? scheduler->now_ms : 1;
+
+    /* Insert the index in ascending order, which is the order of priority. */
     for (k = active->count++; k > 0 && active->indexes[k - 1] > index; k--)
         active->indexes[k] = active->indexes[k - 1];
     active->indexes[k] = index;
@@ -108,15 +122,16 @@ static void list_names(jobq__scheduler *scheduler)
     }
 }
 
-/* Adds the kept queues, and updates the lists for a fetch. A fetch needs at least one queue. */
-static void add_kept(jobq__scheduler *scheduler)
+/* Adds the selected queues, and updates the lists for a fetch. A fetch needs at least one queue. */
+static void activate_selected(jobq__scheduler *scheduler)
 {
     jobq__active *active = scheduler->active;
     const size_t n = scheduler->worker->queue_count;
     const size_t first_served = find_flag(active->paused, false, 0, n);
 
-    for (size_t i = 0; (i = find_flag(active->kept, true, i, n)) < n; i++) {
-        active->kept[i] = false;
+    for (size_t i = find_flag(active->selected, true, 0, n); i < n;
+         i = find_flag(active->selected, true, i + 1, n)) {
+        active->selected[i] = false;
         jobq__active_add(scheduler, i);
     }
     list_names(scheduler);
@@ -126,14 +141,14 @@ static void add_kept(jobq__scheduler *scheduler)
     }
 }
 
-static void remove_unkept(jobq__active *active)
+static void deactivate_unselected(jobq__active *active)
 {
     size_t count = 0;
 
     for (size_t k = 0; k < active->count; k++) {
         const size_t i = active->indexes[k];
 
-        if (active->kept[i] || active->paused[i])
+        if (active->selected[i] || active->paused[i])
             active->indexes[count++] = i;
         else
             active->since_ms[i] = 0;
@@ -141,6 +156,7 @@ static void remove_unkept(jobq__active *active)
     active->count = count;
 }
 
+/* Lists the names to ask the store about. The hash identifies that list. */
 static void build_watch(jobq__scheduler *scheduler)
 {
     jobq__active *active = scheduler->active;
@@ -154,13 +170,14 @@ static void build_watch(jobq__scheduler *scheduler)
             names[watch->count++] = scheduler->queues[i];
     }
     qsort(names, watch->count, sizeof(*names), jobq__compare_slices);
+
     watch->hash = JOBQ__HASH64_START;
     for (size_t k = 0; k < watch->count; k++)
         watch->hash = jobq__hash64(jobq__hash64(watch->hash, names[k].p, names[k].n), "\n", 1);
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
-        active->owners[jobq__watch_find(watch, active->all_hook_queues[i])] = i;
+        active->queue_indexes[jobq__watch_find(watch, active->all_hook_queues[i])] = i;
         if (!active->paused[i])
-            active->owners[jobq__watch_find(watch, scheduler->queues[i])] = i;
+            active->queue_indexes[jobq__watch_find(watch, scheduler->queues[i])] = i;
     }
     active->reuse_until_ms = 0;
 }
@@ -173,25 +190,28 @@ void jobq__active_set_pauses(jobq__scheduler *scheduler, const bool *paused)
     if (active->is_watching)
         build_watch(scheduler);
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
-        active->kept[i] = paused[i] || !active->is_watching;
-    add_kept(scheduler);
+        active->selected[i] = paused[i] || !active->is_watching;
+    activate_selected(scheduler);
 }
 
 /* ---- watching -------------------------------------------------------------------------------- */
 
-/* One more queue per second is active, because only a round of the coordinator corrects a timer
- * that was set while the store's clock was ahead. */
-static void keep_next_in_turn(jobq__scheduler *scheduler)
+/* Even idle queues must be active now and then. If the store's clock was once ahead, a queue's
+ * timer (for a schedule, for example) may be set too late, and only active queues get their timers
+ * corrected (coordination.c). */
+static void select_round_robin(jobq__scheduler *scheduler)
 {
     jobq__active *active = scheduler->active;
-    int64_t turns = jobq__min((scheduler->now_ms - active->turn_ms) / TURN_MS, MAX_TURNS_PER_FETCH);
+    int64_t rotations = jobq__min((scheduler->now_ms - active->rotated_ms) / ROTATION_INTERVAL_MS,
+                                  MAX_ROTATIONS_PER_FETCH);
 
-    for (; turns > 0; turns--) {
-        active->kept[active->next_in_turn++ % scheduler->worker->queue_count] = true;
-        active->turn_ms = scheduler->now_ms;
+    for (; rotations > 0; rotations--) {
+        active->selected[active->rotation++ % scheduler->worker->queue_count] = true;
+        active->rotated_ms = scheduler->now_ms;
     }
 }
 
+/* Updates watch->has_work, unless the previous answer can be reused. */
 static int ask_store(jobq__scheduler *scheduler, bool is_fetch)
 {
     jobq__active *active = scheduler->active;
@@ -203,6 +223,7 @@ static int ask_store(jobq__scheduler *scheduler, bool is_fetch)
     active->is_reused = is_fetch && start_ms < active->reuse_until_ms;
     if (active->is_reused)
         return 0;
+
     active->reuse_until_ms = 0;
     active->is_from_wait = false;
     /* In an outage, a call that fails must not keep the exchange from storing outcomes. */
@@ -210,6 +231,7 @@ static int ask_store(jobq__scheduler *scheduler, bool is_fetch)
         memset(watch->has_work, true, watch->count * sizeof(bool));
         return 0;
     }
+
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_watch(scheduler->store, watch);
     duration_ms = jobq__clock_mono_ms() - start_ms;
@@ -222,17 +244,19 @@ static int ask_store(jobq__scheduler *scheduler, bool is_fetch)
 int jobq__active_select(jobq__scheduler *scheduler, bool is_fetch)
 {
     jobq__active *active = scheduler->active;
+    const bool *has_work = active->watch.has_work;
     const size_t n = active->watch.count;
     const int rc = ask_store(scheduler, is_fetch);
 
     if (rc < 0)
         return rc;
-    for (size_t k = 0; (k = find_flag(active->watch.has_work, true, k, n)) < n; k++)
-        active->kept[active->owners[k]] = true;
+
+    for (size_t k = find_flag(has_work, true, 0, n); k < n; k = find_flag(has_work, true, k + 1, n))
+        active->selected[active->queue_indexes[k]] = true;
     if (is_fetch)
-        keep_next_in_turn(scheduler);
-    remove_unkept(active);
-    add_kept(scheduler);
+        select_round_robin(scheduler);
+    deactivate_unselected(active);
+    activate_selected(scheduler);
     return 0;
 }
 

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Selects the active queues: those that the worker fetches from, coordinates and checks.
+ * Keeps a worker with very many queues fast, by letting it ignore the idle ones. The queues that it
+ * does fetch from and check are called active.
  *
- * A worker with up to 64 queues keeps all of them active. One with more watches them (rule C15):
- * before a fetch, it asks the store which have work. The active queues are then those, the paused
- * ones, and those that another module has asked to keep.
+ * With up to 64 queues, all are always active. With more, the worker watches them: before a fetch,
+ * one store call (jobq__store_watch) tells it which have work. active.c lists the steps.
+ *
+ * Each queue has an internal failure-hook queue, whose jobs run the `failed` callbacks of dead
+ * jobs. The two are active together.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ACTIVE_H
 #define JOBQ_WORKER_SCHEDULER_ACTIVE_H
@@ -20,18 +23,23 @@ typedef struct jobq__active {
     jobq_slice *hook_queues; /* the failure-hook queues of all active queues */
     size_t queue_count, hook_count;
 
-    bool is_watching;
-    jobq_watch watch; /* the queues that are not paused, and all failure-hook queues */
-    size_t *owners;   /* the index for each of those */
-    bool *kept;       /* by index: to be active after the next selection */
-    const bool *paused;
-    const jobq_slice *all_hook_queues;
-    int64_t reuse_until_ms; /* until then, a fetch may use the watch's last output */
-    bool is_reused;         /* the current fetch does */
-    bool is_from_wait;      /* that output is used only once */
-    size_t next_in_turn;
-    int64_t turn_ms;
+    bool is_watching;      /* the worker has more than 64 queues */
+    jobq_watch watch;      /* the queues that are not paused, and all failure-hook queues */
+    size_t *queue_indexes; /* for each name in `watch`, the index of its queue */
+    bool *selected;        /* by index: to be active after the next selection */
+    const bool *paused;    /* by index */
+    const jobq_slice *all_hook_queues; /* by index */
+    int64_t reuse_until_ms; /* until then, a fetch may reuse the last answer in `watch` */
+    bool is_reused;         /* the current fetch reuses that answer */
+    bool is_from_wait;      /* the answer came from a wait, and is used only once */
+    size_t rotation;        /* the next queue to activate round robin */
+    int64_t rotated_ms;     /* when `rotation` last advanced */
 } jobq__active;
+
+static inline bool jobq__active_contains(const jobq__scheduler *scheduler, size_t index)
+{
+    return scheduler->active->since_ms[index] != 0;
+}
 
 /* `hook_queues` is parallel to scheduler->queues, and is borrowed. */
 int jobq__active_init(jobq__scheduler *scheduler, const jobq_slice *hook_queues);

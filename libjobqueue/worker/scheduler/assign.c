@@ -70,7 +70,7 @@ static jobq__child_state *choose_child(jobq__scheduler *scheduler, const jobq__i
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
 
-        if (child->open && !child->full &&
+        if (child->accepts_jobs && !child->full &&
             (!best || jobq__demand_load(child) < jobq__demand_load(best)) &&
             jobq__demand_accepts(scheduler, child, inflight))
             best = child;
@@ -105,8 +105,9 @@ static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
     while ((child = choose_child(scheduler, inflight)) != NULL) {
         if (jobq__write_ahead_request(scheduler, inflight) || child->planned > 0) {
-            if (child->planned++ == 0)
+            if (child->planned == 0)
                 child->planned_concurrency = inflight->delivery->concurrency;
+            child->planned++;
             return true;
         }
         inflight->has_free_slot = false;
@@ -130,7 +131,7 @@ static void drain_one_child(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
 
-        if (!child->open || jobq__demand_concurrency(child) <= 1)
+        if (!child->accepts_jobs || jobq__demand_concurrency(child) <= 1)
             continue;
         if (jobq__demand_is_draining(scheduler, child)) {
             best = child;
@@ -179,11 +180,9 @@ void jobq__assign_clear_stale(jobq__scheduler *scheduler, jobq__child_state *chi
     jobq__inflight *next;
 
     for (jobq__inflight *inflight = child->assigned.first; inflight; inflight = next) {
-        uint64_t number = inflight->delivery->number,
-                 value = atomic_load(&child->slot->states[number % JOBQ__SLOT_CAPACITY]);
-
         next = inflight->next;
-        if (value >> 2 != number || (value & 3) == JOBQ__REVOKED) /* see jobq__packed_state */
+        if (!jobq__slot_has_delivery(child->slot, inflight->delivery->number) ||
+            jobq__slot_delivery_state(child->slot, inflight->delivery->number) == JOBQ__REVOKED)
             jobq__jobs_unassign(scheduler, inflight);
     }
 }
@@ -218,7 +217,7 @@ static void revoke_from_blocked_children(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
 
-        if (!child->open)
+        if (!child->accepts_jobs)
             jobq__assign_revoke_child(scheduler, child);
         else if (jobq__demand_is_slow(scheduler, child))
             revoke_newest(scheduler, child, jobq__demand_queued(child));
@@ -227,7 +226,7 @@ static void revoke_from_blocked_children(jobq__scheduler *scheduler)
 
 /* Takes half of the longest backlog for an idle child. Children whose running jobs began less than
  * a millisecond ago are skipped, because such short jobs are not worth moving. */
-static void steal(jobq__scheduler *scheduler)
+static void rebalance_to_idle_child(jobq__scheduler *scheduler)
 {
     jobq__child_state *from = NULL;
 
@@ -311,11 +310,13 @@ void jobq__assign_jobs(jobq__scheduler *scheduler)
 {
     revoke_from_blocked_children(scheduler);
     if (scheduler->jobs->prefetched.count == 0 && scheduler->input.fetch.idle_children > 0)
-        steal(scheduler);
+        rebalance_to_idle_child(scheduler);
+
     assign_prefetched(scheduler);
     for (size_t i = 0; i < scheduler->child_count; i++)
         if (scheduler->children[i].needs_wakeup)
             jobq__slot_wake(scheduler->children[i].slot);
+
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
          inflight = inflight->next)
         if (!inflight->has_free_slot)

@@ -1,32 +1,51 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when the worker records the backlogs of which queues (rule N9).
+ * Periodically records the backlog (the number of unfinished jobs) of the worker's queues in the
+ * metrics. This file decides which queues to sample and when; core/metrics.h takes the samples.
+ *
+ * A worker with very many queues treats only those with ready jobs as active (active.h). The others
+ * can still have delayed jobs, but sampling all of them would be slow. Every ten seconds, the
+ * worker therefore selects:
+ * - all active queues,
+ * - the queues that had a backlog in their last sample,
+ * - two more queues, round robin.
  */
 #include "worker/scheduler/backlogs.h"
 
 #include "util/rng.h"
 #include "worker/scheduler/active.h"
 
-enum { SELECT_INTERVAL_MS = 10000, TURNS_PER_SELECTION = 2, SOON_MS = 1000 };
+enum { SELECT_INTERVAL_MS = 10000, ROUND_ROBIN_QUEUES = 2, SOON_MS = 1000 };
 
-/* A queue that is not active (active.h) can have delayed or blocked jobs. Such queues take turns,
- * and stay selected for as long as they have a backlog. */
 static void select_queues(jobq__scheduler *scheduler)
 {
     jobq__backlogs *state = scheduler->backlogs;
     const size_t count = scheduler->worker->queue_count;
 
     if (state->select_at_ms == 0)
-        state->next_in_turn = (uint16_t)jobq__rng_u64();
+        state->rotation = (uint16_t)jobq__rng_u64(); /* so that workers start at different queues */
+
     jobq__buf_reset(&state->queues);
-    for (size_t i = 0; i < count; i++)
-        if (scheduler->active->since_ms[i] ||
-            (state->next_in_turn + i) % count < TURNS_PER_SELECTION ||
-            jobq__activity_has_backlog(&scheduler->metrics->activity, scheduler->queues[i]))
-            jobq__buf_add(&state->queues, &scheduler->queues[i], sizeof(jobq_slice));
-    state->next_in_turn += TURNS_PER_SELECTION;
+    for (size_t i = 0; i < count; i++) {
+        const jobq_slice *queue = &scheduler->queues[i];
+        const bool is_in_rotation = (state->rotation + i) % count < ROUND_ROBIN_QUEUES;
+
+        if (jobq__active_contains(scheduler, i) || is_in_rotation ||
+            jobq__activity_has_backlog(&scheduler->metrics->activity, *queue))
+            jobq__buf_add(&state->queues, queue, sizeof(*queue));
+    }
+
+    state->rotation += ROUND_ROBIN_QUEUES;
     state->select_at_ms = scheduler->now_ms + SELECT_INTERVAL_MS;
     state->sample_at_ms = scheduler->now_ms;
+}
+
+/* The selection is kept until all of its due samples have been taken. */
+static bool is_selection_due(const jobq__backlogs *state, int64_t now_ms)
+{
+    if (state->select_at_ms == 0)
+        return true;
+    return now_ms >= state->select_at_ms && now_ms < state->sample_at_ms;
 }
 
 void jobq__backlogs_tick(jobq__scheduler *scheduler)
@@ -37,8 +56,8 @@ void jobq__backlogs_tick(jobq__scheduler *scheduler)
     if (scheduler->input.outage.failures > 0 ||
         scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE)
         return;
-    if (state->select_at_ms == 0 ||
-        (scheduler->now_ms >= state->select_at_ms && scheduler->now_ms < state->sample_at_ms))
+
+    if (is_selection_due(state, scheduler->now_ms))
         select_queues(scheduler);
     if (scheduler->now_ms >= state->sample_at_ms) {
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
@@ -46,7 +65,8 @@ void jobq__backlogs_tick(jobq__scheduler *scheduler)
             scheduler->metrics, scheduler->store, (const void *)state->queues.p,
             state->queues.n / sizeof(jobq_slice), /* one_step */ scheduler->children != NULL);
     }
-    /* Only the next step needs a timer, because even an idle worker wakes up to renew its lease. */
+
+    /* A later sample needs no timer, because even an idle worker wakes up to renew its lease. */
     if (state->sample_at_ms < scheduler->now_ms + SOON_MS)
         scheduler->input.deadlines.backlogs_at_ms = state->sample_at_ms;
 }

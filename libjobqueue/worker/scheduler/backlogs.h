@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when the worker records the backlogs of which queues (rule N9).
+ * Periodically records the backlog (the number of unfinished jobs) of the worker's queues in the
+ * metrics.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_BACKLOGS_H
 #define JOBQ_WORKER_SCHEDULER_BACKLOGS_H
@@ -9,12 +10,14 @@
 
 /* Times are monotonic. */
 typedef struct jobq__backlogs {
-    jobq__buf queues; /* the selected ones, as an array of jobq_slice */
-    int64_t select_at_ms, sample_at_ms;
-    size_t next_in_turn;
+    jobq__buf queues;     /* the queues to sample, as an array of jobq_slice */
+    int64_t select_at_ms; /* when to choose `queues` again; 0 before the first time */
+    int64_t sample_at_ms; /* when the next of them is due for a sample */
+    size_t rotation;      /* round-robin offset, which selects among the inactive queues */
 } jobq__backlogs;
 
-/* Call in each round. A worker that has children then takes at most one short step. */
+/* Call in each iteration of the scheduler's loop. A worker with child processes samples at most one
+ * queue per call, so that they do not have to wait for jobs. */
 void jobq__backlogs_tick(jobq__scheduler *scheduler);
 
 #endif

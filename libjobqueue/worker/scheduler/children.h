@@ -25,7 +25,7 @@ typedef struct jobq__child_state {
     int64_t last_stuck_ms;   /* how long the child was last stuck; 0 once it has finished a job */
     bool stuck;              /* is not starting its next job, so it receives no more */
     bool vetoed;             /* a `looping` listener has vetoed new jobs */
-    bool open;               /* may be assigned jobs */
+    bool accepts_jobs;       /* is live, and not stuck, vetoed or on standby */
     bool standby;            /* waits for the child that it replaces to exit */
     /* Concurrency slots kept in this round for jobs whose start must first be written to the store
      * (write_ahead.h), and the concurrency of those jobs. */

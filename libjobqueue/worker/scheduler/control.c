@@ -77,13 +77,13 @@ void jobq__control_record_version(jobq__scheduler *scheduler, int64_t version)
     scheduler->control->seen_ms = scheduler->now_ms;
 }
 
-/* Returns when to read the changes: a monotonic time, 1 for immediately, or 0 if there are none. */
+/* Returns when to read the changes: a monotonic time, JOBQ__DUE_NOW, or 0 if there are none. */
 static int64_t next_read_ms(const jobq__scheduler *scheduler)
 {
     const jobq__control *control = scheduler->control;
 
     if (control->change_reported || control->pauses_version < 0)
-        return 1;
+        return JOBQ__DUE_NOW;
     return control->seen_version != control->pauses_version
                ? control->changed_ms + MIN_READ_INTERVAL_MS
                : 0;
@@ -180,7 +180,7 @@ static bool update_worker_pause(jobq__scheduler *scheduler)
     const bool paused = jobq__pause_is_active(control->requests.paused_until_ms,
                                               jobq__scheduler_store_now(scheduler));
 
-    scheduler->input.control.keeps_process = paused && control->requests.is_paused_by_id;
+    scheduler->input.control.paused_by_id = paused && control->requests.is_paused_by_id;
     if (paused == control->is_worker_paused)
         return false;
     if (!control->silent && !control->single_job)
@@ -203,8 +203,8 @@ static void apply_pauses(jobq__scheduler *scheduler)
     if (!ended && !begun)
         return;
     update_served_queues(scheduler);
-    jobq__scheduler_request_fetch(
-        scheduler); /* store_empty referred to a different set of queues */
+    /* The last fetch may have found nothing, but it covered a different set of queues. */
+    jobq__scheduler_request_fetch(scheduler);
     if (begun)
         requeue_paused_jobs(scheduler);
 }
@@ -236,10 +236,10 @@ static size_t list_queues(const jobq__scheduler *scheduler, jobq__buf *text, con
 void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, size_t size)
 {
     jobq__buf text = {0};
-    size_t n = list_queues(scheduler, &text, " (paused: ", true);
+    size_t n = list_queues(scheduler, &text, " (paused: ", /* paused */ true);
 
     if (scheduler->input.fetch.vetoed)
-        n += list_queues(scheduler, &text, n ? "; vetoed: " : " (vetoed: ", false);
+        n += list_queues(scheduler, &text, n ? "; vetoed: " : " (vetoed: ", /* paused */ false);
     if (n && !text.failed && text.n + 2 > size) {
         text.n = jobq__utf8_truncate(text.p, text.n, size - sizeof("...)"));
         jobq__buf_adds(&text, "...");
@@ -252,7 +252,7 @@ void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, 
 /* ---- restart --------------------------------------------------------------------------------- */
 
 /* Returns the control version of the latest restart request that selects this worker. */
-static int64_t read_selected_restart(jobq__scheduler *scheduler)
+static int64_t read_targeted_restart(jobq__scheduler *scheduler)
 {
     const char *name = scheduler->settings->name;
 
@@ -261,31 +261,38 @@ static int64_t read_selected_restart(jobq__scheduler *scheduler)
                                 jobq__slice_text(name ? name : ""));
 }
 
-/* Looks for restart requests after the worker's mark. Counters below the mark mean that the store
- * was replaced or emptied. The worker then adopts them, or it would miss the next request. */
+/* Looks for restart requests made since the worker started. The restart mark holds two counters of
+ * the store from that time: `generation`, which a restart of all workers increments, and the
+ * control version, which dates a request for certain queues or worker names. Counters below the
+ * mark mean that the store was replaced or emptied. The worker then adopts them, or it would miss
+ * the next request. */
 static int check_restart(jobq__scheduler *scheduler, const jobq_control *current)
 {
     jobq__shared_mark *shared = &scheduler->control_block->restart_mark;
     jobq_restart_mark mark = jobq__shared_mark_get(shared);
-    int64_t selected = scheduler->control->selected_restart;
+    int64_t request_version = scheduler->control->targeted_restart;
 
     if (scheduler->control->single_job)
         return 0;
+
     if (mark.generation == JOBQ__RESTART_MARK_UNKNOWN || current->generation < mark.generation)
         mark.generation = current->generation;
     if (mark.control_version < 0 || current->control_version < mark.control_version)
         mark.control_version = current->control_version;
     jobq__shared_mark_set(shared, mark);
+
     if (current->control_version == mark.control_version)
-        selected = 0;
-    else if (current->control_version != scheduler->control->pauses_version &&
-             (selected = read_selected_restart(scheduler)) < 0)
-        return (int)selected;
-    scheduler->control->selected_restart = selected;
-    if (current->generation > mark.generation || selected > mark.control_version)
+        request_version = 0;
+    else if (current->control_version != scheduler->control->pauses_version)
+        request_version = read_targeted_restart(scheduler);
+    if (request_version < 0)
+        return (int)request_version;
+    scheduler->control->targeted_restart = request_version;
+    if (current->generation > mark.generation || request_version > mark.control_version)
         scheduler->input.control.restart = true;
+
     mark.generation = current->generation;
-    mark.control_version = selected > mark.control_version ? selected : mark.control_version;
+    mark.control_version = jobq__max(request_version, mark.control_version);
     jobq__shared_mark_set(&scheduler->control_block->seen_mark, mark);
     return 0;
 }
@@ -294,8 +301,8 @@ static void check_stop(jobq__scheduler *scheduler)
 {
     if (scheduler->control->requests.must_stop && !scheduler->control->single_job &&
         jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_COMMAND,
-                                 0))
-        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+                                 /* number */ 0))
+        jobq__wake_master(&scheduler->worker->shared);
 }
 
 /* ---- cancellation ---------------------------------------------------------------------------- */
@@ -318,7 +325,7 @@ static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight
     if (inflight->cancel != JOBQ_CANCEL_HARD)
         return;
     jobq__slot_mark(slot, number, JOBQ__MARK_HARD_CANCEL);
-    jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+    jobq__wake_master(&scheduler->worker->shared);
 }
 
 static void cancel_job(jobq__scheduler *scheduler, jobq__inflight *inflight, uint8_t cancel)
@@ -377,8 +384,11 @@ int jobq__control_read(jobq__scheduler *scheduler)
     jobq_control params;
     int rc = read_control(scheduler, &params);
 
-    if (rc < 0 || (rc = check_restart(scheduler, &params)) < 0)
+    if (rc >= 0)
+        rc = check_restart(scheduler, &params);
+    if (rc < 0)
         return jobq__outage_record_failure(scheduler, rc);
+
     if (params.now_ms)
         jobq__scheduler_set_clock(scheduler, params.now_ms);
     jobq__control_record_version(scheduler, params.control_version);
@@ -386,12 +396,14 @@ int jobq__control_read(jobq__scheduler *scheduler)
         control->changed_ms = scheduler->now_ms;
     control->pauses_version = params.control_version;
     control->change_reported = false;
+
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
         control->until_ms[i] =
             jobq__pause_until(params.pauses, scheduler->queues[i], scheduler->settings->force);
     control->requests = jobq__worker_requests_of(params.pauses, scheduler->id.p);
     check_stop(scheduler);
     apply_pauses(scheduler);
+
     rc = control->seen_version == control->cancels_version ? 0 : read_cancellations(scheduler);
     return rc < 0 ? jobq__outage_record_failure(scheduler, rc) : 0;
 }

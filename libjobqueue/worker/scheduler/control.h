@@ -18,7 +18,7 @@ typedef struct jobq__control {
     bool change_reported;           /* a wait on the store reported a change */
     bool silent;                    /* the previous dispatcher already logged the current pauses */
     bool single_job;                /* run_next, which ignores restart requests */
-    int64_t selected_restart;       /* version of the latest request for this queue or name, or 0 */
+    int64_t targeted_restart;       /* version of the latest request for this queue or name, or 0 */
     jobq__worker_requests requests; /* for this worker or its host */
     bool is_worker_paused;          /* all queues then count as paused, and no failure hook runs */
     /* Per queue: the end of its pause on the store's clock; 0 = until resumed. */

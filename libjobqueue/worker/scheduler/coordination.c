@@ -1,7 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when this worker runs a round of the coordinator for each of its queues. Only one process
- * at a time can do so, namely the one that has the queue's claim (a lock that expires).
+ * Decides when this worker runs the coordinator, the code that applies limits, fires schedules and
+ * advances chains and batches (doc/internals/coordination.md). One run for one queue is a round. A
+ * job that is subject to a limit waits in the state "blocked" until a round admits it, that is,
+ * makes it ready.
+ *
+ * 1. Each exchange (the store call that acknowledges and fetches jobs) reports a status per queue:
+ *    when its next timer is due, and whether it has runnable jobs, meaning blocked jobs that their
+ *    limits now allow. The fetch also shows the demand: how many such jobs this worker could use.
+ * 2. next_round_at computes the time of each queue's next round from that.
+ * 3. jobq__coordination_run runs the rounds that are due. A round needs the queue's claim, a lock
+ *    that expires. If another process has it, this worker tries again later.
+ *
+ * `i` is an index into scheduler->queues. scheduler->now_ms is monotonic, and store_now_ms is on
+ * the store's clock.
  */
 #include "worker/scheduler/coordination.h"
 
@@ -27,7 +39,7 @@ enum {
     /* See timer_round_at. */
     MAX_TIMER_WAIT_MS = 60000,
     MAX_PAUSED_WAIT_MS = 5000,
-    MAX_REGULAR_ROUNDS = 8 /* in a row, so that jobs are dispatched in between */
+    MAX_PERIODIC_ROUNDS = 8 /* in a row, so that jobs are dispatched in between */
 };
 
 int jobq__coordination_init(jobq__scheduler *scheduler)
@@ -83,19 +95,20 @@ static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
     return fetches ? scheduler->coordination->queues[i].demand : 0;
 }
 
-static bool has_work(const jobq__scheduler *scheduler, size_t i, int64_t now_ms)
+static bool has_work(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
     const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
 
     return jobq__round_has_work(&queue->status, current_demand(scheduler, i), queue->min_priority,
-                                now_ms);
+                                store_now_ms);
 }
 
 /* A timer that was set while the store's clock was ahead can be arbitrarily far away, and only a
  * round corrects it. A queue with a timer therefore gets a round when that timer is further away
  * than it was after this worker's last round, and at regular intervals. No exchange reports the
  * status of a paused queue, so only its regular rounds find work such as a cancelled flow. */
-static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paused, int64_t now_ms)
+static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paused,
+                              int64_t store_now_ms)
 {
     const int64_t due_ms = queue->status.due_at_ms;
     const int64_t check_ms =
@@ -103,22 +116,23 @@ static int64_t timer_round_at(const jobq__coordinated_queue *queue, bool is_paus
 
     if (due_ms == 0 && !is_paused)
         return 0;
-    if (check_ms <= now_ms || due_ms - now_ms > queue->timer_distance_ms + JOBQ__CLOCK_STEP_MS)
-        return now_ms;
+    if (check_ms <= store_now_ms ||
+        due_ms - store_now_ms > queue->timer_distance_ms + JOBQ__CLOCK_STEP_MS)
+        return store_now_ms;
     return due_ms > 0 && due_ms < check_ms ? due_ms : check_ms;
 }
 
-/* Returns the store time of the queue's next round, which is at least `now_ms`, or 0 for never. */
-static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t now_ms)
+/* Returns the store time of the queue's next round, which is at least `store_now_ms`, or 0 for
+ * never. */
+static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t store_now_ms)
 {
     const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
     const jobq_queue_status *status = &queue->status;
-    const int64_t at_ms = has_work(scheduler, i, now_ms)
-                              ? now_ms
-                              : timer_round_at(queue, scheduler->control->paused[i], now_ms);
-    const int64_t retry_ms = now_ms + (queue->retry_at_ms - scheduler->now_ms);
-    const int64_t earliest_ms =
-        retry_ms > status->claimed_until_ms ? retry_ms : status->claimed_until_ms;
+    const int64_t at_ms = has_work(scheduler, i, store_now_ms)
+                              ? store_now_ms
+                              : timer_round_at(queue, scheduler->control->paused[i], store_now_ms);
+    const int64_t retry_ms = store_now_ms + (queue->retry_at_ms - scheduler->now_ms);
+    const int64_t earliest_ms = jobq__max(retry_ms, status->claimed_until_ms);
 
     return at_ms > 0 && at_ms < earliest_ms ? earliest_ms : at_ms;
 }
@@ -135,22 +149,23 @@ static int64_t status_poll_at(const jobq__scheduler *scheduler, size_t i)
     const int64_t reported_ms = scheduler->coordination->queues[i].reported_ms;
     const int64_t active_ms = scheduler->active->since_ms[i];
 
-    return (reported_ms > active_ms ? reported_ms : active_ms) + STATUS_POLL_MS;
+    return jobq__max(reported_ms, active_ms) + STATUS_POLL_MS;
 }
 
 void jobq__coordination_update_input(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
-    const int64_t now_ms = jobq__scheduler_store_now(scheduler);
+    const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
 
     input->deadlines.round_at_ms = input->deadlines.status_at_ms = 0;
     input->fetch.round_pending = false;
     for (size_t k = 0; k < scheduler->active->count; k++) {
         const size_t i = scheduler->active->indexes[k];
         const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
-        const int64_t at_ms = next_round_at(scheduler, i, now_ms);
+        const int64_t at_ms = next_round_at(scheduler, i, store_now_ms);
+        /* While jobs wait for children, rounds get at most a third of the time. */
         const int64_t earliest_ms = queue->round_ended_ms + 2 * queue->round_duration_ms;
-        int64_t at_mono_ms = scheduler->now_ms + (at_ms - now_ms);
+        int64_t at_mono_ms = scheduler->now_ms + (at_ms - store_now_ms);
 
         if (at_mono_ms < earliest_ms && jobq__coordination_yields_to_jobs(scheduler))
             at_mono_ms = earliest_ms;
@@ -159,7 +174,7 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
         if (!scheduler->control->paused[i])
             jobq__keep_earliest(&input->deadlines.status_at_ms, status_poll_at(scheduler, i));
         input->fetch.round_pending |=
-            queue->failures <= MAX_AWAITED_FAILURES && has_work(scheduler, i, now_ms);
+            queue->failures <= MAX_AWAITED_FAILURES && has_work(scheduler, i, store_now_ms);
     }
 }
 
@@ -167,15 +182,15 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
 
 void jobq__coordination_keep_active(jobq__scheduler *scheduler)
 {
-    const int64_t now_ms = jobq__scheduler_store_now(scheduler);
+    const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
 
     for (size_t k = 0; k < scheduler->active->count; k++) {
         const size_t i = scheduler->active->indexes[k];
         const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
 
-        scheduler->active->kept[i] |= queue->has_unadmitted_backlog ||
-                                      queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE ||
-                                      next_round_at(scheduler, i, now_ms) == now_ms;
+        scheduler->active->selected[i] |= queue->has_unadmitted_backlog ||
+                                          queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE ||
+                                          next_round_at(scheduler, i, store_now_ms) == store_now_ms;
     }
 }
 
@@ -207,7 +222,8 @@ void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *excha
      * too old after a fetch, this exchange therefore fetches nothing and reports all queues. */
     if (poll_at_ms > 0 && state->last_fetch_ms >= poll_at_ms)
         exchange->want = 0;
-    if (exchange->want > 0 && !scheduler->input.hooks.fetched) {
+
+    if (exchange->want > 0 && !scheduler->input.hooks.is_fetching) {
         state->last_fetch_ms = scheduler->now_ms;
         exchange->status = state->reports;
         state->omitted_queues = false;
@@ -231,10 +247,12 @@ void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
     const bool is_journaled = inflight->delivery->is_coordinated || settlement->op == JOBQ_OP_BLOCK;
     jobq__coordinated_queue *queue = is_journaled ? find_queue(scheduler, settlement->queue) : NULL;
 
-    /* The settlement wrote to the journal without waking another worker, so this one must run the
-     * next round, even if the exchange did not report the queue's status. */
     if (!queue)
         return;
+
+    /* The store has logged this job's outcome for the coordinator without waking another worker.
+     * This one must therefore run the next round, even if the exchange did not report the queue's
+     * status. */
     jobq__active_add(scheduler, (size_t)(queue - scheduler->coordination->queues));
     queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
     if (queue->status.flags & JOBQ_QUEUE_SELECTIVE && inflight->record &&
@@ -289,7 +307,8 @@ void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice 
 
 /* ---- rounds ---------------------------------------------------------------------------------- */
 
-static int block_backlog(jobq__scheduler *scheduler, size_t i)
+/* Blocks one batch of ready jobs that are subject to a limit but were never admitted. */
+static int block_ready_jobs(jobq__scheduler *scheduler, size_t i)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
     int rc;
@@ -312,7 +331,9 @@ static void log_skipped_runs(void *user_data, jobq_slice name, const char *text)
         jobq__logger_info(scheduler->logger, "%s", text);
 }
 
-/* The store goes on reporting that the queue needs a round, unless the pause is shared. */
+/* Runs no round of the queue for `ms`. `is_shared` means that the store has recorded the pause too.
+ * Otherwise it keeps reporting that a round is needed, so the worker must poll instead of waiting
+ * on the store. */
 static void pause_rounds(jobq__scheduler *scheduler, jobq__coordinated_queue *queue, int64_t ms,
                          bool is_shared)
 {
@@ -334,8 +355,9 @@ static void back_off(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
     jobq__error_clear();
 }
 
-/* Without its limit, a job that was just admitted would have been fetched before these. A job under
- * a rate limit stays, because its start may already have been counted. */
+/* A round has admitted a job with this priority. Prefetched jobs with a lower one are returned to
+ * the store, so that it runs first. A job under a rate limit stays, because its start may already
+ * have been counted. */
 static void requeue_less_urgent_jobs(jobq__scheduler *scheduler, jobq_slice queue, uint8_t priority)
 {
     jobq__inflight *next;
@@ -350,6 +372,7 @@ static void requeue_less_urgent_jobs(jobq__scheduler *scheduler, jobq_slice queu
     }
 }
 
+/* Updates what is known about the queue after a round whose changes were stored. */
 static void record_commit(jobq__scheduler *scheduler, jobq__coordinated_queue *queue,
                           const jobq__round_params *round)
 {
@@ -363,6 +386,7 @@ static void record_commit(jobq__scheduler *scheduler, jobq__coordinated_queue *q
     if (round->added > 0)
         scheduler->active->reuse_until_ms = 0;
     requeue_less_urgent_jobs(scheduler, round->queue, round->admitted_priority);
+
     queue->status = round->status;
     if (queue->has_unadmitted_backlog)
         queue->status.due_at_ms = round->now_ms;
@@ -377,8 +401,8 @@ static void record_commit(jobq__scheduler *scheduler, jobq__coordinated_queue *q
 static bool run_round(jobq__scheduler *scheduler, size_t i)
 {
     jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
-    const bool is_outage =
-        scheduler->input.outage.failures > 0; /* it has its own log and backoff */
+    /* A store outage has its own log messages and backoff. */
+    const bool is_outage = scheduler->input.outage.failures > 0;
     jobq__round_params round = {.queue = scheduler->queues[i],
                                 .demand = current_demand(scheduler, i),
                                 .min_priority = queue->min_priority,
@@ -398,6 +422,7 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
         back_off(scheduler, queue, &round);
         return false;
     }
+
     jobq__scheduler_set_clock(scheduler, round.now_ms);
     queue->round_ended_ms = scheduler->now_ms;
     if (round.found_lock)
@@ -412,18 +437,22 @@ static bool run_round(jobq__scheduler *scheduler, size_t i)
 
 void jobq__coordination_run(jobq__scheduler *scheduler)
 {
-    int rc = 0, regular_rounds = 0;
+    int rc = 0, periodic_rounds = 0;
 
     scheduler->coordination->expects_urgent_job = false;
     for (size_t k = 0; k < scheduler->active->count && rc == 0; k++) {
         const size_t i = scheduler->active->indexes[k];
-        const int64_t now_ms = jobq__scheduler_store_now(scheduler);
+        const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
 
         if (scheduler->coordination->queues[i].has_unadmitted_backlog)
-            rc = block_backlog(scheduler, i);
-        if (rc < 0 || next_round_at(scheduler, i, now_ms) != now_ms ||
-            (!has_work(scheduler, i, now_ms) && ++regular_rounds > MAX_REGULAR_ROUNDS))
+            rc = block_ready_jobs(scheduler, i);
+        if (rc < 0 || next_round_at(scheduler, i, store_now_ms) != store_now_ms)
             continue;
+        if (!has_work(scheduler, i, store_now_ms)) {
+            periodic_rounds++;
+            if (periodic_rounds > MAX_PERIODIC_ROUNDS)
+                continue;
+        }
         if (!run_round(scheduler, i))
             return; /* in an outage, each further round could wait for a timeout */
     }

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the coordinator, which implements limits, schedules and flows, for the worker's queues
- * (doc/internals/coordination.md). Each exchange (the store call that acknowledges and fetches
- * jobs) reports whether the coordinator has work. A queue that uses none of these features never
- * has any.
+ * Decides when this worker runs the coordinator, the code that applies limits, fires schedules and
+ * advances chains and batches (doc/internals/coordination.md). One run for one queue is a round. A
+ * job that is subject to a limit waits in the state "blocked" until a round admits it, that is,
+ * makes it ready.
+ *
+ * Each exchange (the store call that acknowledges and fetches jobs) reports the status of its
+ * queues, which says whether a round is needed. A queue that uses none of these features never
+ * needs one.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_COORDINATION_H
 #define JOBQ_WORKER_SCHEDULER_COORDINATION_H

@@ -44,19 +44,29 @@ static bool store_schedule(jobq__scheduler *scheduler, size_t i)
     return true;
 }
 
+static bool is_pass_due(const jobq__scheduler *scheduler)
+{
+    const jobq__declarations *state = scheduler->declarations;
+
+    if (scheduler->input.outage.failures > 0 || scheduler->now_ms < state->pass_at_ms)
+        return false;
+    /* After a restart request, the new code may have stored other declarations already. */
+    if (atomic_load(&scheduler->control_block->stop_reason) == JOBQ__STOP_RESTART)
+        return false;
+    /* A worker that is stopping only completes its first pass. */
+    return !state->has_stored || scheduler->input.control.stop == JOBQ__SHUTDOWN_NONE;
+}
+
 void jobq__declarations_store(jobq__scheduler *scheduler)
 {
     jobq__declarations *state = scheduler->declarations;
     const size_t count = jobq__worker_schedule_count(scheduler->worker);
-    const int64_t renewal_ms = scheduler->input.lease_ms / 3,
-                  sleep_ms = scheduler->settings->sleep_ms;
-    const int64_t interval_ms = sleep_ms > PASS_INTERVAL_MS ? sleep_ms : PASS_INTERVAL_MS;
+    const int64_t renewal_ms = scheduler->input.lease_ms / 3;
+    const int64_t interval_ms = jobq__max(scheduler->settings->sleep_ms, PASS_INTERVAL_MS);
 
-    /* After a restart request, the new code may have stored other declarations already. */
-    if (scheduler->input.outage.failures > 0 || scheduler->now_ms < state->pass_at_ms ||
-        atomic_load(&scheduler->control_block->stop_reason) == JOBQ__STOP_RESTART ||
-        (state->has_stored && scheduler->input.control.stop != JOBQ__SHUTDOWN_NONE))
+    if (!is_pass_due(scheduler))
         return;
+
     for (bool is_reachable = true; is_reachable && state->next < count; state->next++) {
         /* Many schedules on a slow store must not delay the renewal of the worker's lease. */
         if (jobq__clock_mono_ms() >= scheduler->input.deadlines.renew_at_ms)
@@ -65,6 +75,5 @@ void jobq__declarations_store(jobq__scheduler *scheduler)
         is_reachable = store_schedule(scheduler, state->next);
     }
     *state = (jobq__declarations){
-        .has_stored = true,
-        .pass_at_ms = scheduler->now_ms + (renewal_ms < interval_ms ? renewal_ms : interval_ms)};
+        .has_stored = true, .pass_at_ms = scheduler->now_ms + jobq__min(renewal_ms, interval_ms)};
 }

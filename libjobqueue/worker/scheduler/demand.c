@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Computes how many jobs each child, and the whole worker, can accept.
+ * Computes how many jobs each child process, and the whole worker, can accept. The dispatcher (the
+ * process that fetches jobs) calls jobq__demand_refresh in each iteration of its loop. The demand
+ * is the children's free capacity plus the jobs that may be prefetched (prefetch.h). policy.c sizes
+ * the next fetch from it, and assign.c asks jobq__demand_accepts which child can take a job.
  *
  * A "slot" in these comments is a child's capacity to run one job; child->slot is its shared
  * memory. An exclusive job runs alone in its child, and async jobs run concurrently. A write-ahead
@@ -50,7 +53,7 @@ bool jobq__demand_is_draining(const jobq__scheduler *scheduler, const jobq__chil
 
 static bool is_available(const jobq__scheduler *scheduler, const jobq__child_state *child)
 {
-    return child->open && child->rest_until_ms <= scheduler->now_ms &&
+    return child->accepts_jobs && child->rest_until_ms <= scheduler->now_ms &&
            !jobq__demand_is_draining(scheduler, child);
 }
 
@@ -108,7 +111,7 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
 /* Updates running_ms, and the list of running jobs for the heartbeat, from shared memory. */
 static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *child)
 {
-    const uint32_t used = atomic_load_explicit(&child->slot->used, memory_order_acquire);
+    const uint32_t used = atomic_load_explicit(&child->slot->runs_used, memory_order_acquire);
     size_t running = 0;
 
     for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
@@ -120,14 +123,16 @@ static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *chi
         if (!inflight || inflight->delivery->number != number)
             continue;
         ran_ms = scheduler->now_ms - atomic_load(&run->started_ms);
-        child->running_ms = running++ && child->running_ms < ran_ms ? child->running_ms : ran_ms;
+        if (running == 0 || ran_ms < child->running_ms)
+            child->running_ms = ran_ms;
+        running++;
         track_running_job(scheduler, inflight, ran_ms);
     }
     if (running < jobq__demand_concurrency(child))
         child->running_ms = 0;
 }
 
-bool jobq__child_is_open(const jobq__child_state *child)
+bool jobq__child_is_live(const jobq__child_state *child)
 {
     const jobq__slot *slot = child->slot;
 
@@ -156,17 +161,26 @@ static bool is_stuck(const jobq__scheduler *scheduler, jobq__child_state *child)
 
 static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
 {
-    const bool open = jobq__child_is_open(child);
+    const bool is_live = jobq__child_is_live(child);
 
     child->full = child->needs_wakeup = false;
     child->planned = 0;
     child->running_ms = 0;
-    child->stuck = open && is_stuck(scheduler, child);
-    child->vetoed = open && atomic_load(&child->slot->vetoed);
-    child->open = open && !child->stuck && !child->vetoed;
+    child->stuck = is_live && is_stuck(scheduler, child);
+    child->vetoed = is_live && atomic_load(&child->slot->vetoed);
+    child->accepts_jobs = is_live && !child->stuck && !child->vetoed;
     child->standby = false;
     if (child->assigned.count > 0)
         scan_running_jobs(scheduler, child);
+}
+
+enum { BUSY, RECYCLE_DUE, OTHER };
+
+static int standby_group(const jobq__child_state *child)
+{
+    if (child->assigned.count > 0)
+        return BUSY;
+    return atomic_load(&child->slot->recycle_due) ? RECYCLE_DUE : OTHER;
 }
 
 /* A replacement child starts before the child that it replaces has exited, so more than `processes`
@@ -175,28 +189,26 @@ static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
  * the others. */
 static void set_standbys(jobq__scheduler *scheduler)
 {
-    enum { BUSY, RECYCLE_DUE, OTHER };
-    size_t remaining = atomic_load(&scheduler->control_block->processes), open = 0;
+    size_t remaining = atomic_load(&scheduler->control_block->processes), accepting = 0;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
-        open += scheduler->children[i].open;
-    if (open <= remaining)
+        accepting += scheduler->children[i].accepts_jobs;
+    if (accepting <= remaining)
         return;
     for (int group = BUSY; group <= OTHER; group++)
         for (size_t i = 0; i < scheduler->child_count; i++) {
             jobq__child_state *child = &scheduler->children[i];
-            const int child_group = child->assigned.count > 0                ? BUSY
-                                    : atomic_load(&child->slot->recycle_due) ? RECYCLE_DUE
-                                                                             : OTHER;
 
-            if (!child->open || child_group != group)
+            if (!child->accepts_jobs || standby_group(child) != group)
                 continue;
             child->standby = remaining == 0;
-            child->open = !child->standby;
-            remaining -= remaining > 0;
+            child->accepts_jobs = !child->standby;
+            if (remaining > 0)
+                remaining--;
         }
 }
 
+/* Records the earliest end of a child's pause between jobs (the option `rest`). */
 static void record_rest(jobq__scheduler *scheduler, const jobq__child_state *child)
 {
     jobq__policy_input *input = &scheduler->input;
@@ -220,14 +232,14 @@ static size_t slots_to_fill(const jobq__child_state *child)
 
 /* Every write-ahead needs a store call, so prefetching uses those calls instead of adding its own.
  * If each of them refilled the prefetched jobs, jobs would be fetched a few at a time. To fetch in
- * larger batches, wait until the dispatcher's stock has fallen to half of prefetch_left. */
+ * larger batches, wait until the prefetched jobs have fallen to half of prefetch_left. */
 static bool postpones_prefetch(const jobq__scheduler *scheduler, int64_t prefetch_left)
 {
-    const jobq__inflight_list *stock = &scheduler->jobs->prefetched;
+    const jobq__inflight_list *prefetched = &scheduler->jobs->prefetched;
 
     if (scheduler->write_ahead->pending == 0)
-        return stock->first && stock->first->delivery->write_ahead;
-    return (int64_t)stock->count > scheduler->input.fetch.demand + prefetch_left / 2;
+        return prefetched->first && prefetched->first->delivery->write_ahead;
+    return (int64_t)prefetched->count > scheduler->input.fetch.demand + prefetch_left / 2;
 }
 
 /* Sets `demand`, the number of jobs that the dispatcher should hold, and `idle_children`. */
@@ -255,6 +267,7 @@ static void compute_demand(jobq__scheduler *scheduler)
         input->fetch.demand += prefetch_left;
 }
 
+/* Whether the application's `looping` listeners have refused new jobs in every child. */
 static bool is_vetoed(const jobq__scheduler *scheduler)
 {
     size_t vetoed = 0, others = 0;
@@ -263,7 +276,7 @@ static bool is_vetoed(const jobq__scheduler *scheduler)
         /* A failure does not make the queues count as empty. */
         vetoed += scheduler->children[i].vetoed &&
                   atomic_load(&scheduler->children[i].slot->vetoed) == JOBQ__VETO_REQUESTED;
-        others += scheduler->children[i].open || scheduler->children[i].stuck;
+        others += scheduler->children[i].accepts_jobs || scheduler->children[i].stuck;
     }
     return vetoed > 0 && others == 0;
 }

@@ -33,7 +33,7 @@ size_t jobq__demand_queued(const jobq__child_state *child);
 bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_state *child);
 bool jobq__demand_is_draining(const jobq__scheduler *scheduler, const jobq__child_state *child);
 void jobq__demand_refresh(jobq__scheduler *scheduler);    /* updates child states and demand */
-bool jobq__child_is_open(const jobq__child_state *child); /* live and not about to exit */
+bool jobq__child_is_live(const jobq__child_state *child); /* live and not about to exit */
 bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_state *child,
                           const jobq__inflight *inflight);
 

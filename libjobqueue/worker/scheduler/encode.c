@@ -2,6 +2,9 @@
  *
  * Encodes jobs for the shared-memory ring buffer of a child process (ipc/shm.h). A large body goes
  * into the child's separate overflow buffer.
+ *
+ * A message is a jobq__job_message followed by the job's id, queue, name, header and body. A job
+ * that runs a `failed` callback also carries the dead job. common/decode.c reads the message.
  */
 #include "worker/scheduler/encode.h"
 
@@ -59,7 +62,7 @@ static size_t payload_size(const jobq__inflight *inflight)
 
 bool jobq__message_is_large(const jobq__inflight *inflight)
 {
-    return payload_size(inflight) > JOBQ__JOB_RING / 4;
+    return payload_size(inflight) > JOBQ__RING_BODY_MAX;
 }
 
 static size_t size_of(const jobq__inflight *inflight)
@@ -85,6 +88,7 @@ bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
     message = jobq__ring_reserve(&child->slot->jobs, jobq__slot_base(child->slot), n);
     if (!message)
         return false;
+
     jobq__message_fill(message, inflight);
     message->body_in_overflow = large;
     message->dead_job_n = inflight->dead_job.n;
@@ -96,6 +100,7 @@ bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
     put(p, inflight->dead_job.p, inflight->dead_job.n);
     if (large)
         atomic_store(&child->slot->overflow_used, (int64_t)payload_size(inflight));
+
     atomic_store_explicit(&child->slot->states[inflight->delivery->number % JOBQ__SLOT_CAPACITY],
                           jobq__packed_state(inflight->delivery->number, JOBQ__ASSIGNED),
                           memory_order_release);

@@ -9,7 +9,9 @@
 #include "worker/scheduler/children.h"
 #include "worker/scheduler/state.h"
 
+/* Fills the fixed part of a message. */
 void jobq__message_fill(jobq__job_message *message, const jobq__inflight *inflight);
+/* Writes the job's id, queue, name and header at `p`, and returns the position after them. */
 char *jobq__message_put_strings(char *p, const jobq__job_message *message,
                                 const jobq__inflight *inflight);
 bool jobq__message_is_large(const jobq__inflight *inflight); /* needs the overflow buffer */

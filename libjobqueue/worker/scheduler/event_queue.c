@@ -2,6 +2,9 @@
  *
  * Queues events and delivers them to listeners in the child processes, through the ring buffers
  * that also carry jobs.
+ *
+ * Events such as job.crashed arise in the dispatcher process, which runs no application code. Each
+ * one therefore waits here until one child can run its listeners.
  */
 #include "worker/scheduler/event_queue.h"
 
@@ -31,10 +34,16 @@ static jobq__buf *append_event(jobq__scheduler *scheduler, const char *event)
     jobq__event_queue *events = scheduler->events;
     jobq__pending_event *pending;
 
-    if (!has_listener(scheduler->worker, event) || events->count >= EVENTS_MAX ||
-        !(pending = jobq__zalloc(sizeof(*pending))))
+    if (!has_listener(scheduler->worker, event) || events->count >= EVENTS_MAX)
         return NULL;
-    *(events->last ? &events->last->next : &events->first) = pending;
+    pending = jobq__zalloc(sizeof(*pending));
+    if (!pending)
+        return NULL;
+
+    if (events->last)
+        events->last->next = pending;
+    else
+        events->first = pending;
     events->last = pending;
     events->count++;
     return &pending->bytes;
@@ -49,6 +58,7 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
 
     if (!bytes)
         return;
+
     jobq__event_write(&data, inflight->delivery, inflight->outcome, &inflight->disposition,
                       duration_ms, job_error);
     jobq__message_fill(&message, inflight);
@@ -56,8 +66,9 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
     message.delivery = 0;
     message.event_n = (uint32_t)strlen(event);
     message.data_n = (uint32_t)data.n;
-    if (message.body_n > JOBQ__JOB_RING / 4)
+    if (message.body_n > JOBQ__RING_BODY_MAX)
         message.body_n = 0;
+
     jobq__buf_add(bytes, &message, sizeof(message));
     if (jobq__buf_reserve(bytes,
                           message.id_n + message.queue_n + message.name_n + message.header_n))
@@ -94,7 +105,7 @@ static bool is_still_reading(const jobq__scheduler *scheduler)
 {
     const jobq__child_state *child = scheduler->events->listener;
 
-    return child && (child->open || child->stuck || child->vetoed || child->standby) &&
+    return child && (child->accepts_jobs || child->stuck || child->vetoed || child->standby) &&
            (int64_t)(scheduler->events->listener_head - atomic_load(&child->slot->jobs.tail)) > 0;
 }
 
@@ -109,7 +120,7 @@ static jobq__child_state *choose_listener(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->child_count; i++) {
         jobq__child_state *child = &scheduler->children[i];
 
-        if ((child->open || child->vetoed) && child->running_ms < LONG_JOB_MS &&
+        if ((child->accepts_jobs || child->vetoed) && child->running_ms < LONG_JOB_MS &&
             (!best || child->assigned.count < best->assigned.count))
             best = child;
     }

@@ -1,9 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * The exchange: one store call that settles ended jobs (acknowledges, retries or buries them) and
- * fetches new ones. It also carries "interim" settlements such as progress (progress.h), and starts
- * that must be recorded in advance (write_ahead.h). Hook queues hold the jobs that run the `failed`
- * callbacks of dead jobs.
+ * Makes the worker's main store call, the exchange. To save round trips, this one call both records
+ * the outcomes of ended jobs ("settles" them) and fetches new jobs. scheduler.c calls
+ * jobq__exchange_run, and settle_and_fetch takes these steps:
+ *
+ * 1. Build a settlement for each ended job. Add the "interim" settlements, which update a job
+ *    without ending it (progress.h), and the starts that must be recorded in advance
+ *    (write_ahead.h).
+ * 2. Choose the queues and the number of jobs to fetch. A fetch reads either the ordinary queues or
+ *    the hook queues, whose jobs run the `failed` callbacks of dead jobs.
+ * 3. Call the store.
+ * 4. Report and free the settled jobs, and pass the fetched ones to accept.c.
  */
 #include "worker/scheduler/exchange.h"
 
@@ -119,14 +126,15 @@ static int select_queues(jobq__scheduler *scheduler, int64_t want)
             jobq__active_find(scheduler, jobq__slice(job->delivery->queue, job->delivery->queue_n));
 
         if (i != SIZE_MAX)
-            scheduler->active->kept[i] = true;
+            scheduler->active->selected[i] = true;
     }
     jobq__coordination_keep_active(scheduler);
-    return jobq__active_select(scheduler, want > 0 && !scheduler->input.hooks.fetched);
+    return jobq__active_select(scheduler,
+                               /* is_fetch */ want > 0 && !scheduler->input.hooks.is_fetching);
 }
 
 /* Fetches up to `want` jobs, of which `want_rescued` may have been requeued after their worker
- * died. input.hooks.fetched selects the hook queues instead of the ordinary ones. */
+ * died. input.hooks.is_fetching selects the hook queues instead of the ordinary ones. */
 static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want,
                     int64_t want_rescued)
 {
@@ -138,22 +146,26 @@ static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t
                                 .skip_locked = true};
     /* Fetched hooks run first, so a start that is recorded now would have to be withdrawn. */
     if (build_settlements(scheduler, &exchange->settle_count) &&
-        !(want > 0 && scheduler->input.hooks.fetched))
+        !(want > 0 && scheduler->input.hooks.is_fetching))
         jobq__write_ahead_attach(scheduler, exchange);
     exchange->settle_count = jobq__progress_add_settlements(scheduler, exchange->settle_count);
-    if (want <= 0 || (!scheduler->input.hooks.fetched && scheduler->control->served_count == 0))
+    if (want <= 0 || (!scheduler->input.hooks.is_fetching && scheduler->control->served_count == 0))
         return;
-    exchange->queues =
-        scheduler->input.hooks.fetched ? scheduler->active->hook_queues : scheduler->active->queues;
-    exchange->queue_count = scheduler->input.hooks.fetched ? scheduler->active->hook_count
-                                                           : scheduler->active->queue_count;
+
+    if (scheduler->input.hooks.is_fetching) {
+        exchange->queues = scheduler->active->hook_queues;
+        exchange->queue_count = scheduler->active->hook_count;
+    } else {
+        exchange->queues = scheduler->active->queues;
+        exchange->queue_count = scheduler->active->queue_count;
+    }
     exchange->want = (size_t)want < max ? (size_t)want : max;
     exchange->want_rescued = want_rescued > 0 ? (size_t)want_rescued : 0;
     exchange->want_bytes = JOBQ__PREFETCH_BYTES;
     exchange->want_skipped_locked =
         scheduler->input.limits.stop_when_empty ||
         scheduler->input.limits.stop_when_empty_for_ms > 0 ||
-        (scheduler->input.hooks.fetched && scheduler->input.hooks.pending);
+        (scheduler->input.hooks.is_fetching && scheduler->input.hooks.pending);
 }
 
 static int run_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange)
@@ -163,10 +175,15 @@ static int run_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange)
 
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_exchange(scheduler->store, exchange);
-    if (rc == 0)
-        jobq__prefetch_record_round_trip(&scheduler->prefetch, jobq__clock_mono_ms() - start_ms);
-    if (rc == 0 && ((rc = jobq__deferred_refetch(scheduler->store, exchange)) < 0 ||
-                    (rc = jobq__match_rules(scheduler->store, exchange)) < 0))
+    if (rc != 0)
+        return rc;
+    jobq__prefetch_record_round_trip(&scheduler->prefetch, jobq__clock_mono_ms() - start_ms);
+
+    /* The jobs are reserved now, so a failure below leaves reservations that nothing tracks. */
+    rc = jobq__deferred_refetch(scheduler->store, exchange);
+    if (rc >= 0)
+        rc = jobq__match_rules(scheduler->store, exchange);
+    if (rc < 0)
         scheduler->reconcile->needed = true;
     return rc;
 }
@@ -195,7 +212,7 @@ static bool reveals_overdue_jobs(const jobq__scheduler *scheduler, const jobq_ex
     const bool expected = scheduler->input.deadlines.maintain_at_ms > 0 &&
                           scheduler->input.deadlines.maintain_at_ms <= scheduler->now_ms;
 
-    return !scheduler->input.hooks.fetched && !expected &&
+    return !scheduler->input.hooks.is_fetching && !expected &&
            scheduler->now_ms >= scheduler->maintenance->not_before_ms &&
            jobq__exchange_is_overdue(exchange);
 }
@@ -206,6 +223,22 @@ static void promote_before_starting(jobq__scheduler *scheduler)
 {
     if (jobq__maintenance_run(scheduler) > 0)
         jobq__jobs_requeue_prefetched(scheduler);
+}
+
+/* `more_queues` means that the fetch left out queues that should now be fetched from. */
+static void record_ordinary_fetch(jobq__scheduler *scheduler, const jobq_exchange *exchange,
+                                  size_t fetched, bool more_queues)
+{
+    /* Poll the hook queues after the first empty fetch, and after a wakeup without jobs. */
+    scheduler->input.hooks.poll |=
+        fetched == 0 && (scheduler->input.fetch.may_have_jobs || !scheduler->hooks->polled_ms);
+    jobq__scheduler_record_fetch(scheduler, fetched == 0 || exchange->exhausted,
+                                 exchange->skipped_locked);
+    jobq__active_record_fetch(scheduler, fetched);
+    if (more_queues)
+        jobq__scheduler_request_fetch(scheduler);
+    jobq__peers_record_fetch(scheduler, fetched, jobq__jobs_count(scheduler) == 0);
+    jobq__reconcile_request_if_idle(scheduler);
 }
 
 static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued)
@@ -219,14 +252,17 @@ static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t wa
 
     if (!fetch)
         return jobq__outage_record_failure(scheduler, jobq__error_nomem());
+
     jobq__progress_store_before_retries(scheduler);
     prepare(scheduler, &exchange, want, want_rescued);
     jobq__weights_prepare(scheduler, &exchange);
     jobq__coordination_prepare(scheduler, &exchange);
     exchange.out = &fetch->batch;
+
     rc = run_exchange(scheduler, &exchange);
     if (rc < 0)
         return fail_exchange(scheduler, &exchange, fetch, rc);
+
     jobq__outage_record_success(scheduler, exchange.now_ms);
     jobq__control_record_version(scheduler, exchange.control_version);
     requeued = complete_settlements(scheduler, exchange.settle_count);
@@ -235,28 +271,21 @@ static int settle_and_fetch(jobq__scheduler *scheduler, int64_t want, int64_t wa
     more_queues = jobq__coordination_record_exchange(scheduler, &exchange);
     fetched = accept_all(scheduler, fetch);
     jobq__write_ahead_complete(scheduler, &exchange);
+
     /* Jobs may have been pushed while the settled ones ran. Only a fetch can rule that out. */
     if (exchange.settle_count > 0)
         scheduler->input.fetch.store_empty = false;
-    if (exchange.want > 0 && scheduler->input.hooks.fetched) {
+    if (exchange.want > 0 && scheduler->input.hooks.is_fetching) {
         jobq__hooks_record_poll(scheduler, &exchange, fetched);
         jobq__hooks_load_dead_jobs(scheduler);
     } else if (exchange.want > 0) {
-        /* Poll the hook queues after the first empty fetch, and after a wakeup without jobs. */
-        scheduler->input.hooks.poll |=
-            fetched == 0 && (scheduler->input.fetch.may_have_jobs || !scheduler->hooks->polled_ms);
-        jobq__scheduler_record_fetch(scheduler, fetched == 0 || exchange.exhausted,
-                                     exchange.skipped_locked);
-        jobq__active_record_fetch(scheduler, fetched);
-        if (more_queues)
-            jobq__scheduler_request_fetch(scheduler);
-        jobq__peers_record_fetch(scheduler, fetched, jobq__jobs_count(scheduler) == 0);
-        jobq__reconcile_request_if_idle(scheduler);
+        record_ordinary_fetch(scheduler, &exchange, fetched, more_queues);
     }
     if (requeued) { /* requeued jobs are ready again */
         scheduler->input.fetch.store_empty = false;
         scheduler->active->reuse_until_ms = 0;
     }
+
     if (fetched > 0 && reveals_overdue_jobs(scheduler, &exchange))
         promote_before_starting(scheduler);
     else

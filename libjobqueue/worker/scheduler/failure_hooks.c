@@ -209,7 +209,7 @@ void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *ex
 static bool will_need_hook(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->delivery->is_hook_job || inflight->outcome == JOBQ_OUTCOME_DONE ||
-        jobq__inflight_is_snoozed(inflight))
+        jobq__inflight_lacks_handler(inflight))
         return false;
     jobq__jobs_decide(scheduler, inflight);
     return jobq__hooks_is_needed(scheduler, inflight);
@@ -331,7 +331,7 @@ static void log_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight
 
 static void record_retry(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    if (jobq__inflight_is_snoozed(inflight)) /* this worker cannot run it */
+    if (jobq__inflight_lacks_handler(inflight)) /* this worker cannot run it */
         return;
     expect_retry(scheduler, inflight->disposition.delay_ms);
     if (inflight->status == 0 && inflight->outcome != JOBQ_OUTCOME_RELEASED)

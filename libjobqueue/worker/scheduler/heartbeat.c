@@ -54,7 +54,7 @@ static jobq_slice slice_of(const jobq__buf *buf)
 /* An inline worker sends a heartbeat for every job, so a recent measurement is reused. */
 static int64_t measure_memory(const jobq__scheduler *scheduler)
 {
-    jobq__heartbeat *heartbeat = scheduler->heartbeat;
+    jobq__heartbeat_state *heartbeat = scheduler->heartbeat;
     int64_t kb;
 
     if (heartbeat->memory_bytes > 0 &&
@@ -130,7 +130,7 @@ static void update_status(jobq__scheduler *scheduler, const jobq__inflight *curr
         const jobq__child_state *child = &scheduler->children[i];
 
         add_jobs_of_child(scheduler, &status, child, steps);
-        if (jobq__child_is_open(child) && status.child_count < status.child_capacity)
+        if (jobq__child_is_live(child) && status.child_count < status.child_capacity)
             child_pids[status.child_count++] = atomic_load(&child->slot->pid);
     }
     scheduler->heartbeat->status.n = 0;
@@ -194,10 +194,12 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
     renewal.label = jobq__slice_text(scheduler->settings->name);
     renewal.status = slice_of(&scheduler->heartbeat->status);
     renewal.processes = atomic_load(&scheduler->control_block->processes);
+
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_renew(scheduler->store, &renewal);
     if (rc < 0 && rc != JOBQ_ELEASE)
         return fail_renewal(scheduler, rc);
+
     succeed_renewal(scheduler, renewal.now_ms);
     if (rc == 0)
         jobq__control_record_version(scheduler, renewal.control_version);
@@ -206,8 +208,8 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
     scheduler->heartbeat->sent_ms = scheduler->now_ms;
     if (!current)
         scheduler->input.deadlines.renew_at_ms =
-            scheduler->now_ms +
-            (scheduler->input.lease_ms / 3 > 0 ? scheduler->input.lease_ms / 3 : 1);
+            scheduler->now_ms + jobq__max(scheduler->input.lease_ms / 3, 1);
+
     if (rc == JOBQ_ELEASE && !first)
         lose_all(scheduler);
     else if (rc == 0)

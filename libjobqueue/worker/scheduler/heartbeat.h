@@ -10,13 +10,13 @@
 #include "worker/scheduler/inflight.h"
 #include "worker/scheduler/state.h"
 
-typedef struct jobq__heartbeat {
+typedef struct jobq__heartbeat_state {
     char host[256];
     jobq__buf handlers, schedules, queues; /* one per line, for the worker's record */
     jobq__buf status;                      /* see core/worker_status.h */
     int64_t memory_bytes, memory_measured_ms;
     int64_t sent_ms;
-} jobq__heartbeat;
+} jobq__heartbeat_state;
 
 void jobq__heartbeat_init(jobq__scheduler *scheduler);
 void jobq__heartbeat_free(jobq__scheduler *scheduler);

@@ -13,8 +13,14 @@ void jobq__inflight_list_insert_before(jobq__inflight_list *list, jobq__inflight
 {
     inflight->next = next;
     inflight->prev = next ? next->prev : list->last;
-    *(inflight->prev ? &inflight->prev->next : &list->first) = inflight;
-    *(next ? &next->prev : &list->last) = inflight;
+    if (inflight->prev)
+        inflight->prev->next = inflight;
+    else
+        list->first = inflight;
+    if (next)
+        next->prev = inflight;
+    else
+        list->last = inflight;
     list->count++;
 }
 
@@ -30,8 +36,14 @@ void jobq__inflight_list_prepend(jobq__inflight_list *list, jobq__inflight *infl
 
 void jobq__inflight_list_remove(jobq__inflight_list *list, jobq__inflight *inflight)
 {
-    *(inflight->prev ? &inflight->prev->next : &list->first) = inflight->next;
-    *(inflight->next ? &inflight->next->prev : &list->last) = inflight->prev;
+    if (inflight->prev)
+        inflight->prev->next = inflight->next;
+    else
+        list->first = inflight->next;
+    if (inflight->next)
+        inflight->next->prev = inflight->prev;
+    else
+        list->last = inflight->prev;
     inflight->next = inflight->prev = NULL;
     list->count--;
 }
@@ -83,8 +95,7 @@ jobq__job_error jobq__inflight_error(const jobq__inflight *inflight, jobq__arena
     return job_error;
 }
 
-/* A job is "snoozed" (postponed) when this worker has no handler for its name or version. */
-bool jobq__inflight_is_snoozed(const jobq__inflight *inflight)
+bool jobq__inflight_lacks_handler(const jobq__inflight *inflight)
 {
     return inflight->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ||
            inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;

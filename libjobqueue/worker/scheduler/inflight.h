@@ -51,17 +51,17 @@ typedef struct jobq__inflight {
     bool progress_dirty, progress_unsaved; /* not stored yet; still not stored when the job ended */
     jobq__disposition disposition;         /* what the retry policy decided */
     int status;                            /* result code of the settlement */
-    uint8_t phase;
-    bool decided;             /* `disposition` is final */
-    bool postponed;           /* its settlement met a lock and will be sent again */
-    bool maybe_settled;       /* sent in a store call that may have been executed */
-    bool had_concurrent_jobs; /* other jobs were running in the crashed child */
-    bool awaits_exit;         /* finished, but settled only after its child exits */
-    uint8_t cancel;           /* JOBQ_CANCEL_* */
-    bool omit_details;        /* the store rejected the error or result; settle without them */
-    bool lost;                /* its lease is lost */
-    bool is_long_running;     /* it has run long enough to cause a heartbeat that describes it */
-    bool marked_running;      /* reported to the store as running (see write_ahead.h) */
+    uint8_t phase;                         /* JOBQ__INFLIGHT_* */
+    bool decided;                          /* `disposition` is final */
+    bool postponed;                        /* its settlement met a lock and will be sent again */
+    bool maybe_settled;                    /* sent in a store call that may have been executed */
+    bool had_concurrent_jobs;              /* other jobs were running in the crashed child */
+    bool awaits_exit;                      /* finished, but settled only after its child exits */
+    uint8_t cancel;                        /* JOBQ_CANCEL_* */
+    bool omit_details;    /* the store rejected the error or result; settle without them */
+    bool lost;            /* its lease is lost */
+    bool is_long_running; /* it has run long enough to cause a heartbeat that describes it */
+    bool marked_running;  /* reported to the store as running (see write_ahead.h) */
     bool start_logged;
     bool ran;                /* its handler ran: counts towards the worker's job limit */
     bool counted_in_child;   /* included in the child's `unsettled` */
@@ -92,7 +92,7 @@ void jobq__inflight_set_log(jobq__inflight *inflight, jobq__job_log log);
 /* Decodes the job's error into the arena. The result is empty if there is no error. */
 jobq__job_error jobq__inflight_error(const jobq__inflight *inflight, jobq__arena *arena);
 /* Whether the job ended because this worker has no handler for it. */
-bool jobq__inflight_is_snoozed(const jobq__inflight *inflight);
+bool jobq__inflight_lacks_handler(const jobq__inflight *inflight);
 /* Returns the encoded revision (core/job/revision.h) of an ended job, which may be empty. */
 jobq_slice jobq__inflight_revision(const jobq__inflight *inflight);
 

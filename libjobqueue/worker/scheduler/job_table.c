@@ -18,7 +18,8 @@ int jobq__jobs_init(jobq__scheduler *scheduler, jobq__delivery *deliveries, size
 {
     jobq__job_table *jobs = scheduler->jobs;
 
-    if (!(jobs->entries = jobq__zalloc(n * sizeof(*jobs->entries))))
+    jobs->entries = jobq__zalloc(n * sizeof(*jobs->entries));
+    if (!jobs->entries)
         return jobq__error_nomem();
     jobs->capacity = n;
     for (size_t i = 0; i < n; i++) {
@@ -218,7 +219,8 @@ static bool copy_unless_owned(jobq_slice *bytes, char **own)
     if (bytes->n == 0 || bytes->p == *own)
         return true;
     jobq__free(*own);
-    if ((*own = jobq__memdup(bytes->p, bytes->n)) != NULL)
+    *own = jobq__memdup(bytes->p, bytes->n);
+    if (*own != NULL)
         bytes->p = *own;
     return *own != NULL;
 }
@@ -235,6 +237,7 @@ void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
         !copy_unless_owned(&inflight->job_error, &inflight->own_job_error) ||
         !copy_unless_owned(&inflight->result_data, &inflight->own_result))
         return;
+
     /* Another dispatcher would not have the revision, so it must repeat the attempt. */
     delivery->postponed.outcome =
         jobq__inflight_revision(inflight).n > 0 ? JOBQ_OUTCOME_STOPPED : inflight->outcome;
@@ -242,6 +245,7 @@ void jobq__jobs_postpone(jobq__scheduler *scheduler, jobq__inflight *inflight)
     delivery->postponed.ran_us = inflight->ran_us;
     delivery->postponed.has_done_statement = inflight->has_done_statement;
     atomic_store(&delivery->state, JOBQ__DELIVERY_POSTPONED);
+
     if (inflight->result_in_overflow)
         release_result_buffer(scheduler, inflight);
     child_of(scheduler, inflight)->unsettled--;
@@ -259,6 +263,7 @@ void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
         scheduler->jobs->ran--;
         atomic_fetch_add_explicit(&scheduler->control_block->jobs_run, 1, memory_order_relaxed);
     }
+
     if (inflight->fetch && --inflight->fetch->jobs == 0)
         jobq__jobs_release_batch(scheduler, inflight->fetch);
     if (inflight->result_in_overflow)
@@ -267,6 +272,7 @@ void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__inflight_set_log(inflight, (jobq__job_log){0});
     jobq__free(inflight->own_job_error);
     inflight->own_result = inflight->own_job_error = NULL;
+
     inflight->phase = JOBQ__INFLIGHT_FREE;
     atomic_store(&inflight->delivery->state, JOBQ__DELIVERY_NONE);
     jobq__inflight_list_prepend(&scheduler->jobs->unused, inflight);
@@ -297,7 +303,7 @@ void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
     if (inflight->decided)
         return;
-    if (jobq__inflight_is_snoozed(inflight))
+    if (jobq__inflight_lacks_handler(inflight))
         end.handler_exists_elsewhere = jobq__peers_have_handler(scheduler, delivery);
     jobq__retry_decide(
         &delivery->policy, &delivery->counters, &end, jobq__scheduler_store_now(scheduler),
@@ -318,7 +324,7 @@ bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq_
 {
     const jobq__slot *slot =
         scheduler->children ? scheduler->children[inflight->delivery->slot].slot : NULL;
-    const uint32_t used = slot ? atomic_load_explicit(&slot->used, memory_order_acquire) : 0;
+    const uint32_t used = slot ? atomic_load_explicit(&slot->runs_used, memory_order_acquire) : 0;
 
     for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++)
         if (atomic_load(&jobq__slot_run(slot, i)->done_statement_delivery) ==

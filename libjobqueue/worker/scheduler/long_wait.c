@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Detects and reports long waits (long_wait.h). A blocked job waits for the coordinator, which
- * admits it (makes it ready) when a worker asks for jobs and the limits allow it.
+ * Logs a warning and emits the event queue.long_wait when a queue's next job has waited for longer
+ * than the option `long_wait`, which is called the period here.
+ *
+ * The scheduler calls jobq__long_wait_tick in each iteration of its loop. Several times per period,
+ * that starts a pass over the worker's queues, and measures the age of the first job in each. All
+ * workers of a queue see the same wait, so the store keeps the time of the last report, and only
+ * the worker that updates this time reports.
+ *
+ * A job that is subject to a limit is "blocked" until a worker asks for jobs and the limit allows
+ * it. It is then "admitted" (made ready). Waiting for a limit does not count as a long wait.
  */
 #include "worker/scheduler/long_wait.h"
 
@@ -56,7 +64,8 @@ static int64_t first_job_wait_ms(jobq__scheduler *scheduler, jobq_slice queue, u
 
     jobq__batch_reset(list.out);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    if ((rc = jobq__store_list(scheduler->store, &list)) < 0 || !list.out->first)
+    rc = jobq__store_list(scheduler->store, &list);
+    if (rc < 0 || !list.out->first)
         return rc;
     if (state == JOBQ_BLOCKED || !jobq__coordination_must_block(scheduler, list.out->first))
         return age_of(scheduler, list.out->first);
@@ -72,12 +81,15 @@ static int64_t blocked_wait_ms(jobq__scheduler *scheduler, size_t i)
     int64_t *since_ms = &scheduler->long_wait->queues[i].runnable_since_ms, wait_ms;
 
     if (scheduler->input.fetch.idle_children > 0 ||
-        !jobq__coordination_has_runnable(scheduler, scheduler->queues[i]))
-        return *since_ms = 0;
+        !jobq__coordination_has_runnable(scheduler, scheduler->queues[i])) {
+        *since_ms = 0;
+        return 0;
+    }
+
     if (*since_ms == 0)
         *since_ms = scheduler->now_ms;
     wait_ms = first_job_wait_ms(scheduler, scheduler->queues[i], JOBQ_BLOCKED);
-    return wait_ms < scheduler->now_ms - *since_ms ? wait_ms : scheduler->now_ms - *since_ms;
+    return jobq__min(wait_ms, scheduler->now_ms - *since_ms);
 }
 
 /* Returns the queue's wait, or an error code. */
@@ -88,11 +100,15 @@ static int64_t measure_wait_ms(jobq__scheduler *scheduler, size_t i)
         scheduler->input.limits.empty_since_ms > 0 && scheduler->input.fetch.idle_children > 0;
     const int64_t ready_ms =
         is_idle ? 0 : first_job_wait_ms(scheduler, scheduler->queues[i], JOBQ_READY);
-    int64_t wait_ms = ready_ms < 0 ? ready_ms : blocked_wait_ms(scheduler, i);
+    int64_t wait_ms;
 
+    if (ready_ms < 0)
+        return ready_ms;
+    wait_ms = blocked_wait_ms(scheduler, i);
     if (wait_ms < 0)
         return wait_ms;
-    wait_ms = ready_ms > wait_ms ? ready_ms : wait_ms;
+
+    wait_ms = jobq__max(wait_ms, ready_ms);
     for (const jobq__inflight *job = scheduler->jobs->prefetched.first; job; job = job->next)
         if (job->record && jobq__slice_equal(job->record->queue, scheduler->queues[i]) &&
             age_of(scheduler, job->record) > wait_ms)
@@ -111,9 +127,10 @@ static bool is_report_due(jobq__txn *txn, jobq_slice key, int64_t period_ms)
     return reported_ms > txn->last_read_ms || reported_ms <= txn->last_read_ms - period_ms;
 }
 
-/* Returns 1 if this worker is the one to report the queue now, 0 if not, or an error code. It does
- * not wait for the index's claim, because the next check tries again. */
-static int claim_report(jobq__scheduler *scheduler, jobq_slice queue)
+/* Updates the stored time of the queue's last report if a new one is due, and then sets
+ * *claimed_out. Does nothing if another process has the lock, because the next check tries again.
+ * Returns 0 or an error code. */
+static int claim_report(jobq__scheduler *scheduler, jobq_slice queue, bool *claimed_out)
 {
     jobq_kv_read read = {.claim_ms = CLAIM_MS};
     jobq_slice key;
@@ -124,7 +141,8 @@ static int claim_report(jobq__scheduler *scheduler, jobq_slice queue)
     key = jobq__txn_key(&txn, JOBQ__KEY_LONG_WAIT, queue);
     jobq__txn_prefetch(&txn, key);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    if ((rc = jobq__txn_try_claim(&txn, &read)) > 0) {
+    rc = jobq__txn_try_claim(&txn, &read);
+    if (rc > 0) {
         const bool due =
             is_report_due(&txn, key, PERIODS_PER_REPORT * scheduler->settings->long_wait_ms);
 
@@ -134,10 +152,10 @@ static int claim_report(jobq__scheduler *scheduler, jobq_slice queue)
         }
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
         rc = jobq__txn_commit(&txn);
-        rc = rc < 0 ? rc : due && rc != JOBQ_COMMIT_CLAIM_LOST;
+        *claimed_out = due && rc >= 0 && rc != JOBQ_COMMIT_CLAIM_LOST;
     }
     jobq__txn_free(&txn);
-    return rc;
+    return rc < 0 ? rc : 0;
 }
 
 static void report(jobq__scheduler *scheduler, jobq_slice queue, int64_t wait_ms)
@@ -156,14 +174,20 @@ static int check_queue(jobq__scheduler *scheduler, size_t i)
 {
     jobq__watched_queue *watched = &scheduler->long_wait->queues[i];
     const int64_t period_ms = scheduler->settings->long_wait_ms;
+    bool claimed = false;
     int64_t wait_ms;
     int rc;
 
     if (scheduler->now_ms < watched->quiet_until_ms)
         return 0;
-    if ((wait_ms = measure_wait_ms(scheduler, i)) < period_ms)
-        return wait_ms < 0 ? (int)wait_ms : 0;
-    if ((rc = claim_report(scheduler, scheduler->queues[i])) > 0)
+    wait_ms = measure_wait_ms(scheduler, i);
+    if (wait_ms < 0)
+        return (int)wait_ms;
+    if (wait_ms < period_ms)
+        return 0;
+
+    rc = claim_report(scheduler, scheduler->queues[i], &claimed);
+    if (claimed)
         report(scheduler, scheduler->queues[i], wait_ms);
     return rc;
 }
@@ -183,7 +207,7 @@ static void request_spare_child(jobq__scheduler *scheduler)
     if (!scheduler->children || atomic_load(&scheduler->control_block->spare) == (uint32_t)needed)
         return;
     atomic_store(&scheduler->control_block->spare, needed);
-    jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+    jobq__wake_master(&scheduler->worker->shared);
 }
 
 /* The jobs that a pause has held up get one period to start. */
@@ -200,7 +224,7 @@ static void record_pauses(jobq__scheduler *scheduler)
                 .quiet_until_ms = scheduler->now_ms + scheduler->settings->long_wait_ms};
 }
 
-/* A queue that is not active has no job that could start. */
+/* Checks the next few queues. One that is not active (active.h) has no job that could start. */
 static int continue_pass(jobq__scheduler *scheduler)
 {
     jobq__long_wait *state = scheduler->long_wait;
@@ -209,7 +233,7 @@ static int continue_pass(jobq__scheduler *scheduler)
     for (int checked = 0; state->unchecked > 0 && checked < QUEUES_PER_ROUND && rc >= 0;) {
         const size_t i = scheduler->worker->queue_count - state->unchecked--;
 
-        if (scheduler->active->since_ms[i]) {
+        if (jobq__active_contains(scheduler, i)) {
             rc = check_queue(scheduler, i);
             checked++;
         } else {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reports queues whose next job has waited for longer than the option `long_wait` (rule N8). Each
- * worker checks its own queues. A key in the store's index holds the time of a queue's last report,
+ * Reports queues whose next job has waited for longer than the option `long_wait`. Each
+ * worker checks its own queues. A key in the store holds the time of a queue's last report,
  * so that only one worker makes the next.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_LONG_WAIT_H

@@ -27,9 +27,7 @@ static void schedule(jobq__scheduler *scheduler, int64_t next_due_ms)
 
     if (at < scheduler->maintenance->not_before_ms)
         at = scheduler->maintenance->not_before_ms;
-    scheduler->input.deadlines.maintain_at_ms = at > latest ? latest
-                                                : at < 1    ? 1
-                                                            : at; /* 0 = unset */
+    scheduler->input.deadlines.maintain_at_ms = jobq__min(jobq__max(at, JOBQ__DUE_NOW), latest);
 }
 
 /* An exchange (the call that acknowledges and fetches jobs) reports when maintenance is due. The
@@ -38,12 +36,12 @@ static void schedule(jobq__scheduler *scheduler, int64_t next_due_ms)
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     const int64_t before_ms = scheduler->input.deadlines.maintain_at_ms;
+    const bool is_incomplete = scheduler->input.hooks.is_fetching || exchange->want == 0 ||
+                               exchange->queue_count < scheduler->control->served_count ||
+                               scheduler->input.outage.rescue_deferred;
 
     schedule(scheduler, exchange->next_due_ms);
-    if ((scheduler->input.hooks.fetched || exchange->want == 0 ||
-         exchange->queue_count < scheduler->control->served_count ||
-         scheduler->input.outage.rescue_deferred) &&
-        before_ms && before_ms < scheduler->input.deadlines.maintain_at_ms)
+    if (is_incomplete && before_ms && before_ms < scheduler->input.deadlines.maintain_at_ms)
         scheduler->input.deadlines.maintain_at_ms = before_ms;
 }
 
@@ -86,11 +84,13 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
     params.crash_entry_head = jobq__slice(crash_entry.head, sizeof(crash_entry.head));
     params.crash_entry_tail = jobq__slice(crash_entry.tail, crash_entry.tail_n);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    rc = rc ? rc : jobq__store_maintain(scheduler->store, &params);
+    if (rc == 0)
+        rc = jobq__store_maintain(scheduler->store, &params);
     if (rc < 0) {
         jobq__outage_record_failure(scheduler, rc);
         return 0;
     }
+
     jobq__scheduler_set_clock(scheduler, params.now_ms);
     if (params.handled > 0) {
         scheduler->active->reuse_until_ms = 0;
@@ -98,6 +98,7 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
         /* The retry of a failure-hook job (a `failed` callback) may have been promoted. */
         scheduler->input.hooks.poll |= scheduler->hooks->retry_pending;
     }
+
     scheduler->maintenance->not_before_ms =
         params.handled > 0 ? 0 : scheduler->now_ms + MAINTAIN_AGAIN_MS;
     schedule(scheduler, params.more ? params.now_ms : params.next_due_ms);

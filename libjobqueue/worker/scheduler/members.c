@@ -1,21 +1,39 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps this worker from starting the members of a stopped flow
- * (orchestration/flows/start_check.h).
+ * Keeps this worker from starting jobs whose flow (a chain, batch or graph of jobs) has been
+ * cancelled or stopped by a failure. The jobs of a flow are called its members.
+ *
+ * Members may already be in their queues when the flow stops. The worker therefore reads the state
+ * of the flow after it has fetched a member (exchange.c), and again when a fetched member is
+ * cancelled (control.c). orchestration/flows/start_check.h does the reading, and decides what
+ * becomes of the job.
  */
 #include "worker/scheduler/members.h"
 
 #include "orchestration/flows/start_check.h"
 #include "worker/scheduler/job_table.h"
 
+/* Every member is `journaled`: the store logs its outcome, so that its flow can advance. Testing
+ * this flag saves decoding the headers of ordinary jobs. */
+static bool may_be_member(const jobq_record *record)
+{
+    return record->journaled;
+}
+
+static bool is_flow_stopped(const jobq_record *record)
+{
+    return record->flow_check == JOBQ__FLOW_CHECK_STOPPED;
+}
+
 void jobq__members_check(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 {
     const jobq_record *record = fetch->batch.first;
 
-    while (record && !record->journaled)
+    while (record && !may_be_member(record))
         record = record->next;
     if (!record)
         return;
+
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     if (jobq__members_check_flows(scheduler->store, &fetch->batch) < 0 &&
         jobq__scheduler_should_log(scheduler, "flow", record->queue))
@@ -26,19 +44,22 @@ void jobq__members_check(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
 
 void jobq__members_end_cancelled(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    const jobq_record *record = inflight->record;
+    const jobq_record *record = inflight->record; /* NULL after a restart of the dispatcher */
     const jobq__delivery *delivery = inflight->delivery;
     jobq__start_rejection rejection;
 
-    if (record && record->journaled && record->flow_check != JOBQ__FLOW_CHECK_STOPPED)
+    /* The job may have been cancelled because its flow has stopped since the fetch. */
+    if (record && may_be_member(record) && !is_flow_stopped(record))
         jobq__members_check(scheduler, inflight->fetch);
-    if (!record || record->flow_check != JOBQ__FLOW_CHECK_STOPPED ||
-        jobq__member_may_start(record->flow_check, &delivery->policy, &delivery->counters,
-                               &rejection)) {
+
+    if (record && is_flow_stopped(record) &&
+        !jobq__member_may_start(record->flow_check, &delivery->policy, &delivery->counters,
+                                &rejection)) {
+        /* The rejection says what to write to the store, so the retry policy is not asked. */
+        inflight->decided = true;
+        inflight->disposition = rejection.disposition;
+        jobq__jobs_end(scheduler, inflight, rejection.outcome);
+    } else {
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
-        return;
     }
-    inflight->decided = true;
-    inflight->disposition = rejection.disposition;
-    jobq__jobs_end(scheduler, inflight, rejection.outcome);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps this worker from starting the members of a stopped flow
- * (orchestration/flows/start_check.h).
+ * Keeps this worker from starting jobs whose flow (a chain, batch or graph of jobs) has been
+ * cancelled or stopped by a failure. The jobs of a flow are called its members.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_MEMBERS_H
 #define JOBQ_WORKER_SCHEDULER_MEMBERS_H
@@ -9,9 +9,11 @@
 #include "worker/scheduler/inflight.h"
 #include "worker/scheduler/state.h"
 
-/* Reads the state of the flows of the fetched members. Call it before accepting them. */
+/* Reads the flows of the fetched jobs from the store, and sets `flow_check` in each member. Call it
+ * before jobq__accept_job, which acts on that field. */
 void jobq__members_check(jobq__scheduler *scheduler, jobq__fetch_batch *fetch);
-/* Ends a job that was cancelled before it started. A member of a stopped flow is skipped. */
+/* Ends a job that was cancelled before it started. If its whole flow has stopped and the job was
+ * never attempted, it is recorded as skipped. */
 void jobq__members_end_cancelled(jobq__scheduler *scheduler, jobq__inflight *inflight);
 
 #endif

@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Logs and counts failed store calls, and computes the backoff.
+ * Tracks store outages. The scheduler's modules report the results of their store calls here. A
+ * failure is logged, counted and emitted as the event store.error, and delays further calls by a
+ * backoff. policy.c stops the worker after max_reserve_failures failures in a row.
+ *
+ * The last function logs outages of the application, in which its listeners keep failing so that no
+ * job can start (common/loop_events.c).
  */
 #include "worker/scheduler/outage.h"
+
+#include <jobqueue/sys/array.h>
 
 #include "util/clock.h"
 #include "util/rng.h"
@@ -21,9 +28,11 @@ static void detect_configuration_error(jobq__scheduler *scheduler)
     if (!is_fatal || scheduler->input.outage.failures == 1)
         outage->fatal_since_ms = scheduler->now_ms;
     if (is_fatal && !outage->ever_connected)
-        outage->exit_code = 2;
+        outage->exit_code = JOBQ__EXIT_BAD_CONFIGURATION;
     else if (scheduler->now_ms - outage->fatal_since_ms < scheduler->input.lease_ms)
         return;
+
+    /* Lowering the limit to the current count makes policy.c stop the worker. */
     scheduler->input.limits.max_reserve_failures = scheduler->input.outage.failures;
 }
 
@@ -37,7 +46,8 @@ static void emit_store_error(jobq__scheduler *scheduler)
 
     if (input->outage.failures == 1)
         scheduler->outage->since_ms = scheduler->now_ms;
-    jobq__event_queue_add(scheduler, "store.error", jobq__slice(NULL, 0), data, 3);
+    jobq__event_queue_add(scheduler, "store.error", jobq__slice(NULL, 0), data,
+                          JOBQ_ARRAY_LENGTH(data));
 }
 
 /* Logs each distinct error once a minute, and every outage that outlasts one retry. */
@@ -47,7 +57,7 @@ static void log_failure(jobq__scheduler *scheduler)
 
     if (jobq__scheduler_should_log(scheduler, "store", jobq__slice_text(message)) ||
         (scheduler->input.outage.failures > 1 && !scheduler->outage->logged) ||
-        scheduler->outage->exit_code == 2) {
+        scheduler->outage->exit_code == JOBQ__EXIT_BAD_CONFIGURATION) {
         jobq__logger_error(scheduler->logger, "store call failed: %s", message);
         scheduler->outage->logged = true;
     }
@@ -55,16 +65,16 @@ static void log_failure(jobq__scheduler *scheduler)
 
 static void report_recovery(jobq__scheduler *scheduler)
 {
+    const double downtime = (double)(scheduler->now_ms - scheduler->outage->since_ms) / 1000;
     const jobq_event_field data[] = {
         {.key = "failures", .number = (double)scheduler->input.outage.failures},
-        {.key = "downtime",
-         .number = (double)(scheduler->now_ms - scheduler->outage->since_ms) / 1000}};
+        {.key = "downtime", .number = downtime}};
 
     if (scheduler->input.outage.failures > 0)
-        jobq__event_queue_add(scheduler, "store.recovered", jobq__slice(NULL, 0), data, 2);
+        jobq__event_queue_add(scheduler, "store.recovered", jobq__slice(NULL, 0), data,
+                              JOBQ_ARRAY_LENGTH(data));
     if (scheduler->outage->logged)
-        jobq__logger_info(scheduler->logger, "The store is available again after %.1f s",
-                          data[1].number);
+        jobq__logger_info(scheduler->logger, "The store is available again after %.1f s", downtime);
     scheduler->outage->logged = false;
 }
 
@@ -77,7 +87,7 @@ static int64_t retry_delay_ms(const jobq__policy_input *input, int64_t call_ms)
 
     if (delay_ms > input->lease_ms / 3)
         delay_ms = input->lease_ms / 3;
-    return delay_ms - call_ms > MIN_RETRY_MS ? delay_ms - call_ms : MIN_RETRY_MS;
+    return jobq__max(delay_ms - call_ms, MIN_RETRY_MS);
 }
 
 int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)

@@ -8,13 +8,15 @@
 #include "util/error.h"
 #include "worker/scheduler/state.h"
 
+enum { JOBQ__EXIT_BAD_CONFIGURATION = 2 };
+
 typedef struct jobq__outage {
     int64_t since_ms, last_failure_ms;
     int64_t fatal_since_ms; /* every call after this time has failed with a fatal error */
     bool renewals_only;     /* only lease renewals failed, so a successful one ends the outage */
     bool ever_connected;
     bool logged;   /* the current outage has been logged */
-    int exit_code; /* if the worker gives up: 1, or 2 for a configuration error */
+    int exit_code; /* if the worker gives up: 1, or JOBQ__EXIT_BAD_CONFIGURATION */
     struct jobq_error last_error;
     int64_t app_since_ms; /* when the application's current outage was logged, or 0 */
 } jobq__outage;

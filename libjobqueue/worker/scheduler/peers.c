@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the records of the other live workers.
+ * Reads the records of the other live workers from the store, to answer two questions:
+ * - Does another worker have a handler for a job that this one cannot run?
+ * - Before this worker exits with stop_when_empty, might another one return jobs to the queues?
  */
 #include "worker/scheduler/peers.h"
 
@@ -39,7 +41,7 @@ bool jobq__peers_have_handler(jobq__scheduler *scheduler, const jobq__delivery *
 /* Whether another worker on one of our queues may hold jobs that it has not started. */
 static bool peer_may_return_jobs(jobq__scheduler *scheduler)
 {
-    scheduler->peers->read_at_ms = 0;
+    scheduler->peers->read_at_ms = 0; /* bypasses the cache */
     refresh_peers(scheduler);
     for (const jobq_worker_record *peer = scheduler->peers->records.first_worker; peer;
          peer = peer->next)

@@ -6,6 +6,9 @@
  * The main action is the exchange, one store call that settles (acknowledges) ended jobs and
  * fetches new ones. "Control" means pause, restart and cancel requests. "Hooks" are jobs that run
  * the `failed` callbacks of dead jobs. To rescue is to requeue the jobs of a dead worker.
+ *
+ * jobq__policy_decide_actions, near the end, is the entry point. policy.h describes each field of
+ * its input and output.
  */
 #include "worker/scheduler/policy.h"
 
@@ -99,8 +102,9 @@ static bool over_max_failures(const jobq__policy_input *input)
            input->outage.failures >= input->limits.max_reserve_failures;
 }
 
-/* The cause may be in what this worker has loaded, such as a deleted release or an old password.
- * While a job runs, stopping would not bring a new worker sooner, but would prevent a recovery. */
+/* Whether the application has been unable to start jobs for a whole lease period. A new worker may
+ * succeed, because the cause can be in what this one has loaded, such as a deleted release or an
+ * old password. The worker keeps trying while a job runs, since it could not exit yet anyway. */
 static bool gives_up_on_application(const jobq__policy_input *input)
 {
     return input->limits.cannot_start_since_ms > 0 &&
@@ -119,7 +123,7 @@ static bool delays_exit(const jobq__policy_input *input)
         input->limits.once || input->limits.stop_when_empty || input->limits.stop_when_empty_for_ms;
 
     return input->limits.rescue_delays_exit ||
-           (input->control.keeps_process && !is_finite && !over_max_failures(input));
+           (input->control.paused_by_id && !is_finite && !over_max_failures(input));
 }
 
 /* The conditions are tested in order of precedence. */
@@ -154,13 +158,17 @@ static void decide_limits(const jobq__policy_input *input, jobq__actions *out)
 
 /* ---- decisions ------------------------------------------------------------------------------- */
 
-/* Returns how many more jobs the worker may reserve before it reaches its job limit. The limit is 1
- * with the option `once`, and otherwise the value of the option `max_jobs`. */
+static int64_t job_limit(const jobq__policy_input *input)
+{
+    if (input->limits.once)
+        return 1;
+    return input->limits.max_jobs > 0 ? input->limits.max_jobs : INT64_MAX;
+}
+
+/* Returns how many more jobs the worker may reserve before it reaches its job limit. */
 static int64_t remaining_jobs(const jobq__policy_input *input)
 {
-    int64_t max = input->limits.once           ? 1
-                  : input->limits.max_jobs > 0 ? input->limits.max_jobs
-                                               : INT64_MAX;
+    int64_t max = job_limit(input);
     int64_t used =
         input->jobs.run + input->jobs.assigned + input->jobs.prefetched - input->hooks.unfinished;
 
@@ -215,11 +223,15 @@ static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
 
     if (is_backing_off(input))
         return;
-    out->hooks =
-        hooks > 0 && !(fetch && input->hooks.fetched); /* alternate with ordinary fetches */
+
+    /* If both kinds of fetches are wanted, they alternate. */
+    out->hooks = hooks > 0 && !(fetch && input->hooks.is_fetching);
     out->exchange = fetch || settle || probe || out->hooks || input->jobs.pending_starts > 0 ||
                     is_due(input, input->deadlines.progress_at_ms);
-    out->want = out->hooks ? hooks : out->exchange ? want : 0;
+    if (out->hooks)
+        out->want = hooks;
+    else if (out->exchange)
+        out->want = want;
 }
 
 /* Whether to block on the store until it reports a job. That requires an idle child. A job rescued
@@ -308,6 +320,7 @@ static void decide_end(const jobq__policy_input *input, jobq__actions *out)
         out->exit_code = 1;
 }
 
+/* Shortens *wait_ms so that the wait ends no later than at_ms, if that is set. */
 static void wake_by(int64_t *wait_ms, const jobq__policy_input *input, int64_t at_ms)
 {
     int64_t left = at_ms - input->now_ms;
@@ -402,6 +415,7 @@ void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions 
     out->flush_metrics = is_due(input, input->deadlines.metrics_at_ms) && !backing_off;
     out->requeue = (is_stopping(input) || input->control.paused) &&
                    (input->jobs.prefetched > 0 || input->jobs.assigned > 0);
+
     decide_limits(input, out);
     decide_exchange(input, out);
     decide_coordination(input, out);

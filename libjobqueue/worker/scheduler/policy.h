@@ -13,6 +13,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* A deadline that has always passed. 0 cannot be used for that, because it means "none". */
+enum { JOBQ__DUE_NOW = 1 };
+
 /* Times are monotonic milliseconds, and 0 means none. */
 typedef struct {
     int64_t now_ms, lease_ms;
@@ -22,11 +25,11 @@ typedef struct {
         bool once, stop_when_empty;
         int64_t max_jobs, max_time_ms, stop_when_empty_for_ms, max_reserve_failures;
         int64_t started_ms;
-        uint32_t recycle_reason;       /* the JOBQ__STOP_* for when no child has a job (rule G9) */
-        int64_t cannot_start_since_ms; /* start of the application's outage (rule M2) */
+        uint32_t recycle_reason;       /* if set, stop with this JOBQ__STOP_* once idle */
+        int64_t cannot_start_since_ms; /* since when the application has been failing */
         int64_t empty_since_ms;        /* start of the idle period */
         int64_t confirm_empty_at_ms;   /* when to recheck empty queues before exiting */
-        bool rescue_delays_exit; /* a deferred rescue may concern our queues, so limits wait */
+        bool rescue_delays_exit;       /* stay to requeue a dead worker's jobs (core/rescue.h) */
     } limits;
 
     /* This worker's jobs, counted by scheduler.c before each decision. */
@@ -34,10 +37,10 @@ typedef struct {
         int64_t prefetched;     /* reserved, but not sent to a child */
         int64_t pending_starts; /* waiting for a store write (write_ahead.h) */
         int64_t assigned;       /* includes unstarted jobs in children */
-        int64_t run;
-        int64_t unsettled; /* ended, but not confirmed by the store */
-        int64_t postponed; /* those of `unsettled` that met a lock (settlement.h) */
-        int64_t results;   /* `unsettled` without the unstarted jobs */
+        int64_t run;            /* jobs whose handler has run, for max_jobs */
+        int64_t unsettled;      /* ended, but not confirmed by the store */
+        int64_t postponed;      /* those of `unsettled` that met a lock (settlement.h) */
+        int64_t results;        /* `unsettled` without the unstarted jobs */
     } jobs;
 
     /* Whether to fetch: what the children can accept, and what is known about the queues. */
@@ -65,7 +68,7 @@ typedef struct {
         bool poll;           /* the hook queues may contain jobs */
         bool pending;        /* this worker inserted a hook that may not have run yet */
         bool expected;       /* an unsettled job will insert a hook */
-        bool fetched;        /* the last exchange fetched from the hook queues */
+        bool is_fetching;    /* the current or last fetch is from the hook queues */
         bool events_pending; /* listeners have yet to be sent an event */
         int64_t unfinished;  /* hooks included in jobs.assigned and jobs.prefetched */
         int64_t poll_at_ms;  /* when to poll for a retried hook */
@@ -77,7 +80,7 @@ typedef struct {
         bool stop_requested;   /* by a signal or by stop(), as opposed to a time or job limit */
         int64_t idle_since_ms; /* when the children became empty during shutdown */
         bool paused;           /* the worker itself */
-        bool keeps_process;    /* the pause of this worker would end with its process */
+        bool paused_by_id;     /* the pause names this worker, so a new one would not be paused */
         bool all_paused;       /* every queue */
         bool restart;
         int64_t changed_at_ms; /* when to read a known control change */

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Interim settlements: changes to a reserved job that do not end it. They store the job's
- * progress, or are made just before it starts: to release its unique key, or to report the start to
- * its rate limit. They are sent with the next exchange (the store call that acknowledges and
- * fetches jobs).
+ * Updates reserved jobs in the store without ending them. Such a write is called an interim
+ * settlement, and is normally sent with the next exchange (the store call that acknowledges and
+ * fetches jobs). There are two kinds:
  *
- * The stored progress also carries the log of a run that has no history entry: one that is still
- * running or was suspended.
+ * - The progress of a running job. jobq__progress_poll copies it from the child's shared memory and
+ *   marks it dirty. Dirty progress is stored at most once a second.
+ * - A write just before a job starts (write_ahead.h), which releases its unique key or reports the
+ *   start to its rate limit.
+ *
+ * A job's log lines go into its history when the attempt ends. While the job is running or
+ * suspended, they are stored with its progress instead, so that operators can already see them.
  */
 #include "worker/scheduler/progress.h"
 
@@ -51,12 +55,13 @@ static jobq__inflight *find_running(const jobq__child_state *child, uint64_t num
 {
     jobq__inflight *inflight = child->by_number[number % JOBQ__SLOT_CAPACITY];
 
-    return inflight && inflight->delivery->number == number &&
-                   inflight->phase == JOBQ__INFLIGHT_ASSIGNED
-               ? inflight
-               : NULL;
+    if (!inflight || inflight->delivery->number != number)
+        return NULL;
+    return inflight->phase == JOBQ__INFLIGHT_ASSIGNED ? inflight : NULL;
 }
 
+/* Copies the log of the child's i-th running job. There is no lock, so the copy is discarded if
+ * another job has taken over the log meanwhile. `is_dead` refers to the child. */
 static void read_log(jobq__scheduler *scheduler, const jobq__child_state *child, uint32_t i,
                      bool is_dead)
 {
@@ -83,19 +88,22 @@ static void read_log(jobq__scheduler *scheduler, const jobq__child_state *child,
 static bool merge_log(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq_slice log)
 {
     const jobq__delivery *delivery = inflight->delivery;
+    const bool was_delivered_before = delivery->fence > 1;
     jobq_slice encoded = jobq__slice(inflight->progress.p, inflight->progress.n);
     jobq__stored_result progress = {0};
     jobq_batch batch = {0};
     bool ok = true;
 
-    if (encoded.n == 0 && delivery->fence > 1) {
+    if (encoded.n == 0 && was_delivered_before) {
         jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
         ok = jobq__store_find(scheduler->store, jobq__slice(delivery->queue, delivery->queue_n),
                               jobq__slice_text(delivery->id), &batch) >= 0 &&
              batch.first;
-        encoded = ok ? batch.first->stored_result : encoded;
+        if (ok)
+            encoded = batch.first->stored_result;
     }
-    ok = ok && (encoded.n == 0 || jobq__stored_result_read(encoded, &batch.arena, &progress));
+    if (ok && encoded.n > 0)
+        ok = jobq__stored_result_read(encoded, &batch.arena, &progress);
     if (ok) {
         progress.log = log;
         jobq__stored_result_write(&inflight->progress, &progress);
@@ -108,8 +116,9 @@ static bool merge_log(jobq__scheduler *scheduler, jobq__inflight *inflight, jobq
 /* Leaves the log of an ended run in its progress only if it will not be in the history. */
 static void finish_log(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    /* Under REPEATABLE READ, the write of a log makes jobq_job_done_statement fail. That must not
-     * happen to every attempt. */
+    /* An application may complete the job in its own transaction (jobq_job_done_statement). Under
+     * REPEATABLE READ, that fails if a log was written to the job's row meanwhile. After one such
+     * failure the worker stops writing the logs of running jobs, so that the retry can succeed. */
     scheduler->progress->omits_logs |= inflight->progress_has_log && inflight->has_done_statement &&
                                        inflight->outcome != JOBQ_OUTCOME_DONE;
     if (inflight->outcome == JOBQ_OUTCOME_SUSPENDED)
@@ -122,7 +131,7 @@ static void finish_log(jobq__scheduler *scheduler, jobq__inflight *inflight)
 void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t updates = atomic_load(&child->slot->progress_updates);
-    const uint32_t used = atomic_load_explicit(&child->slot->used, memory_order_acquire);
+    const uint32_t used = atomic_load_explicit(&child->slot->runs_used, memory_order_acquire);
     const bool is_dead = atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD;
     char bytes[JOBQ__PROGRESS_SIZE];
 
@@ -131,6 +140,7 @@ void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child)
         for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++)
             read_log(scheduler, child, i, is_dead);
     }
+
     if (updates == child->progress_updates)
         return;
     child->progress_updates = updates;
@@ -170,15 +180,22 @@ static size_t add_start_writes(jobq__scheduler *scheduler, size_t n)
     return n;
 }
 
+/* Adds the job's log, if it has one, to its progress. Returns whether there is anything to
+ * store. */
+static bool prepare_progress(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    if (inflight->log.text.p)
+        return merge_log(scheduler, inflight, inflight->log.text);
+    return inflight->progress.n > 0;
+}
+
 static size_t add_progress(jobq__scheduler *scheduler, size_t n)
 {
     scheduler->progress->stored_ms = scheduler->now_ms;
     for (size_t i = 0; i < scheduler->child_count; i++)
         for (jobq__inflight *inflight = scheduler->children[i].assigned.first;
              inflight && n < scheduler->settlements->max; inflight = inflight->next)
-            if (inflight->progress_dirty &&
-                (inflight->log.text.p ? merge_log(scheduler, inflight, inflight->log.text)
-                                      : inflight->progress.n > 0))
+            if (inflight->progress_dirty && prepare_progress(scheduler, inflight))
                 add_settlement(scheduler, n++, inflight, JOBQ_OP_PROGRESS);
     return n;
 }
@@ -199,13 +216,20 @@ bool jobq__settlement_is_interim(const jobq_settlement *settlement)
            settlement->op == JOBQ_OP_STARTED;
 }
 
+/* Returns the JOBQ__WRITE_AHEAD_* flag of a write that precedes a job's start, or 0 for
+ * progress. */
+static uint8_t start_write_of(const jobq_settlement *settlement)
+{
+    if (settlement->op == JOBQ_OP_FREE_KEY)
+        return JOBQ__WRITE_AHEAD_KEY;
+    return settlement->op == JOBQ_OP_STARTED ? JOBQ__WRITE_AHEAD_RATE : 0;
+}
+
 /* A job must not start if a write that precedes its start was rejected. */
 void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *inflight,
                              const jobq_settlement *settlement)
 {
-    const uint8_t start_write = settlement->op == JOBQ_OP_FREE_KEY  ? JOBQ__WRITE_AHEAD_KEY
-                                : settlement->op == JOBQ_OP_STARTED ? JOBQ__WRITE_AHEAD_RATE
-                                                                    : 0;
+    const uint8_t start_write = start_write_of(settlement);
 
     if (start_write)
         inflight->writes_wanted = 0;
@@ -266,6 +290,7 @@ int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight)
         scheduler->now_ms - scheduler->progress->stored_ms < PROGRESS_INTERVAL_MS ||
         jobq__outage_is_backing_off(scheduler))
         return 0;
+
     scheduler->progress->stored_ms = scheduler->now_ms;
     add_settlement(scheduler, 0, inflight, JOBQ_OP_PROGRESS);
     jobq__batch_reset(&scheduler->scratch);
@@ -281,7 +306,6 @@ void jobq__progress_update_input(jobq__scheduler *scheduler)
     jobq__policy_input *input = &scheduler->input;
     const int64_t next_ms = scheduler->progress->stored_ms + PROGRESS_INTERVAL_MS;
 
-    input->deadlines.progress_at_ms = scheduler->jobs->progress_dirty_count == 0 ? 0
-                                      : next_ms > 0                              ? next_ms
-                                                                                 : 1;
+    input->deadlines.progress_at_ms =
+        scheduler->jobs->progress_dirty_count > 0 ? jobq__max(next_ms, JOBQ__DUE_NOW) : 0;
 }

@@ -13,7 +13,7 @@
 
 typedef struct jobq__progress {
     int64_t stored_ms; /* when progress was last written to the store */
-    bool omits_logs;   /* see finish_log() */
+    bool omits_logs;   /* logs of running jobs are not stored; finish_log() says why */
 } jobq__progress;
 
 /* Reads the new progress reports and log lines of the child's jobs. */

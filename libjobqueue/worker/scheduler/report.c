@@ -2,8 +2,7 @@
  *
  * Reports finished jobs in the counters, the metrics, the log and events, once the store has
  * replied to their settlement (acknowledgement). A job's `disposition` is what the retry policy
- * decided, and its `status` is 0 if the store recorded that. A snoozed job was postponed for lack
- * of a handler.
+ * decided, and its `status` is 0 if the store recorded that.
  */
 #include "worker/scheduler/report.h"
 
@@ -12,8 +11,9 @@
 
 static bool is_failure(jobq_outcome outcome)
 {
-    return outcome <= JOBQ_OUTCOME_CRASHED ? outcome != JOBQ_OUTCOME_DONE
-                                           : outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
+    return outcome == JOBQ_OUTCOME_FAILED || outcome == JOBQ_OUTCOME_EXITED ||
+           outcome == JOBQ_OUTCOME_TIMED_OUT || outcome == JOBQ_OUTCOME_CRASHED ||
+           outcome == JOBQ_OUTCOME_CLEANUP_FAILED;
 }
 
 static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
@@ -76,7 +76,7 @@ static void emit_events(jobq__scheduler *scheduler, const jobq__inflight *inflig
         jobq__event_queue_add_for_job(scheduler, "job.retrying", inflight, duration_ms, job_error);
 }
 
-static void log_snoozed(jobq__scheduler *scheduler, const jobq__inflight *inflight)
+static void log_missing_handler(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
     bool version = inflight->outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION;
@@ -95,12 +95,12 @@ static void log_snoozed(jobq__scheduler *scheduler, const jobq__inflight *inflig
 static void report_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     int64_t duration_ms = inflight->ran_us < 0 ? -1 : inflight->ran_us / 1000;
-    bool snoozed = jobq__inflight_is_snoozed(inflight);
+    bool lacks_handler = jobq__inflight_lacks_handler(inflight);
     jobq__job_error job_error = jobq__inflight_error(inflight, &scheduler->arena);
 
-    if (snoozed && inflight->status == 0)
-        log_snoozed(scheduler, inflight);
-    if (!snoozed || inflight->disposition.op == JOBQ_OP_DEAD)
+    if (lacks_handler && inflight->status == 0)
+        log_missing_handler(scheduler, inflight);
+    if (!lacks_handler || inflight->disposition.op == JOBQ_OP_DEAD)
         jobq__logger_ended(scheduler->logger, inflight->delivery, inflight->outcome,
                            &inflight->disposition, duration_ms,
                            inflight->job_error.n > 0 ? &job_error : NULL, inflight->status);

@@ -47,7 +47,7 @@ typedef struct {
     jobq__declarations declarations;
     jobq__demand demand;
     jobq__event_queue events;
-    jobq__heartbeat heartbeat;
+    jobq__heartbeat_state heartbeat;
     jobq__hooks hooks;
     jobq__job_table jobs;
     jobq__long_wait long_wait;
@@ -120,13 +120,21 @@ static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, 
     scheduler->outage->exit_code = 1;
     /* An earlier dispatcher may have connected. */
     scheduler->outage->ever_connected = atomic_load(&scheduler->control_block->registered);
+
     jobq__heartbeat_init(scheduler);
     jobq__weights_init(scheduler);
-    if ((rc = jobq__hooks_init(scheduler)) < 0 ||
-        (rc = jobq__active_init(scheduler, scheduler->hooks->queues)) < 0 ||
-        (rc = jobq__control_init(scheduler)) < 0 || (rc = jobq__coordination_init(scheduler)) < 0 ||
-        (rc = jobq__long_wait_init(scheduler)) < 0 ||
-        (rc = jobq__settlements_init(scheduler, n)) < 0)
+    rc = jobq__hooks_init(scheduler);
+    if (rc >= 0)
+        rc = jobq__active_init(scheduler, scheduler->hooks->queues);
+    if (rc >= 0)
+        rc = jobq__control_init(scheduler);
+    if (rc >= 0)
+        rc = jobq__coordination_init(scheduler);
+    if (rc >= 0)
+        rc = jobq__long_wait_init(scheduler);
+    if (rc >= 0)
+        rc = jobq__settlements_init(scheduler, n);
+    if (rc < 0)
         return rc;
     return jobq__jobs_init(scheduler, deliveries, n);
 }
@@ -150,7 +158,8 @@ int jobq__scheduler_new(jobq_worker *worker, jobq__delivery *deliveries, size_t 
                                           : scheduler->settings->prefetch;
     scheduler->now_ms = jobq__clock_mono_ms();
     set_limits(scheduler);
-    if ((rc = init_modules(scheduler, deliveries, n)) < 0) {
+    rc = init_modules(scheduler, deliveries, n);
+    if (rc < 0) {
         jobq__scheduler_free(scheduler);
         return rc;
     }
@@ -231,6 +240,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
         jobq__scheduler_request_fetch(scheduler);
     }
     jobq__hooks_update_input(scheduler);
+
     input->control.stop = atomic_load(&scheduler->control_block->stop);
     input->control.stop_requested = atomic_load(&scheduler->control_block->stop_requested) != 0;
     input->control.paused = atomic_load(&scheduler->control_block->paused) != 0;
@@ -238,6 +248,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
         input->limits.recycle_reason = scheduler->settings->recycle_scope == JOBQ__RECYCLE_COMMAND
                                            ? JOBQ__STOP_RESTART
                                            : JOBQ__STOP_RECYCLE;
+
     input->jobs.run = atomic_load(&scheduler->control_block->jobs_run) + scheduler->jobs->ran;
     input->jobs.assigned = (int64_t)scheduler->jobs->assigned;
     input->jobs.prefetched = (int64_t)scheduler->jobs->prefetched.count;
@@ -255,6 +266,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
                               ? count_results(scheduler)
                               : input->jobs.unsettled;
     input->fetch.no_room = input->jobs.postponed > 0 && scheduler->jobs->unused.count == 0;
+
     if (!is_idle(input))
         input->limits.empty_since_ms = 0;
     else if (input->limits.empty_since_ms == 0)
@@ -289,6 +301,7 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
         jobq__scheduler_request_fetch(scheduler);
         return;
     }
+
     params.poll_ms =
         scheduler->settings->sleep_ms > POLL_MIN_MS ? scheduler->settings->sleep_ms : POLL_MIN_MS;
     jobq__scheduler_extend_watchdog(scheduler, timeout_ms);
@@ -300,6 +313,7 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
             jobq__hooks_watch(scheduler, scheduler->active->queues, &params.queue_count);
         rc = jobq__store_wait(scheduler->store, &params);
     }
+
     if (rc == JOBQ_WAIT_JOBS)
         jobq__scheduler_request_fetch(scheduler);
     else if (rc == JOBQ_WAIT_CONTROL)
@@ -328,7 +342,7 @@ static void renew(jobq__scheduler *scheduler)
 
     if (jobq__heartbeat_send(scheduler, scheduler->settings->lease_ms, /* current */ NULL) == 0)
         scheduler->input.hooks.poll |= registered;
-    if (scheduler->active->is_watching) /* idle queues get their turn only in a fetch */
+    if (scheduler->active->is_watching) /* only a fetch activates idle queues (active.c) */
         jobq__scheduler_request_fetch(scheduler);
     if (!registered && scheduler->registered && scheduler->logger &&
         jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_EVICTION)
@@ -338,9 +352,10 @@ static void renew(jobq__scheduler *scheduler)
 static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *actions,
                              int64_t want_rescued)
 {
-    scheduler->input.hooks.fetched = actions->hooks;
+    scheduler->input.hooks.is_fetching = actions->hooks;
     jobq__exchange_run(scheduler, actions->want, want_rescued);
-    /* Block these jobs before the next round, which would give their slots to later ones. */
+    /* Some fetched jobs must wait for their limit. Return them before the coordinator runs, or it
+     * would let later jobs go first. */
     if (scheduler->coordination->has_jobs_to_block && !jobq__outage_is_backing_off(scheduler))
         jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0);
     /* Apply new pauses and cancellations before the fetched jobs are assigned. */
@@ -381,7 +396,7 @@ static void apply_stop(jobq__scheduler *scheduler, const jobq__actions *actions)
 
     if (reason == JOBQ__STOP_STORE_FAILURES)
         code = scheduler->outage->exit_code;
-    if (reason == JOBQ__STOP_STORE_FAILURES && code == 2) /* a configuration error */
+    if (reason == JOBQ__STOP_STORE_FAILURES && code == JOBQ__EXIT_BAD_CONFIGURATION)
         reason = JOBQ__STOP_BAD_CONFIGURATION;
     if (code != 0)
         jobq__control_block_set_exit_code(scheduler->control_block, code);
@@ -393,7 +408,7 @@ static void apply_stop(jobq__scheduler *scheduler, const jobq__actions *actions)
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_DRAIN, reason,
                              actions->stop_number);
     if (scheduler->children)
-        jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+        jobq__wake_master(&scheduler->worker->shared);
 }
 
 void jobq__scheduler_execute(jobq__scheduler *scheduler, const jobq__actions *actions,

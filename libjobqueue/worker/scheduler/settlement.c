@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Builds the settlements of ended jobs and handles the store's replies. A settlement is the store
- * write that completes, retries, requeues or buries a job, as decided by the retry policy (the
+ * write that makes a job done, dead or ready again, as decided by the retry policy (the
  * "disposition"). Settlements are sent in an exchange, the store call that also fetches jobs.
  */
 #include "worker/scheduler/settlement.h"
@@ -115,7 +115,9 @@ static jobq__ended_delivery describe(const jobq__scheduler *scheduler,
         .class_only = scheduler->settings->errors == JOBQ__ERRORS_CLASS};
 }
 
-/* Returns false after a store error, and postpones the settlement. */
+/* A job with steps may have undos (compensations) to run before it ends. This reads them from the
+ * store and adjusts the disposition. After a store error it postpones the settlement and returns
+ * false. */
 static bool review_undos(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
@@ -131,7 +133,8 @@ static bool review_undos(jobq__scheduler *scheduler, jobq__inflight *inflight)
     int rc;
 
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
-    if ((rc = jobq__undos_review(scheduler->store, &review, &inflight->disposition)) < 0) {
+    rc = jobq__undos_review(scheduler->store, &review, &inflight->disposition);
+    if (rc < 0) {
         if (rc != JOBQ_EBUSY && jobq__scheduler_should_log(scheduler, "undos", review.queue))
             jobq__logger_error(scheduler->logger,
                                "cannot check the undos of job %s, so its outcome is postponed: %s",
@@ -165,8 +168,9 @@ bool jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflig
     return true;
 }
 
-/* A retry must not run with the old payload because the store has rejected the new one. */
-static bool bury_if_revision_rejected(jobq__inflight *inflight)
+/* A revision is a new payload for the job's retry. If the store has rejected it, the job fails for
+ * good, because the retry must not run with the old payload. */
+static bool fail_if_revision_rejected(jobq__inflight *inflight)
 {
     if (inflight->status != JOBQ_EINVAL || jobq__inflight_revision(inflight).n == 0)
         return false;
@@ -236,12 +240,14 @@ void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *infli
         postpone(scheduler, inflight);
         return;
     }
-    if (bury_if_revision_rejected(inflight) || retry_without_details(scheduler, inflight))
+    if (fail_if_revision_rejected(inflight) || retry_without_details(scheduler, inflight))
         return;
+
     if (is_done_by_statement(inflight))
         mark_done(scheduler, inflight);
     if (inflight->status == JOBQ_ELEASE && inflight->maybe_settled)
         inflight->status = JOBQ_EUNKNOWN;
+
     if (inflight->delivery->is_hook_job) {
         jobq__hooks_complete(scheduler, inflight);
     } else {

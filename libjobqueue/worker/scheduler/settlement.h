@@ -3,7 +3,7 @@
  * Builds the settlements of ended jobs, using core/job/settlement.h, and handles the store's
  * replies.
  *
- * A settlement is the store write that completes, retries, requeues or buries a job. An exchange is
+ * A settlement is the store write that makes a job done, dead or ready again. An exchange is
  * the store call that sends settlements and fetches new jobs.
  *
  * A settlement that meets another transaction's lock is postponed. The job stays reserved, and its

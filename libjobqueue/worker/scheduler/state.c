@@ -11,7 +11,7 @@
 
 #include "util/clock.h"
 
-enum { LOG_INTERVAL_MS = 60000, WATCHDOG_MARGIN_MS = 20000 };
+enum { LOG_INTERVAL_MS = 60000, WATCHDOG_MARGIN_MS = 20000, LOG_KEY_NAME_MAX = 48 };
 
 int64_t jobq__scheduler_store_now(const jobq__scheduler *scheduler)
 {
@@ -57,7 +57,7 @@ bool jobq__scheduler_should_log(jobq__scheduler *scheduler, const char *topic, j
     size_t oldest = 0;
     char key[sizeof(scheduler->recent_logs[0].name)];
 
-    snprintf(key, sizeof(key), "%s %.*s", topic, (int)(name.n > 48 ? 48 : name.n),
+    snprintf(key, sizeof(key), "%s %.*s", topic, (int)jobq__min((int64_t)name.n, LOG_KEY_NAME_MAX),
              (const char *)name.p);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(scheduler->recent_logs); i++) {
         if (scheduler->recent_logs[i].at_ms && strcmp(scheduler->recent_logs[i].name, key) == 0) {

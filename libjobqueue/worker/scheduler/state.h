@@ -35,7 +35,7 @@ typedef struct {
     struct jobq__declarations *declarations;
     struct jobq__demand *demand;
     struct jobq__event_queue *events;
-    struct jobq__heartbeat *heartbeat;
+    struct jobq__heartbeat_state *heartbeat;
     struct jobq__hooks *hooks;
     struct jobq__job_table *jobs;
     struct jobq__long_wait *long_wait;

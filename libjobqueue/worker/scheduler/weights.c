@@ -1,7 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * Shares a worker among its queues by weight. weights.h explains the method. A turn is as many jobs
- * of a queue as its weight, and an exchange is the store call that acknowledges and fetches jobs.
+ * Implements the option `weights`: with weights of 3 and 1, a busy worker takes three jobs from its
+ * first queue for each job from the second.
+ *
+ * The method is weighted fair queuing. A queue's usage is the number of jobs fetched from it,
+ * divided by its weight, and the worker tries to keep all usages equal. exchange.c calls this file
+ * around each exchange (the store call that acknowledges finished jobs and fetches new ones):
+ *
+ * 1. jobq__weights_prepare sorts the queues by usage, lowest first. The store takes jobs from a
+ *    later queue only if the earlier ones run out.
+ * 2. jobq__weights_record_exchange adds the fetched jobs to the usage of their queues.
+ *
+ * For example, if queue A has weight 3, B has weight 1, and there is room for six jobs each time:
+ *
+ *     usage of A   usage of B   next fetch
+ *     0            0            6 jobs from A
+ *     2            0            2 jobs from B (see choose_fetch_size)
+ *     2            2            6 jobs from A
  */
 #include "worker/scheduler/weights.h"
 
@@ -9,22 +24,24 @@
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/demand.h"
 
-static const int64_t one_turn = INT64_C(1) << 30;
+/* Usage is a fixed-point number, in which this value represents 1. */
+static const int64_t usage_unit = INT64_C(1) << 30;
 
-static int64_t weight_of(const jobq__scheduler *scheduler, size_t i)
+static int64_t weight_of(const jobq__scheduler *scheduler, size_t queue)
 {
-    return scheduler->settings->weights.values[i];
+    return scheduler->settings->weights.values[queue];
 }
 
-static int64_t cost_of_job(const jobq__scheduler *scheduler, size_t i)
+static int64_t usage_per_job(const jobq__scheduler *scheduler, size_t queue)
 {
-    return one_turn / weight_of(scheduler, i);
+    return usage_unit / weight_of(scheduler, queue);
 }
 
+/* Weights do not apply to a fetch from the internal queues of `failed` callbacks. */
 static bool is_weighted_fetch(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     return scheduler->settings->weights.count > 0 && exchange->want > 0 &&
-           !scheduler->input.hooks.fetched;
+           !scheduler->input.hooks.is_fetching;
 }
 
 /* The queue that begins is drawn by weight. Workers that each run a single job would otherwise all
@@ -34,123 +51,134 @@ void jobq__weights_init(jobq__scheduler *scheduler)
     size_t first = 0;
     uint64_t total = 0;
 
-    for (size_t i = 0; i < scheduler->settings->weights.count; i++) {
-        const uint64_t weight = (uint64_t)weight_of(scheduler, i);
+    for (size_t queue = 0; queue < scheduler->settings->weights.count; queue++) {
+        const uint64_t weight = (uint64_t)weight_of(scheduler, queue);
 
         total += weight;
+        /* Weighted reservoir sampling. */
         if (jobq__rng_unit() * (double)total < (double)weight)
-            first = i;
+            first = queue;
     }
-    scheduler->weights->used[first] = -1;
+    scheduler->weights->usage[first] = -1; /* just below the others, which are 0 */
 }
 
 /* ---- choosing -------------------------------------------------------------------------------- */
 
-/* Jobs that go back to the store unstarted do not count. The refund precedes the store's answer,
- * because the same exchange may fetch those jobs again. */
-static void refund(jobq__scheduler *scheduler, const jobq_settlement *settlement)
+/* A job that goes back to the store unstarted does not count as usage. It is subtracted before the
+ * store has answered, because the same exchange may fetch it again. */
+static void subtract_returned_job(jobq__scheduler *scheduler, const jobq_settlement *settlement)
 {
     if (settlement->op != JOBQ_OP_REQUEUE && settlement->op != JOBQ_OP_BLOCK)
         return;
-    for (size_t i = 0; i < scheduler->settings->weights.count; i++)
-        if (jobq__slice_equal(scheduler->queues[i], settlement->queue)) {
-            scheduler->weights->used[i] -= cost_of_job(scheduler, i);
-            scheduler->weights->empty[i] = false;
+    for (size_t queue = 0; queue < scheduler->settings->weights.count; queue++)
+        if (jobq__slice_equal(scheduler->queues[queue], settlement->queue)) {
+            scheduler->weights->usage[queue] -= usage_per_job(scheduler, queue);
+            scheduler->weights->empty[queue] = false;
         }
 }
 
-/* Fills `order` with the queues that are not paused, least used first. Returns their number. */
+/* Fills `order` with the queues that are not paused, lowest usage first. Returns their number. */
 static size_t sort_queues(jobq__scheduler *scheduler)
 {
     jobq__weights *state = scheduler->weights;
     size_t count = 0;
 
-    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+    for (size_t queue = 0; queue < scheduler->worker->queue_count; queue++) {
         size_t position = count;
 
-        if (scheduler->control->paused[i]) {
-            state->used[i] = 0;
+        if (scheduler->control->paused[queue]) {
+            state->usage[queue] = 0;
             continue;
         }
-        for (; position > 0 && state->used[state->order[position - 1]] > state->used[i]; position--)
+        /* Insertion sort, which keeps the configured order among equal queues. */
+        while (position > 0 && state->usage[state->order[position - 1]] > state->usage[queue]) {
             state->order[position] = state->order[position - 1];
-        state->order[position] = i;
+            position--;
+        }
+        state->order[position] = queue;
         count++;
     }
     return count;
 }
 
-/* Makes `used` relative to the first queue, and limits it to one turn per job that the worker can
- * currently hold. A queue that supplied a large batch of short jobs would otherwise wait for an
- * equally large batch of another queue, even if those jobs take minutes. */
-static void limit_leads(jobq__scheduler *scheduler, size_t count)
+/* Subtracts the lowest usage from all of them, and caps the rest at about the number of jobs that
+ * the worker can hold now. Without the cap, a queue that supplied a large batch of short jobs would
+ * wait for an equally large batch of another queue, even if those jobs take minutes. */
+static void normalize_usage(jobq__scheduler *scheduler, size_t count)
 {
     jobq__weights *state = scheduler->weights;
-    const int64_t slots = (int64_t)atomic_load(&scheduler->control_block->processes) *
-                          scheduler->worker->shared.concurrency;
-    const int64_t max = (1 + slots + scheduler->demand->prefetch_count) * one_turn;
-    const int64_t least = state->used[state->order[0]];
+    const int64_t max_running = (int64_t)atomic_load(&scheduler->control_block->processes) *
+                                scheduler->worker->shared.concurrency;
+    const int64_t max_usage = (1 + max_running + scheduler->demand->prefetch_count) * usage_unit;
+    const int64_t lowest = state->usage[state->order[0]];
 
-    for (size_t k = 0; k < count; k++) {
-        int64_t *used = &state->used[state->order[k]];
+    for (size_t position = 0; position < count; position++) {
+        int64_t *usage = &state->usage[state->order[position]];
 
-        *used = *used - least < max ? *used - least : max;
+        *usage = jobq__min(*usage - lowest, max_usage);
     }
 }
 
-/* The heaviest queue may supply all of `want`, and the others proportionally fewer jobs. Empty
- * queues are ignored, so that they do not make the batches of the others smaller. */
-static size_t choose_size(const jobq__scheduler *scheduler, size_t count, size_t want)
+/* Returns `want`, scaled by the weight of the first queue relative to the highest weight. Empty
+ * queues are ignored, so that they do not make the fetches of the others smaller. */
+static size_t choose_fetch_size(const jobq__scheduler *scheduler, size_t count, size_t want)
 {
     const jobq__weights *state = scheduler->weights;
-    int64_t first = 0, heaviest = 0;
+    int64_t first_weight = 0, max_weight = 0;
 
-    for (size_t k = 0; k < count; k++) {
-        const int64_t weight = weight_of(scheduler, state->order[k]);
+    for (size_t position = 0; position < count; position++) {
+        const int64_t weight = weight_of(scheduler, state->order[position]);
 
-        if (state->empty[state->order[k]])
+        if (state->empty[state->order[position]])
             continue;
-        first = first > 0 ? first : weight;
-        heaviest = weight > heaviest ? weight : heaviest;
+        if (first_weight == 0)
+            first_weight = weight;
+        max_weight = jobq__max(max_weight, weight);
     }
-    return heaviest > 0 ? (size_t)(((int64_t)want * first + heaviest - 1) / heaviest) : want;
+    if (max_weight == 0)
+        return want;
+    return (size_t)(((int64_t)want * first_weight + max_weight - 1) / max_weight); /* rounded up */
 }
 
 void jobq__weights_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
     jobq__weights *state = scheduler->weights;
 
-    for (size_t i = 0; scheduler->settings->weights.count > 0 && i < exchange->settle_count; i++)
-        refund(scheduler, &exchange->settle[i]);
+    if (scheduler->settings->weights.count == 0)
+        return;
+    for (size_t i = 0; i < exchange->settle_count; i++)
+        subtract_returned_job(scheduler, &exchange->settle[i]);
     if (!is_weighted_fetch(scheduler, exchange))
         return;
+
     exchange->queue_count = sort_queues(scheduler);
-    limit_leads(scheduler, exchange->queue_count);
-    for (size_t k = 0; k < exchange->queue_count; k++)
-        state->names[k] = scheduler->queues[state->order[k]];
+    normalize_usage(scheduler, exchange->queue_count);
+    for (size_t position = 0; position < exchange->queue_count; position++)
+        state->names[position] = scheduler->queues[state->order[position]];
     exchange->queues = state->names;
-    exchange->want = choose_size(scheduler, exchange->queue_count, exchange->want);
+    exchange->want = choose_fetch_size(scheduler, exchange->queue_count, exchange->want);
 }
 
 /* ---- accounting ------------------------------------------------------------------------------ */
 
-/* Empty queues forfeit the turns that the others have used meanwhile. They could otherwise save
- * turns while they are idle, and later keep the worker to themselves. */
-static void forfeit_turns(jobq__scheduler *scheduler, size_t examined)
+/* Raises each empty queue to the lowest usage among the queues that have jobs. An idle queue would
+ * otherwise fall far behind, and have the worker to itself when its jobs arrive. `examined` is the
+ * number of queues that the fetch has read. */
+static void raise_usage_of_empty_queues(jobq__scheduler *scheduler, size_t examined)
 {
     jobq__weights *state = scheduler->weights;
-    int64_t least = INT64_MAX;
+    int64_t lowest = INT64_MAX;
 
-    for (size_t k = 0; k < scheduler->control->served_count; k++)
-        if (!state->empty[state->order[k]] && state->used[state->order[k]] < least)
-            least = state->used[state->order[k]];
-    for (size_t k = 0; k < examined; k++) {
-        const size_t i = state->order[k];
+    for (size_t position = 0; position < scheduler->control->served_count; position++)
+        if (!state->empty[state->order[position]] && state->usage[state->order[position]] < lowest)
+            lowest = state->usage[state->order[position]];
+    for (size_t position = 0; position < examined; position++) {
+        const size_t queue = state->order[position];
 
-        if (least == INT64_MAX)
-            state->used[i] = 0; /* no queue is waiting, so none has anything to make up for */
-        else if (state->empty[i] && state->used[i] < least)
-            state->used[i] = least;
+        if (lowest == INT64_MAX)
+            state->usage[queue] = 0; /* all queues are empty, so all start again */
+        else if (state->empty[queue] && state->usage[queue] < lowest)
+            state->usage[queue] = lowest;
     }
 }
 
@@ -158,21 +186,26 @@ void jobq__weights_record_exchange(jobq__scheduler *scheduler, const jobq_exchan
 {
     jobq__weights *state = scheduler->weights;
     const jobq_record *record = exchange->out->first;
-    /* A short fetch proves nothing, because it may have been cut off by its size in bytes. */
+    /* Fewer jobs than requested do not prove that the queues are empty, because a fetch is also
+     * limited in bytes. */
     const bool exhausted = !record || exchange->exhausted;
-    size_t k;
+    size_t position;
 
     if (!is_weighted_fetch(scheduler, exchange))
         return;
-    /* The records are in the order of their queues. */
-    for (k = 0; k < exchange->queue_count && (record || exhausted); k++) {
-        const size_t i = state->order[k];
 
-        for (; record && jobq__slice_equal(record->queue, state->names[k]); record = record->next)
-            state->used[i] += cost_of_job(scheduler, i);
-        /* Blocked jobs that only await an admission become ready before the next fetch. */
-        state->empty[i] =
-            (record || exhausted) && !(exchange->status[k].flags & JOBQ_QUEUE_HAS_RUNNABLE);
+    /* The fetched jobs are grouped by queue, in the order of the request. This loop ends at the
+     * last queue that the store has read. */
+    for (position = 0; position < exchange->queue_count && (record || exhausted); position++) {
+        const size_t queue = state->order[position];
+        /* Jobs that a limit has held back, but now allows, become ready before the next fetch. */
+        const bool expects_jobs = exchange->status[position].flags & JOBQ_QUEUE_HAS_RUNNABLE;
+
+        for (; record && jobq__slice_equal(record->queue, state->names[position]);
+             record = record->next)
+            state->usage[queue] += usage_per_job(scheduler, queue);
+        /* A remaining record is from a later queue, so this queue has run out of jobs. */
+        state->empty[queue] = (record || exhausted) && !expects_jobs;
     }
-    forfeit_turns(scheduler, k);
+    raise_usage_of_empty_queues(scheduler, position);
 }

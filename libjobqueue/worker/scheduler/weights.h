@@ -1,13 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Weighted queues (the option `weights`): chooses the order of the queues and the number of jobs
- * for each fetch, by a variant of deficit round robin.
- *
- * In one turn, a queue supplies as many jobs as its weight. The queue that has used the fewest
- * turns goes first, and the others follow in case it runs out of jobs. A fetch may use many turns
- * at once, which keeps batches large. The other queues then catch up in the next fetches.
- *
- * All functions do nothing in a worker without weights.
+ * Implements the option `weights`, which shares a worker among its queues in fixed proportions.
+ * exchange.c calls these functions before and after each fetch, and weights.c explains the method.
+ * They have no effect in a worker without weights.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_WEIGHTS_H
 #define JOBQ_WORKER_SCHEDULER_WEIGHTS_H
@@ -16,8 +11,8 @@
 
 typedef struct jobq__weights {
     /* Parallel to scheduler->queues: */
-    int64_t used[JOBQ__WEIGHTS_MAX]; /* turns, in fixed point */
-    bool empty[JOBQ__WEIGHTS_MAX];   /* it had no more jobs when a fetch last reached it */
+    int64_t usage[JOBQ__WEIGHTS_MAX]; /* fetched jobs / weight, in fixed point */
+    bool empty[JOBQ__WEIGHTS_MAX];    /* it had no more jobs when a fetch last reached it */
     /* The queues of the current fetch, as indexes into scheduler->queues and by name: */
     size_t order[JOBQ__WEIGHTS_MAX];
     jobq_slice names[JOBQ__WEIGHTS_MAX];

@@ -63,6 +63,8 @@ void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler)
 
 /* ---- the running list ------------------------------------------------------------------------ */
 
+/* Appends the jobs that the store already knows as running to the list, which has n entries.
+ * Returns its new length. */
 static size_t add_marked(jobq__scheduler *scheduler, const jobq__inflight_list *inflights, size_t n)
 {
     for (const jobq__inflight *inflight = inflights->first; inflight; inflight = inflight->next)
@@ -97,6 +99,7 @@ size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler)
     return add_ended(scheduler, list_unfinished(scheduler), /* only_postponed */ false);
 }
 
+/* Whether a child has room for the job, and its start has yet to be recorded. */
 static bool is_requested(const jobq__inflight *inflight)
 {
     return inflight->has_free_slot && records_start(inflight) && !inflight->marked_running;
@@ -114,7 +117,7 @@ void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchang
         if (is_requested(inflight))
             scheduler->write_ahead->running[n++] = inflight->delivery->token;
     exchange->running = scheduler->write_ahead->running;
-    exchange->running_count = n > marked ? n : 0;
+    exchange->running_count = n > marked ? n : 0; /* sent only if it has a new job */
 }
 
 void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange *exchange)

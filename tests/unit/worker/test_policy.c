@@ -170,7 +170,7 @@ CHANGE(limit_in_outage, stopped_lost(input); input->limits.max_reserve_failures 
 CHANGE(signal_in_outage, limit_in_outage(input); input->control.stop_requested = true)
 
 CHANGE(hooks_poll_due, input->hooks.poll = true)
-CHANGE(hooks_alternate, input->hooks.poll = input->hooks.fetched = true;
+CHANGE(hooks_alternate, input->hooks.poll = input->hooks.is_fetching = true;
        input->fetch.store_empty = false)
 CHANGE(hooks_first, input->hooks.poll = true; input->fetch.store_empty = false)
 CHANGE(hooks_no_demand, input->hooks.poll = true;

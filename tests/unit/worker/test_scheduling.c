@@ -179,7 +179,7 @@ static jobq__inflight *start_job(fixture *f, int child)
 
     assert_non_null(inflight);
     assert_true(jobq__slot_begin(child_state->slot, inflight->delivery->number));
-    atomic_store(&child_state->slot->used, 1);
+    atomic_store(&child_state->slot->runs_used, 1);
     atomic_store(&child_state->slot->run.started_ms, jobq__clock_mono_ms());
     atomic_store(&child_state->slot->run.delivery_number, inflight->delivery->number);
     return inflight;
@@ -574,9 +574,9 @@ static bool death_causes_poll(fixture *f, int child)
 
 static void poll_hooks(fixture *f)
 {
-    f->scheduler->input.hooks.fetched = true;
+    f->scheduler->input.hooks.is_fetching = true;
     assert_ok(jobq__exchange_run(f->scheduler, /* want */ 10, /* want_rescued */ 0));
-    f->scheduler->input.hooks.fetched = false;
+    f->scheduler->input.hooks.is_fetching = false;
 }
 
 /* Rule F6. */

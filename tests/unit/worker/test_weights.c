@@ -287,7 +287,7 @@ static void start_behind_frozen_process(int64_t claim_ms)
     jobq__batch_free(&batch);
     start_worker("1000,1,1");
     assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 0));
-    scheduler->weights->used[A] = -2; /* it goes first, whichever queue was drawn */
+    scheduler->weights->usage[A] = -2; /* it goes first, whichever queue was drawn */
     push(0, 1, 0);
 }
 
