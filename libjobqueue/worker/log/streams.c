@@ -32,6 +32,8 @@ int jobq__capture_new(const jobq__shared *shared, jobq__logger *logger, jobq__ca
     /* Two pipes for each child and for the dispatcher. */
     capture->count = 2 * (shared->control_block->slot_count + 1) + ORPHANED_PIPES;
     capture->streams = jobq__zalloc(capture->count * sizeof(*capture->streams));
+    for (size_t i = 0; capture->streams && i < capture->count; i++)
+        capture->streams[i].fd = -1;
     capture->polls =
         jobq__zalloc((JOBQ__CALLER_FDS + capture->count + JOBQ__OUTPUTS) * sizeof(*capture->polls));
     capture->child_polls = jobq__zalloc(capture->count * sizeof(*capture->child_polls));
@@ -39,8 +41,6 @@ int jobq__capture_new(const jobq__shared *shared, jobq__logger *logger, jobq__ca
         jobq__capture_free(capture);
         return jobq__error_nomem();
     }
-    for (size_t i = 0; i < capture->count; i++)
-        capture->streams[i].fd = -1;
     *capture_out = capture;
     return 0;
 }
