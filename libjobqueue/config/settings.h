@@ -60,7 +60,7 @@ enum { JOBQ__ON_DUPLICATE_KEEP, JOBQ__ON_DUPLICATE_REPLACE, JOBQ__ON_DUPLICATE_E
 typedef struct {
     /* connection */
     char *queue, *synchronous, *prefix, *schema, *ca, *cert, *key;
-    int64_t max_payload, read_timeout_ms, connect_timeout_ms, capacity, history_mb;
+    int64_t max_payload, read_timeout_ms, connect_timeout_ms, history_mb;
     bool migrate, persistent, verify, listen;
     /* worker, handler, push */
     int64_t tries, timeout_ms, max_crashes, max_releases, keep_done_ms, keep_dead_ms;

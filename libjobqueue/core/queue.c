@@ -154,7 +154,6 @@ void jobq_queue_free(jobq_queue *queue)
     jobq__heartbeat_list_release(queue->heartbeats);
     jobq__store_free(queue->store);
     jobq__metrics_buffer_free(&queue->metrics);
-    jobq__buf_free(&queue->capacity_applied);
     jobq_conf_free(queue->conf);
     jobq_conf_free(queue->base_conf);
     jobq__batch_free(&queue->batch);

@@ -74,8 +74,6 @@ struct jobq_queue {
     jobq__heartbeat_list *heartbeats; /* created on first use */
     jobq__pause_cache pauses;
     jobq__metrics_buffer metrics; /* metrics that have not been written yet */
-    /* The queues to which the connection option `capacity` has been applied, one per line. */
-    jobq__buf capacity_applied;
     /* The application's connections that views have found to be to the store's database. */
     uint64_t checked_connections[JOBQ__CHECKED_CONNECTIONS];
     /* The worker record that may have reserved a job in a call whose reply was lost, or "". */

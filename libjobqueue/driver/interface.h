@@ -438,9 +438,8 @@ typedef struct {
  * and dead jobs, except those with JOBQ_REASON_CANCELLED. Internal queues are unlimited. */
 typedef struct {
     jobq_slice queue;
-    int64_t value;     /* 0 = no limit */
-    bool read;         /* change nothing */
-    bool only_if_none; /* keep the capacity if one was ever set */
+    int64_t value; /* 0 = no limit */
+    bool read;     /* change nothing */
     /* Output: the capacity now in effect. */
     int64_t capacity;
 } jobq_capacity_params;
@@ -652,7 +651,6 @@ typedef struct {
     const char *lock;                       /* waits for the write lock */
     const char *empty_begin, *empty_commit; /* the first fails if a transaction is open */
     const char *queue_add;                  /* queue; creates it unless it exists */
-    const char *capacity_init;              /* capacity, queue; sets it if it was never set */
     const char *has_schema, *version_get;
     int version;
     const char *schema; /* the statements that create the schema */

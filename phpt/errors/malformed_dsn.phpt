@@ -36,7 +36,7 @@ redis+unix://       ValueError
 redis-sentinel://h  ValueError
 redis-cluster://    ValueError
 postgresql:x        ValueError
-ValueError: unknown option "nope" (allowed: queue, max_payload, capacity, history_size, migrate, persistent, read_timeout, max_crashes, keep_done, keep_dead, job_log)
+ValueError: unknown option "nope" (allowed: queue, max_payload, history_size, migrate, persistent, read_timeout, max_crashes, keep_done, keep_dead, job_log)
 ValueError: unknown option "nope" (allowed: queue, %s)
 ValueError: option "track" belongs to push, not to the connection
 ValueError: unknown option "READ_TIMOUT", did you mean "read_timeout"?

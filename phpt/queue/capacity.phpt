@@ -40,13 +40,6 @@ echo implode(' ', array_map(fn ($r) => is_string($r) ? 'stored' : $r::class, $re
 $queue->setCapacity('bulk', 0);
 show('length of the id', strlen($queue->push('n', 5, queue: 'bulk')));
 
-// The connection option `capacity` applies only to queues whose capacity has never been set. It
-// does not apply to "bulk", whose capacity was set to 0 (unlimited) above.
-$limited = new Queue($dsn, ['capacity' => 1]);
-$limited->push('x', null, queue: 'fresh');
-echo exception_class(fn () => $limited->push('x', null, queue: 'fresh')), ' ', $queue->stats('fresh')->capacity, "\n";
-$limited->push('n', 6, queue: 'bulk');
-show('ready in bulk', $queue->stats('bulk')->ready);
 show('capacity of bulk', $queue->stats('bulk')->capacity);
 print_exception(fn () => $queue->setCapacity('small', -1));
 print_exception(fn () => $queue->setCapacity('', 1));
@@ -65,8 +58,6 @@ capacity: 3
 capacity of another queue: 0
 stored stored JobQueue\QueueFull JobQueue\QueueFull
 length of the id: 36
-JobQueue\QueueFull 1
-ready in bulk: 4
 capacity of bulk: 0
 ValueError: %Acapacity%A
 ValueError: %Aqueue%A

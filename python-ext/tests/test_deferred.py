@@ -94,7 +94,8 @@ def drain(queue: Queue, name: str = "default") -> list[Any]:
 @pytest.mark.parametrize("duplicate", ["ready", "running"])
 def test_open_transaction_delays_nobody(db: Database, dsn: str, duplicate: str) -> None:
     """The transaction makes every kind of push. A call that waited for it would time out."""
-    queue = Queue(dsn, read_timeout=5, capacity=100)
+    queue = Queue(dsn, read_timeout=5)
+    queue.set_capacity("default", 100)
     keyed: list[dict[str, Any]] = [
         {"unique": "keep"},
         {"unique": "replace", **REPLACE},

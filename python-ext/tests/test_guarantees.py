@@ -91,17 +91,6 @@ def test_capacity(queue: Queue) -> None:
     assert queue.push("a", queue="mail") and queue.stats("mail").capacity == 0
 
 
-def test_capacity_option_applies_only_to_queues_without_one(dsn: str) -> None:
-    """Rule B4: the DSN option does not override set_capacity()."""
-    option = "&capacity=2" if "?" in dsn else "?capacity=2"
-    queue = Queue(dsn + option)
-    queue.push("a")
-    assert queue.stats("default").capacity == 2
-    queue.set_capacity("default", 5)
-    Queue(dsn + option).push("a")
-    assert queue.stats("default").capacity == 5
-
-
 def test_capacity_under_concurrent_pushes(dsn: str) -> None:
     """Rule B4: the limit is exact, except for concurrent pushes on PostgreSQL and MariaDB."""
     queue = Queue(dsn)

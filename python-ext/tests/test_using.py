@@ -269,7 +269,7 @@ def test_another_name_of_the_database_is_accepted(dsn: str, directory: Path) -> 
 
 @pytest.mark.parametrize("store", SERVERS)
 def test_a_view_keeps_no_connection_of_its_own(store: str, other_dsn: str) -> None:
-    with closing(open_database(other_dsn)) as database, Queue(other_dsn, capacity=9) as queue:
+    with closing(open_database(other_dsn)) as database, Queue(other_dsn) as queue:
         queue.using(database.connection).push("a")
         queue.using(database.connection).chain(["b"])
         database.connection.commit()
@@ -307,8 +307,17 @@ def test_a_push_works_while_a_cursor_is_open(dsn: str, queue: Queue) -> None:
 
 @pytest.mark.parametrize("store", ["sqlite"])
 def test_first_push_needs_no_second_connection(dsn: str) -> None:
-    """The application holds the write lock while the schema and the capacity are stored."""
-    queue = Queue(dsn, capacity=1, read_timeout=1)
+    """The application holds the write lock while the schema is created."""
+    queue = Queue(dsn, read_timeout=1)
+    with closing(sqlite3.connect(urlsplit(dsn).path)) as connection, connection:
+        connection.execute("BEGIN IMMEDIATE")
+        queue.using(connection).batch(["a"])
+    assert drain(queue) == ["a"]
+
+
+@pytest.mark.parametrize("store", ["sqlite"])
+def test_capacity_counts_the_jobs_of_the_transaction(dsn: str, queue: Queue) -> None:
+    queue.set_capacity("default", 1)
     with closing(sqlite3.connect(urlsplit(dsn).path)) as connection, connection:
         connection.execute("BEGIN IMMEDIATE")
         queue.using(connection).batch(["a"])

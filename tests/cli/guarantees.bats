@@ -34,10 +34,6 @@ check_capacity() {
     run_jobqueue 0 capacity "$QUEUE" 0
     assert_stdout "$QUEUE: no limit"
     run_jobqueue 0 push a --queue="$QUEUE"
-
-    # A capacity from the DSN is stored, so it also applies to other clients.
-    push a --queue="$QUEUE-3" --dsn="$(dsn_with "$JOBQUEUE_DSN" capacity=1)"
-    assert_error 1 'capacity 1' push a --queue="$QUEUE-3"
 }
 
 # bats test_tags=sqlite

@@ -1553,7 +1553,6 @@ static const struct CMUnitTest common_tests[] = {
     cmocka_unit_test(test_full_queue_rejects_and_never_evicts),
     cmocka_unit_test(test_successor_needs_capacity),
     cmocka_unit_test(test_capacity_of_a_batch),
-    cmocka_unit_test(test_default_capacity_yields_to_a_stored_one),
     cmocka_unit_test(test_replace_waiting_job),
     cmocka_unit_test(test_replace_rescued_job),
     cmocka_unit_test(test_replacement_postpones_by_at_most_max_wait),

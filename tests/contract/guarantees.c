@@ -15,9 +15,9 @@
 
 static jobq_batch output;
 
-static int64_t set_capacity(const char *queue, int64_t value, bool only_if_none)
+static int64_t set_capacity(const char *queue, int64_t value)
 {
-    jobq_capacity_params l = {.queue = TEXT(queue), .value = value, .only_if_none = only_if_none};
+    jobq_capacity_params l = {.queue = TEXT(queue), .value = value};
 
     assert_ok(jobq__store_capacity(store, &l));
     return l.capacity;
@@ -36,7 +36,7 @@ static int push_to(const char *id, const char *queue)
 void test_full_queue_rejects_and_never_evicts(void **state)
 {
     (void)state;
-    assert_int_equal(set_capacity("q", 3, /* only_if_none */ false), 3);
+    assert_int_equal(set_capacity("q", 3), 3);
     assert_int_equal(count_jobs("q").capacity, 3);
     begin_worker("w", 30000);
     push_job("dead", "q");
@@ -54,7 +54,7 @@ void test_full_queue_rejects_and_never_evicts(void **state)
     /* A dead job can be retried in a full queue (rule F4). */
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_RETRY, "dead", /* dry_run */ false), 0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
-    assert_int_equal(set_capacity("q", 0, /* only_if_none */ false), 0);
+    assert_int_equal(set_capacity("q", 0), 0);
     assert_int_equal(push_to("even more", "q"), 0);
 }
 
@@ -65,7 +65,7 @@ void test_successor_needs_capacity(void **state)
     jobq_push item = job_item("first", "q");
 
     (void)state;
-    set_capacity("q", 2, /* only_if_none */ false);
+    set_capacity("q", 2);
     begin_worker("w", 30000);
     push_job("gone", "q");
     reserve_one("w", "q", "gone");
@@ -82,7 +82,7 @@ void test_successor_needs_capacity(void **state)
     assert_int_equal(item.result, JOBQ_EEXISTS);
     item.id = TEXT("third");
     assert_int_equal(push_item(&item), ITEM_REPLACED); /* a replacement needs no capacity */
-    set_capacity("p", 2, /* only_if_none */ false);
+    set_capacity("p", 2);
     push_job("other", "p");
     item = job_item("reserved", "p");
     item.unique = TEXT("key");
@@ -104,7 +104,7 @@ void test_capacity_of_a_batch(void **state)
     static const char *const ids[] = {"a", "b", "c", "d"};
 
     (void)state;
-    set_capacity("q", 2, /* only_if_none */ false);
+    set_capacity("q", 2);
     for (size_t i = 0; i < 4; i++)
         items[i] = job_item(ids[i], i == 1 ? "p" : "q");
     assert_ok(jobq__store_push(store, items, 4));
@@ -113,21 +113,6 @@ void test_capacity_of_a_batch(void **state)
     assert_int_equal(items[2].result, 0);
     assert_int_equal(items[3].result, JOBQ_EFULL);
     assert_int_equal(count_jobs("q").ready, 2);
-}
-
-/* With only_if_none, which is how the DSN option `capacity` is applied, a capacity is stored only
- * if the queue has no setting yet. An explicit 0 (unlimited) counts as a setting. Rule B4. */
-void test_default_capacity_yields_to_a_stored_one(void **state)
-{
-    jobq_capacity_params l = {.queue = TEXT("q"), .read = true};
-
-    (void)state;
-    assert_ok(jobq__store_capacity(store, &l));
-    assert_int_equal(l.capacity, 0);
-    assert_int_equal(set_capacity("q", 5, /* only_if_none */ true), 5);
-    assert_int_equal(set_capacity("q", 7, /* only_if_none */ true), 5);
-    assert_int_equal(set_capacity("q", 0, /* only_if_none */ false), 0);
-    assert_int_equal(set_capacity("q", 7, /* only_if_none */ true), 0);
 }
 
 /* ---- unique keys ----------------------------------------------------------------------------- */

@@ -11,7 +11,6 @@
 void test_full_queue_rejects_and_never_evicts(void **state);
 void test_successor_needs_capacity(void **state);
 void test_capacity_of_a_batch(void **state);
-void test_default_capacity_yields_to_a_stored_one(void **state);
 void test_replace_waiting_job(void **state);
 void test_replace_rescued_job(void **state);
 void test_replacement_postpones_by_at_most_max_wait(void **state);

@@ -125,13 +125,12 @@ static int prepare_store(jobq_queue *queue, const jobq_push *items, size_t n,
     bool has_key = false, replaces = false;
     int rc = 0;
 
-    for (size_t i = 0; i < n && rc == 0; i++) {
+    for (size_t i = 0; i < n; i++) {
         has_key |= items[i].unique.p && !items[i].deferred.p;
         replaces |= items[i].on_duplicate == JOBQ_DUPLICATE_REPLACE;
-        rc = queue->conf->s.capacity > 0 ? jobq__capacity_apply(queue, items[i].queue) : 0;
     }
     *store_out = (has_key ? jobq__queue_for_shared_rows(queue) : queue)->store;
-    if (rc == 0 && *store_out != queue->store)
+    if (*store_out != queue->store)
         rc = jobq__view_check_database(queue);
     if (rc < 0 || !has_key)
         return rc;

@@ -283,10 +283,9 @@ static int check_capacity(jobq_flow *flow, const used_queue *used)
 {
     jobq_queue *queue = flow->queue;
     const jobq_slice name = jobq__slice_text(used->name);
-    const int rc = queue->conf->s.capacity > 0 ? jobq__capacity_apply(queue, name) : 0;
 
-    if (rc < 0 || (strcmp(used->name, flow->home) == 0 && !queue->parent))
-        return rc;
+    if (strcmp(used->name, flow->home) == 0 && !queue->parent)
+        return 0;
     return jobq__capacity_check(queue->store, name, used->in_chunk);
 }
 

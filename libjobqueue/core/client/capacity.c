@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "core/client/capacity.h"
-#include "core/client/view.h"
 #include "util/error.h"
 
 int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64_t capacity)
@@ -22,52 +21,6 @@ int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64
                                  (long long)capacity);
     return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_capacity(queue->store, &params));
 }
-
-/* ---- the connection option ------------------------------------------------------------------- */
-
-/* The cache is cleared when it reaches its limit. Applying the option again is harmless. */
-static int mark_applied(jobq__buf *names, jobq_slice name)
-{
-    enum { MAX_BYTES = 32 * 1024 };
-
-    if (names->n > MAX_BYTES || names->failed)
-        jobq__buf_reset(names);
-    jobq__buf_addf(names, "%.*s\n", (int)name.n, (const char *)name.p);
-    return names->failed ? jobq__error_nomem() : 0;
-}
-
-/* Converts JOBQ_EUNKNOWN to a retryable error, because the job has not been sent yet and applying
- * the capacity is idempotent. */
-static int fail_unconfirmed(jobq_slice name)
-{
-    struct jobq_error e;
-
-    jobq__error_save(&e);
-    return jobq__error_set_driver(
-        JOBQ_EIO, JOBQ__RETRYABLE, e.driver, e.native,
-        "cannot set the capacity of queue \"%.*s\", so no job was pushed: %s", (int)name.n,
-        (const char *)name.p, e.message);
-}
-
-int jobq__capacity_apply(jobq_queue *queue, jobq_slice name)
-{
-    jobq_capacity_params params = {
-        .queue = name, .value = queue->conf->s.capacity, .only_if_none = true};
-    jobq_queue *writer = jobq__queue_for_shared_rows(queue);
-    jobq__buf *applied = &writer->capacity_applied;
-    int rc;
-
-    if (jobq__lines_contain(jobq__slice(applied->p, applied->n), name.p, name.n) ||
-        name.n >= JOBQ__QUEUE_SIZE)
-        return 0;
-    rc = jobq__store_capacity(queue->store, &params);
-    if (rc == JOBQ_EUNKNOWN)
-        return fail_unconfirmed(name);
-    /* A rollback would undo what a view has written. */
-    return rc < 0 || writer->parent ? rc : mark_applied(applied, name);
-}
-
-/* ---- full queues ----------------------------------------------------------------------------- */
 
 static int fail_full(jobq_slice name, int64_t capacity)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies a queue's capacity (its maximum number of jobs) during a push, and reports full queues.
+ * Checks a queue's capacity (its maximum number of jobs) during a push, and reports full queues.
  */
 #ifndef JOBQ_CORE_CLIENT_CAPACITY_H
 #define JOBQ_CORE_CLIENT_CAPACITY_H
@@ -15,9 +15,6 @@ typedef struct {
     int64_t capacity;
 } jobq__full_queue;
 
-/* Applies the connection option `capacity`, which must be set, once per handle and queue. The store
- * ignores it if the queue's capacity was ever set before. */
-int jobq__capacity_apply(jobq_queue *queue, jobq_slice name);
 /* Sets and returns a JOBQ_EFULL error that names the queue and its capacity. */
 int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *cache);
 /* Returns 0 if the queue has room for `added` jobs at the moment, JOBQ_EFULL or a store error. */

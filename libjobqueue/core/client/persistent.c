@@ -21,13 +21,8 @@ enum {
     MAX_LIFETIME_MS = 300000, /* a new connection picks up changed DNS records and certificates */
 };
 
-typedef struct {
-    jobq__store *store;
-    jobq__buf capacity_applied; /* saves a round trip per queue */
-} cache_entry;
-
 struct jobq_connection_cache {
-    cache_entry entries[MAX_CONNECTIONS]; /* least recently used first */
+    jobq__store *entries[MAX_CONNECTIONS]; /* least recently used first */
     size_t count;
 };
 
@@ -76,21 +71,18 @@ static bool set_key(jobq__store *store, const jobq_conf *conf)
 
 /* ---- entries --------------------------------------------------------------------------------- */
 
-static cache_entry remove_entry(jobq_connection_cache *cache, size_t i)
+static jobq__store *remove_entry(jobq_connection_cache *cache, size_t i)
 {
-    const cache_entry entry = cache->entries[i];
+    jobq__store *entry = cache->entries[i];
 
     cache->count--;
-    memmove(cache->entries + i, cache->entries + i + 1, (cache->count - i) * sizeof(entry));
+    memmove(cache->entries + i, cache->entries + i + 1, (cache->count - i) * sizeof(jobq__store *));
     return entry;
 }
 
 static void close_entry(jobq_connection_cache *cache, size_t i)
 {
-    cache_entry entry = remove_entry(cache, i);
-
-    jobq__store_free(entry.store);
-    jobq__buf_free(&entry.capacity_applied);
+    jobq__store_free(remove_entry(cache, i));
 }
 
 static void close_expired(jobq_connection_cache *cache)
@@ -98,7 +90,7 @@ static void close_expired(jobq_connection_cache *cache)
     const int64_t now_ms = jobq__clock_mono_ms();
 
     for (size_t i = cache->count; i-- > 0;) {
-        const jobq__store *store = cache->entries[i].store;
+        const jobq__store *store = cache->entries[i];
         const bool is_expired =
             now_ms >= store->cache.expires_ms || now_ms - store->cache.idle_since_ms >= MAX_IDLE_MS;
 
@@ -112,7 +104,7 @@ static size_t find_entry(const jobq_connection_cache *cache, jobq_slice key)
 {
     size_t i = 0;
 
-    while (i < cache->count && !jobq__slice_equal(cache->entries[i].store->cache.key, key))
+    while (i < cache->count && !jobq__slice_equal(cache->entries[i]->cache.key, key))
         i++;
     return i;
 }
@@ -148,7 +140,6 @@ void jobq_connection_cache_free(jobq_connection_cache *cache)
 
 void jobq_connection_cache_acquire(jobq_connection_cache *cache, jobq_queue *queue)
 {
-    cache_entry entry;
     size_t i;
 
     if (!cache || !queue || !queue->conf->s.persistent ||
@@ -159,10 +150,8 @@ void jobq_connection_cache_acquire(jobq_connection_cache *cache, jobq_queue *que
     i = find_entry(cache, queue->store->cache.key);
     if (i == cache->count)
         return;
-    entry = remove_entry(cache, i);
     jobq__store_free(queue->store);
-    queue->store = entry.store;
-    queue->capacity_applied = entry.capacity_applied;
+    queue->store = remove_entry(cache, i);
 }
 
 void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *queue)
@@ -179,9 +168,8 @@ void jobq_connection_cache_release(jobq_connection_cache *cache, jobq_queue *que
             store->cache.expires_ms = store->cache.idle_since_ms + MAX_LIFETIME_MS;
         if (cache->count == MAX_CONNECTIONS)
             close_entry(cache, 0);
-        cache->entries[cache->count++] = (cache_entry){store, queue->capacity_applied};
+        cache->entries[cache->count++] = store;
         queue->store = NULL;
-        queue->capacity_applied = (jobq__buf){0};
     }
     jobq_queue_free(queue);
 }

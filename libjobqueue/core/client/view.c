@@ -211,7 +211,6 @@ static void identify_store(operation *op)
     jobq_queue *parent = op->view->queue.parent;
     const bool was_open = jobq__store_is_open(parent->store);
 
-    jobq__buf_reset(&parent->capacity_applied); /* the database may be a new one */
     fail(op, jobq__store_identify(parent->store, &parent->store->database));
     release_parent(parent->store, was_open);
 }
@@ -451,28 +450,18 @@ static void add_queue(operation *op, jobq_slice queue)
     run(op, op->view->sql->queue_add);
 }
 
-/* Reads the capacity, or sets it if it was never set. */
+/* A view only reads the capacity. */
 static int view_capacity(void *handle, jobq_capacity_params *params)
 {
     view *v = handle;
-    const bool writes = !params->read && v->sql->has_single_writer;
     operation op;
 
+    if (!params->read)
+        return jobq__error_set(JOBQ_EINVAL, "a capacity cannot be set through using()");
     begin(&op, v);
-    if (writes) {
-        add_queue(&op, params->queue);
-        add_param(&op, (jobq_param){.type = JOBQ_PARAM_INT, .integer = params->value});
-    }
     add_text(&op, params->queue);
-    run(&op, writes ? v->sql->capacity_init : v->sql->capacity_get);
+    run(&op, v->sql->capacity_get);
     params->capacity = integer_at(&op, 0);
-    if (!params->read && !writes && !op.error && !value_at(&op, 0).p) {
-        jobq__store *store = v->queue.parent->store;
-        const bool was_open = jobq__store_is_open(store);
-
-        fail(&op, jobq__store_capacity(store, params));
-        release_parent(store, was_open);
-    }
     return end(&op);
 }
 

@@ -7,7 +7,7 @@
 
 #include "core/queue.h"
 
-/* Returns the handle that writes the rows which all producers need, such as a capacity. An open
+/* Returns the handle that writes the rows which all producers need, such as unique keys. An open
  * transaction must not lock them, so a view leaves them to its parent. The exception is a store
  * with a single writer, where the parent would wait for the application's own lock. */
 jobq_queue *jobq__queue_for_shared_rows(jobq_queue *queue);

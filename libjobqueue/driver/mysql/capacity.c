@@ -70,12 +70,11 @@ int jobq__mysql_load_capacities(mysql_store *store)
 
 /* ---- reading and setting a capacity ---------------------------------------------------------- */
 
-/* Sets params->capacity to -1 if the queue has never had one. */
 static int read_capacity(mysql_store *store, void *context)
 {
     jobq_capacity_params *params = context;
 
-    params->capacity = -1;
+    params->capacity = 0;
     return jobq__mysql_select_ints(store, SQL_CAPACITY_GET, ARGS(bytes_arg(params->queue)),
                                    &params->capacity, 1);
 }
@@ -86,8 +85,7 @@ static int write_capacity(mysql_store *store, void *context)
     jobq_capacity_params *params = context;
     int rc = jobq__mysql_run(store, SQL_CAPACITY_VERSION_INCREMENT, NULL);
 
-    rc = rc ? rc : read_capacity(store, params);
-    if (rc < 0 || (params->only_if_none && params->capacity >= 0))
+    if (rc < 0)
         return rc;
     params->capacity = params->value;
     store->capacity_cache.validated_us = 0;
@@ -97,17 +95,10 @@ static int write_capacity(mysql_store *store, void *context)
 
 int jobq__mysql_capacity(void *handle, jobq_capacity_params *params)
 {
-    int rc = 0;
-
-    params->capacity = -1;
-    if (params->read || params->only_if_none)
-        rc = jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, read_capacity, params);
-    if (rc == 0 && !params->read && params->capacity < 0)
-        rc = jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN,
-                                       write_capacity, params);
-    if (params->capacity < 0)
-        params->capacity = 0;
-    return rc;
+    if (params->read)
+        return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, read_capacity, params);
+    return jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN,
+                                     write_capacity, params);
 }
 
 /* ---- remaining capacity ---------------------------------------------------------------------- */

@@ -14,7 +14,6 @@ int jobq__pgsql_capacity(void *store, jobq_capacity_params *params)
         return jobq__pgsql_call_integers(store, SQL_GET_CAPACITY, &args, PG_SAFE_TO_RETRY,
                                          &params->capacity, 1);
     jobq__pgsql_add_int(&args, params->value);
-    jobq__pgsql_add_bool(&args, params->only_if_none);
     return jobq__pgsql_call_integers(store, SQL_SET_CAPACITY, &args, PG_REPORT_UNKNOWN,
                                      &params->capacity, 1);
 }

@@ -16,9 +16,7 @@ int jobq__redis_capacity(void *handle, jobq_capacity_params *params)
         jobq__redis_register(store, params->queue, jobq__slice(NULL, 0));
     jobq__redis_begin_script(store, RDS_SCRIPT_CAPACITY, &params->queue, 1, /* argc */ 2);
     jobq__redis_add_int(&store->conn, params->value);
-    jobq__redis_add_string(&store->conn, params->read           ? "read"
-                                         : params->only_if_none ? "set_if_absent"
-                                                                : "set");
+    jobq__redis_add_string(&store->conn, params->read ? "read" : "set");
     rc = jobq__redis_flush(store, &replies, params->read ? RDS_IDEMPOTENT : RDS_NOT_IDEMPOTENT);
     if (rc == 0)
         params->capacity = jobq__redis_to_int(replies[params->read ? 0 : 1]);

@@ -13,9 +13,11 @@ static int get_or_set_capacity(sqlite_store *store, jobq_capacity_params *params
     params->capacity = 0;
     if (rc < 0)
         return rc;
-    rc = jobq__sqlite_select(store, SQL_GET_CAPACITY, ARGS(INTEGER(queue)), &params->capacity, 1);
-    if (rc < 0 || params->read || (rc > 0 && params->only_if_none))
+    if (params->read) {
+        rc = jobq__sqlite_select(store, SQL_GET_CAPACITY, ARGS(INTEGER(queue)), &params->capacity,
+                                 1);
         return rc < 0 ? rc : 0;
+    }
     params->capacity = params->value;
     return jobq__sqlite_execute(store, SQL_SET_CAPACITY,
                                 ARGS(INTEGER(queue), INTEGER(params->value)));

@@ -125,7 +125,6 @@ const jobq_tx_dialect jobq__sqlite_tx_dialect = {
     .empty_begin = SQL_TX_EMPTY_BEGIN,
     .empty_commit = SQL_TX_EMPTY_COMMIT,
     .queue_add = SQL_TX_QUEUE_ADD,
-    .capacity_init = SQL_TX_CAPACITY_INIT,
     .has_schema = SQL_HAS_TABLES,
     .version_get = SQL_GET_SCHEMA_VERSION,
     .version = JOBQ__SCHEMA_VERSION,

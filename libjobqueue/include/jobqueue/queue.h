@@ -136,9 +136,8 @@ JOBQ_API int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, si
 /* ---- capacity, counters and schema ----------------------------------------------------------- */
 
 /* Limits the total number of waiting, reserved and dead jobs in a queue; 0 removes the
- * limit. The store enforces it on every push and never deletes existing jobs to meet it. The
- * connection option `capacity` is only a default, which a push stores if the queue's capacity was
- * never set. Returns 0 or an error code. @since 0.1 */
+ * limit. The store enforces it on every push and never deletes existing jobs to meet it.
+ * Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n,
                                      int64_t capacity);
 

@@ -94,49 +94,6 @@ static void rejects_invalid_capacities(void **state)
     assert_int_equal(stat(queue, JOBQ_STAT_CAPACITY), 0);
 }
 
-static jobq_queue *with_capacity(const char *dsn, const char *capacity)
-{
-    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
-    jobq_queue *queue = NULL;
-
-    assert_ok(jobq_conf_set(conf, "capacity", capacity, strlen(capacity)));
-    assert_ok(jobq_queue_new(dsn, conf, &queue));
-    jobq_conf_free(conf);
-    return queue;
-}
-
-/* The connection's capacity option applies to every queue whose capacity was never set. */
-static void capacity_option_applies_only_if_unset(void **state)
-{
-    jobq_message *m = make_message(1, NULL);
-    jobq_queue *first, *second;
-    char dsn[128], name[32];
-
-    (void)state;
-    snprintf(dsn, sizeof(dsn), "sqlite:%s/option.db", jobq_test_tmpdir());
-    first = with_capacity(dsn, "1");
-    second = with_capacity(dsn, "7");
-    assert_ok(jobq_queue_push(first, m));
-    assert_code(jobq_queue_push(first, m), JOBQ_EFULL);
-    assert_code(jobq_queue_push(second, m), JOBQ_EFULL); /* the capacity is still 1 */
-    assert_int_equal(stat(second, JOBQ_STAT_CAPACITY), 1);
-    for (int i = 0; i < 40; i++) {
-        snprintf(name, sizeof(name), "q%d", i);
-        assert_ok(jobq_conf_set(jobq_message_options(m), "queue", name, strlen(name)));
-        assert_ok(jobq_queue_push(first, m));
-        assert_code(jobq_queue_push(first, m), JOBQ_EFULL);
-    }
-    assert_ok(jobq_conf_set(jobq_message_options(m), "queue", "q", 1));
-    assert_ok(jobq_queue_set_capacity(second, "q", 1, 0)); /* overrides the option */
-    assert_ok(jobq_queue_push(first, m));
-    jobq_queue_free(first);
-    first = with_capacity(dsn, "1");
-    assert_ok(jobq_queue_push(first, m));
-    jobq_queue_free(first);
-    jobq_queue_free(second);
-    jobq_message_free(m);
-}
-
 /* ---- unique keys (rule B6) ------------------------------------------------------------------- */
 
 static int64_t payload_of(jobq_queue *queue, const char *id)
@@ -379,15 +336,10 @@ static void rewrites_placeholders(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        on_both(rejects_push_above_capacity),
-        on_both(rejects_invalid_capacities),
-        cmocka_unit_test(capacity_option_applies_only_if_unset),
-        on_both(applies_on_duplicate_modes),
-        on_both(releases_key_when_job_starts),
-        on_both(keeps_key_until_job_is_done),
-        on_both(rejects_options_missing_a_prerequisite),
-        on_both(deduplicates_idempotent_push),
-        on_sqlite(guard_needs_redis),
+        on_both(rejects_push_above_capacity),    on_both(rejects_invalid_capacities),
+        on_both(applies_on_duplicate_modes),     on_both(releases_key_when_job_starts),
+        on_both(keeps_key_until_job_is_done),    on_both(rejects_options_missing_a_prerequisite),
+        on_both(deduplicates_idempotent_push),   on_sqlite(guard_needs_redis),
         cmocka_unit_test(rewrites_placeholders),
     };
 

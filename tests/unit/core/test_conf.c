@@ -277,7 +277,7 @@ static const struct {
     {H, JOBQ_STYLE_CAMEL, "maxPayload", "belongs to the connection, not to the handler"},
     {W, JOBQ_STYLE_KEBAB, "track", "option \"--track\" belongs to push, not to the worker"},
     {P, JOBQ_STYLE_CAMEL, "keepDead", "belongs to the connection, not to push"},
-    {P, JOBQ_STYLE_SNAKE, "capacity", "belongs to the connection, not to push"},
+    {P, JOBQ_STYLE_SNAKE, "migrate", "belongs to the connection, not to push"},
     {C, JOBQ_STYLE_CAMEL, "nope", "unknown option \"nope\" (allowed: queue, maxPayload, "},
     {C, JOBQ_STYLE_SNAKE, "MIGRATE", "did you mean \"migrate\"?"},
     {C, JOBQ_STYLE_SNAKE, "Track", "option \"track\" belongs to push, not to the connection"},

@@ -70,37 +70,6 @@ static void test_batch_reports_unknown_outcomes(void **state)
     assert_int_equal(stat(queue, JOBQ_STAT_READY), 3);
 }
 
-/* Rules B4, B5: with the connection option `capacity`, a push first stores the capacity of the
- * queue in a separate call. Here that call fails. No job has been sent yet, so the caller can
- * safely repeat the push, which also repeats the call for the capacity. */
-static void test_lost_capacity_reply_is_retryable(void **state)
-{
-    static const scripted_timing timings[] = {SCRIPTED_BEFORE, SCRIPTED_AFTER};
-    jobq_queue *queue;
-    jobq_message *m[2];
-
-    (void)state;
-    for (int many = 0; many < 2; many++)
-        for (size_t i = 0; i < 2; i++) {
-            assert_ok(jobq_queue_new("memory:?capacity=5", NULL, &queue));
-            scripted_install(queue);
-            m[0] = message("a", NULL, NULL);
-            m[1] = message("b", NULL, NULL);
-            scripted_fail(SCRIPTED_CAPACITY, 1, timings[i], JOBQ_EUNKNOWN);
-            assert_code(many ? jobq_queue_push_many(queue, m, 2) : jobq_queue_push(queue, m[0]),
-                        JOBQ_EIO);
-            assert_true(jobq_error_is_retryable(jobq_message_error(m[0])));
-            assert_int_equal(jobq_message_result(m[many]), JOBQ_EIO);
-            assert_int_equal(scripted_count(SCRIPTED_PUSH), 0);
-            assert_ok(many ? jobq_queue_push_many(queue, m, 2) : jobq_queue_push(queue, m[0]));
-            assert_int_equal(stat(queue, JOBQ_STAT_READY), 1 + many);
-            assert_int_equal(stat(queue, JOBQ_STAT_CAPACITY), 5);
-            jobq_message_free(m[0]);
-            jobq_message_free(m[1]);
-            jobq_queue_free(queue);
-        }
-}
-
 /* Rule K2: a job was reserved but the reply was lost. The next reserve requeues and receives it,
  * without using an attempt or waiting for the lease to expire. */
 static void test_recovers_job_after_lost_reserve_reply(void **state)
@@ -210,7 +179,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_push_reports_unknown_outcome),
         TEST(test_batch_reports_unknown_outcomes),
-        cmocka_unit_test(test_lost_capacity_reply_is_retryable),
         TEST(test_recovers_job_after_lost_reserve_reply),
         TEST(test_connect_failure_reserves_nothing),
         TEST(test_failure_suspends_rescue),

@@ -111,17 +111,13 @@ static int64_t set_guard(fixture *f)
 
 static int64_t push_with_capacity(fixture *f)
 {
-    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
-    jobq_queue *queue = NULL;
     fixture limited = {0};
-    int64_t rc = conf ? jobq_conf_set(conf, "capacity", "5", 1) : JOBQ_ENOMEM;
+    int64_t rc = jobq_queue_new("memory:", NULL, &limited.queue);
 
     (void)f;
-    rc = rc ? rc : jobq_queue_new("memory:", conf, &queue);
-    limited.queue = queue;
+    rc = rc ? rc : jobq_queue_set_capacity(limited.queue, "q", 1, 5);
     rc = rc ? rc : push_two(&limited);
-    jobq_queue_free(queue);
-    jobq_conf_free(conf);
+    jobq_queue_free(limited.queue);
     return rc;
 }
 

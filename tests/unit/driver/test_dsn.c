@@ -185,7 +185,7 @@ static void test_rejects_invalid_store_settings(void **state)
     expect_config_error("u:hunter2@host", "");
     expect_config_error(
         "sqlite:q.db?nope=1",
-        "unknown option \"nope\" (allowed: queue, max_payload, capacity, history_size, migrate, "
+        "unknown option \"nope\" (allowed: queue, max_payload, history_size, migrate, "
         "persistent, read_timeout, synchronous, max_crashes, keep_done, keep_dead, job_log)");
     expect_config_error("sqlite:q.db?Track=1", "option \"track\" belongs to push");
     expect_config_error("sqlite:q.db?BUSY_TIMEOUT=-1",

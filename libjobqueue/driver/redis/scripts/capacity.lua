@@ -4,7 +4,7 @@
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  capacity (0: unlimited)
---   ARGV[2]  'read', 'set' or 'set_if_absent'
+--   ARGV[2]  'read' or 'set'
 --
 -- Returns the capacity that now applies.
 
@@ -12,9 +12,8 @@
 
 local queue, capacity, mode = KEYS[1], ARGV[1], ARGV[2]
 
-local stored = call('GET', queue .. ':capacity')
-if mode == 'read' or (stored and mode == 'set_if_absent') then
-    return stored or '0'
+if mode == 'read' then
+    return call('GET', queue .. ':capacity') or '0'
 end
 allow_writes_at_maxmemory(queue)
 call('SET', queue .. ':capacity', capacity)

@@ -17,18 +17,13 @@ BEGIN
 END $$;
 
 -- Returns the capacity that applies after the call.
-CREATE OR REPLACE FUNCTION @.set_capacity(queue_name text, new_value bigint, only_if_unset boolean)
+CREATE OR REPLACE FUNCTION @.set_capacity(queue_name text, new_value bigint)
 RETURNS bigint LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     old_value bigint := @.get_capacity(queue_name);
 BEGIN
-    IF old_value IS NOT NULL AND only_if_unset THEN
-        RETURN old_value;
-    END IF;
-    INSERT INTO @.capacity AS c (queue, value) VALUES (queue_name, new_value)
-    ON CONFLICT (queue) DO UPDATE
-        SET value = CASE WHEN only_if_unset THEN c.value ELSE excluded.value END
-    RETURNING c.value INTO new_value;
+    INSERT INTO @.capacity (queue, value) VALUES (queue_name, new_value)
+    ON CONFLICT (queue) DO UPDATE SET value = excluded.value;
     IF new_value = 0 OR coalesce(old_value, 0) = 0 THEN
         DELETE FROM @.size_delta d WHERE d.queue = queue_name;
     END IF;

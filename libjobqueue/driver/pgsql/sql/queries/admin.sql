@@ -74,8 +74,8 @@ SELECT @.clear(:queue, :limit, :keeps_attached);
 SELECT @.get_capacity(:queue);
 
 -- name: set_capacity
--- params: queue, value, only_if_unset
-SELECT @.set_capacity(:queue, :value, :only_if_unset);
+-- params: queue, value
+SELECT @.set_capacity(:queue, :value);
 
 -- name: add_activity
 -- params: queues, labels, data, numbers

@@ -66,11 +66,6 @@ WHERE NOT EXISTS (SELECT 1 FROM jobqueue_queue q WHERE q.name = wanted.name);
 -- params: queue
 SELECT capacity FROM jobqueue_queue WHERE name = :queue;
 
--- name: tx_capacity_init
--- params: capacity, queue
-UPDATE jobqueue_queue SET capacity = CAST(:capacity AS INTEGER), remaining = 0
-WHERE name = :queue AND capacity IS NULL;
-
 -- name: tx_size_get
 -- params: queue
 SELECT size FROM jobqueue_size WHERE queue = (SELECT id FROM jobqueue_queue WHERE name = :queue);
