@@ -45,7 +45,7 @@ static void print_cell(const char *string)
     putchar(' ');
 }
 
-static void print_options(int scope, bool advanced)
+static void print_options(int scope, int category, const char *heading)
 {
     jobq_option_info option;
     bool is_first = true;
@@ -53,11 +53,11 @@ static void print_options(int scope, bool advanced)
     for (size_t i = 0; jobq_conf_describe(i, &option); i++) {
         char code[64];
 
-        if (!(option.scopes & scope) || option.advanced != advanced)
+        if (!(option.scopes & scope) || option.category != category)
             continue;
         if (is_first)
             printf("%s| Option | Type | Allowed | Default | Meaning |\n|---|---|---|---|---|\n",
-                   advanced ? "\n### Advanced options\n\n" : "");
+                   heading);
         is_first = false;
         snprintf(code, sizeof(code), "`%s`", option.name);
         print_cell(code);
@@ -121,8 +121,9 @@ static void print_configuration(void)
     print_stores();
     for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
         printf("\n## %s\n\n%s\n\n", sections[i].title, sections[i].introduction);
-        print_options(sections[i].scope, /* advanced */ false);
-        print_options(sections[i].scope, /* advanced */ true);
+        print_options(sections[i].scope, JOBQ_OPTION_COMMON, "");
+        print_options(sections[i].scope, JOBQ_OPTION_ADVANCED, "\n### Advanced options\n\n");
+        print_options(sections[i].scope, JOBQ_OPTION_ALIAS, "\n### Aliases from Laravel\n\n");
     }
 }
 

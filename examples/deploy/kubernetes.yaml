@@ -23,7 +23,7 @@ spec:
             - work
             - --queue=high,default
             - --processes=4
-            - --memory=128
+            - --recycle-memory=128
             - --timeout=60
             - --timeout-grace=5
             - --drain=60

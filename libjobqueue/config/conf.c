@@ -95,7 +95,8 @@ const char *jobq__conf_next_name(void *user_data, size_t i)
 {
     const jobq_conf *conf = user_data;
 
-    for (size_t k = 0; k < jobq__option_count; k++)
+    for (size_t k = 0; k < jobq__option_count && jobq__options[k].category != JOBQ_OPTION_INTERNAL;
+         k++)
         if ((jobq__options[k].scopes & conf->scope) && i-- == 0)
             return jobq__options[k].name;
     return NULL;

@@ -20,9 +20,11 @@
 #define L JOBQ_SCOPE_LIMIT
 #define F JOBQ_SCOPE_FLOW
 
-/* The values of the column `advanced`. */
-#define COMMON false
-#define ADVANCED true
+/* Abbreviations for the category column. */
+#define COMMON JOBQ_OPTION_COMMON
+#define ADVANCED JOBQ_OPTION_ADVANCED
+#define ALIAS JOBQ_OPTION_ALIAS
+#define INTERNAL JOBQ_OPTION_INTERNAL
 
 #define FIELD(field) offsetof(jobq__settings, field)
 /* These macros expand to min, max and a description. RANGE_0 also explains the value 0. */
@@ -49,7 +51,7 @@ static const char *const synchronous_keywords[] = {"full", "normal", NULL};
     "seconds after the push (above 0, at most 315619200), an RFC 3339 time, or @SECONDS since " \
     "1970"
 
-/* name, type, scopes, advanced, field, range, default, keywords, validator, description */
+/* name, type, scopes, category, field, range, default, keywords, validator, description */
 const jobq__option jobq__options[] = {
     /* connection */
     {"queue", JOBQ__TYPE_TEXT, C | P | S, COMMON, FIELD(queue), FORMAT(JOBQ__QUEUE_FORMAT),
@@ -155,8 +157,8 @@ const jobq__option jobq__options[] = {
     {"max_time", JOBQ__TYPE_SECONDS, W, COMMON, FIELD(max_time_ms),
      RANGE_0(0, 315619200, "no limit"), "0", NULL, NULL,
      "stop after running for this long, including idle time"},
-    {"memory", JOBQ__TYPE_MEGABYTES, W, COMMON, FIELD(memory_mb), RANGE_0(0, 1048576, "no limit"),
-     "128", NULL, NULL,
+    {"recycle_memory", JOBQ__TYPE_MEGABYTES, W, COMMON, FIELD(recycle_memory_mb),
+     RANGE_0(0, 1048576, "no limit"), "128", NULL, NULL,
      "replace a child after its current job if its private memory has grown by more than this "
      "since the application loaded; in Python the default is 0"},
     {"max_memory", JOBQ__TYPE_MEGABYTES, W, COMMON, FIELD(max_memory_mb),
@@ -167,10 +169,6 @@ const jobq__option jobq__options[] = {
     {"recycle_time", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(recycle_time_ms),
      RANGE_0(0, 315619200, "never"), "0", NULL, NULL,
      "replace a child after it has run for this long"},
-    {"recycle_scope", JOBQ__TYPE_ENUM, W, ADVANCED, FIELD(recycle_scope),
-     FORMAT("child, pool or command"), "child", recycle_keywords, NULL,
-     "what exits when a child reaches one of the recycling limits; pool and command also load "
-     "changed code in new children"},
     {"stop_when_empty", JOBQ__TYPE_BOOL, W, COMMON, FIELD(stop_when_empty), FORMAT("true or false"),
      "false", NULL, NULL,
      "stop when no job is ready or running in this worker, without waiting for delayed "
@@ -178,8 +176,6 @@ const jobq__option jobq__options[] = {
     {"stop_when_empty_for", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(stop_when_empty_for_ms),
      RANGE_0(0, 315619200, "off"), "0", NULL, NULL,
      "stop after being idle for this long; set it above the longest backoff to include retries"},
-    {"once", JOBQ__TYPE_BOOL, W, COMMON, FIELD(once), FORMAT("true or false"), "false", NULL, NULL,
-     "run at most one job, and exit immediately if none is ready"},
     {"drain", JOBQ__TYPE_SECONDS, W, ADVANCED, FIELD(drain_ms), RANGE_0(0, 315619200, "no limit"),
      "0", NULL, NULL, "how long running jobs may continue after a stop request"},
     {"rolling_restart", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(rolling_restart),
@@ -196,17 +192,11 @@ const jobq__option jobq__options[] = {
     {"name", JOBQ__TYPE_TEXT, W, ADVANCED, FIELD(name),
      FORMAT("1 to 255 bytes of UTF-8 without control characters"), NULL, NULL, jobq__check_label,
      "worker name, shown next to its id"},
-    {"forward_signals", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(forward_signals),
-     FORMAT("true or false"), "false", NULL, NULL,
-     "pass TERM, INT, QUIT, USR2 and CONT on to the children, for their own signal handlers"},
     {"force", JOBQ__TYPE_BOOL, W, ADVANCED, FIELD(force), FORMAT("true or false"), "false", NULL,
      NULL, "ignore the global pause; individually paused queues stay paused"},
     {"prefetch", JOBQ__TYPE_INT, W, ADVANCED, FIELD(prefetch), 0, 100000,
      "auto, or 0 to 100000 (0 = none)", "auto", auto_keyword, NULL,
      "number of jobs to reserve in advance; auto reserves about 30 ms of work"},
-    {"record_starts_from", JOBQ__TYPE_INT, W | P, ADVANCED, FIELD(record_starts_from),
-     RANGE_0(0, 1000000, "only final attempts"), "0", NULL, NULL,
-     "store the start of this and every later run in advance; a release also ends a run"},
     {"output", JOBQ__TYPE_TEXT, W, COMMON, FIELD(output),
      FORMAT("auto, jobs, summary, json, quiet, or a path with a slash"), "auto", NULL,
      jobq__check_output, "log format, or the path of a log file"},
@@ -311,6 +301,24 @@ const jobq__option jobq__options[] = {
      "when a member fails: continue with the members that do not depend on it, or cancel the flow"},
     {"keep_for", JOBQ__TYPE_SECONDS, F, COMMON, FIELD(keep_for_ms), RANGE(1, 315619200), "86400",
      NULL, NULL, "how long a finished flow is retained, once none of its jobs is waiting or dead"},
+
+    /* the names that Laravel's queue:work has for the options above */
+    {"memory", JOBQ__TYPE_MEGABYTES, W, ALIAS, FIELD(recycle_memory_mb),
+     RANGE_0(0, 1048576, "no limit"), NULL, NULL, NULL, "the same as recycle_memory"},
+    {"once", JOBQ__TYPE_BOOL, W, ALIAS, FIELD(once), FORMAT("true or false"), "false", NULL, NULL,
+     "like max_jobs=1 with stop_when_empty: run one job, or exit at once if none is ready"},
+
+    /* for the framework adapters; these must come last, where jobq_conf_describe() stops */
+    {"recycle_scope", JOBQ__TYPE_ENUM, W, INTERNAL, FIELD(recycle_scope),
+     FORMAT("child, pool or command"), "child", recycle_keywords, NULL,
+     "what exits when a child reaches one of the recycling limits; pool and command also load "
+     "changed code in new children"},
+    {"forward_signals", JOBQ__TYPE_BOOL, W, INTERNAL, FIELD(forward_signals),
+     FORMAT("true or false"), "false", NULL, NULL,
+     "pass TERM, INT, QUIT, USR2 and CONT on to the children, for their own signal handlers"},
+    {"record_starts_from", JOBQ__TYPE_INT, W | P, INTERNAL, FIELD(record_starts_from),
+     RANGE_0(0, 1000000, "only final attempts"), "0", NULL, NULL,
+     "store the start of this and every later run in advance; a release also ends a run"},
 };
 const size_t jobq__option_count = JOBQ_ARRAY_LENGTH(jobq__options);
 _Static_assert(JOBQ_ARRAY_LENGTH(jobq__options) <= JOBQ__OPTIONS_MAX, "increase JOBQ__OPTIONS_MAX");
@@ -361,7 +369,7 @@ bool jobq_conf_describe(size_t i, jobq_option_info *info_out)
 {
     const jobq__option *o;
 
-    if (i >= jobq__option_count)
+    if (i >= jobq__option_count || jobq__options[i].category == INTERNAL)
         return false;
     o = &jobq__options[i];
     *info_out = (jobq_option_info){.name = o->name,
@@ -370,7 +378,7 @@ bool jobq_conf_describe(size_t i, jobq_option_info *info_out)
                                    .description = o->description,
                                    .default_value = o->default_value,
                                    .scopes = o->scopes,
-                                   .advanced = o->advanced};
+                                   .category = o->category};
     if (o->type == JOBQ__TYPE_KEYWORD || o->type == JOBQ__TYPE_ENUM)
         info_out->keywords = o->keywords;
     return true;

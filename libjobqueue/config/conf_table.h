@@ -32,7 +32,7 @@ typedef struct jobq__option {
     const char *name; /* snake_case */
     jobq__type type;
     int scopes;                /* JOBQ_SCOPE_* */
-    bool advanced;             /* help and the reference list it after the common options */
+    int category;              /* JOBQ_OPTION_* */
     size_t offset;             /* into jobq__settings */
     double min, max;           /* in the unit the user writes; for names, their number */
     const char *range;         /* description of the valid values, for help and errors */

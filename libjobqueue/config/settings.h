@@ -73,8 +73,8 @@ typedef struct {
     int64_t async_concurrency; /* handler (Python) */
     /* worker */
     int64_t processes, timeout_grace_ms, lease_ms, sleep_ms, rest_ms, max_jobs, max_time_ms,
-        memory_mb, max_memory_mb, recycle_jobs, recycle_time_ms, stop_when_empty_for_ms, drain_ms,
-        max_reserve_failures, unknown_handler_timeout_ms;
+        recycle_memory_mb, max_memory_mb, recycle_jobs, recycle_time_ms, stop_when_empty_for_ms,
+        drain_ms, max_reserve_failures, unknown_handler_timeout_ms;
     int64_t prefetch; /* -1 = auto */
     int64_t max_processes, scale_down_after_ms, long_wait_ms;
     jobq__weight_list weights;

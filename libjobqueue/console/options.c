@@ -365,8 +365,9 @@ bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out)
                                    .range = info.range,
                                    .keywords = info.keywords,
                                    .conf_name = info.name,
-                                   .section = info.advanced ? JOBQ__SECTION_ADVANCED
-                                                            : JOBQ__SECTION_COMMON};
+                                   .section = info.category != JOBQ_OPTION_COMMON
+                                                  ? JOBQ__SECTION_ADVANCED
+                                                  : JOBQ__SECTION_COMMON};
         copy_dashed(out->name, sizeof(out->name), info.name);
         type_placeholder(info.type, out->placeholder, sizeof(out->placeholder));
         return true;

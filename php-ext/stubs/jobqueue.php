@@ -811,12 +811,11 @@ final class Job
      * @param \DateTimeInterface|\DateInterval|int|float|string|null $expires deadline for starting the job; an expired job is not run
      * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
-     * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
      * @param array $context string metadata stored with the child job
      * @phpstan-param array<string, string> $context
      * @throws ChildFailed
      */
-    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?callable $undo = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array $context = []): mixed {}
+    public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?callable $undo = null, ?string $queue = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?int $version = null, ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): mixed {}
 
     /**
      * Like call(), for child jobs that run at the same time. Waits until all have ended, and returns their results under the
@@ -1188,7 +1187,6 @@ final class Queue implements QueueInterface
      * @param \DateTimeInterface|\DateInterval|int|float|string|null $expires deadline for starting the job; an expired job is not run
      * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
-     * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
      * @param array|string|null $guard a Lua script, or [script, [parameter, ...]]: the job is stored only if it is true (Redis only)
      * @phpstan-param array{0: string, 1?: list<int|float|string|bool|null>}|string|null $guard
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
@@ -1197,7 +1195,7 @@ final class Queue implements QueueInterface
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string {}
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string {}
 
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
@@ -1240,7 +1238,7 @@ final class Queue implements QueueInterface
      * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
      * [], so that pushing from a generator uses constant memory.
      *
-     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
      * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
@@ -1855,7 +1853,6 @@ interface QueueInterface
      * @param \DateTimeInterface|\DateInterval|int|float|string|null $expires deadline for starting the job; an expired job is not run
      * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
      * @phpstan-param 'dead'|'drop'|null $onExpire
-     * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
      * @param array|string|null $guard a Lua script, or [script, [parameter, ...]]: the job is stored only if it is true (Redis only)
      * @phpstan-param array{0: string, 1?: list<int|float|string|bool|null>}|string|null $guard
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
@@ -1864,7 +1861,7 @@ interface QueueInterface
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, ?int $recordStartsFrom = null, array|string|null $guard = null): string;
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, array|string|null $tags = null, array|string|null $sensitive = null, ?string $uniqueScope = null, ?string $onDuplicate = null, \DateInterval|int|float|null $maxWait = null, ?bool $idempotent = null, \DateInterval|int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|\DateInterval|int|float|string|null $retryUntil = null, \DateTimeInterface|\DateInterval|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string;
 
     /**
      * Returns a view of this Queue that pushes through your database connection, so that its jobs
@@ -1901,7 +1898,7 @@ interface QueueInterface
      * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
      * [], so that pushing from a generator uses constant memory.
      *
-     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, recordStartsFrom?: ?int, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: \DateInterval|int|float|null, backoff?: \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null, delay?: \DateInterval|int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, tags?: list<string>|string|null, sensitive?: list<string>|string|null, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: \DateInterval|int|float|null, idempotent?: ?bool, idempotentFor?: \DateInterval|int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|\DateInterval|int|float|string|null, expires?: \DateTimeInterface|\DateInterval|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
      * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
@@ -2184,10 +2181,9 @@ final class Worker
      * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
      * @param ?int $maxJobs stop after this many jobs (default 0)
      * @param \DateInterval|int|float|null $maxTime stop after running for this long, including idle time (default 0)
-     * @param ?int $memory replace a child after its current job if its private memory has grown by more than this since the application loaded; in Python the default is 0 (default 128)
+     * @param ?int $recycleMemory replace a child after its current job if its private memory has grown by more than this since the application loaded; in Python the default is 0 (default 128)
      * @param ?int $maxMemory kill a job whose child has more resident memory than this, which counts as a crash (default 0)
      * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
-     * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
      * @param mixed $output log format, or the path of a log file (default auto)
      * @phpstan-param string|resource|(callable(string): mixed)|null $output
      * @param ?bool $verbose also log the start of each job (default false)
@@ -2212,8 +2208,6 @@ final class Worker
      * @param \DateInterval|int|float|null $rest pause after each job (default 0)
      * @param ?int $recycleJobs replace a child after this many jobs (default 0)
      * @param \DateInterval|int|float|null $recycleTime replace a child after it has run for this long (default 0)
-     * @param ?string $recycleScope what exits when a child reaches one of the recycling limits; pool and command also load changed code in new children (default child)
-     * @phpstan-param 'child'|'pool'|'command'|null $recycleScope
      * @param \DateInterval|int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
      * @param \DateInterval|int|float|null $drain how long running jobs may continue after a stop request (default 0)
      * @param ?bool $rollingRestart on a restart request or HUP, start the new code at once while running jobs finish (default false)
@@ -2222,19 +2216,19 @@ final class Worker
      * @param ?string $errors store the full exception of a failed job, or only its class name (default full)
      * @phpstan-param 'full'|'class'|null $errors
      * @param ?string $name worker name, shown next to its id
-     * @param ?bool $forwardSignals pass TERM, INT, QUIT, USR2 and CONT on to the children, for their own signal handlers (default false)
      * @param ?bool $force ignore the global pause; individually paused queues stay paused (default false)
      * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
-     * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
      * @param bool|string|null $preload load the application once and fork it; auto, the default of the work commands, loads it in each child if it has connected while loading; on macOS, each child loads it by default (default true)
      * @phpstan-param bool|'auto'|null $preload
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
+     * @param ?int $memory the same as recycle_memory
+     * @param ?bool $once like max_jobs=1 with stop_when_empty: run one job, or exit at once if none is ready (default false)
      * @throws \ValueError an option is unknown, is not a worker option, or is out of range
      */
-    public function __construct(Queue $queue, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, ?bool $jobLog = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, ?string $recycleScope = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
+    public function __construct(Queue $queue, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $recycleMemory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, ?bool $jobLog = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $force = null, int|string|null $prefetch = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null, ?int $memory = null, ?bool $once = null) {}
 
     /**
      * Registers the handler for a job name and version.
@@ -2353,10 +2347,9 @@ final class Worker
      * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
      * @param ?int $maxJobs stop after this many jobs (default 0)
      * @param \DateInterval|int|float|null $maxTime stop after running for this long, including idle time (default 0)
-     * @param ?int $memory replace a child after its current job if its private memory has grown by more than this since the application loaded; in Python the default is 0 (default 128)
+     * @param ?int $recycleMemory replace a child after its current job if its private memory has grown by more than this since the application loaded; in Python the default is 0 (default 128)
      * @param ?int $maxMemory kill a job whose child has more resident memory than this, which counts as a crash (default 0)
      * @param ?bool $stopWhenEmpty stop when no job is ready or running in this worker, without waiting for delayed jobs or retries (default false)
-     * @param ?bool $once run at most one job, and exit immediately if none is ready (default false)
      * @param mixed $output log format, or the path of a log file (default auto)
      * @phpstan-param string|resource|(callable(string): mixed)|null $output
      * @param ?bool $verbose also log the start of each job (default false)
@@ -2381,8 +2374,6 @@ final class Worker
      * @param \DateInterval|int|float|null $rest pause after each job (default 0)
      * @param ?int $recycleJobs replace a child after this many jobs (default 0)
      * @param \DateInterval|int|float|null $recycleTime replace a child after it has run for this long (default 0)
-     * @param ?string $recycleScope what exits when a child reaches one of the recycling limits; pool and command also load changed code in new children (default child)
-     * @phpstan-param 'child'|'pool'|'command'|null $recycleScope
      * @param \DateInterval|int|float|null $stopWhenEmptyFor stop after being idle for this long; set it above the longest backoff to include retries (default 0)
      * @param \DateInterval|int|float|null $drain how long running jobs may continue after a stop request (default 0)
      * @param ?bool $rollingRestart on a restart request or HUP, start the new code at once while running jobs finish (default false)
@@ -2391,19 +2382,19 @@ final class Worker
      * @param ?string $errors store the full exception of a failed job, or only its class name (default full)
      * @phpstan-param 'full'|'class'|null $errors
      * @param ?string $name worker name, shown next to its id
-     * @param ?bool $forwardSignals pass TERM, INT, QUIT, USR2 and CONT on to the children, for their own signal handlers (default false)
      * @param ?bool $force ignore the global pause; individually paused queues stay paused (default false)
      * @param int|string|null $prefetch number of jobs to reserve in advance; auto reserves about 30 ms of work (default auto)
      * @phpstan-param int|'auto'|null $prefetch
-     * @param ?int $recordStartsFrom store the start of this and every later run in advance; a release also ends a run (default 0)
      * @param bool|string|null $preload load the application once and fork it; auto, the default of the work commands, loads it in each child if it has connected while loading; on macOS, each child loads it by default (default true)
      * @phpstan-param bool|'auto'|null $preload
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
+     * @param ?int $memory the same as recycle_memory
+     * @param ?bool $once like max_jobs=1 with stop_when_empty: run one job, or exit at once if none is ready (default false)
      * @throws \LogicException a worker is already running in this process, or the caller is inside a Fiber
      */
-    public function run(array|string $queues = [], ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $memory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, ?bool $once = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, ?bool $jobLog = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, ?string $recycleScope = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?int $recordStartsFrom = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
+    public function run(array|string $queues = [], ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, ?int $processes = null, ?int $maxProcesses = null, ?int $maxJobs = null, \DateInterval|int|float|null $maxTime = null, ?int $recycleMemory = null, ?int $maxMemory = null, ?bool $stopWhenEmpty = null, mixed $output = null, ?bool $verbose = null, ?int $maxCrashes = null, ?int $maxReleases = null, array|string|null $dontRetry = null, array|string|null $retryOn = null, ?bool $failOnTimeout = null, \DateInterval|int|float|null $keepDone = null, \DateInterval|int|float|null $keepDead = null, ?bool $jobLog = null, int|float|null $jitter = null, \DateInterval|int|float|null $scaleDownAfter = null, array|string|null $weights = null, \DateInterval|int|float|null $longWait = null, \DateInterval|int|float|null $timeoutGrace = null, \DateInterval|int|float|null $lease = null, \DateInterval|int|float|null $sleep = null, \DateInterval|int|float|null $rest = null, ?int $recycleJobs = null, \DateInterval|int|float|null $recycleTime = null, \DateInterval|int|float|null $stopWhenEmptyFor = null, \DateInterval|int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, \DateInterval|int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $force = null, int|string|null $prefetch = null, bool|string|null $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null, ?int $memory = null, ?bool $once = null): int {}
 
     /**
      * Runs at most one job in this process, without output, and returns whether there was one.

@@ -118,8 +118,8 @@ def test_each_attempt_has_its_own_usage(start: Start, queue: Queue, processes: i
 @pytest.mark.slow
 def test_jobs_that_lost_two_workers_run_apart(start: Start, queue: Queue, directory: Path) -> None:
     """See rule C5."""
-    ids = queue.push("wait"), queue.push("wait")
-    options = "--processes=2", "--lease=2", "--record-starts-from=1"
+    ids = [queue.push("wait", record_starts_from=1) for _ in range(2)]
+    options = "--processes=2", "--lease=2"
     for crashes in range(2):
         master = start(*options).pid
         for job_id in ids:

@@ -238,7 +238,7 @@ final class PoolWorker extends Worker
                     'forwardSignals' => true,
                     // Laravel limits tries and memory, and prints the output.
                     'tries' => 0,
-                    'memory' => 0,
+                    'recycleMemory' => 0,
                     'output' => 'quiet',
                 ],
             static fn($value) => $value !== null,

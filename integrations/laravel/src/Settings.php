@@ -89,7 +89,7 @@ final class Settings
         'rest' => 'a number',
         'force' => 'a boolean',
         'preload' => 'a boolean or "auto"',
-        'grace' => 'a number',
+        'timeout_grace' => 'a number',
         'drain' => 'a number',
         'lease' => 'a number',
         'rolling_restart' => 'a boolean',

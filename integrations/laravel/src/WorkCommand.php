@@ -30,7 +30,7 @@ final class WorkCommand extends Base
         {--weights= : One weight per queue, such as 3,1, to take jobs in that ratio instead of in strict order}
         {--preload=auto : Boot once and fork (true) or boot each child (false); auto forks unless booting connects}
         {--max-memory=0 : Kill a job whose process uses more than this many megabytes (0 is unlimited)}
-        {--grace=30 : The number of seconds that failed() and listeners may take after a timeout}
+        {--timeout-grace=30 : The number of seconds that failed() and listeners may take after a timeout}
         {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
         {--lease= : The number of seconds after which the jobs of a killed worker return (at most 30 by default)}
         {--rolling-restart : After queue:restart, start new code at once while the running jobs finish}
@@ -140,7 +140,7 @@ final class WorkCommand extends Base
                                             "--preload must be auto, true or false, [$preload] given.",
                                         ),
                             'maxMemory' => $this->option('max-memory'),
-                            'timeoutGrace' => $this->option('grace'),
+                            'timeoutGrace' => $this->option('timeout-grace'),
                             'drain' => $this->option('drain'),
                             'lease' => $this->option('lease') ?? min($driver->retryAfter, 30),
                             'rollingRestart' => $this->option('rolling-restart'),

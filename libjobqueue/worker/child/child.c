@@ -120,7 +120,7 @@ static void set_recycle_due(const jobq_worker *worker)
 static int64_t measure_memory(const jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
-    const int64_t limit_mb = worker->run_conf->s.memory_mb;
+    const int64_t limit_mb = worker->run_conf->s.recycle_memory_mb;
     int64_t kb;
 
     if (!limit_mb)
@@ -193,7 +193,7 @@ void jobq__child_check_limits(jobq_worker *worker, int64_t now_ms)
 
     if (used_mb > 0)
         jobq__child_recycle(worker, "it has grown by %lld MB, above the memory limit of %lld MB",
-                            (long long)used_mb, (long long)limits->memory_mb);
+                            (long long)used_mb, (long long)limits->recycle_memory_mb);
     else if (lacks_free_memory(worker->child, limits->max_memory_mb))
         jobq__child_recycle(worker, "it has grown halfway to max_memory");
     retire_at_job_limit(worker);
@@ -206,7 +206,7 @@ static void complete_startup(jobq_worker *worker)
     struct jobq__child *child = worker->child;
     uint32_t starting = JOBQ__SLOT_STARTING;
 
-    jobq__memory_start(&child->memory, worker->run_conf->s.memory_mb * 1024);
+    jobq__memory_start(&child->memory, worker->run_conf->s.recycle_memory_mb * 1024);
     if (worker->run_conf->s.max_memory_mb)
         child->initial_resident_kb = jobq__os_resident_kb();
     jobq__trace_install(worker);

@@ -93,7 +93,7 @@ static int next_event(jobq_worker *worker, jobq_event **event_out)
 static void check_memory(struct jobq__inline *state)
 {
     jobq__scheduler *scheduler = state->scheduler;
-    int64_t limit_mb = scheduler->settings->memory_mb, kb;
+    int64_t limit_mb = scheduler->settings->recycle_memory_mb, kb;
 
     if (limit_mb == 0 || scheduler->control->single_job)
         return;

@@ -75,7 +75,6 @@ class Queue:
         retry_until: Deadline | None = None,
         expires: Deadline | None = None,
         on_expire: str | None = None,
-        record_starts_from: int | None = None,
         context: dict[str, str] | None = None,
         guard: Statement | None = None,
         # End of the generated lines.

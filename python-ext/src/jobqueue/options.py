@@ -44,10 +44,9 @@ class WorkerOptions(TypedDict, total=False):
     max_processes: int | None
     max_jobs: int | None
     max_time: Seconds | None
-    memory: int | None
+    recycle_memory: int | None
     max_memory: int | None
     stop_when_empty: bool | None
-    once: bool | None
     output: str | IO[Any] | Callable[[str], Any] | None
     verbose: bool | None
     max_crashes: int | None
@@ -68,7 +67,6 @@ class WorkerOptions(TypedDict, total=False):
     rest: Seconds | None
     recycle_jobs: int | None
     recycle_time: Seconds | None
-    recycle_scope: Literal["child", "pool", "command"] | None
     stop_when_empty_for: Seconds | None
     drain: Seconds | None
     rolling_restart: bool | None
@@ -76,14 +74,14 @@ class WorkerOptions(TypedDict, total=False):
     unknown_handler_timeout: Seconds | None
     errors: Literal["full", "class"] | None
     name: str | None
-    forward_signals: bool | None
     force: bool | None
     prefetch: int | Literal["auto"] | None
-    record_starts_from: int | None
     preload: bool | Literal["auto"] | None
     check_connections: bool | None
     shared_sockets: str | None
     ready_file: str | None
+    memory: int | None
+    once: bool | None
 
 
 class _Handler(TypedDict, total=False):
@@ -166,7 +164,6 @@ class UsingOptions(TypedDict, total=False):
     retry_until: Deadline | None
     expires: Deadline | None
     on_expire: Literal["dead", "drop"] | None
-    record_starts_from: int | None
     context: dict[str, str] | None
     guard: Statement | None
     after: Sequence[str] | None

@@ -77,8 +77,8 @@ class Worker:
         **options: Unpack[WorkerOptions],
     ) -> None:
         self._output, library_options = _split_output(dict(options))
-        if library_options.get("memory") is None:  # one import in a job can exceed PHP's default
-            library_options["memory"] = 0
+        if all(library_options.get(name) is None for name in ("recycle_memory", "memory")):
+            library_options["recycle_memory"] = 0  # one import in a job can exceed PHP's default
         self._core = _core.Worker(queue, library_options)
         self.queue = queue
         self._runner = Runner(self._core)

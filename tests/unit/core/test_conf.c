@@ -53,7 +53,8 @@ static const struct {
     /* "auto" is stored as -1. */
     {W, "prefetch", "auto", FIELD(prefetch), -1},
     {W, "prefetch", "0", FIELD(prefetch), 0},
-    {W, "memory", "256", FIELD(memory_mb), 256},
+    {W, "recycle_memory", "256", FIELD(recycle_memory_mb), 256},
+    {W, "memory", "256", FIELD(recycle_memory_mb), 256},
     {C, "max_payload", "67108864", FIELD(max_payload), 67108864},
     {C, "read_timeout", "0.25", FIELD(read_timeout_ms), 250},
 };
@@ -367,7 +368,8 @@ static void option_table_is_consistent(void **state)
             assert_ok(jobq_conf_set(conf, o.name, o.default_value, strlen(o.default_value)));
         jobq_conf_free(conf);
     }
-    assert_int_equal(n, jobq__option_count);
+    for (size_t k = n; k < jobq__option_count; k++)
+        assert_int_equal(jobq__options[k].category, JOBQ_OPTION_INTERNAL);
     assert_true(n > 40);
     assert_false(jobq_conf_describe(SIZE_MAX, &o));
 }
@@ -385,7 +387,7 @@ static void has_documented_defaults(void **state)
     assert_int_equal(s.timeout_grace_ms, 5000);
     assert_int_equal(s.lease_ms, 30000);
     assert_int_equal(s.sleep_ms, 1000);
-    assert_int_equal(s.memory_mb, 128);
+    assert_int_equal(s.recycle_memory_mb, 128);
     assert_int_equal(s.max_reserve_failures, 0);
     assert_int_equal(s.max_crashes, 3);
     assert_int_equal(s.unknown_handler_timeout_ms, 3600000);

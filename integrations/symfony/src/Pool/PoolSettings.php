@@ -78,7 +78,7 @@ final class PoolSettings
                 'recycleJobs' => $this->polls ? 0 : $this->limit,
                 'recycleTime' => $this->timeLimit,
                 'recycleScope' => $this->recycleScope,
-                'memory' => (int) ceil(((float) $memory[1] * ini_parse_quantity("1$memory[2]")) / (1 << 20)),
+                'recycleMemory' => (int) ceil(((float) $memory[1] * ini_parse_quantity("1$memory[2]")) / (1 << 20)),
                 'maxMemory' => $this->maxMemory,
                 'stopWhenEmpty' => $this->stopWhenEmpty,
                 'sleep' => $this->sleep,

@@ -37,15 +37,22 @@ JOBQ_API int jobq_conf_add_value(jobq_conf *conf, const char *name, const jobq_t
 /* Copies the options that were set explicitly in `overrides` into `conf`. Returns 0, JOBQ_EINVAL if
  * the scopes differ, or JOBQ_ENOMEM. */
 JOBQ_API int jobq_conf_merge(jobq_conf *conf, const jobq_conf *overrides);
+/* Where help and the reference list an option. */
+enum {
+    JOBQ_OPTION_COMMON,
+    JOBQ_OPTION_ADVANCED, /* rarely needed, and listed after the common options */
+    JOBQ_OPTION_ALIAS,    /* Laravel's name for what other options do */
+    JOBQ_OPTION_INTERNAL  /* set by the framework adapters, and not listed */
+};
 /* Describes an option, for help and documentation. The strings are static. */
 typedef struct {
     const char *name, *type, *range, *description;
     const char *default_value;   /* NULL if there is none */
     const char *const *keywords; /* the values of the type "keyword", ending in NULL; else NULL */
     int scopes;                  /* bit mask of JOBQ_SCOPE_* */
-    bool advanced;               /* rarely needed, and listed after the common options */
+    int category;                /* JOBQ_OPTION_* */
 } jobq_option_info;
-/* Gets the i-th option. Returns false if `i` is out of range. */
+/* Gets the i-th option that is not internal. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_conf_describe(size_t i, jobq_option_info *info_out);
 
 /* ---- queues ---------------------------------------------------------------------------------- */

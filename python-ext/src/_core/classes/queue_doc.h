@@ -17,8 +17,7 @@
     " queue=None, tries=None, timeout=None, backoff=None, delay=None, at=None, priority=None," \
     " id=None, version=None, group=None, tags=None, sensitive=None, unique=None," \
     " unique_scope=None, on_duplicate=None, max_wait=None, idempotent=None, idempotent_for=None," \
-    " track=None, retry_until=None, expires=None, on_expire=None, record_starts_from=None," \
-    " context=None, guard=None"
+    " track=None, retry_until=None, expires=None, on_expire=None, context=None, guard=None"
 /* End of the generated lines. */
 /* clang-format on */
 

@@ -147,7 +147,7 @@ def _pool_options(app: Any, command: dict[str, Any], concurrency: int) -> dict[s
     options = {
         "processes": concurrency,
         "recycle_jobs": int(tasks or 0),
-        "memory": math.ceil(int(kilobytes or 0) / 1024),
+        "recycle_memory": math.ceil(int(kilobytes or 0) / 1024),
         "timeout": command.get("time_limit") or 0,
     }
     if sizes := as_names(command.get("autoscale")):  # the maximum, and a minimum other than 0
