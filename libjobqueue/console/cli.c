@@ -68,7 +68,7 @@ static jobq_name_lookup describe_name(const jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;
     const bool is_action = cli->command->options & JOBQ__OPTS_DRY_RUN;
-    jobq_name_lookup lookup = {.name = parsed->selector.job, .use = JOBQ_NAME_FOR_NEW_RULE};
+    jobq_name_lookup lookup = {.name = parsed->selector.name, .use = JOBQ_NAME_FOR_NEW_RULE};
 
     if (parsed->filter.name)
         return (jobq_name_lookup){.name = parsed->filter.name,
@@ -86,7 +86,7 @@ static jobq_name_lookup describe_name(const jobq__cli *cli)
 static int resolve_name(jobq__cli *cli)
 {
     jobq__cli_args *parsed = &cli->parsed;
-    const char **name = parsed->filter.name ? &parsed->filter.name : &parsed->selector.job;
+    const char **name = parsed->filter.name ? &parsed->filter.name : &parsed->selector.name;
     const jobq_name_lookup lookup = describe_name(cli);
     char full[JOBQ_JOB_NAME_SIZE];
     const int rc =

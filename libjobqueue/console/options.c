@@ -222,7 +222,7 @@ static const cli_option options[] = {
     {"worker", "WORKER", "instead of queues, one worker (an id) or all workers of a host",
      JOBQ__OPTS_ALL_QUEUES, FIELD(worker), set_filter},
     {"name", "NAME", "only jobs with this name; its namespace or module may be omitted",
-     JOBQ__OPTS_SELECTOR, FIELD(selector.job), set_filter},
+     JOBQ__OPTS_SELECTOR, FIELD(selector.name), set_filter},
     {"tag", "TAG", "only jobs with this tag", JOBQ__OPTS_SELECTOR, FIELD(selector.tag), set_filter},
     {"arg", "NAME=VALUE", "only jobs whose argument NAME is exactly VALUE", JOBQ__OPTS_SELECTOR,
      FIELD(selector.arg), set_filter},

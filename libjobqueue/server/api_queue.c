@@ -79,9 +79,9 @@ static int get_queue(jobq__request *request)
 static int read_selector(jobq__request *request, jobq_name_use use, jobq_selector *out)
 {
     *out = (jobq_selector){
-        jobq__request_string(request, "group"), jobq__request_string(request, "job"),
+        jobq__request_string(request, "group"), jobq__request_string(request, "name"),
         jobq__request_string(request, "tag"), jobq__request_string(request, "arg")};
-    return jobq__api_resolve_name(request, request->segment, use, &out->job);
+    return jobq__api_resolve_name(request, request->segment, use, &out->name);
 }
 
 static int pause_queue(jobq__request *request)
@@ -187,15 +187,15 @@ static int remove_limit(jobq__request *request)
 const jobq__route jobq__api_queue_routes[] = {
     {"GET", "/api/queues/{name}", .handle = get_queue},
     {"POST", "/api/queues/{name}/pause", .handle = pause_queue,
-     .parameters = "group, job, exact_name, tag, arg, ttl, note"},
+     .parameters = "group, name, exact_name, tag, arg, ttl, note"},
     {"POST", "/api/queues/{name}/resume", .handle = resume_queue,
-     .parameters = "group, job, exact_name, tag, arg, all"},
+     .parameters = "group, name, exact_name, tag, arg, all"},
     {"POST", "/api/queues/{name}/clear", .handle = clear_queue, .parameters = "without_undo"},
     {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .parameters = "value"},
     {"POST", "/api/queues/{name}/limit", .handle = set_limit,
      .parameters =
-         "group, job, exact_name, tag, arg, concurrency, rate, per, weight, ordered, note"},
+         "group, name, exact_name, tag, arg, concurrency, rate, per, weight, ordered, note"},
     {"POST", "/api/queues/{name}/remove-limit", .handle = remove_limit,
-     .parameters = "group, job, exact_name, tag, arg"},
+     .parameters = "group, name, exact_name, tag, arg"},
     {0},
 };

@@ -18,7 +18,7 @@ def test_sets_lists_and_removes_limits() -> None:
         {
             "queue": "sync",
             "group": "shop:1",
-            "job": None,
+            "name": None,
             "tag": None,
             "arg": None,
             "concurrency": None,

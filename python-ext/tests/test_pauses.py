@@ -245,7 +245,7 @@ def test_limits_the_concurrency_of_a_name(queue: Queue) -> None:
         queue.push(name, None)
     queue.limit("default", name="mail", concurrency=2)
     assert sorted(job.name for job in reserve_all(queue)) == ["mail", "mail", "other"]
-    assert [(row["job"], row["concurrency_used"]) for row in queue.limits()] == [("mail", 2)]
+    assert [(row["name"], row["concurrency_used"]) for row in queue.limits()] == [("mail", 2)]
 
 
 @pytest.mark.parametrize("action", ["cancel_all", "forget"])
@@ -305,7 +305,7 @@ def test_changing_a_limit_keeps_the_pause(queue: Queue) -> None:
     queue.limit("default", name="mail", concurrency=2)
     assert queue.remove_limit("default", name="mail")
     assert queue.pauses() == [
-        dict(queue="default", group=None, job="mail", tag=None, arg=None, until=None)
+        dict(queue="default", group=None, name="mail", tag=None, arg=None, until=None)
         | dict(set_by=ANY, set_at=ANY, note=None)
     ]
 
@@ -338,7 +338,7 @@ def test_throttle_pauses_the_group_or_else_the_name(queue: Queue, group: Any, na
     worker = Worker(queue, processes=0)
     worker.handle("mail", lambda job, payload: job.throttle(3600))
     assert [worker.run_next() for _ in ids] == [True, False]
-    assert [(row["group"], row["job"]) for row in queue.pauses()] == [(group, name)]
+    assert [(row["group"], row["name"]) for row in queue.pauses()] == [(group, name)]
     assert queue.pauses()[0]["set_by"] == "a job's throttle()"
     info = queue.find(ids[0])
     assert info and (info.state, info.failures, info.releases) == ("delayed", 0, 0)

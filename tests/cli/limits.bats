@@ -9,14 +9,14 @@ load helpers
     assert_stdout 'sync: limit set'
     run_jobqueue 0 limit sync 'shop:*' --concurrency=2
     run_jobqueue 0 limit sync 'shop:*' --rate=100 --per=0.5 --ordered --json
-    assert_stdout '{"queue":"sync","group":"shop:*","job":null,"tag":null,"arg":null,"result":"set"}'
+    assert_stdout '{"queue":"sync","group":"shop:*","name":null,"tag":null,"arg":null,"result":"set"}'
     run_jobqueue 0 limits
     assert_stdout_contains '0 of 5' '100  0.5 s' 'yes'
     run_jobqueue 0 limit sync --remove
     run_jobqueue 1 limit sync --remove
     assert_stdout 'sync: limit not found'
     run_jobqueue 0 limits sync --json
-    assert_stdout_contains '{"limits":[{"queue":"sync","group":"shop:*","job":null,"tag":null,"arg":null,"concurrency":null,"rate":100,' \
+    assert_stdout_contains '{"limits":[{"queue":"sync","group":"shop:*","name":null,"tag":null,"arg":null,"concurrency":null,"rate":100,' \
         '"weight":null,"ordered":true,"concurrency_used":null,"rate_used":null,"unreadable":false,"set_by":"' \
         '"note":null}],'
     run_jobqueue 0 limits other --json

@@ -219,7 +219,7 @@ class Trial(Operator):
     def erase(self):
         """Deletes everything as a user would. Then no key, slot, capacity or row may be in use."""
         for limit in self.queue.limits():
-            subject = {"name": limit["job"]} | {key: limit[key] for key in ("group", "tag", "arg")}
+            subject = {key: limit[key] for key in ("name", "group", "tag", "arg")}
             self.queue.remove_limit(limit["queue"], **subject)
         self.queue.forget(state="any", all=True, without_undo=True)
         for flow in self.all_flows():

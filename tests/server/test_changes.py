@@ -123,10 +123,10 @@ def test_every_documented_parameter_of_a_change_is_accepted(server):
 
 
 def test_pauses_and_resumes_a_job_name(server, queue):
-    server.request("POST", "/api/queues/mail/pause", job="send", exact_name="true", ttl=600)
+    server.request("POST", "/api/queues/mail/pause", name="send", exact_name="true", ttl=600)
     (pause,) = server.request("GET", "/api/overview").json["pauses"]
-    assert (pause["queue"], pause["job"]) == ("mail", "send") and pause["until"]
-    server.request("POST", "/api/queues/mail/resume", job="send")
+    assert (pause["queue"], pause["name"]) == ("mail", "send") and pause["until"]
+    server.request("POST", "/api/queues/mail/resume", name="send")
     assert queue.pauses() == []
 
 

@@ -40,15 +40,15 @@ def test_a_short_name_selects_one_type(server, queue):
 
 def test_pauses_and_limits_take_a_short_name(server, queue):
     path = "/api/queues/default"
-    assert server.request("POST", f"{path}/pause", job="pay").status == 404
+    assert server.request("POST", f"{path}/pause", name="pay").status == 404
     queue.push("shop.pay")
-    server.post(f"{path}/pause", job="pay")
-    server.post(f"{path}/limit", job="pay", concurrency=1)
-    assert [rule["job"] for rule in (*queue.pauses(), *queue.limits())] == ["shop.pay"] * 2
-    server.post(f"{path}/resume", job="pay")
-    server.post(f"{path}/remove-limit", job="pay")
+    server.post(f"{path}/pause", name="pay")
+    server.post(f"{path}/limit", name="pay", concurrency=1)
+    assert [rule["name"] for rule in (*queue.pauses(), *queue.limits())] == ["shop.pay"] * 2
+    server.post(f"{path}/resume", name="pay")
+    server.post(f"{path}/remove-limit", name="pay")
     assert queue.pauses() == queue.limits() == []
-    assert server.request("POST", f"{path}/remove-limit", job="pay").status == 404
+    assert server.request("POST", f"{path}/remove-limit", name="pay").status == 404
 
 
 def test_a_continued_action_keeps_the_meaning_of_its_name(server, queue):

@@ -17,7 +17,7 @@ const INTERVAL_MS = 10_000;
 const MAX_QUEUES = 10;
 
 function PauseRow(pause: Pause) {
-    const { queue, job: name, group, tag, arg, until } = pause;
+    const { queue, name, group, tag, arg, until } = pause;
     const filter = { queue, name, group, tag, arg };
     const resume = () => post(path`queues/${queue}/resume`, targetOf(pause)).then(() => "Resumed.");
     return (

@@ -41,7 +41,7 @@ function Trend({ name, queue }: { name: string; queue: string }) {
 function Actions({ name, queue }: { name: string; queue: string }) {
     return (
         <>
-            <PauseButton queues={[queue]} target={{ job: name }} />
+            <PauseButton queues={[queue]} target={{ name }} />
             <BulkButton
                 label="Retry now"
                 verb="Retry"

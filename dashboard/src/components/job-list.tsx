@@ -10,7 +10,7 @@ import { LimitDialog, PauseButton } from "./limits";
 import { SelectionActions } from "./selection";
 import { PauseAndRetryButton, PauseWorkerButton } from "./workers";
 
-const TARGET_NOUNS: Record<string, string> = { job: "job type", arg: "argument" };
+const TARGET_NOUNS: Record<string, string> = { name: "job type", arg: "argument" };
 
 interface FilterProps {
     filter: Filter;
@@ -19,7 +19,7 @@ interface FilterProps {
 }
 
 function RuleButtons({ filter: { name, group, tag, arg }, queues }: FilterProps) {
-    const targets = Object.entries({ job: name, group, tag, arg }).filter(([, value]) => value);
+    const targets = Object.entries({ name, group, tag, arg }).filter(([, value]) => value);
     return (
         <>
             {targets.map(([kind, value]) => {

@@ -16,11 +16,11 @@ import { Pager, Table, type Column } from "./table";
 interface TargetProps {
     queues: string[];
     /** Has one job name, group, tag or argument. Without any, it is the whole queue. */
-    target: Partial<Pick<Limit, "job" | "group" | "tag" | "arg">>;
+    target: Partial<Pick<Limit, "name" | "group" | "tag" | "arg">>;
 }
 
-export const targetOf = ({ job, group, tag, arg }: TargetProps["target"]) => ({
-    job,
+export const targetOf = ({ name, group, tag, arg }: TargetProps["target"]) => ({
+    name,
     group,
     tag,
     arg,

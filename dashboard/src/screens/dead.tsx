@@ -86,7 +86,7 @@ const COLUMNS: Column<DeadGroup>[] = [
         kind: "actions",
         cell: (group) => (
             <>
-                <PauseButton queues={[group.queue]} target={{ job: group.display_name }} />
+                <PauseButton queues={[group.queue]} target={{ name: group.display_name }} />
                 <BulkButton label="Retry" verb="Retry" filter={filterOf(group)} />
                 <BulkButton label="Delete" verb="Delete" filter={filterOf(group)} />
             </>

@@ -317,7 +317,7 @@ function Details({ job }: { job: Job }) {
     return (
         <Card
             title="Details"
-            aside={<PauseButton label="Pause job type" queues={[queue]} target={{ job: name }} />}
+            aside={<PauseButton label="Pause job type" queues={[queue]} target={{ name }} />}
         >
             <Properties
                 entries={[

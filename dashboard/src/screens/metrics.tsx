@@ -63,7 +63,7 @@ function columns(span: number): Column<NameMetrics>[] {
         {
             title: "Actions",
             kind: "actions",
-            cell: (row) => <PauseButton queues={[row.queue]} target={{ job: row.display_name }} />,
+            cell: (row) => <PauseButton queues={[row.queue]} target={{ name: row.display_name }} />,
         },
     ];
 }

@@ -46,7 +46,7 @@ return [
     // Limits across all workers. They are stored when a worker starts.
     'limits' => [
         // ['queue' => 'default', 'group' => 'shop:*', 'concurrency' => 2, 'rate' => 100, 'per' => 60],
-        // ['queue' => 'default', 'job' => App\Jobs\BuildReport::class, 'concurrency' => 2],
+        // ['queue' => 'default', 'name' => App\Jobs\BuildReport::class, 'concurrency' => 2],
     ],
 
     // Megabytes per queue for the summaries of the last week's completed jobs. 8 holds over 20,000.

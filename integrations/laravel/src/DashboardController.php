@@ -88,7 +88,7 @@ final class DashboardController
         }
         if (
             $status === 200 &&
-            !$request->hasAny('job', 'group', 'tag') &&
+            !$request->hasAny('name', 'group', 'tag', 'arg') &&
             preg_match('~^/api/queues/([^/?]+)/resume~', $target, $match)
         ) {
             $this->resumeInLaravel(rawurldecode($match[1]), $request->boolean('all'));

@@ -488,15 +488,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function storeLimits(?Native $store = null): void
     {
         foreach ($this->settings['limits'] ?? [] as $i => $limit) {
-            $options = Arr::whereNotNull(Arr::except($limit, ['queue', 'group', 'job', 'tag']));
+            $selection = Arr::only($limit, ['queue', 'group', 'name', 'tag', 'arg']);
+            $options = Arr::whereNotNull(array_diff_key($limit, $selection));
             try {
-                ($store ?? $this->native())->{$options ? 'limit' : 'removeLimit'}(
-                    $limit['queue'],
-                    $limit['group'] ?? null,
-                    $limit['job'] ?? null,
-                    $limit['tag'] ?? null,
-                    ...$options,
-                );
+                $target = $store ?? $this->native();
+                if ($options) {
+                    $target->limit(...$selection, ...$options);
+                } else {
+                    $target->removeLimit(...$selection);
+                }
             } catch (\ValueError | \TypeError $e) {
                 throw new \InvalidArgumentException(
                     "Invalid configuration: jobqueue.limits.$i: {$e->getMessage()}",

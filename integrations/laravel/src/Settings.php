@@ -60,7 +60,7 @@ final class Settings
     private const LIMIT_KEYS = [
         'queue' => 'a string',
         'group' => 'a string',
-        'job' => 'a string',
+        'name' => 'a string',
         'tag' => 'a string',
         'arg' => 'a string',
         'concurrency' => 'a number',

@@ -65,8 +65,7 @@ final class StartCommand extends Command
     /** The pool under the extension's option names, so that it checks all ranges before any pool starts. */
     private function workerOptions(array $pool): array
     {
-        return Arr::except($pool, 'connection') +
-            Queue::of($this->laravel, $pool['connection'])->workerOptions();
+        return Arr::except($pool, 'connection') + Queue::of($this->laravel, $pool['connection'])->workerOptions();
     }
 
     private function work(string $name, array $pool): int

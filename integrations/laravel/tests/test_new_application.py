@@ -160,7 +160,7 @@ def test_the_dashboard_follows_the_gates_with_cached_configuration_and_routes(ap
 
     app.artisan("queue:pause", "jobqueue:a/b")
     # Resuming the job name reports that its queue stays paused.
-    for action, code in (("pause?job=a.other", 200), ("resume?job=a.other", 409)):
+    for action, code in (("pause?name=a.other", 200), ("resume?name=a.other", 409)):
         assert site.request("admin", f"/api/queues/a%2Fb/{action}", "POST", **token)[0] == code
     assert app.php("echo (int) Queue::isPaused('jobqueue', 'a/b');") == "1"
     site.request("admin", "/api/queues/a%2Fb/pause", "POST", **token)

@@ -76,7 +76,7 @@ final class Configuration
     {
         $limit->stringNode('transport')->isRequired();
         $limit->stringNode('group')->info('One group, or a prefix such as "shop:*" for each group that matches');
-        $limit->stringNode('message')->info('The class of the messages to limit');
+        $limit->stringNode('name')->info('The class of the messages to limit');
         $limit->stringNode('tag');
         $limit->stringNode('arg');
         foreach (['concurrency', 'rate', 'weight'] as $name) {

@@ -22,7 +22,7 @@ final class Limits
     /**
      * @param list<array{
      *     transport: string, group?: string, concurrency?: int, rate?: int, per?: float, weight?: int, ordered?: bool,
-     *     message?: string, tag?: string, arg?: string
+     *     name?: string, tag?: string, arg?: string
      * }> $limits
      */
     public function __construct(
@@ -55,8 +55,7 @@ final class Limits
         foreach ($this->limits as $index => $limit) {
             try {
                 $transport = $this->transports->get($limit['transport']);
-                $limit['name'] = $limit['message'] ?? null;
-                unset($limit['transport'], $limit['message']);
+                unset($limit['transport']);
                 $transport->store->limit($transport->queue, ...$limit);
             } catch (\ValueError | InvalidArgumentException $e) {
                 throw new InvalidArgumentException("jobqueue.limits.$index: {$e->getMessage()}");

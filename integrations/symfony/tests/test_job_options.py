@@ -144,7 +144,7 @@ def test_throttled_pauses_the_class_without_a_retry(make_app, worker):
         assert (
             app.run(
                 f"""$job = {STORE}->find('{id}');
-            return [$job->state, $job->failures, array_column({STORE}->pauses(), 'job')]"""
+            return [$job->state, $job->failures, array_column({STORE}->pauses(), 'name')]"""
             )
             == ["delayed", 0, ["App\\Run"]]
         )

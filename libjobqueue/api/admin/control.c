@@ -33,7 +33,7 @@ static int send_control(jobq_queue *queue, jobq_control *c)
 
 static bool selects_all(jobq_selector jobs)
 {
-    return !jobs.group && !jobs.job && !jobs.tag && !jobs.arg;
+    return !jobs.group && !jobs.name && !jobs.tag && !jobs.arg;
 }
 
 int jobq_queue_pause_as(jobq_queue *queue, const char *name, size_t n, jobq_selector jobs,

@@ -246,7 +246,7 @@ static int check_job_pauses(doctor *d)
         return report_error(d, "paused", rc);
     for (size_t i = 0; (p = jobq_limits_get(pauses, i)) != NULL; i++) {
         static const char *const options[] = {"name", "tag", "arg", "group"};
-        const char *const values[] = {p->job, p->tag, p->arg, p->group};
+        const char *const values[] = {p->name, p->tag, p->arg, p->group};
 
         for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(options); k++)
             if (values[k])

@@ -405,7 +405,7 @@ static void emit_selector(const jobq_limit *limit, const jobq_field_visitor *v)
     }
     jobq__emit_string(v, "queue", limit->queue);
     jobq__emit_string(v, "group", limit->group);
-    jobq__emit_string(v, "job", limit->job);
+    jobq__emit_string(v, "name", limit->name);
     jobq__emit_string(v, "tag", limit->tag);
     jobq__emit_string(v, "arg", limit->arg);
 }

@@ -86,7 +86,7 @@ static int read_rules(name_search *s,
     const int rc = list(s->handle, queue, queue ? strlen(queue) : 0, &rules);
 
     for (size_t i = 0; i < jobq_limits_count(rules); i++)
-        consider(s, jobq_limits_get(rules, i)->job);
+        consider(s, jobq_limits_get(rules, i)->name);
     jobq_limits_free(rules);
     return rc;
 }

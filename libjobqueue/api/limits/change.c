@@ -55,7 +55,7 @@ static int check_group(jobq_slice group)
 
 static jobq__rule_kind kind_of(jobq_selector jobs)
 {
-    if (jobs.job)
+    if (jobs.name)
         return JOBQ__BY_NAME;
     if (jobs.tag)
         return JOBQ__BY_TAG;
@@ -64,8 +64,8 @@ static jobq__rule_kind kind_of(jobq_selector jobs)
 
 static const char *subject_of(jobq_selector jobs)
 {
-    if (jobs.job)
-        return jobq_display_name(jobs.job);
+    if (jobs.name)
+        return jobq_display_name(jobs.name);
     if (jobs.tag)
         return jobs.tag;
     return jobs.arg ? jobs.arg : jobs.group;
@@ -77,10 +77,10 @@ static int read_selector(const char *name, size_t n, jobq_selector jobs, jobq__s
     if (!name)
         return jobq__error_invalid("queue", "a group, job name, tag or argument requires a queue");
     if (jobq__check_queue(name, n) < 0 || check_group(jobq__slice_text(jobs.group)) < 0 ||
-        (jobs.job && jobq__check_name(jobs.job, strlen(jobs.job)) < 0) ||
+        (jobs.name && jobq__check_name(jobs.name, strlen(jobs.name)) < 0) ||
         (jobs.arg && jobq__check_argument_selector(jobs.arg) < 0))
         return JOBQ_EINVAL;
-    if (!!jobs.group + !!jobs.job + !!jobs.tag + !!jobs.arg > 1)
+    if (!!jobs.group + !!jobs.name + !!jobs.tag + !!jobs.arg > 1)
         return jobq__error_invalid("group",
                                    "select either a group, a job name, a tag or an argument");
     if (jobs.tag && !jobq__is_queue_name(jobq__slice_text(jobs.tag)))
@@ -379,7 +379,7 @@ int jobq_job_throttle(jobq_job *job, int64_t delay_ms)
         return jobq__error_invalid("delay", "throttling needs a job and 0 to 315619200 seconds");
     job->is_throttled = true;
     if (delay_ms > 0 && jobq__job_acquire_store(job, &access) == 0) {
-        jobq_selector jobs = {.job = job->name.p};
+        jobq_selector jobs = {.name = job->name.p};
         char group[JOBQ_GROUP_MAX + 1];
         int rc =
             jobq__store_find(access.store, job->queue, jobq__slice_text(job->id), &job->scratch);

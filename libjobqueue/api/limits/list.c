@@ -63,7 +63,7 @@ static void add_limit(jobq_limits *list, jobq__txn *txn, const jobq__shared_rule
     const jobq_limit limit = {
         .queue = copy_name(list, txn, txn->queue, ""),
         .group = jobq__rule_has_selector(item) ? NULL : subject,
-        .job = item->kind == JOBQ__BY_NAME ? subject : NULL,
+        .name = item->kind == JOBQ__BY_NAME ? subject : NULL,
         .tag = item->kind == JOBQ__BY_TAG ? subject : NULL,
         .arg = item->kind == JOBQ__BY_ARGUMENT ? subject : NULL,
         .until_ms = rule->paused_until_ms < JOBQ__UNTIL_RESUMED ? rule->paused_until_ms : 0,

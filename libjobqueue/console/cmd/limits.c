@@ -20,7 +20,7 @@ static void print_change(jobq__cli *cli, const char *queue, jobq_selector jobs, 
 
     jobq__json_string(cli->json, "queue", queue);
     jobq__json_string(cli->json, "group", jobs.group);
-    jobq__json_string(cli->json, "job", jobs.job);
+    jobq__json_string(cli->json, "name", jobs.name);
     jobq__json_string(cli->json, "tag", jobs.tag);
     jobq__json_string(cli->json, "arg", jobs.arg);
     jobq__json_string(cli->json, "result", result);
@@ -59,7 +59,7 @@ int jobq__cmd_limit(jobq__cli *cli)
     code = jobq__cli_open(cli);
     if (code)
         return code;
-    jobs.job = cli->parsed.selector.job; /* which is now the full name */
+    jobs.name = cli->parsed.selector.name; /* which is now the full name */
     if (cli->parsed.remove)
         return remove_limit(cli, queue, jobs);
     if (jobq_queue_limit_as(cli->queue, queue, strlen(queue), jobs, cli->conf,
@@ -90,7 +90,7 @@ static void print_limits(jobq__cli *cli, const jobq_limits *limits, const jobq_l
     jobq__json_open(cli->json, "limits", '[');
     for (size_t i = 0; (limit = jobq_limits_get(limits, i)) != NULL; i++) {
         const char *jobs = jobq__selector_label(
-            cli, (jobq_selector){limit->group, limit->job, limit->tag, limit->arg});
+            cli, (jobq_selector){limit->group, limit->name, limit->tag, limit->arg});
 
         jobq__table_add(&t, jobq__cli_sanitize(cli, limit->queue));
         jobq__table_add(&t, jobs ? jobs : "-");

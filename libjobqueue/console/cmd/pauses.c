@@ -12,9 +12,9 @@
 
 const char *jobq__selector_label(jobq__cli *cli, jobq_selector jobs)
 {
-    if (jobs.job)
+    if (jobs.name)
         return jobq__cli_format(cli, "name %s",
-                                jobq__cli_sanitize(cli, jobq_display_name(jobs.job)));
+                                jobq__cli_sanitize(cli, jobq_display_name(jobs.name)));
     if (jobs.tag)
         return jobq__cli_format(cli, "tag %s", jobq__cli_sanitize(cli, jobs.tag));
     if (jobs.arg)
@@ -28,7 +28,7 @@ static bool may_match(jobq__cli *cli, const char *queue)
     const jobq_selector jobs = cli->parsed.selector;
     const char *label = jobq__selector_label(cli, jobs);
     const jobq__selection selection = {
-        .filter = {.name = jobs.job, .tag = jobs.tag, .arg = jobs.arg, .group = jobs.group}};
+        .filter = {.name = jobs.name, .tag = jobs.tag, .arg = jobs.arg, .group = jobs.group}};
     bool found = !label || (jobs.group && strchr(jobs.group, '*')); /* a filter has no prefixes */
 
     for (jobq_state state = 0; state < JOBQ_STATES && !found; state++) {
@@ -77,7 +77,7 @@ const char *jobq__attribution_label(jobq__cli *cli, jobq_attribution attribution
 void jobq__print_pause(jobq__cli *cli, const jobq_limit *pause)
 {
     const char *jobs = jobq__selector_label(
-        cli, (jobq_selector){pause->group, pause->job, pause->tag, pause->arg});
+        cli, (jobq_selector){pause->group, pause->name, pause->tag, pause->arg});
     const char *subject = pause->queue ? pause->queue : "all queues";
 
     if (pause->worker)

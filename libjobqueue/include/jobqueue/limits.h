@@ -23,7 +23,7 @@ typedef struct {
     /* A job name, which is compared as by jobq_display_name, a tag, or an argument as in
      * jobq_filter. A limit covers the total of these jobs, whatever their groups. A job obeys every
      * pause and limit that matches it. */
-    const char *job, *tag, *arg;
+    const char *name, *tag, *arg;
 } jobq_selector;
 
 /* Who set a pause or limit, when and why. In a listing, what is unknown is NULL or 0. */
@@ -75,7 +75,7 @@ JOBQ_API int jobq_job_throttle(jobq_job *job, int64_t delay_ms);
 /* One limit or pause as it was set. A numeric option that it does not set is 0. */
 typedef struct {
     const char *queue;
-    const char *group, *job, *tag, *arg; /* as in jobq_selector */
+    const char *group, *name, *tag, *arg; /* as in jobq_selector */
     int64_t until_ms; /* the end of a pause, or 0 if it lasts until it is resumed */
     int64_t concurrency, rate, per_ms, weight;
     int ordered; /* 1, 0, or -1 if not set */

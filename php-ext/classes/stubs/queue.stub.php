@@ -431,7 +431,7 @@ final class Queue implements QueueInterface
      * unreadable is true if the limit is damaged or was written by a later version.
      *
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
+     * @phpstan-return list<array{queue: string, group: ?string, name: ?string, tag: ?string, arg: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int, unreadable: bool, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
      * @implementation-alias jobqueue_administer
      */
     public function limits(?string $queue = null): array {}
@@ -536,7 +536,7 @@ final class Queue implements QueueInterface
     /**
      * Returns the paused groups, job names, tags and arguments of one queue or of all queues.
      * @return array
-     * @phpstan-return list<array{queue: string, group: ?string, job: ?string, tag: ?string, arg: ?string, until: ?\DateTimeImmutable, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
+     * @phpstan-return list<array{queue: string, group: ?string, name: ?string, tag: ?string, arg: ?string, until: ?\DateTimeImmutable, setBy: ?string, setAt: ?\DateTimeImmutable, note: ?string}>
      * @implementation-alias jobqueue_administer
      */
     public function pauses(?string $queue = null): array {}

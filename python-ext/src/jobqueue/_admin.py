@@ -135,7 +135,7 @@ class AdminMethods(_core.Queue):
     def pauses(self, queue: str | None = None) -> list[dict[str, Any]]:
         """Lists the pauses of some jobs.
 
-        Each is a dict of queue, group, job, tag, arg, until, set_by, set_at and note.
+        Each is a dict of queue, group, name, tag, arg, until, set_by, set_at and note.
         """
         return self._administer("pauses", queue)
 
@@ -361,7 +361,7 @@ class AdminMethods(_core.Queue):
     def limits(self, queue: str | None = None) -> list[dict[str, Any]]:
         """Returns a dict for each limit of one queue or of all queues.
 
-        Its keys are queue, group, job, tag, arg, concurrency, rate, per, weight, ordered (or None),
+        Its keys are queue, group, name, tag, arg, concurrency, rate, per, weight, ordered (or None),
         and concurrency_used and rate_used (None for a prefix, whose groups are counted separately). The
         key unreadable is True if the limit is damaged or was written by a later version.
         set_by, set_at and note say who set it, when and why.

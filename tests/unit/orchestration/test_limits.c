@@ -506,7 +506,7 @@ static void test_paused_jobs_cost_nothing_while_they_wait(void **state)
     measure_store_work(*state);
     limit(*state, "g*", "concurrency=2");
     limit(*state, "g1*", "ordered=true");
-    assert_ok(jobq_queue_pause_jobs(*state, "q", 1, (jobq_selector){.job = "paused"}, 0));
+    assert_ok(jobq_queue_pause_jobs(*state, "q", 1, (jobq_selector){.name = "paused"}, 0));
     work_without_them = measure_ten_minutes(*state);
     push_to_groups(*state, "paused", count / 2, /* group_count */ 1);
     push_to_groups(*state, "paused", count / 2, /* group_count */ count / 10);
@@ -519,7 +519,7 @@ static void test_paused_jobs_cost_nothing_while_they_wait(void **state)
 /* Rule U8. */
 static void test_free_slot_does_not_wake_all_waiting_groups(void **state)
 {
-    assert_ok(try_limit_jobs(*state, "q", (jobq_selector){.job = "mail"}, "concurrency=1"));
+    assert_ok(try_limit_jobs(*state, "q", (jobq_selector){.name = "mail"}, "concurrency=1"));
     push_to_groups(*state, "mail", 2000, /* group_count */ 1000);
     /* Each job is first moved to its lane, and each of those arrivals is read. */
     assert_int_equal(run_at_once(*state), 1);
@@ -535,7 +535,7 @@ static void test_busy_group_gets_its_share_of_a_rate(void **state)
 {
     char id[JOBQ_ID_SIZE];
 
-    assert_ok(try_limit_jobs(*state, "q", (jobq_selector){.job = "mail"}, "rate=1 per=60"));
+    assert_ok(try_limit_jobs(*state, "q", (jobq_selector){.name = "mail"}, "rate=1 per=60"));
     push_to_groups(*state, "mail", 30, /* group_count */ 3);
     push(*state, "mail", "group", "z", id);
     push_jobs(*state, "z", 100);
