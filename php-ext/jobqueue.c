@@ -27,29 +27,58 @@ ZEND_DECLARE_MODULE_GLOBALS(jobqueue)
 
 static void (*previous_interrupt)(zend_execute_data *execute_data);
 
-/* Throws a pending timeout or stop request into the running job. The VM calls this between two
- * opcodes of user code, never asynchronously inside the extension. */
-static void interrupt_vm(zend_execute_data *execute_data)
+static bool is_exit(zend_object *exception)
 {
-    if (previous_interrupt) {
-        previous_interrupt(execute_data);
-    }
-    zend_object *thrown = EG(exception); /* by a signal handler of the application */
-    if (!JQG(attempt) ||
-        (thrown && (zend_is_unwind_exit(thrown) || zend_is_graceful_exit(thrown)))) {
+    return exception && (zend_is_unwind_exit(exception) || zend_is_graceful_exit(exception));
+}
+
+/* Calls `function`, which may run PHP code, even while an exception propagates. PHP calls no
+ * function in that state, so the exception is set aside and continues afterwards from where it was.
+ * If `function` throws, its exception takes that place, as in a `finally` block. */
+static void call_despite_exception(void (*function)(zend_execute_data *), zend_execute_data *frame)
+{
+    zend_object *pending = EG(exception);
+    if (!pending || !frame) {
+        function(frame);
         return;
     }
-    const zend_op *thrown_at = EG(opline_before_exception);
+    const zend_op *thrown_at = EG(opline_before_exception), *next = frame->opline;
+
     EG(exception) = NULL;
-    php_jobq_attempt_interrupt(JQG(attempt));
-    if (!thrown) {
-        return;
-    }
+    function(frame);
     EG(opline_before_exception) = thrown_at;
-    if (EG(exception)) {
-        zend_exception_set_previous(EG(exception), thrown);
+    frame->opline = next;
+
+    if (!EG(exception)) {
+        EG(exception) = pending;
+    } else if (is_exit(EG(exception))) {
+        OBJ_RELEASE(pending);
     } else {
-        EG(exception) = thrown;
+        zend_exception_set_previous(EG(exception), pending);
+    }
+}
+
+/* Throws a pending timeout or stop request into the running job. */
+static void interrupt_job(zend_execute_data *frame)
+{
+    (void)frame;
+    php_jobq_attempt_interrupt(JQG(attempt));
+}
+
+/* The VM calls this after a signal, between two opcodes of user code. It never runs asynchronously
+ * inside the extension.
+ *
+ * The previous hook is pcntl's, which runs the application's signal handlers. It discards signals
+ * while an exception propagates, so a framework's worker would miss a SIGTERM that arrives during a
+ * store call that ends in an exception or suspends the job. */
+static void interrupt_vm(zend_execute_data *frame)
+{
+    const bool script_is_exiting = EG(exception) && zend_is_unwind_exit(EG(exception));
+    if (previous_interrupt && !script_is_exiting) {
+        call_despite_exception(previous_interrupt, frame);
+    }
+    if (JQG(attempt) && !is_exit(EG(exception))) {
+        call_despite_exception(interrupt_job, frame);
     }
 }
 

@@ -17,7 +17,6 @@ Jobs have their default tries, and steps have no options. Only these times diffe
 import json
 import re
 import socketserver
-import subprocess
 import threading
 import time
 from contextlib import contextmanager, suppress
@@ -34,7 +33,6 @@ PROCESSES = 12
 HANG_SECONDS = 2
 REDELIVERY_SECONDS = 3
 DEADLINE_SECONDS = 90  # without any request
-REPEAT_SIGNAL_SECONDS = 5
 
 
 def php_handler(child="'order.check', $order"):
@@ -192,13 +190,9 @@ class Workers:
                 self.running[index] = self.shop.start_worker(*self.options)
 
     def stop(self):
-        """Signals twice, because PHP drops a signal that arrives while an exception propagates."""
         for worker in self.running:
             worker.terminate()
         for worker in self.running:
-            with suppress(subprocess.TimeoutExpired):
-                worker.wait(REPEAT_SIGNAL_SECONDS)
-            worker.terminate()  # does nothing if the worker has exited
             worker.wait(DEADLINE_SECONDS)
 
 

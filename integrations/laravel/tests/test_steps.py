@@ -23,9 +23,6 @@ def reported(app):
 def work_until(app, note):
     worker = app.start_worker()
     app.wait_for(note)
-    if app.worker == DRIVER:
-        # PHP drops a signal that arrives while an exception propagates, as one may after the note.
-        app.wait_for_loops(1)
     worker.terminate()
     worker.output()
 
