@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The activity log (jobq_activity in driver/interface.h). scripts/includes/activity.lua
- * describes its keys.
+ * Writes, reads and trims the activity log, in which workers record what they have done, such as
+ * metrics. Each operation is one script call. scripts/includes/activity.lua describes the entries
+ * and their keys.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -15,6 +16,7 @@ int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t 
 
     if (rc < 0)
         return rc;
+
     jobq__redis_begin_script(store, RDS_SCRIPT_ADD_ACTIVITY, NULL, 0, count * ARGS_PER_ENTRY);
     for (const jobq_activity *entry = entries; entry < entries + count; entry++) {
         jobq__redis_add_int(conn, entry->kind);
@@ -30,10 +32,11 @@ int jobq__redis_add_activity(void *handle, const jobq_activity *entries, size_t 
     return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
+/* The scripts that read, pop and trim entries differ only in their last argument. */
 static void begin_range_script(rds_store *store, rds_script_id id, const jobq_activity_range *range,
                                int64_t last_arg)
 {
-    jobq__redis_begin_script(store, id, NULL, 0, 5);
+    jobq__redis_begin_script(store, id, NULL, 0, /* argc */ 5);
     jobq__redis_add_int(&store->conn, range->kind);
     jobq__redis_add_slice(&store->conn, range->queue);
     jobq__redis_add_int(&store->conn, range->from_ms);
@@ -57,8 +60,9 @@ static jobq_activity *read_entry(const rds_reply *reply, const jobq_activity_ran
     for (int i = 0; i < JOBQ_ACTIVITY_SUMS; i++)
         entry->sums[i] = jobq__redis_next_int(&iter);
     entry->peak = jobq__redis_next_int(&iter);
-    return jobq__batch_copy_slice(range->out, &entry->data, jobq__redis_next_string(&iter)) ? entry
-                                                                                            : NULL;
+    if (!jobq__batch_copy_slice(range->out, &entry->data, jobq__redis_next_string(&iter)))
+        return NULL;
+    return entry;
 }
 
 static int fetch_entries(void *handle, rds_script_id id, jobq_activity_range *range,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Changes and reads a job's attachments with one call of attachments.lua.
+ * Changes and reads a job's attachments: the keys and values that are stored with it, such as step
+ * results and signals. scripts/attachments.lua describes the arguments and the reply.
  */
 #include <jobqueue/sys/array.h>
 #include <stdlib.h>
@@ -8,12 +9,15 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
+enum { FIXED_ARGS = 8, ARGS_PER_WRITE = 2 };
+enum { REPLY_RESULT, REPLY_TIME, REPLY_AWAITED_VALUE, REPLY_ITEMS, REPLY_SIZE };
+
 static void add_script(rds_store *store, const jobq_attachments *params, const rds_token *token)
 {
     rds_conn *conn = &store->conn;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_ATTACHMENTS, &params->queue, 1,
-                             8 + 2 * params->write_count);
+                             FIXED_ARGS + ARGS_PER_WRITE * params->write_count);
     jobq__redis_add_slice(conn, params->id);
     jobq__redis_add_int(conn, params->only_new);
     jobq__redis_add_int(conn, params->read);
@@ -30,7 +34,7 @@ static void add_script(rds_store *store, const jobq_attachments *params, const r
         jobq__buf *value = jobq__redis_scratch(store);
 
         if (change->value.p) {
-            jobq__buf_addc(value, '=');
+            jobq__buf_addc(value, '='); /* distinguishes an empty value from a deletion */
             jobq__buf_add(value, change->value.p, change->value.n);
         }
         jobq__redis_add_slice(conn, change->key);
@@ -46,6 +50,7 @@ static int read_items(const rds_reply *fields, jobq_attachments *params)
     params->items = jobq_batch_alloc(params->out, (fields->count + 1) / 2 * sizeof(jobq_kv));
     if (!params->items)
         return jobq__error_nomem();
+
     while (jobq__redis_has_next(&iter)) {
         const jobq_slice key = jobq__redis_next_string(&iter);
         const jobq_slice value = jobq__redis_next_string(&iter);
@@ -71,17 +76,19 @@ static int read_reply(rds_store *store, const rds_reply *reply, jobq_attachments
     rds_iter iter = {reply, 0};
     const uint64_t result = (uint64_t)jobq__redis_next_int(&iter);
 
-    if (result >= JOBQ_ARRAY_LENGTH(results) || (result == RDS_ATTACHMENTS_OK && reply->count != 4))
+    if (result >= JOBQ_ARRAY_LENGTH(results) ||
+        (result == RDS_ATTACHMENTS_OK && reply->count != REPLY_SIZE))
         return jobq__redis_protocol_error(store);
+
     params->result = results[result];
     params->now_ms = jobq__redis_next_int(&iter);
     if (params->result)
         return 0;
-    if (reply->item[2]->type == RDS_STRING &&
+    if (reply->item[REPLY_AWAITED_VALUE]->type == RDS_STRING &&
         !jobq__batch_copy_slice(params->out, &params->awaited_value,
                                 jobq__redis_next_string(&iter)))
         return jobq__error_nomem();
-    return reply->item[3]->count > 0 ? read_items(reply->item[3], params) : 0;
+    return reply->item[REPLY_ITEMS]->count > 0 ? read_items(reply->item[REPLY_ITEMS], params) : 0;
 }
 
 int jobq__redis_attachments(void *handle, jobq_attachments *params)
@@ -93,15 +100,21 @@ int jobq__redis_attachments(void *handle, jobq_attachments *params)
 
     if (rc < 0)
         return rc;
+
     params->result = JOBQ_ELEASE;
     if (params->worker.p && !jobq__redis_is_token_of(&token, params->queue))
         return 0;
+
     add_script(store, params, &token);
     rc = jobq__redis_call(store, &reply, params->write_count ? RDS_NOT_IDEMPOTENT : RDS_IDEMPOTENT);
     rc = rc ? rc : read_reply(store, reply, params);
-    /* A key that exists may be the caller's earlier write, which no replica has yet. */
-    if (rc < 0 || params->write_count == 0 || (params->result && params->result != JOBQ_EEXISTS))
+    if (rc < 0 || params->write_count == 0)
         return rc;
+
+    /* Make sure that the write survives a failover. This includes a key that already exists, which
+     * may be the caller's earlier write that no replica has yet. */
+    if (params->result != 0 && params->result != JOBQ_EEXISTS)
+        return 0;
     if (store->wait_replicas > 0)
         rc =
             jobq__redis_wait_for_replicas(store, params->queue, store->config->read_timeout_ms / 2);

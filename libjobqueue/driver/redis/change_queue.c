@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Moves jobs to another queue, with one script that has the keys of both.
+ * Moves jobs to another queue. One call of scripts/change_queue.lua, which describes the arguments,
+ * changes both queues atomically.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
 int jobq__redis_change_queue(void *handle, jobq_queue_change *change)
 {
+    enum { FIXED_ARGS = 2, ARGS_PER_JOB = 3 };
     const jobq_slice queues[] = {change->source, change->target};
     rds_store *store = handle;
     rds_reply *reply;
@@ -19,7 +21,8 @@ int jobq__redis_change_queue(void *handle, jobq_queue_change *change)
                                "cannot move jobs on Redis Cluster, which cannot change two queues "
                                "atomically; start a worker for queue \"%.*s\", or limit its jobs",
                                (int)change->source.n, (const char *)change->source.p);
-    jobq__redis_begin_script(store, RDS_SCRIPT_CHANGE_QUEUE, queues, 2, 2 + 3 * change->count);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CHANGE_QUEUE, queues, 2,
+                             FIXED_ARGS + ARGS_PER_JOB * change->count);
     jobq__redis_add_int(&store->conn, change->dead);
     jobq__redis_add_int(&store->conn, change->dry_run);
     for (size_t i = 0; i < change->count; i++) {

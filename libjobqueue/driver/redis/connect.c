@@ -13,7 +13,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { CONNECT_TIMEOUT_MS = 5000 };
+enum { CONNECT_TIMEOUT_MS = 5000, MAX_DATABASE = 1000000 };
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
@@ -51,7 +51,7 @@ static int read_database(const jobq_driver_config *config, int *database_out)
         value = config->path;
     }
     if (value.n &&
-        (!jobq__str_int(value.p, value.n, &database) || database < 0 || database > 1000000))
+        (!jobq__str_int(value.p, value.n, &database) || database < 0 || database > MAX_DATABASE))
         return jobq__redis_config_error(
             "the database is not a number (allowed: redis://host:6379/0)");
     if (is_cluster(config) && database != 0)
@@ -98,6 +98,7 @@ int jobq__redis_open(const jobq_driver_config *config, void **store_out)
 
     if (!store)
         return jobq__error_nomem();
+
     store->config = config;
     store->conn.fd = store->finished_reader.conn.fd = -1;
     jobq__redis_set_prefix(store, config->prefix ? config->prefix : "jobqueue");
@@ -222,11 +223,14 @@ static int handshake_error(rds_store *store, const rds_reply *reply, bool is_log
 static int read_handshake(rds_store *store, rds_reply **replies, size_t select_index,
                           bool check_server)
 {
-    for (size_t i = 0; i <= select_index; i++)
+    for (size_t i = 0; i <= select_index; i++) {
+        const bool is_role_reply = store->sentinel && i + 1 == select_index;
+
         if (replies[i]->type == RDS_ERROR)
-            return handshake_error(store, replies[i], i < select_index);
-        else if (store->sentinel && i + 1 == select_index && check_role(replies[i]) < 0)
+            return handshake_error(store, replies[i], /* is_login */ i < select_index);
+        if (is_role_reply && check_role(replies[i]) < 0)
             return jobq__error_code();
+    }
     if (!check_server)
         return 0;
     replies += select_index;

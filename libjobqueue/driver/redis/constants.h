@@ -8,14 +8,21 @@
 
 #include "driver/common.h"
 
+enum { RDS_BATCH = 1000 }; /* maximum number of jobs per script call */
+
 enum {
     RDS_PRIORITIES = JOBQ__TOP_PRIORITY + 1,
-    /* Where a `priority` identifies a stream, admitted jobs have theirs plus RDS_PRIORITIES. */
+    /* Each priority has a second stream, number priority + RDS_PRIORITIES, for admitted jobs: those
+     * that have waited for a limit and may now run. */
     RDS_STREAMS = 2 * RDS_PRIORITIES
 };
 
 /* The formats that scripts/includes/job.lua and metadata.lua describe. */
 enum { RDS_JOB_FORMAT = 1, RDS_JOB_PREFIX_SIZE = 15, RDS_DEDUP_SIZE = 8, RDS_META_SIZE = 114 };
+
+/* The first byte of the metadata is the sum of RDS_META_HAS_DETAIL (if it applies), the cancel
+ * request times RDS_META_CANCEL_UNIT, and the admission flags times RDS_META_ADMISSION_UNIT. */
+enum { RDS_META_HAS_DETAIL = 1, RDS_META_CANCEL_UNIT = 2, RDS_META_ADMISSION_UNIT = 8 };
 
 /* Flags of an encoded job; scripts/includes/job.lua describes the format. */
 enum {
@@ -24,7 +31,7 @@ enum {
     RDS_HEADER = 4,
     RDS_BODY = 8,
     RDS_GROUP = 16,
-    RDS_JOURNALED = 32,
+    RDS_JOURNALED = 32, /* its end is reported in the queue's journal, as a flow requires */
     RDS_JOB_FLAGS = 63, /* the flags above, which a lease token also has */
     RDS_TRACKED = 64,
     RDS_DEDUP = 128
@@ -48,7 +55,13 @@ enum {
     RDS_PUSH_GUARD_FALSE
 };
 
-/* Flags in the reply of reserve.lua. */
+/* The flags argument of push.lua. Each applies to all jobs of the call or to none. */
+enum { RDS_ALL_HAVE_GROUPS = 1, RDS_ALL_HAVE_CUSTOM_IDS = 2 };
+
+/* In place of a state, this makes list.lua list the jobs that wait for another try. */
+enum { RDS_LIST_RETRYING = -1 };
+
+/* Flags in the reply of reserve.lua, which explains the terms. */
 enum {
     RDS_HAS_DIRECT_LEASE = 1,  /* the worker has a lease in the queue of the direct read */
     RDS_EXHAUSTED = 2,         /* no ready jobs remain */
@@ -66,7 +79,7 @@ enum {
     RDS_OP_DELETE_WITH_DETAIL,
     /* done, and it may also have a unique key or rescue counters */
     RDS_OP_DELETE_WITH_KEY,
-    /* optional '=' and result: done, and it is a coordinated job */
+    /* optional '=' and result: done, and the job has a group or is journaled */
     RDS_OP_DELETE_COORDINATED,
     /* changes: done, and retained for `operand` milliseconds */
     RDS_OP_RETAIN,
@@ -76,7 +89,7 @@ enum {
     RDS_OP_RETRY,
     /* changes: the same, but ready at once unless the job awaits an attachment */
     RDS_OP_AWAIT,
-    /* changes: dead; `operand` is the reason + 256 * the retention */
+    /* changes: dead; `operand` is the reason + RDS_REASON_RANGE * the retention */
     RDS_OP_MARK_DEAD,
     /* optional changes: ready again, without using an attempt */
     RDS_OP_REQUEUE,
@@ -93,6 +106,9 @@ enum {
     /* The number of operations. */
     RDS_OP_RANGE
 };
+enum { RDS_REASON_RANGE = 256 };
+/* The numbers of arguments of settle.lua: at the start, per stream and per settlement. */
+enum { RDS_SETTLE_FIXED_ARGS = 3, RDS_STREAM_ARGS = 5, RDS_SETTLEMENT_ARGS = 3 };
 
 /* The results of attachments.lua and kv_commit.lua. */
 enum {

@@ -17,8 +17,9 @@ static jobq_pause *read_pause(rds_iter *iter, jobq_batch *out)
     if (!pause || (queue.n > 0 && !jobq__batch_copy_slice(out, &pause->queue, queue)))
         return NULL;
     pause->until_ms = jobq__redis_next_int(iter);
-    return jobq__batch_copy_slice(out, &pause->attribution, jobq__redis_next_string(iter)) ? pause
-                                                                                           : NULL;
+    if (!jobq__batch_copy_slice(out, &pause->attribution, jobq__redis_next_string(iter)))
+        return NULL;
+    return pause;
 }
 
 enum { CANCEL_REQUESTED = 4 }; /* an action of control.lua, in addition to JOBQ_CONTROL_* */
@@ -41,11 +42,13 @@ int jobq__redis_control(void *handle, jobq_control *params)
 
     if (rc < 0)
         return rc;
+
     add_control_script(store, params);
     rc = jobq__redis_call_array(
         store, &iter, params->action == JOBQ_CONTROL_READ ? RDS_IDEMPOTENT : RDS_NOT_IDEMPOTENT);
     if (rc < 0)
         return rc;
+
     params->now_ms = jobq__redis_next_int(&iter);
     params->control_version = store->control_version = jobq__redis_next_int(&iter);
     params->generation = jobq__redis_next_int(&iter);
@@ -80,16 +83,19 @@ static bool has_storable_hook(const rds_store *store, const jobq_cancel_params *
            (!store->cluster || in_same_hash_slot(job->failure_hook->queue, queue));
 }
 
+/* The options that apply to all jobs are taken from the first one. */
 static void add_cancel_script(rds_store *store, const void *context, jobq_slice queue,
                               const size_t *positions, size_t count)
 {
+    enum { FIXED_ARGS = 7, ARGS_PER_JOB = 3 };
     const jobq_cancel_params *jobs = context;
     const int request = jobs->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
     rds_conn *conn = &store->conn;
-    size_t argc = 7;
+    size_t argc = FIXED_ARGS;
 
     for (size_t i = 0; i < count; i++)
-        argc += 3 + (has_storable_hook(store, &jobs[positions[i]], queue) ? RDS_ITEM_ARGS : 0);
+        argc += ARGS_PER_JOB +
+                (has_storable_hook(store, &jobs[positions[i]], queue) ? RDS_ITEM_ARGS : 0);
     jobq__redis_begin_script(store, RDS_SCRIPT_CANCEL, &queue, 1, argc);
     jobq__redis_add_int(conn, jobs->only_waiting ? JOBQ_CANCEL_NONE : request);
     jobq__redis_add_int(conn, jobs->reason);
@@ -150,6 +156,7 @@ static int cancel(rds_store *store, jobq_cancel_params *jobs, size_t count)
 
     if (!ids || !call.results)
         return jobq__error_nomem();
+
     for (size_t i = 0; i < count; i++)
         ids[i] = jobs[i].id;
     rc = jobq__redis_find_queues(store, ids, count, &routes);
@@ -164,13 +171,17 @@ static int cancel(rds_store *store, jobq_cancel_params *jobs, size_t count)
 int jobq__redis_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
 {
     rds_store *store = handle;
-    bool has_requests = false;
     int rc = jobq__redis_begin_operation(store);
 
     rc = rc ? rc : cancel(store, jobs, count);
-    for (size_t i = 0; i < count && rc == 0; i++)
-        has_requests |= jobs[i].result == JOBQ_EEXISTS && !jobs->only_waiting && !jobs->withdraws;
-    return has_requests ? notify_workers(store) : rc;
+    if (rc != 0)
+        return rc;
+
+    /* JOBQ_EEXISTS means that the job is reserved, so its worker has to cancel it. */
+    for (size_t i = 0; i < count; i++)
+        if (jobs[i].result == JOBQ_EEXISTS && !jobs->only_waiting && !jobs->withdraws)
+            return notify_workers(store);
+    return 0;
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */

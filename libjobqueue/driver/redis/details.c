@@ -35,31 +35,46 @@ static void add_item(jobq__buf *out, jobq_slice item)
 
 static void append_entry(rds_details *details, jobq_slice entry)
 {
-    if (details->history_count == JOBQ__HISTORY_MAX)
-        memmove(details->history, details->history + 1, --details->history_count * sizeof(entry));
+    if (details->history_count == JOBQ__HISTORY_MAX) { /* drop the oldest */
+        details->history_count--;
+        memmove(details->history, details->history + 1, details->history_count * sizeof(entry));
+    }
     details->history[details->history_count++] = entry;
+}
+
+/* Uncompresses the items of an error field into `buffer`. An empty or corrupt field has none. */
+static int uncompress_items(jobq_slice field, jobq__buf *buffer, jobq_slice *items_out)
+{
+    const Bytef *bytes = field.p;
+    uLongf size = field.n > LENGTH_SIZE ? jobq__redis_read_le(bytes, LENGTH_SIZE) : 0;
+    int status;
+
+    *items_out = jobq__slice(NULL, 0);
+    if (size == 0 || size > RDS_DETAILS_MAX)
+        return 0;
+    if (!jobq__buf_reserve(buffer, size))
+        return jobq__error_nomem();
+
+    status = uncompress((Bytef *)buffer->p, &size, bytes + LENGTH_SIZE, field.n - LENGTH_SIZE);
+    if (status == Z_OK)
+        *items_out = jobq__slice(buffer->p, size);
+    return status == Z_MEM_ERROR ? jobq__error_nomem() : 0;
 }
 
 int jobq__redis_read_details(jobq_slice error_field, jobq_slice history_field, jobq__buf *buffer,
                              rds_details *out)
 {
-    const Bytef *p = error_field.p;
-    uLongf size = error_field.n > LENGTH_SIZE ? jobq__redis_read_le(p, LENGTH_SIZE) : 0;
     jobq_slice items, entry;
-    int rc = Z_DATA_ERROR;
+    const int rc = uncompress_items(error_field, buffer, &items);
 
-    if (size > 0 && size <= RDS_DETAILS_MAX)
-        rc = jobq__buf_reserve(buffer, size)
-                 ? uncompress((Bytef *)buffer->p, &size, p + LENGTH_SIZE,
-                              error_field.n - LENGTH_SIZE)
-                 : Z_MEM_ERROR;
-    items = jobq__slice(buffer->p, rc == Z_OK ? size : 0);
     /* A corrupt field is passed on, so that the job's error is reported as undecodable. */
     *out = (rds_details){.error = error_field};
     take_item(&items, &out->error);
-    while (take_item(&items, &entry) || take_item(&history_field, &entry))
+    while (take_item(&items, &entry))
         append_entry(out, entry);
-    return rc == Z_MEM_ERROR ? jobq__error_nomem() : 0;
+    while (take_item(&history_field, &entry))
+        append_entry(out, entry);
+    return rc;
 }
 
 int jobq__redis_compress_details(rds_store *store, rds_details *earlier,
@@ -74,6 +89,7 @@ int jobq__redis_compress_details(rds_store *store, rds_details *earlier,
     add_item(items, settlement->error);
     for (size_t i = 0; i < earlier->history_count; i++)
         add_item(items, earlier->history[i]);
+
     size = compressBound(items->n);
     jobq__redis_write_le(&field, items->n, LENGTH_SIZE);
     if (!items->failed && jobq__buf_reserve(&field, size) &&

@@ -139,8 +139,10 @@ static int check_slots(const server_check *server, const rds_reply *reply)
 {
     const char *state = reply->p ? strstr(reply->p, "cluster_state:") : NULL;
 
-    if (!state || strncmp(state, "cluster_state:ok", 16) == 0)
-        return state ? REPORT(server, OK, "cluster", NULL, "cluster_state is ok") : 0;
+    if (!state)
+        return 0;
+    if (strncmp(state, "cluster_state:ok", strlen("cluster_state:ok")) == 0)
+        return REPORT(server, OK, "cluster", NULL, "cluster_state is ok");
     return REPORT(server, PROBLEM, "cluster",
                   "redis-cli cluster nodes shows which masters are missing",
                   "cluster_state is fail: some slots have no master");
@@ -164,6 +166,7 @@ static int query_and_check(server_check *server, rds_conn *conn)
     if (!replies[INFO_REPLY] || replies[INFO_REPLY]->type != RDS_STRING)
         return REPORT(server, NOTE, "version", "grant +info to the account",
                       "this account cannot read the server's configuration");
+
     server->info = replies[INFO_REPLY]->p;
     server->appendfsync = config_value(replies[APPENDFSYNC_REPLY]);
     server->min_replicas = config_value(replies[MIN_REPLICAS_REPLY]);
@@ -177,7 +180,9 @@ static int query_and_check(server_check *server, rds_conn *conn)
                     "the last snapshot failed: with stop-writes-on-bgsave-error the server rejects "
                     "all writes");
     rc = rc ? rc : check_replicas(server);
-    return rc || !server->in_cluster ? rc : check_slots(server, replies[CLUSTER_REPLY]);
+    if (rc == 0 && server->in_cluster)
+        rc = check_slots(server, replies[CLUSTER_REPLY]);
+    return rc;
 }
 
 static int check_server(server_check *server, const rds_address *address)
@@ -187,12 +192,13 @@ static int check_server(server_check *server, const rds_address *address)
     rds_conn conn = {.fd = -1};
     int rc;
 
-    if (address)
+    if (address) {
         server->address = *address;
-    rc = address ? jobq__redis_connect_to(server->store, &conn, /* check_server */ false, address,
-                                          deadline)
-                 : jobq__redis_connect(server->store, &conn, /* check_server */ false, no_key,
-                                       deadline);
+        rc = jobq__redis_connect_to(server->store, &conn, /* check_server */ false, address,
+                                    deadline);
+    } else {
+        rc = jobq__redis_connect(server->store, &conn, /* check_server */ false, no_key, deadline);
+    }
     rc = rc ? rc : query_and_check(server, &conn);
     jobq__redis_free_conn(&conn);
     if (rc == 0 || rc == JOBQ_ENOMEM || !address)
@@ -272,13 +278,14 @@ static void check_keys(server_check *server)
     const rds_visit store_wide = {.store = server->store, .context = server->params};
     rds_names queues = {0};
     rds_reply *reply;
+    int rc;
 
     add_list_damaged(&store_wide);
-    if (jobq__redis_call(server->store, &reply, RDS_IDEMPOTENT) < 0 ||
-        report_damaged(&store_wide, reply) < 0 ||
-        jobq__redis_read_queue_set(server->store, ":queues", &queues) < 0 ||
-        (queues.count &&
-         jobq__redis_visit_queues(server->store, &visitor, &queues, server->params) < 0))
+    rc = jobq__redis_call(server->store, &reply, RDS_IDEMPOTENT);
+    rc = rc ? rc : report_damaged(&store_wide, reply);
+    rc = rc ? rc : jobq__redis_read_queue_set(server->store, ":queues", &queues);
+    rc = rc ? rc : jobq__redis_visit_queues(server->store, &visitor, &queues, server->params);
+    if (rc < 0)
         jobq__error_clear();
 }
 
@@ -305,7 +312,8 @@ int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params)
         return rc ? rc : query_eviction(store, params);
     rc = rc ? rc : check_schema(&server);
     rc = rc ? rc : check_masters(&server);
-    rc = rc || !store->sentinel ? rc : check_sentinels(&server);
+    if (rc == 0 && store->sentinel)
+        rc = check_sentinels(&server);
     if (rc == 0)
         check_keys(&server);
     return rc;

@@ -3,12 +3,19 @@
  * Implements the exchange: one call that settles jobs (records their outcomes) and reserves new
  * ones, normally in one round trip.
  *
- * Each queue and priority has a stream for admitted jobs and one for the others. Precedence goes by
- * the order of the queues, then by priority, and then to the admitted jobs. The pipeline holds the
- * settle scripts, reserve.lua (for requeued jobs and streams of higher precedence), and a plain
- * XREADGROUP on the stream that last supplied jobs. That "direct read" avoids passing the job
- * bodies through Lua. A second round trip follows only if more jobs are needed and streams of lower
- * precedence exist.
+ * Each queue and priority has a stream for admitted jobs (which have waited for a limit) and one
+ * for the others. Precedence goes by the order of the queues, then by priority, and then to the
+ * admitted jobs. The pipeline holds, as far as they are needed:
+ *
+ *   1. settle.lua for each queue that has outcomes (settle.c)
+ *   2. set_running.lua, which stores the jobs that the worker has started (lease.c)
+ *   3. a GET that tells whether there are new pauses, restarts or cancel requests
+ *   4. reserve.lua, for requeued jobs and the streams that go before that of step 5 (reserve.c)
+ *   5. the "direct read": a plain XREADGROUP on the stream that last supplied jobs, which avoids
+ *      passing their bodies through Lua
+ *   6. end_idle.lua, if the worker was waiting for jobs (wait.c)
+ *
+ * A second round trip follows only if more jobs are needed and streams of lower precedence exist.
  *
  * On a Cluster a script can access only one queue, so each further queue costs another round trip.
  */
@@ -18,52 +25,58 @@
 
 enum { MIN_DIRECT_BATCH = 2, ASSUMED_BODY_SIZE = 4096 };
 
-static uint32_t hash_queues(const jobq_exchange *x)
+static uint32_t hash_queues(const jobq_exchange *exchange)
 {
-    uint32_t hash = (uint32_t)x->queue_count;
+    uint32_t hash = (uint32_t)exchange->queue_count;
 
-    for (size_t i = 0; i < x->queue_count; i++)
-        hash = hash * 31 + jobq__redis_queue_hash(x->queues[i]);
+    for (size_t i = 0; i < exchange->queue_count; i++)
+        hash = hash * 31 + jobq__redis_queue_hash(exchange->queues[i]);
     return hash;
 }
 
 /* ---- building commands ----------------------------------------------------------------------- */
 
 /* Passes the worker's current lease, which also applies in a queue that it has not used before. */
-static void add_lease(rds_store *store, const jobq_exchange *x)
+static void add_lease(rds_store *store, const jobq_exchange *exchange)
 {
-    const rds_worker *worker = jobq__redis_local_worker(store, x->worker, /* create */ true);
+    const rds_worker *worker = jobq__redis_local_worker(store, exchange->worker, /* create */ true);
 
-    jobq__redis_add_slice(&store->conn, x->worker);
-    jobq__redis_add_int(&store->conn, x->lease_ms);
+    jobq__redis_add_slice(&store->conn, exchange->worker);
+    jobq__redis_add_int(&store->conn, exchange->lease_ms);
     jobq__redis_add_int(&store->conn, worker ? worker->lease_ms : 0);
     jobq__redis_add_int(&store->conn, worker ? worker->until_ms : 0);
+}
+
+/* A limit that has been reached is returned as 1, because 0 means unlimited. */
+static size_t remaining_bytes(const rds_fetch *fetch)
+{
+    const size_t limit = fetch->exchange->want_bytes;
+
+    if (limit == 0)
+        return 0;
+    return limit > fetch->bytes ? limit - fetch->bytes : 1;
 }
 
 static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_directly)
 {
     rds_store *store = fetch->store;
     rds_conn *conn = &store->conn;
-    const jobq_exchange *x = fetch->x;
+    const jobq_exchange *exchange = fetch->exchange;
     const size_t range_size = fetch->range_end - fetch->range_start;
-    /* The remaining byte limit. It is at least 1, because 0 means unlimited. */
-    size_t bytes = x->want_bytes > fetch->bytes ? x->want_bytes - fetch->bytes
-                   : x->want_bytes              ? 1
-                                                : 0;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_RESERVE, x->queues + fetch->range_start, range_size,
-                             /* argc */ 12);
-    add_lease(store, x);
+    jobq__redis_begin_script(store, RDS_SCRIPT_RESERVE, exchange->queues + fetch->range_start,
+                             range_size,
+                             /* argc */ 11);
+    add_lease(store, exchange);
     jobq__redis_add_int(conn, (int64_t)want);
-    jobq__redis_add_int(conn, (int64_t)(x->want_rescued - fetch->rescued_count));
-    jobq__redis_add_int(conn, (int64_t)bytes);
-    jobq__redis_add_int(conn, store->started_at_ms);
+    jobq__redis_add_int(conn, (int64_t)(exchange->want_rescued - fetch->rescued_count));
+    jobq__redis_add_int(conn, (int64_t)remaining_bytes(fetch));
     /* The queue of the direct read, as an index into the script's KEYS, which start at 1. */
     jobq__redis_add_int(
         conn, read_directly ? (int64_t)(store->direct.queue - fetch->range_start) + 1 : 0);
     jobq__redis_add_int(conn, store->direct.priority);
-    jobq__redis_add_int(conn, (int64_t)range_size);
-    jobq__redis_add_int(conn, x->status != NULL);
+    jobq__redis_add_int(conn, store->started_at_ms);
+    jobq__redis_add_int(conn, exchange->status != NULL);
 }
 
 static void add_direct_read(const rds_fetch *fetch)
@@ -72,11 +85,11 @@ static void add_direct_read(const rds_fetch *fetch)
     rds_conn *conn = &store->conn;
 
     jobq__redis_begin_command(conn, "XREADGROUP GROUP workers", 6);
-    jobq__redis_add_consumer(store, fetch->x->worker);
+    jobq__redis_add_consumer(store, fetch->exchange->worker);
     jobq__redis_add_string(conn, "COUNT");
     jobq__redis_add_int(conn, (int64_t)jobq__redis_direct_read_count(fetch));
     jobq__redis_add_string(conn, "STREAMS");
-    jobq__redis_add_stream_key(store, fetch->x->queues[store->direct.queue],
+    jobq__redis_add_stream_key(store, fetch->exchange->queues[store->direct.queue],
                                store->direct.priority);
     jobq__redis_add_string(conn, ">");
 }
@@ -86,11 +99,14 @@ static void add_direct_read(const rds_fetch *fetch)
 static bool use_direct_read(const rds_fetch *fetch)
 {
     const rds_direct_stream *direct = &fetch->store->direct;
+    const bool has_same_queues = direct->queue_count == fetch->exchange->queue_count &&
+                                 direct->queues_hash == fetch->queues_hash;
+    const bool is_in_range =
+        direct->queue >= fetch->range_start && direct->queue < fetch->range_end;
 
-    return !direct->script_only && fetch->x->want >= MIN_DIRECT_BATCH && direct->known &&
-           direct->queue_count == fetch->x->queue_count &&
-           direct->queues_hash == fetch->queues_hash && direct->queue >= fetch->range_start &&
-           direct->queue < fetch->range_end;
+    if (!direct->known || direct->script_only)
+        return false;
+    return has_same_queues && is_in_range && fetch->exchange->want >= MIN_DIRECT_BATCH;
 }
 
 /* Returns the stream for a character of the key :priorities, or -1. */
@@ -134,7 +150,7 @@ static void choose_direct_stream(rds_fetch *fetch)
         direct->body_bytes = ASSUMED_BODY_SIZE;
     direct->script_only = fetch->script_only;
     direct->known = false;
-    direct->queue_count = fetch->x->queue_count;
+    direct->queue_count = fetch->exchange->queue_count;
     direct->queues_hash = fetch->queues_hash;
     if (jobq__redis_is_full(fetch)) {
         direct->known = true;
@@ -142,7 +158,7 @@ static void choose_direct_stream(rds_fetch *fetch)
         direct->priority = fetch->last_priority;
         return;
     }
-    for (size_t i = fetch->x->queue_count; i-- > 0 && !direct->known;)
+    for (size_t i = fetch->exchange->queue_count; i-- > 0 && !direct->known;)
         for (size_t k = 0; k < fetch->priorities[i].n; k++) {
             int priority = stream_of(((const char *)fetch->priorities[i].p)[k]);
 
@@ -173,11 +189,13 @@ static int reserve_from_lower_streams(rds_fetch *fetch)
 
     if (rc < 0)
         return rc;
-    add_reserve_script(fetch, fetch->x->want - fetch->count, /* read_directly */ false);
+    add_reserve_script(fetch, fetch->exchange->want - fetch->count, /* read_directly */ false);
     rc = jobq__redis_round_trip(fetch->store, &reply, 1, RDS_IDEMPOTENT);
     return rc ? rc : jobq__redis_read_reserved(fetch, reply);
 }
 
+/* Reads the replies of reserve.lua and the direct read, and then gives back the jobs that are too
+ * many, or reserves those that are missing. */
 static int read_queue_range(rds_fetch *fetch, rds_reply **replies, bool read_directly)
 {
     int rc = jobq__redis_read_reserved(fetch, replies[0]);
@@ -202,7 +220,8 @@ static int reserve_from_later_queues(rds_fetch *fetch)
     rds_reply *replies[2];
     int rc = 0;
 
-    while (rc == 0 && !jobq__redis_is_full(fetch) && fetch->range_end < fetch->x->queue_count) {
+    while (rc == 0 && !jobq__redis_is_full(fetch) &&
+           fetch->range_end < fetch->exchange->queue_count) {
         bool read_directly;
 
         rc = copy_priorities(fetch);
@@ -210,13 +229,13 @@ static int reserve_from_later_queues(rds_fetch *fetch)
             return rc;
         fetch->range_start = fetch->range_end++; /* on a Cluster, one queue at a time */
         read_directly = use_direct_read(fetch);
-        add_reserve_script(fetch, fetch->x->want - fetch->count, read_directly);
+        add_reserve_script(fetch, fetch->exchange->want - fetch->count, read_directly);
         if (read_directly)
             add_direct_read(fetch);
         rc = jobq__redis_round_trip(fetch->store, replies, read_directly ? 2 : 1, RDS_IDEMPOTENT);
         rc = rc ? rc : read_queue_range(fetch, replies, read_directly);
     }
-    if (fetch->range_end < fetch->x->queue_count)
+    if (fetch->range_end < fetch->exchange->queue_count)
         fetch->exhausted = false;
     return rc;
 }
@@ -225,7 +244,7 @@ static int reserve_from_later_queues(rds_fetch *fetch)
  * round trip, because nothing is reserved from them. */
 static int report_later_queues(rds_fetch *fetch)
 {
-    const size_t first = fetch->range_end, end = fetch->x->queue_count;
+    const size_t first = fetch->range_end, end = fetch->exchange->queue_count;
     rds_reply **replies;
     int rc;
 
@@ -245,14 +264,14 @@ static int report_later_queues(rds_fetch *fetch)
 
 static int finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directly)
 {
-    const bool wants_jobs = fetch->x->want > 0;
+    const bool wants_jobs = fetch->exchange->want > 0;
     int rc = read_queue_range(fetch, replies, read_directly);
 
     if (rc == 0 && wants_jobs)
         rc = reserve_from_later_queues(fetch);
     if (rc == 0 && wants_jobs)
         choose_direct_stream(fetch);
-    if (rc == 0 && fetch->x->status && (!wants_jobs || fetch->count < fetch->x->want))
+    if (rc == 0 && fetch->exchange->status && (!wants_jobs || fetch->count < fetch->exchange->want))
         rc = report_later_queues(fetch);
     return rc;
 }
@@ -262,14 +281,14 @@ static int finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directl
  * reservation. */
 static void add_first_reads(const rds_fetch *fetch, bool read_directly)
 {
-    const jobq_exchange *x = fetch->x;
+    const jobq_exchange *exchange = fetch->exchange;
 
     jobq__redis_add_get(fetch->store, ":control");
-    if (x->queue_count == 0) {
+    if (exchange->queue_count == 0) {
         jobq__redis_begin_command(&fetch->store->conn, "TIME", 0);
         return;
     }
-    add_reserve_script(fetch, x->want, read_directly);
+    add_reserve_script(fetch, exchange->want, read_directly);
     if (read_directly)
         add_direct_read(fetch);
 }
@@ -281,7 +300,7 @@ static int read_first_replies(rds_fetch *fetch, rds_reply **replies, bool read_d
     if (replies[0]->type == RDS_ERROR)
         return jobq__redis_reply_error(fetch->store, replies[0]);
     fetch->store->control_version = jobq__redis_to_int(replies[0]);
-    if (fetch->x->queue_count > 0)
+    if (fetch->exchange->queue_count > 0)
         return finish_fetch(fetch, replies + 1, read_directly);
     jobq__redis_record_due(fetch, jobq__redis_next_time(&iter), /* due_ms */ 0);
     return 0;
@@ -293,39 +312,42 @@ static int read_running_stored(rds_fetch *fetch, rds_reply **replies, size_t cou
     for (size_t i = 0; i < count; i++) {
         if (replies[i]->type == RDS_ERROR)
             return jobq__redis_reply_error(fetch->store, replies[i]);
-        fetch->x->running_stored &= replies[i]->integer == 1;
+        fetch->exchange->running_stored &= replies[i]->integer == 1;
     }
     return 0;
 }
 
-static int exchange(rds_fetch *fetch, size_t settle_scripts, rds_settle_batch *batch)
+static int run_pipeline(rds_fetch *fetch, size_t settle_scripts, rds_settle_batch *batch)
 {
-    jobq_exchange *x = fetch->x;
+    jobq_exchange *exchange = fetch->exchange;
     const size_t scripts =
-        settle_scripts + jobq__redis_set_running(fetch->store, x, &x->running_stored);
+        settle_scripts + jobq__redis_set_running(fetch->store, exchange, &exchange->running_stored);
     bool read_directly = use_direct_read(fetch);
     rds_reply **replies;
     size_t commands;
     struct jobq_error cause;
     int rc;
 
-    fetch->priorities = RDS_NEW_ARRAY(fetch->store, jobq_slice, x->queue_count);
+    fetch->priorities = RDS_NEW_ARRAY(fetch->store, jobq_slice, exchange->queue_count);
     add_first_reads(fetch, read_directly);
     commands = scripts + (read_directly ? 3 : 2); /* see add_first_reads() */
     commands += jobq__redis_end_idle(fetch->store);
     replies = RDS_NEW_ARRAY(fetch->store, rds_reply *, commands);
     if (!replies || !fetch->priorities)
         return jobq__error_nomem();
+
     rc = jobq__redis_round_trip(fetch->store, replies, commands,
-                                x->settle_count ? RDS_NOT_IDEMPOTENT : RDS_IDEMPOTENT);
+                                exchange->settle_count ? RDS_NOT_IDEMPOTENT : RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
+
     rc = jobq__redis_read_settle_replies(fetch, batch, replies);
-    x->settled = rc == 0;
+    exchange->settled = rc == 0;
     if (rc == 0)
         rc = read_running_stored(fetch, replies + settle_scripts, scripts - settle_scripts);
     if (rc == 0)
         return read_first_replies(fetch, replies + scripts, read_directly);
+
     jobq__error_save(&cause);
     /* The call has failed, but the same pipeline may have reserved jobs. Read them, so that
      * jobq__redis_exchange() can requeue them. */
@@ -336,19 +358,20 @@ static int exchange(rds_fetch *fetch, size_t settle_scripts, rds_settle_batch *b
 static int prepare(rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
-    jobq_exchange *x = fetch->x;
+    jobq_exchange *exchange = fetch->exchange;
 
-    fetch->queues_hash = hash_queues(x);
-    fetch->range_end = store->cluster && x->queue_count > 1 ? 1 : x->queue_count;
+    fetch->queues_hash = hash_queues(exchange);
+    fetch->range_end = store->cluster && exchange->queue_count > 1 ? 1 : exchange->queue_count;
     fetch->exhausted = true;
-    if (x->out) {
-        fetch->first = x->out->first;
-        fetch->last = x->out->last;
-        fetch->count_before = x->out->count;
+    if (exchange->out) {
+        fetch->first = exchange->out->first;
+        fetch->last = exchange->out->last;
+        fetch->count_before = exchange->out->count;
     }
     if (store->direct.known && store->direct.queues_hash == fetch->queues_hash)
         return 0; /* the same queues as the last time */
-    return x->want ? jobq__redis_track_queues(store, x->queues, x->queue_count) : 0;
+    return exchange->want ? jobq__redis_track_queues(store, exchange->queues, exchange->queue_count)
+                          : 0;
 }
 
 /* ---- the worker's lease ---------------------------------------------------------------------- */
@@ -358,28 +381,30 @@ static int prepare(rds_fetch *fetch)
 static int record_lease(rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
-    const jobq_exchange *x = fetch->x;
-    rds_worker *worker = jobq__redis_local_worker(store, x->worker, /* create */ true);
+    const jobq_exchange *exchange = fetch->exchange;
+    rds_worker *worker = jobq__redis_local_worker(store, exchange->worker, /* create */ true);
     const rds_names *queues = &store->local.queues;
+    bool had_expired;
     int rc;
 
     if (!worker)
         return jobq__error_nomem();
     if (!fetch->lease_started && !fetch->joined_queue && worker->recorded_queues == queues->count)
         return 0;
-    for (size_t i = 0; fetch->lease_started && worker->until_ms > 0 && i < queues->count; i++) {
+    had_expired = fetch->lease_started && worker->until_ms > 0;
+    for (size_t i = 0; had_expired && i < queues->count; i++) {
         jobq__redis_begin_script(store, RDS_SCRIPT_RESTART_LEASE, &queues->names[i], 1,
                                  /* argc */ 2);
-        jobq__redis_add_slice(&store->conn, x->worker);
-        jobq__redis_add_int(&store->conn, x->lease_ms);
+        jobq__redis_add_slice(&store->conn, exchange->worker);
+        jobq__redis_add_int(&store->conn, exchange->lease_ms);
     }
     if (fetch->lease_started) {
-        worker->lease_ms = x->lease_ms;
-        worker->until_ms = fetch->now_ms + x->lease_ms;
+        worker->lease_ms = exchange->lease_ms;
+        worker->until_ms = fetch->now_ms + exchange->lease_ms;
     }
-    jobq__redis_track_worker(store, x->worker,
+    jobq__redis_track_worker(store, exchange->worker,
                              worker->until_ms > fetch->now_ms ? worker->until_ms - fetch->now_ms
-                                                              : x->lease_ms);
+                                                              : exchange->lease_ms);
     rc = jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
     worker->recorded_queues = rc == 0 ? queues->count : 0;
     return rc;
@@ -391,34 +416,34 @@ static int64_t next_due(const rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
 
-    if (fetch->x->queue_count > 0)
+    if (fetch->exchange->queue_count > 0)
         store->next_due_ms = fetch->due_ms;
     return jobq__earliest(jobq__earliest(fetch->due_ms, store->next_due_ms),
                           store->schedule_overdue ? fetch->now_ms : 0);
 }
 
-int jobq__redis_exchange(void *handle, jobq_exchange *x)
+int jobq__redis_exchange(void *handle, jobq_exchange *exchange)
 {
     rds_store *store = handle;
     rds_settle_batch *batch = NULL;
     size_t scripts = 0;
-    rds_fetch fetch = {.store = store, .x = x};
+    rds_fetch fetch = {.store = store, .exchange = exchange};
     int rc = jobq__redis_begin_operation(store);
 
-    x->settled = false;
+    exchange->settled = false;
     rc = rc ? rc : prepare(&fetch);
-    rc = rc ? rc : jobq__redis_settle_register(store, x);
-    rc = rc ? rc : jobq__redis_settle_begin(store, x, &batch, &scripts);
-    rc = rc ? rc : exchange(&fetch, scripts, batch);
+    rc = rc ? rc : jobq__redis_settle_register(store, exchange);
+    rc = rc ? rc : jobq__redis_settle_begin(store, exchange, &batch, &scripts);
+    rc = rc ? rc : run_pipeline(&fetch, scripts, batch);
     if (rc == 0 && (fetch.lease_started || fetch.joined_queue || fetch.count > 0))
         rc = record_lease(&fetch);
     if (rc < 0) {
         jobq__redis_requeue_all(&fetch);
         return rc;
     }
-    x->now_ms = fetch.now_ms;
-    x->control_version = store->control_version;
-    x->next_due_ms = next_due(&fetch);
-    x->exhausted = fetch.exhausted && x->want > 0 && x->queue_count > 0;
+    exchange->now_ms = fetch.now_ms;
+    exchange->control_version = store->control_version;
+    exchange->next_due_ms = next_due(&fetch);
+    exchange->exhausted = fetch.exhausted && exchange->want > 0 && exchange->queue_count > 0;
     return 0;
 }

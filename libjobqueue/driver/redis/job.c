@@ -12,6 +12,18 @@
 
 enum { RESCUE_COUNTERS_SIZE = 16 };
 
+/* Offsets in the fixed-size prefix of an encoded job. */
+enum {
+    FORMAT_AT = 0,
+    FLAGS_AT = 1,
+    ID_SIZE_AT = 2,
+    NAME_SIZE_AT = 3,
+    KEY_SIZE_AT = 4,
+    VERSION_AT = 6,
+    HEADER_SIZE_AT = 10,
+    GROUP_SIZE_AT = 14
+};
+
 /* ---- little-endian integers ------------------------------------------------------------------ */
 
 uint64_t jobq__redis_read_le(const void *p, int n)
@@ -47,6 +59,7 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
     jobq__redis_write_le(out, (uint32_t)item->version, 4);
     jobq__redis_write_le(out, item->header.n, 4);
     jobq__redis_write_le(out, item->group.n, 1);
+
     jobq__buf_add(out, item->id.p, item->id.n);
     jobq__buf_add(out, item->name.p, item->name.n);
     jobq__buf_add(out, item->unique.p, item->unique.n);
@@ -57,6 +70,25 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
     jobq__buf_add(out, item->body.p, item->body.n);
 }
 
+void jobq__redis_write_metadata(jobq__buf *out, const jobq_record *job)
+{
+    const jobq_counters *counters = &job->counters;
+    const bool has_detail = job->error.p || job->stored_result.p || job->history_count;
+    const int64_t fields[] = {
+        counters->deliveries,     job->fence,           job->enqueued_at_ms,
+        job->deadline_base_ms,    job->available_at_ms, /* sequence */ 0,
+        counters->failures,       counters->crashes,    counters->releases,
+        counters->stalls,         counters->snoozes,    counters->snoozed_since_ms,
+        counters->snoozed_for_ms, counters->suspensions};
+
+    jobq__buf_addc(out,
+                   (char)(RDS_META_HAS_DETAIL * has_detail + RDS_META_CANCEL_UNIT * job->cancel +
+                          RDS_META_ADMISSION_UNIT * job->admission));
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
+        jobq__redis_write_le(out, (uint64_t)fields[i], 8);
+    jobq__buf_addc(out, (char)job->has_attachments);
+}
+
 /* ---- reading --------------------------------------------------------------------------------- */
 
 static bool read_entry_number(const char **p, const char *end, uint64_t *out)
@@ -64,8 +96,8 @@ static bool read_entry_number(const char **p, const char *end, uint64_t *out)
     const char *start = *p;
 
     *out = 0;
-    while (*p < end && **p >= '0' && **p <= '9')
-        *out = *out * 10 + (uint64_t)(*(*p)++ - '0');
+    for (; *p < end && **p >= '0' && **p <= '9'; (*p)++)
+        *out = *out * 10 + (uint64_t)(**p - '0');
     return *p > start;
 }
 
@@ -111,36 +143,41 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
     const unsigned char *prefix = stored->job.p;
     const char *p = stored->job.p;
     size_t n = stored->job.n, id_size, name_size, key_size, group_size, header_size, fields_size;
-    size_t dedup_size;
+    size_t dedup_size, body_size;
 
-    if (n < RDS_JOB_PREFIX_SIZE || prefix[0] != RDS_JOB_FORMAT)
+    if (n < RDS_JOB_PREFIX_SIZE || prefix[FORMAT_AT] != RDS_JOB_FORMAT)
         return read_malformed(stored, keys_only, out, record);
-    id_size = prefix[2];
-    name_size = prefix[3];
-    key_size = jobq__redis_read_le(p + 4, 2);
-    header_size = keys_only ? 0 : jobq__redis_read_le(p + 10, 4);
-    group_size = prefix[14];
-    dedup_size = prefix[1] & RDS_DEDUP ? RDS_DEDUP_SIZE : 0;
+
+    id_size = prefix[ID_SIZE_AT];
+    name_size = prefix[NAME_SIZE_AT];
+    key_size = jobq__redis_read_le(prefix + KEY_SIZE_AT, 2);
+    header_size = keys_only ? 0 : jobq__redis_read_le(prefix + HEADER_SIZE_AT, 4);
+    group_size = prefix[GROUP_SIZE_AT];
+    dedup_size = prefix[FLAGS_AT] & RDS_DEDUP ? RDS_DEDUP_SIZE : 0;
     fields_size = id_size + name_size + key_size + group_size + dedup_size;
     if (n - RDS_JOB_PREFIX_SIZE < fields_size ||
         n - RDS_JOB_PREFIX_SIZE - fields_size < header_size)
         return read_malformed(stored, keys_only, out, record);
-    *flags = prefix[1] & RDS_JOB_FLAGS;
+
+    *flags = prefix[FLAGS_AT] & RDS_JOB_FLAGS;
     record->journaled = *flags & RDS_JOURNALED;
-    record->tracked = prefix[1] & RDS_TRACKED;
-    record->version = (int32_t)jobq__redis_read_le(p + 6, 4);
+    record->tracked = prefix[FLAGS_AT] & RDS_TRACKED;
+    record->version = (int32_t)jobq__redis_read_le(prefix + VERSION_AT, 4);
+
     p += RDS_JOB_PREFIX_SIZE;
-    n -= RDS_JOB_PREFIX_SIZE + fields_size + header_size;
+    body_size = n - RDS_JOB_PREFIX_SIZE - fields_size - header_size;
     if (!copy_field(out, &record->id, p, id_size, /* present */ true) ||
         !copy_field(out, &record->name, p + id_size, name_size, /* present */ true) ||
         !copy_field(out, &record->unique, p + id_size + name_size, key_size, *flags & RDS_UNIQUE) ||
         !copy_field(out, &record->group, p + id_size + name_size + key_size, group_size,
                     group_size > 0))
         return false;
+
     p += fields_size;
     record->dedup_ms = (int64_t)jobq__redis_read_le(p - dedup_size, (int)dedup_size);
-    return keys_only || (copy_field(out, &record->header, p, header_size, *flags & RDS_HEADER) &&
-                         copy_field(out, &record->body, p + header_size, n, *flags & RDS_BODY));
+    return keys_only ||
+           (copy_field(out, &record->header, p, header_size, *flags & RDS_HEADER) &&
+            copy_field(out, &record->body, p + header_size, body_size, *flags & RDS_BODY));
 }
 
 /* A new job has no metadata, so its times come from its stream entry id. Redis counts deliveries
@@ -167,9 +204,9 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
         record->sequence = (int64_t)entry.seq;
         return;
     }
-    /* The flag byte holds the cancel request in bits 1 and 2, and the admission flags above. */
-    record->cancel = meta[0] >> 1 & 3;
-    record->admission = meta[0] >> 3;
+
+    record->cancel = meta[0] % RDS_META_ADMISSION_UNIT / RDS_META_CANCEL_UNIT;
+    record->admission = meta[0] / RDS_META_ADMISSION_UNIT;
     record->has_attachments |= meta[RDS_META_SIZE - 1] == 1;
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
         *fields[i] = (int64_t)jobq__redis_read_le(meta + 1 + 8 * i, 8);
@@ -185,6 +222,7 @@ int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batc
 
     if (!read_strings(stored, keys_only, out, record, &flags))
         return jobq__error_nomem();
+
     record->has_attachments = stored->has_attachments;
     read_metadata(stored, record);
     record->priority = stored->priority % RDS_PRIORITIES;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes a queue's journal, from which the coordinator learns what has happened to jobs. An
- * arrival is an entry that counts the jobs of a group that have become blocked.
+ * Encodes and decodes a queue's journal, the log of job events that is read by the coordinator (the
+ * code in each worker that applies limits, fires schedules and advances flows). An arrival is an
+ * entry that counts the jobs of a group that have begun to wait for a limit.
  * scripts/includes/journal.lua writes the journal and describes its format.
  *
  * The position of an entry is its id in the stream :journal. An arrival needs no position, because
@@ -15,6 +16,21 @@
 /* Offsets in an encoded entry, and the size of a string's length. */
 enum { COUNT_AT = 5, MARK_AT = 9, STRINGS_AT = 17, LENGTH_SIZE = 4 };
 
+void jobq__redis_write_journal_entry(jobq__buf *out, const jobq_journal_entry *entry)
+{
+    const uint8_t bytes[] = {entry->kind, entry->old_admission, entry->new_admission, entry->event,
+                             entry->reason};
+    const jobq_slice strings[] = {entry->group, entry->id, entry->header, entry->data};
+
+    jobq__buf_add(out, bytes, sizeof(bytes));
+    jobq__redis_write_le(out, (uint64_t)entry->count, 4);
+    jobq__redis_write_le(out, (uint64_t)entry->mark, 8);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
+        jobq__redis_write_le(out, strings[i].p ? strings[i].n : UINT32_MAX, LENGTH_SIZE);
+        jobq__buf_add(out, strings[i].p, strings[i].n);
+    }
+}
+
 /* Points the entry's strings into `encoded`. Returns false if that is truncated. */
 static bool decode_entry(jobq_slice encoded, jobq_journal_entry *entry)
 {
@@ -24,6 +40,7 @@ static bool decode_entry(jobq_slice encoded, jobq_journal_entry *entry)
 
     if (encoded.n < STRINGS_AT)
         return false;
+
     entry->kind = p[0];
     entry->old_admission = p[1];
     entry->new_admission = p[2];
@@ -76,9 +93,11 @@ int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const r
 
     if (entry_count + arrival_count == 0)
         return 0;
+
     all = jobq_batch_alloc(params->out, (entry_count + arrival_count) * sizeof(*all));
     if (!all)
         return jobq__error_nomem();
+
     params->entries = all;
     params->entry_count = entry_count;
     params->arrivals = all + entry_count;

@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads and commits the coordinator's data of a queue (doc/internals/coordination.md), with one
- * script call each. kv_read.lua and kv_commit.lua list the arguments and the replies. The claim is
- * the right to commit, which one process has at a time. An admission makes blocked jobs ready.
+ * Reads and commits a queue's data for the coordinator (the code in each worker that applies
+ * limits, fires schedules and advances flows). The coordinator works in rounds of two script calls:
+ *
+ *   1. kv_read.lua takes the claim, an expiring lock, and returns the coordinator's key-value data
+ *      and the queue's journal of job events.
+ *   2. kv_commit.lua applies the decisions atomically and releases the claim. These include
+ *      admissions, which make jobs ready that were waiting for a limit.
+ *
+ * The scripts list their arguments and replies.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -24,10 +30,12 @@ enum { VALUES = 3, RANGES, ENTRIES, ARRIVALS, READ_REPLY_SIZE };
 
 static void add_read_script(rds_store *store, const jobq_kv_read *params)
 {
+    enum { READ_FIXED_ARGS = 8, RANGE_ARGS = 3 };
     rds_conn *conn = &store->conn;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_KV_READ, &params->queue, 1,
-                             8 + 3 * params->range_count + params->key_count);
+                             READ_FIXED_ARGS + RANGE_ARGS * params->range_count +
+                                 params->key_count);
     jobq__redis_add_int(conn, params->claim);
     jobq__redis_add_int(conn, params->claim_ms);
     jobq__redis_add_int(conn, params->force);
@@ -53,6 +61,7 @@ static int copy_string(jobq_batch *out, const rds_reply *reply, jobq_slice *to)
                                                                             : jobq__error_nomem();
 }
 
+/* The reply tells whether more keys follow, and then has pairs of key and value. */
 static int read_range(const rds_reply *reply, jobq_batch *out, jobq_kv_range *range)
 {
     rds_iter iter = {reply, 0};
@@ -92,16 +101,19 @@ int jobq__redis_kv_read(void *store, jobq_kv_read *params)
 
     if (rc < 0)
         return rc;
+
     add_read_script(store, params);
     /* If the reply is lost after the claim was taken, the claim simply expires. */
     rc = jobq__redis_call_array(store, &iter, RDS_IDEMPOTENT);
     if (rc != 0)
         return rc;
+
     params->now_ms = jobq__redis_next_int(&iter);
     params->busy = iter.array->count == 1;
     params->entry_count = params->arrival_count = 0;
     if (params->busy)
         return 0;
+
     params->wake_at_ms = jobq__redis_next_int(&iter);
     params->flags = (uint8_t)jobq__redis_next_int(&iter);
     return read_data(store, iter.array, params);
@@ -159,6 +171,8 @@ static void add_move(rds_conn *conn, const jobq_move *move)
 static void add_commit_script(rds_store *store, const jobq_kv_commit *commit, bool registered)
 {
     const size_t deletions = count_deletions(commit);
+    const bool is_allowed_at_maxmemory =
+        (commit->claim != 0 && !commit->must_fit) || commit->helps_to_drain;
     rds_conn *conn = &store->conn;
 
     jobq__redis_begin_script(
@@ -171,7 +185,8 @@ static void add_commit_script(rds_store *store, const jobq_kv_commit *commit, bo
     jobq__redis_add_int(conn, commit->flags);
     jobq__redis_add_int(conn, commit->must_fit);
     jobq__redis_add_int(conn, registered);
-    jobq__redis_add_int(conn, (commit->claim != 0 && !commit->must_fit) || commit->helps_to_drain);
+    jobq__redis_add_int(conn, is_allowed_at_maxmemory);
+
     add_writes(conn, commit, deletions);
     jobq__redis_add_journal_deletions(conn, commit);
     jobq__redis_add_int(conn, (int64_t)commit->message_count);
@@ -211,6 +226,7 @@ static int read_commit_reply(rds_store *store, const rds_reply *reply, jobq_kv_c
         return jobq__redis_reply_error(store, reply);
     if (reply->type == RDS_NIL)
         return RDS_NOT_STORED;
+
     commit->now_ms = jobq__redis_next_int(&iter);
     result = jobq__redis_next_int(&iter);
     if (result != RDS_COMMIT_OK) {
@@ -219,6 +235,7 @@ static int read_commit_reply(rds_store *store, const rds_reply *reply, jobq_kv_c
     }
     if (reply->count != COMMIT_REPLY_SIZE)
         return jobq__redis_protocol_error(store);
+
     commit->result = 0;
     commit->status = jobq__redis_next_status(&iter);
     return read_push_results(store, reply->item[PUSH_RESULTS], commit);
@@ -292,10 +309,14 @@ int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit)
 
     if (rc < 0)
         return rc;
-    rc = store->cluster && needs_routes(commit) ? RDS_NOT_STORED
-                                                : run_commit(store, commit, /* registered */ false);
-    if (rc == RDS_NOT_STORED)
+    if (store->cluster && needs_routes(commit)) {
         rc = register_and_commit(store, commit);
+    } else {
+        rc = run_commit(store, commit, /* registered */ false);
+        if (rc == RDS_NOT_STORED) /* the queue is new */
+            rc = register_and_commit(store, commit);
+    }
+
     if (rc == 0 && commit->result == 0 && store->wait_replicas > 0)
         rc = replicate_commit(store, commit);
     if (rc == 0 && commit->result == 0 && commit->replicas == JOBQ_REPLICAS_LIKE_PUSH)

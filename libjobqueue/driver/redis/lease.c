@@ -28,33 +28,33 @@ static void format_tokens(rds_store *store, const jobq_lease_token *tokens, size
     }
 }
 
-size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *x, bool *complete_out)
+size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *exchange, bool *complete_out)
 {
     const rds_names *queues = &store->local.queues;
     size_t scripts = 0, covered = 0;
 
-    for (size_t q = 0; q < queues->count && covered < x->running_count; q++) {
+    for (size_t q = 0; q < queues->count && covered < exchange->running_count; q++) {
         const jobq_slice queue = queues->names[q];
         const uint32_t hash = jobq__redis_queue_hash(queue);
         const size_t before = covered;
 
-        for (size_t i = 0; i < x->running_count; i++)
-            covered += jobq__redis_token_parts(x->running[i]).queue_hash == hash;
+        for (size_t i = 0; i < exchange->running_count; i++)
+            covered += jobq__redis_token_parts(exchange->running[i]).queue_hash == hash;
         if (covered == before)
             continue;
         jobq__redis_begin_script(store, RDS_SCRIPT_SET_RUNNING, &queue, 1, /* argc */ 2);
-        jobq__redis_add_slice(&store->conn, x->worker);
+        jobq__redis_add_slice(&store->conn, exchange->worker);
         jobq__buf_reset(&store->scratch);
-        format_tokens(store, x->running, x->running_count, queue);
+        format_tokens(store, exchange->running, exchange->running_count, queue);
         /* Jobs whose outcome is sent in this pipeline stay listed. The pipeline is not atomic, so
          * this script may succeed although storing the outcome fails. */
-        for (size_t i = 0; i < x->settle_count; i++)
-            if (x->settle[i].op != JOBQ_OP_REQUEUE)
-                format_tokens(store, &x->settle[i].token, 1, queue);
+        for (size_t i = 0; i < exchange->settle_count; i++)
+            if (exchange->settle[i].op != JOBQ_OP_REQUEUE)
+                format_tokens(store, &exchange->settle[i].token, 1, queue);
         jobq__redis_add_buf(&store->conn, &store->scratch);
         scripts++;
     }
-    *complete_out = scripts > 0 && covered >= x->running_count;
+    *complete_out = scripts > 0 && covered >= exchange->running_count;
     return scripts;
 }
 
@@ -100,9 +100,11 @@ static int load_worker_queues(rds_store *store, jobq_slice worker)
 
 static void add_worker_description(rds_store *store, const jobq_renewal *renewal)
 {
+    enum { LEASE_ARGS = 3, DESCRIPTION_ARGS = 8 };
     rds_conn *conn = &store->conn;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER_WORKER, NULL, 0, renewal->host.p ? 11 : 3);
+    jobq__redis_begin_script(store, RDS_SCRIPT_REGISTER_WORKER, NULL, 0,
+                             LEASE_ARGS + (renewal->host.p ? DESCRIPTION_ARGS : 0));
     jobq__redis_add_slice(conn, renewal->worker);
     jobq__redis_add_int(conn, renewal->lease_ms);
     jobq__redis_add_int(conn, (int64_t)renewal->running_count);
@@ -154,12 +156,13 @@ static int read_renew_reply(const rds_visit *visit, const rds_reply *reply)
 {
     renewal_state *state = visit->context;
     rds_iter iter = {reply, 1};
+    const int64_t reserved = jobq__redis_next_bounded(&iter);
+    const bool had_expired = jobq__redis_next_int(&iter);
+    const bool has_lease = jobq__redis_next_int(&iter);
 
-    state->renewal->reserved += jobq__redis_next_bounded(&iter);
-    state->expired = jobq__redis_next_int(&iter) || state->expired;
-    return jobq__redis_next_int(&iter)
-               ? jobq__redis_track_queues(visit->store, visit->queues, visit->count)
-               : 0;
+    state->renewal->reserved += reserved;
+    state->expired |= had_expired;
+    return has_lease ? jobq__redis_track_queues(visit->store, visit->queues, visit->count) : 0;
 }
 
 int jobq__redis_renew(void *handle, jobq_renewal *renewal)
@@ -180,11 +183,13 @@ int jobq__redis_renew(void *handle, jobq_renewal *renewal)
         rc = load_worker_queues(store, renewal->worker);
     if (rc < 0)
         return rc;
+
     add_worker_description(store, renewal);
     jobq__redis_track_worker(store, renewal->worker, renewal->lease_ms);
     rc = jobq__redis_visit_queues(store, &visitor, queues, &state);
     if (rc < 0)
         return rc;
+
     worker->knows_all_queues = true;
     worker->recorded_queues = queues->count;
     worker->lease_ms = renewal->lease_ms;
@@ -266,10 +271,12 @@ int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
     const rds_names *queues = &store->local.queues;
     bool *leaves = RDS_NEW_ARRAY(store, bool, queues->count);
     rds_reply **has_jobs;
+    size_t next_reply = 0;
     int rc;
 
     if (!leaves)
         return jobq__error_nomem();
+
     for (size_t i = 0; i < queues->count; i++) {
         if (!is_idle(watch, queues->names[i]))
             continue;
@@ -278,10 +285,15 @@ int jobq__redis_leave_idle_queues(rds_store *store, const jobq_watch *watch)
         jobq__redis_add_int(&store->conn, /* dry run */ false);
         jobq__redis_add_int(&store->conn, /* rescued jobs count */ true);
     }
-    if ((rc = jobq__redis_flush(store, &has_jobs, RDS_IDEMPOTENT)) < 0)
+    rc = jobq__redis_flush(store, &has_jobs, RDS_IDEMPOTENT);
+    if (rc < 0)
         return rc;
+
     for (size_t i = 0; i < queues->count; i++)
-        leaves[i] = is_idle(watch, queues->names[i]) && (*has_jobs++)->integer == 0;
+        if (is_idle(watch, queues->names[i]))
+            leaves[i] = has_jobs[next_reply++]->integer == 0;
+
+    /* This runs backwards, because the last queue takes the place of a removed one. */
     for (size_t i = queues->count; i-- > 0;) {
         if (!leaves[i])
             continue;
@@ -309,6 +321,7 @@ static int read_reserved_job(rds_iter *iter, jobq_slice queue, jobq_batch *out)
     token.flags |= jobq__redis_next_int(iter) ? RDS_RESCUED : 0;
     if (!record)
         return jobq__error_nomem();
+
     record->fence = jobq__redis_next_int(iter); /* a delivery count that is never reset */
     record->cancel = (uint8_t)jobq__redis_next_int(iter);
     jobq__redis_parse_entry_id(entry, &token.entry);

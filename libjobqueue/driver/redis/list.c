@@ -14,8 +14,11 @@ static bool copy_details(const rds_details *details, jobq_batch *out, jobq_recor
 {
     const size_t count = details->history_count;
 
-    if (count > 0 && !(record->history = jobq_batch_alloc(out, count * sizeof(jobq_slice))))
-        return false;
+    if (count > 0) {
+        record->history = jobq_batch_alloc(out, count * sizeof(jobq_slice));
+        if (!record->history)
+            return false;
+    }
     for (size_t i = 0; i < count; i++)
         if (!jobq__batch_copy_slice(out, &record->history[i], details->history[i]))
             return false;
@@ -51,12 +54,13 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     rds_iter iter = {reply, 0};
     rds_stored_job stored = {0};
     jobq_slice id, queue, worker, error, history, result, awaited;
-    int64_t lease_expires_at;
+    int64_t lease_expires_at, record_time;
     uint8_t flags;
     int rc;
 
     if (!record)
         return jobq__error_nomem();
+
     *cursor = jobq__redis_next_string(&iter);
     record->state = (uint8_t)jobq__redis_next_int(&iter);
     queue = jobq__redis_next_string(&iter);
@@ -68,7 +72,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     lease_expires_at = jobq__redis_next_int(&iter);
     stored.meta = jobq__redis_next_string(&iter);
     record->reason = (uint8_t)jobq__redis_next_int(&iter);
-    record->died_at_ms = jobq__redis_next_int(&iter);
+    record_time = jobq__redis_next_int(&iter);
     stored.job = jobq__redis_next_string(&iter);
     stored.rescue_counters = jobq__redis_next_string(&iter);
     error = jobq__redis_next_string(&iter);
@@ -79,8 +83,10 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     record->unique_role = (uint8_t)jobq__redis_next_int(&iter);
     awaited = jobq__redis_next_string(&iter);
     record->omitted_bytes = (uint32_t)jobq__redis_next_int(&iter);
+
     stored.has_attachments = awaited.n > 0;
-    record->goes_first = record->state == JOBQ_BLOCKED && record->died_at_ms;
+    record->goes_first = record->state == JOBQ_BLOCKED && record_time; /* see records.lua */
+    record->died_at_ms = record->state == JOBQ_DEAD ? record_time : 0;
     record->id = jobq_batch_copy(out, id.p, id.n);
     record->queue = jobq_batch_copy(out, queue.p, queue.n);
     rc = record->id.p && record->queue.p
@@ -91,8 +97,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
         record->reserved_by = jobq_batch_copy(out, worker.p, worker.n);
         rc = record->reserved_by.p ? 0 : jobq__error_nomem();
     }
-    if (record->state != JOBQ_DEAD)
-        record->died_at_ms = 0; /* the stored field has other meanings in other states */
+
     if (rc == 0 && awaited.n > 1)
         rc = read_optional_string(awaited, out, &record->awaited);
     rc = rc ? rc : read_optional_string(result, out, &record->stored_result);
@@ -176,6 +181,20 @@ typedef struct {
     bool scan_complete;              /* false if a script stopped at its scan limit */
 } page_state;
 
+/* Adds the three arguments that list.lua and list_dead.lua share. */
+static void add_page_args(rds_conn *conn, const page_state *state)
+{
+    int form = RDS_FORM_WHOLE;
+
+    if (state->params->keys_only)
+        form = RDS_FORM_KEYS_ONLY;
+    else if (state->params->omits_large)
+        form = RDS_FORM_WITHOUT_LARGE;
+    jobq__redis_add_int(conn, (int64_t)state->limit);
+    jobq__redis_add_int(conn, form);
+    jobq__redis_add_slice(conn, state->after);
+}
+
 static void add_page_script(const rds_visit *visit)
 {
     const page_state *state = visit->context;
@@ -183,25 +202,19 @@ static void add_page_script(const rds_visit *visit)
     rds_conn *conn = &visit->store->conn;
 
     if (params->state == JOBQ_DEAD) {
-        jobq__redis_begin_script(visit->store, RDS_SCRIPT_LIST_DEAD, visit->queues, visit->count,
-                                 5 + visit->count);
+        jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST_DEAD, /* argc */ 5 + visit->count);
         jobq__redis_add_int(conn, params->reason);
         jobq__redis_add_int(conn, params->older_than_ms > 0 ? params->older_than_ms : 0);
+        add_page_args(conn, state);
+        for (size_t i = 0; i < visit->count; i++)
+            jobq__redis_add_slice(conn, visit->queues[i]);
     } else {
         jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST, /* argc */ 6);
         jobq__redis_add_slice(conn, visit->queues[0]);
-        jobq__redis_add_int(conn, params->retrying ? -1 : params->state);
-    }
-    jobq__redis_add_int(conn, (int64_t)state->limit);
-    jobq__redis_add_int(conn, params->keys_only     ? RDS_FORM_KEYS_ONLY
-                              : params->omits_large ? RDS_FORM_WITHOUT_LARGE
-                                                    : RDS_FORM_WHOLE);
-    jobq__redis_add_slice(conn, state->after);
-    if (params->state == JOBQ_DEAD)
-        for (size_t i = 0; i < visit->count; i++)
-            jobq__redis_add_slice(conn, visit->queues[i]);
-    else
+        jobq__redis_add_int(conn, params->retrying ? RDS_LIST_RETRYING : params->state);
+        add_page_args(conn, state);
         jobq__redis_add_slice(conn, params->group);
+    }
 }
 
 static int collect_page(const rds_visit *visit, const rds_reply *reply)
@@ -232,11 +245,11 @@ static jobq_slice next_cursor(const page_state *state, size_t page)
 static bool sorts_before(jobq_slice a, jobq_slice b)
 {
     const char *dot_a = memchr(a.p, '.', a.n), *dot_b = memchr(b.p, '.', b.n);
-    size_t time_a = dot_a ? (size_t)(dot_a - (const char *)a.p) : a.n;
-    size_t time_b = dot_b ? (size_t)(dot_b - (const char *)b.p) : b.n;
+    size_t digits_a = dot_a ? (size_t)(dot_a - (const char *)a.p) : a.n;
+    size_t digits_b = dot_b ? (size_t)(dot_b - (const char *)b.p) : b.n;
 
-    if (time_a != time_b)
-        return time_a > time_b;
+    if (digits_a != digits_b)
+        return digits_a > digits_b;
     return jobq__slice_compare(a, b) > 0;
 }
 
@@ -257,34 +270,45 @@ static int first_page(const page_state *state)
     return best;
 }
 
+/* Adds a job to the result, and advances the cursors. */
+static int output_job(rds_store *store, page_state *state, const rds_reply *info)
+{
+    jobq_list_params *params = state->params;
+    jobq_slice cursor = {0};
+    int rc = read_job_info(info, params->keys_only, params->out, &cursor);
+
+    rc = rc ? rc : jobq__redis_copy_slice(&store->arena, cursor, &state->after);
+    if (rc < 0)
+        return rc;
+
+    params->last = jobq_batch_copy(params->out, cursor.p, cursor.n);
+    params->out->last->cursor = params->last;
+    state->returned++;
+    return params->last.p ? 0 : jobq__error_nomem();
+}
+
+/* Merges the pages of one round trip into the result. */
 static int read_pages(rds_store *store, page_state *state)
 {
-    int rc = 0, page;
-
     state->scan_complete = true;
-    while (rc == 0 && state->scan_complete && !state->more && (page = first_page(state)) >= 0) {
+    for (int page = first_page(state); page >= 0; page = first_page(state)) {
         const rds_reply *item = state->pages[page]->item[state->positions[page]++];
-        jobq_slice cursor = {0};
+        int rc;
 
         if (item->type == RDS_STRING) { /* the script reached its scan limit */
             state->scan_complete = false;
-            rc =
-                jobq__redis_copy_slice(&store->arena, jobq__slice(item->p, item->n), &state->after);
-        } else if (state->returned == state->params->limit) {
-            state->more = true;
-        } else {
-            rc = read_job_info(item, state->params->keys_only, state->params->out, &cursor);
-            rc = rc ? rc : jobq__redis_copy_slice(&store->arena, cursor, &state->after);
-            if (rc < 0)
-                return rc;
-            state->params->last = state->params->out->last->cursor =
-                jobq_batch_copy(state->params->out, cursor.p, cursor.n);
-            if (!state->params->last.p)
-                return jobq__error_nomem();
-            state->returned++;
+            return jobq__redis_copy_slice(&store->arena, jobq__slice(item->p, item->n),
+                                          &state->after);
         }
+        if (state->returned == state->params->limit) {
+            state->more = true;
+            return 0;
+        }
+        rc = output_job(store, state, item);
+        if (rc < 0)
+            return rc;
     }
-    return rc;
+    return 0;
 }
 
 static int list(rds_store *store, jobq_list_params *params, const rds_names *queues)
@@ -300,6 +324,7 @@ static int list(rds_store *store, jobq_list_params *params, const rds_names *que
     state.positions = RDS_NEW_ARRAY(store, size_t, queues->count);
     if (!state.pages || !state.positions)
         return jobq__error_nomem();
+
     while (rc == 0 && !state.scan_complete && !state.more) {
         state.count = 0;
         /* One extra job shows whether another page follows. */

@@ -41,9 +41,11 @@ static int track_queue(rds_local_workers *local, jobq_slice queue)
     if (!names)
         return jobq__error_nomem();
     queues->names = names;
-    if (!(copy = jobq__zalloc(queue.n + 1)))
+    copy = jobq__zalloc(queue.n + 1);
+    if (!copy)
         return jobq__error_nomem();
-    names[queues->count++] = jobq__slice(memcpy(copy, queue.p, queue.n), queue.n);
+    memcpy(copy, queue.p, queue.n);
+    names[queues->count++] = jobq__slice(copy, queue.n);
     return 0;
 }
 

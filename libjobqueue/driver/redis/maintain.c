@@ -21,7 +21,7 @@ enum { JOBS_PER_STEP = 1000, RESTORE_INTERVAL_MS = 60000, RESTORED_LEASE_MS = 30
 
 typedef struct {
     jobq_slice queue;
-    bool due;
+    bool has_due_jobs; /* to promote or delete */
     rds_names expired; /* workers whose lease has expired */
 } due_queue;
 
@@ -56,28 +56,32 @@ static void record_due_time(due_work *due, int64_t now_ms, int64_t next_ms)
         due->due_in_ms = remaining;
 }
 
+/* Reads the reply of find_due_work.lua. */
 static int read_due(const rds_visit *visit, const rds_reply *reply)
 {
+    enum { LEADING_TIMES = 2 };
+    enum { HAS_DUE_JOBS, EXPIRED_WORKERS, NEXT_DUE, VALUES_PER_QUEUE };
     due_work *due = visit->context;
     rds_iter iter = {reply, 0};
     int64_t now_ms;
     int rc = 0;
 
-    /* Two times, then three values per queue (see find_due_work.lua). */
-    if (reply->count != 2 + 3 * visit->count)
+    if (reply->count != LEADING_TIMES + VALUES_PER_QUEUE * visit->count)
         return jobq__redis_protocol_error(visit->store);
+
     now_ms = jobq__redis_next_bounded(&iter);
     record_due_time(due, now_ms, jobq__redis_next_bounded(&iter));
     for (size_t i = 0; i < visit->count && rc == 0; i++) {
-        rds_reply *const *fields = &reply->item[2 + 3 * i];
-        const rds_reply *expired = fields[1];
+        rds_reply *const *fields = &reply->item[LEADING_TIMES + VALUES_PER_QUEUE * i];
+        const rds_reply *expired = fields[EXPIRED_WORKERS];
         due_queue *work = &due->queues[due->count];
 
-        work->due = fields[0]->integer != 0;
+        work->has_due_jobs = fields[HAS_DUE_JOBS]->integer != 0;
         work->queue = visit->queues[i];
-        due->next_ms[due->visited++] = fields[2]->integer;
+        due->next_ms[due->visited++] = fields[NEXT_DUE]->integer;
         rc = jobq__redis_copy_names(visit->store, expired, &work->expired);
-        due->count += work->due || expired->count > 0;
+        if (work->has_due_jobs || expired->count > 0)
+            due->count++;
     }
     return rc;
 }
@@ -132,6 +136,7 @@ static int promote(rds_store *store, jobq_maintenance *params, jobq_slice queue)
     return rc;
 }
 
+/* Adds the history entry for a crash. The caller has encoded the parts around the worker's id. */
 static void add_crash_history(rds_store *store, const jobq_maintenance *params, jobq_slice worker)
 {
     jobq__buf *out = jobq__redis_scratch(store);
@@ -169,7 +174,7 @@ static int run_due_work(rds_store *store, jobq_maintenance *params, const due_wo
     int rc = 0;
 
     for (size_t i = 0; i < due->count && rc == 0; i++)
-        if (due->queues[i].due)
+        if (due->queues[i].has_due_jobs)
             rc = promote(store, params, due->queues[i].queue);
     for (size_t i = 0; i < due->count && rc == 0; i++)
         for (size_t k = 0; k < due->queues[i].expired.count && rc == 0; k++)
@@ -271,6 +276,7 @@ static const struct {
 
 static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed_members *claimed)
 {
+    enum { LEADING_TIMES = 3 };
     rds_reply *reply;
     rds_iter iter;
     int rc;
@@ -280,21 +286,24 @@ static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed
     rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
-    if (reply->count != 3 + SCHEDULE_COUNT) /* three times, then one list per schedule */
+    if (reply->count != LEADING_TIMES + SCHEDULE_COUNT)
         return jobq__redis_protocol_error(store);
+
     iter = (rds_iter){reply, 0};
     params->now_ms = claimed->now_ms = jobq__redis_next_bounded(&iter);
     claimed->claimed_until_ms = jobq__redis_next_bounded(&iter);
-    /* A watcher leaves an entry in :due for almost every job, and has timers for its own queues. */
+    /* A worker that watches many queues (watch.c) ignores the next time in :due. It has timers for
+     * its own queues, and adds an entry there for almost every job. */
     if (!store->watcher)
         params->next_due_ms = jobq__earliest(params->next_due_ms, jobq__redis_next_bounded(&iter));
     for (size_t i = 0; i < SCHEDULE_COUNT && rc == 0; i++) {
-        rc = jobq__redis_copy_names(store, reply->item[3 + i], &claimed->members[i]);
+        rc = jobq__redis_copy_names(store, reply->item[LEADING_TIMES + i], &claimed->members[i]);
         params->more |= claimed->members[i].count == MEMBERS_PER_CALL;
     }
     return rc;
 }
 
+/* Does the work for the claimed members of one schedule, and then reschedules or removes them. */
 static int process_schedule(rds_store *store, jobq_maintenance *params,
                             const claimed_members *claimed, int schedule)
 {
@@ -314,6 +323,7 @@ static int process_schedule(rds_store *store, jobq_maintenance *params,
     }
     if (rc < 0)
         return rc;
+
     jobq__redis_begin_script(store, RDS_SCRIPT_FINISH_MAINTENANCE, NULL, 0, 2 + 2 * members->count);
     jobq__redis_add_string(&store->conn, schedules[schedule].key);
     jobq__redis_add_int(&store->conn, claimed->claimed_until_ms);
@@ -343,6 +353,7 @@ int jobq__redis_maintain(void *handle, jobq_maintenance *params)
     rc = rc ? rc : claim_maintenance(store, params, &claimed);
     if (rc < 0)
         return rc;
+
     for (int i = 0; i < SCHEDULE_COUNT && rc == 0; i++)
         rc = process_schedule(store, params, &claimed, i);
     /* The Cluster node of another queue may be down. This worker must continue anyway. The

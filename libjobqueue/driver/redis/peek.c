@@ -1,17 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads waiting jobs for the coordinator (scripts/peek.lua).
+ * Reads waiting jobs without changing them, so that the coordinator (the code in each worker that
+ * applies limits, fires schedules and advances flows) can decide which may run next. It reads
+ * either the first jobs of lanes (lists of blocked jobs that wait for the same limits), or the
+ * admitted jobs: those that the coordinator has made ready, and that no worker holds.
+ * scripts/peek.lua describes the arguments and the reply.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { VALUES_PER_JOB = 4 };
+enum { FIXED_ARGS = 2, ARGS_PER_RANGE = 2, VALUES_PER_JOB = 4 };
 
 static int read_job(rds_iter *iter, jobq_batch *out, jobq_peeked_job *job)
 {
     rds_stored_job stored = {.entry = jobq__slice_text("")};
     jobq_record record = {0};
-    const jobq_counters *c = &record.counters;
+    const jobq_counters *counters = &record.counters;
     uint8_t flags;
     int rc;
 
@@ -25,8 +29,8 @@ static int read_job(rds_iter *iter, jobq_batch *out, jobq_peeked_job *job)
                              .lane = record.group,
                              .body = record.body,
                              .admission = record.admission,
-                             .was_attempted =
-                                 c->failures || c->crashes || c->releases || c->suspensions,
+                             .was_attempted = counters->failures || counters->crashes ||
+                                              counters->releases || counters->suspensions,
                              .enqueued_at_ms = record.enqueued_at_ms,
                              .goes_first = jobq__redis_next_int(iter) != 0,
                              .priority = record.priority,
@@ -59,7 +63,9 @@ int jobq__redis_peek(void *handle, jobq_peek *peek)
 
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_PEEK, &peek->queue, 1, 2 + 2 * peek->range_count);
+
+    jobq__redis_begin_script(store, RDS_SCRIPT_PEEK, &peek->queue, 1,
+                             FIXED_ARGS + ARGS_PER_RANGE * peek->range_count);
     jobq__redis_add_int(&store->conn, peek->ranges[0].below_priority);
     jobq__redis_add_int(&store->conn, peek->with_bodies);
     for (size_t i = 0; i < peek->range_count; i++) {
@@ -69,6 +75,7 @@ int jobq__redis_peek(void *handle, jobq_peek *peek)
     rc = jobq__redis_call_array(store, &iter, RDS_IDEMPOTENT);
     if (rc == 0 && iter.array->count != peek->range_count)
         return jobq__redis_protocol_error(store);
+
     for (size_t i = 0; i < peek->range_count && rc == 0; i++)
         rc = read_range(iter.array->item[i], peek->out, &peek->ranges[i]);
     return rc;

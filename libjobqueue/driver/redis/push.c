@@ -64,6 +64,7 @@ static int register_items(rds_store *store, jobq_push *items, size_t n)
 
     if (!ids || !custom)
         return jobq__error_nomem();
+
     for (size_t i = 0; i < n; i++)
         if (!items[i].fresh_id) {
             ids[custom_count] = items[i].id;
@@ -73,6 +74,7 @@ static int register_items(rds_store *store, jobq_push *items, size_t n)
     rc = jobq__redis_find_queues(store, ids, custom_count, &routes);
     if (rc < 0)
         return rc;
+
     for (size_t i = 0; i < routes.queues.count; i++)
         if (is_in_other_queue(&routes, i, custom)) {
             jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &routes.queues.names[i], 1,
@@ -132,6 +134,7 @@ int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq
         return jobq__redis_reply_error(store, reply);
     if (reply->type == RDS_NIL)
         return RDS_NOT_STORED;
+
     for (size_t i = 0; i + 2 < reply->count; i += 3) {
         rds_iter iter = {reply, i};
         size_t position = (size_t)jobq__redis_next_int(&iter);
@@ -166,7 +169,8 @@ static size_t group_items(const rds_store *store, jobq_push *items, size_t n, pu
         while (g < count && !share_script(store, groups[g].items[0], &items[i]))
             g++;
         if (g < count || items[i].result != 0)
-            continue;
+            continue; /* the item is already in a group, or rejected */
+
         groups[count++].items = sorted;
         for (size_t k = i; k < n; k++)
             if (items[k].result == 0 && share_script(store, &items[i], &items[k]))
@@ -185,6 +189,7 @@ static void add_groups(rds_store *store, const push_group *groups, size_t count,
 {
     for (size_t g = 0; g < count; g++)
         jobq__redis_add_checked_push(store, groups[g].items, groups[g].count, registered);
+    /* On a Cluster the script cannot schedule the maintenance that promotes a delayed job. */
     for (size_t g = 0; g < count && store->cluster; g++)
         for (size_t i = 0; i < groups[g].count; i++)
             if (is_delayed(groups[g].items[i]) ||
@@ -204,9 +209,11 @@ static int push_checked(rds_store *store, jobq_push *items, size_t n, bool regis
 
     if (!groups || !replies || !sorted)
         return jobq__error_nomem();
+
     count = group_items(store, items, n, groups, sorted);
     if (count == 0)
         return 0;
+
     add_groups(store, groups, count, registered);
     rc = jobq__redis_round_trip(store, replies, store->conn.commands, RDS_NOT_IDEMPOTENT);
     for (size_t g = 0; g < count && rc == 0; g++) {
@@ -242,13 +249,17 @@ static bool can_check_ids_together(const rds_store *store, const jobq_push *item
     return n > 1 && !store->cluster;
 }
 
+/* Whether push.lua can store the items: they use none of the features that it lacks, have the same
+ * priority, and either all or none have a group. */
 static bool need_no_checks(const jobq_push *items, size_t n)
 {
-    for (size_t i = 0; i < n; i++)
-        if (items[i].unique.p || items[i].guard || is_delayed(&items[i]) ||
-            items[i].body.n > RDS_LARGE_JOB_SIZE || items[i].priority != items[0].priority ||
-            !items[i].group.p != !items[0].group.p)
+    for (const jobq_push *item = items; item < items + n; item++) {
+        if (item->unique.p || item->guard || is_delayed(item) || item->body.n > RDS_LARGE_JOB_SIZE)
             return false;
+        if (item->priority != items[0].priority ||
+            (item->group.p == NULL) != (items[0].group.p == NULL))
+            return false;
+    }
     return true;
 }
 
@@ -259,7 +270,8 @@ static int push_plain(rds_store *store, jobq_push *items, size_t n)
 
     jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 2 + 2 * n);
     jobq__redis_add_int(&store->conn, items[0].priority);
-    jobq__redis_add_int(&store->conn, (items[0].group.p ? 1 : 0) + (items[0].fresh_id ? 0 : 2));
+    jobq__redis_add_int(&store->conn, (items[0].group.p ? RDS_ALL_HAVE_GROUPS : 0) |
+                                          (items[0].fresh_id ? 0 : RDS_ALL_HAVE_CUSTOM_IDS));
     for (size_t i = 0; i < n; i++)
         jobq__redis_add_slice(&store->conn, items[i].id);
     for (size_t i = 0; i < n; i++)
@@ -269,6 +281,7 @@ static int push_plain(rds_store *store, jobq_push *items, size_t n)
         return rc;
     if (reply->type != RDS_INTEGER)
         return RDS_NOT_STORED;
+
     for (size_t i = (size_t)reply->integer; i < n; i++)
         items[i].result = JOBQ_EFULL;
     return 0;
@@ -339,6 +352,27 @@ static int wait_for_all_replicas(rds_store *store, const jobq_push *items, size_
     return rc;
 }
 
+/* Uses the cheapest way that applies. Each shortcut returns RDS_NOT_STORED if it finds that the
+ * queue or stream is new, or that an id may be in use. */
+static int store_items(rds_store *store, jobq_push *items, size_t n)
+{
+    const bool needs_routes = !need_no_routes(items, n);
+    int rc = RDS_NOT_STORED;
+
+    if ((!needs_routes || can_check_ids_together(store, items, n)) && need_no_checks(items, n))
+        rc = push_plain(store, items, n);
+    else if (!needs_routes)
+        rc = push_checked(store, items, n, /* registered */ false);
+    if (rc != RDS_NOT_STORED)
+        return rc;
+
+    if (store->cluster)
+        rc = push_on_cluster(store, items, n);
+    else
+        rc = push_checked(store, items, n, /* registered */ true);
+    return rc == RDS_NOT_STORED ? jobq__redis_protocol_error(store) : rc;
+}
+
 int jobq__redis_push(void *handle, jobq_push *items, size_t n)
 {
     rds_store *store = handle;
@@ -346,20 +380,8 @@ int jobq__redis_push(void *handle, jobq_push *items, size_t n)
 
     for (size_t i = 0; i < n; i++)
         items[i].result = 0;
-    if (rc < 0)
-        return rc;
-    rc = RDS_NOT_STORED;
-    if (need_no_routes(items, n))
-        rc = need_no_checks(items, n) ? push_plain(store, items, n)
-                                      : push_checked(store, items, n, /* registered */ false);
-    else if (can_check_ids_together(store, items, n) && need_no_checks(items, n))
-        rc = push_plain(store, items, n);
-    if (rc == RDS_NOT_STORED)
-        rc = store->cluster ? push_on_cluster(store, items, n)
-                            : push_checked(store, items, n, /* registered */ true);
+    rc = rc ? rc : store_items(store, items, n);
     if (rc == 0 && store->wait_replicas > 0)
         rc = wait_for_all_replicas(store, items, n);
-    if (rc == 0)
-        return jobq__redis_confirm_master(store);
-    return rc == RDS_NOT_STORED ? jobq__redis_protocol_error(store) : rc;
+    return rc ? rc : jobq__redis_confirm_master(store);
 }

@@ -50,6 +50,7 @@ int jobq__redis_visit_queues(rds_store *store, const rds_visitor *visitor, const
 
     if (!visits)
         return jobq__error_nomem();
+
     for (size_t i = 0; i < scripts; i++) {
         const size_t remaining = queues->count - i * step;
 

@@ -13,6 +13,8 @@
  *   rescue           to make the jobs of a worker whose lease has expired ready again
  *   route            an entry that maps a job id to its queue
  *   control version  a counter that changes with every pause, resume, restart or cancel request
+ *   coordinator      the code that applies limits, fires schedules and advances flows
+ *   journal          a queue's log of job events, which the coordinator reads
  *   base key         "{prefix:queue}", the start of a queue's key names
  */
 #ifndef JOBQ_DRIVER_REDIS_H
@@ -25,10 +27,7 @@
 #include "driver/redis/scripts.h"
 #include "driver/schema.h"
 
-enum {
-    RDS_BATCH = 1000, /* maximum number of jobs per script call */
-    RDS_DEFAULT_PORT = 6379,
-};
+enum { RDS_DEFAULT_PORT = 6379 };
 
 /* The ACL rules that an account needs. */
 #define RDS_PRIVILEGES                                                                  \
@@ -356,6 +355,7 @@ typedef struct {
 int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
                          jobq_record *record, uint8_t *flags_out);
 void jobq__redis_write_job(jobq__buf *out, const jobq_push *item);
+void jobq__redis_write_metadata(jobq__buf *out, const jobq_record *job); /* with sequence 0 */
 uint64_t jobq__redis_read_le(const void *p, int n); /* little-endian integers of n bytes */
 void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n);
 
@@ -399,6 +399,8 @@ int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const r
                              jobq_kv_read *params);
 /* Adds the two lists of kv_commit.lua that name the entries and the arrivals to delete. */
 void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *commit);
+/* Encodes an entry, as the scripts do. */
+void jobq__redis_write_journal_entry(jobq__buf *out, const jobq_journal_entry *entry);
 /* kv.c: reads the three values that scripts/includes/queue_status.lua returns. */
 jobq_queue_status jobq__redis_next_status(rds_iter *iter);
 

@@ -7,26 +7,24 @@
  */
 #include "driver/redis/exchange.h"
 
-#include <string.h>
-
 #include "util/error.h"
 
 bool jobq__redis_is_full(const rds_fetch *fetch)
 {
-    const jobq_exchange *x = fetch->x;
+    const jobq_exchange *exchange = fetch->exchange;
 
-    return fetch->count >= x->want ||
-           (fetch->count > 0 && x->want_bytes > 0 && fetch->bytes >= x->want_bytes);
+    return fetch->count >= exchange->want ||
+           (fetch->count > 0 && exchange->want_bytes > 0 && fetch->bytes >= exchange->want_bytes);
 }
 
 /* XREADGROUP's COUNT limits entries, not bytes, so it is estimated from recent job sizes. */
 size_t jobq__redis_direct_read_count(const rds_fetch *fetch)
 {
-    size_t mean = (size_t)fetch->store->direct.body_bytes;
-    size_t fitting =
-        fetch->x->want_bytes ? fetch->x->want_bytes / (mean ? mean : 1) + 1 : fetch->x->want;
+    const size_t mean_size = (size_t)jobq__max(fetch->store->direct.body_bytes, 1);
+    const size_t want = fetch->exchange->want,
+                 fitting = fetch->exchange->want_bytes / mean_size + 1;
 
-    return fitting < fetch->x->want ? fitting : fetch->x->want;
+    return fetch->exchange->want_bytes > 0 && fitting < want ? fitting : want;
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -34,9 +32,9 @@ size_t jobq__redis_direct_read_count(const rds_fetch *fetch)
 /* Adds an entry to the batch, or to the surplus if the batch is full or there is no lease. */
 static int accept_entry(rds_fetch *fetch, size_t queue, const rds_stored_job *stored)
 {
-    jobq_exchange *x = fetch->x;
+    jobq_exchange *exchange = fetch->exchange;
     rds_token token = {.deliveries = (uint32_t)stored->deliveries,
-                       .queue_hash = jobq__redis_queue_hash(x->queues[queue]),
+                       .queue_hash = jobq__redis_queue_hash(exchange->queues[queue]),
                        .priority = stored->priority};
     jobq_record *record;
     int rc;
@@ -47,13 +45,16 @@ static int accept_entry(rds_fetch *fetch, size_t queue, const rds_stored_job *st
         fetch->surplus[fetch->surplus_count++] = token;
         return 0;
     }
-    record = jobq_batch_add(x->out);
+    record = jobq_batch_add(exchange->out);
     if (!record)
         return jobq__error_nomem();
-    rc = jobq__redis_read_job(stored, /* keys_only */ false, x->out, record, &token.flags);
+
+    rc = jobq__redis_read_job(stored, /* keys_only */ false, exchange->out, record, &token.flags);
     if (rc < 0)
         return rc;
-    record->queue = jobq_batch_copy(x->out, x->queues[queue].p, x->queues[queue].n);
+
+    record->queue =
+        jobq_batch_copy(exchange->out, exchange->queues[queue].p, exchange->queues[queue].n);
     record->token = jobq__redis_token(&token);
     record->state = JOBQ_RESERVED;
     fetch->count++;
@@ -75,7 +76,7 @@ void jobq__redis_record_due(rds_fetch *fetch, int64_t now_ms, int64_t due_ms)
         fetch->due_ms = due_ms;
 }
 
-/* `now_ms` is the script's clock, which may be ahead of the one that the exchange reports. A round
+/* `now_ms` is the script's clock, which may be ahead of the one that the exchange reports. Work
  * that is due by the first must also be due by the second. */
 static jobq_queue_status read_status(const rds_fetch *fetch, rds_iter *iter, int64_t now_ms)
 {
@@ -94,6 +95,7 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
 
     if (reply->type != RDS_ARRAY)
         return jobq__redis_reply_error(fetch->store, reply);
+
     now_ms = jobq__redis_next_bounded(&iter);
     jobq__redis_record_due(fetch, now_ms, jobq__redis_next_bounded(&iter));
     flags = jobq__redis_next_int(&iter);
@@ -102,9 +104,10 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
     fetch->exhausted = fetch->exhausted && flags & RDS_EXHAUSTED;
     for (size_t i = fetch->range_start; i < fetch->range_end; i++) {
         fetch->priorities[i] = jobq__redis_next_string(&iter);
-        if (fetch->x->status)
-            fetch->x->status[i] = read_status(fetch, &iter, now_ms);
+        if (fetch->exchange->status)
+            fetch->exchange->status[i] = read_status(fetch, &iter, now_ms);
     }
+
     while (jobq__redis_has_next(&iter) && rc == 0) {
         rds_stored_job stored = {0};
         size_t queue = fetch->range_start + (size_t)jobq__redis_next_int(&iter);
@@ -120,6 +123,7 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
         rc = queue < fetch->range_end ? accept_entry(fetch, queue, &stored)
                                       : jobq__redis_protocol_error(fetch->store);
     }
+
     /* The direct read is parsed next. It creates no lease, so its entries are accepted only if the
      * script reported a lease in that queue. Otherwise they are requeued. */
     fetch->has_lease = flags & RDS_HAS_DIRECT_LEASE;
@@ -158,22 +162,22 @@ static int read_entry(rds_fetch *fetch, const rds_reply *entry)
 }
 
 /* The reply is [[stream, [[id, [field, value, ...]], ...]]], or nil. NOGROUP means that the
- * stream has been deleted. After WRONGTYPE, the next script that uses the key sets it aside. */
+ * stream has been deleted. After WRONGTYPE, the next script that uses the key renames it. */
 int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
 {
     const rds_reply *entries;
     int rc = 0;
 
-    if (reply->type == RDS_NIL ||
-        (reply->type == RDS_ERROR &&
-         (strncmp(reply->p, "NOGROUP", 7) == 0 || strncmp(reply->p, "WRONGTYPE", 9) == 0)))
+    if (reply->type == RDS_NIL || jobq__redis_is_error(reply, "NOGROUP") ||
+        jobq__redis_is_error(reply, "WRONGTYPE"))
         return 0;
     if (reply->type == RDS_ERROR)
         return jobq__redis_reply_error(fetch->store, reply);
     if (reply->count != 1 || reply->item[0]->count != 2)
         return jobq__redis_protocol_error(fetch->store);
+
     entries = reply->item[0]->item[1];
-    fetch->surplus = RDS_NEW_ARRAY(fetch->store, rds_token, entries->count + fetch->x->want);
+    fetch->surplus = RDS_NEW_ARRAY(fetch->store, rds_token, entries->count + fetch->exchange->want);
     if (!fetch->surplus)
         return jobq__error_nomem();
     if (entries->count >= jobq__redis_direct_read_count(fetch))
@@ -222,14 +226,15 @@ int jobq__redis_requeue_surplus(rds_fetch *fetch)
     const size_t n = fetch->surplus_count;
 
     for (size_t i = 0; i < n; i++)
-        add_requeue(fetch->store, fetch->x->queues[fetch->store->direct.queue], &fetch->surplus[i]);
+        add_requeue(fetch->store, fetch->exchange->queues[fetch->store->direct.queue],
+                    &fetch->surplus[i]);
     fetch->surplus_count = 0;
     return n ? send_requeues(fetch->store, n) : 0;
 }
 
 void jobq__redis_requeue_all(rds_fetch *fetch)
 {
-    jobq_batch *out = fetch->x->out;
+    jobq_batch *out = fetch->exchange->out;
     struct jobq_error cause;
     size_t n = 0;
 
@@ -248,6 +253,7 @@ void jobq__redis_requeue_all(rds_fetch *fetch)
     if (n)
         send_requeues(fetch->store, n);
     jobq__error_restore(&cause);
+
     out->first = fetch->first;
     out->last = fetch->last;
     out->count = fetch->count_before;

@@ -1,34 +1,29 @@
 /* SPDX-License-Identifier: MIT
  *
- * Restores jobs and journal entries from another store (jobq_restore in driver/interface.h), with
- * one pipelined script for each.
+ * Stores jobs and journal entries (a queue's log of job events) exactly as another store has
+ * returned them, when a store is copied. Each takes one call of restore_job.lua or
+ * restore_entry.lua, which describe the arguments. All calls share one round trip.
  */
 #include <jobqueue/sys/array.h>
 
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* scripts/includes/metadata.lua describes the format. */
-static void write_metadata(jobq__buf *out, const jobq_record *job)
+/* Builds the field that holds a job's error together with its history (details.c). */
+static int compress_error(rds_store *store, const jobq_record *job, jobq_slice *field_out)
 {
-    const jobq_counters *c = &job->counters;
-    const bool has_detail = job->error.p || job->stored_result.p || job->history_count;
-    const int64_t fields[] = {
-        c->deliveries,        job->fence,       job->enqueued_at_ms, job->deadline_base_ms,
-        job->available_at_ms, /* sequence */ 0, c->failures,         c->crashes,
-        c->releases,          c->stalls,        c->snoozes,          c->snoozed_since_ms,
-        c->snoozed_for_ms,    c->suspensions};
+    const jobq_settlement failure = {.error = job->error};
+    rds_details details = {.history_count = job->history_count};
 
-    jobq__buf_addc(out, (char)(has_detail + 2 * job->cancel + 8 * job->admission));
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(fields); i++)
-        jobq__redis_write_le(out, (uint64_t)fields[i], 8);
-    jobq__buf_addc(out, (char)job->has_attachments);
+    for (size_t i = 0; i < job->history_count; i++)
+        details.history[i] = job->history[i];
+    return jobq__redis_compress_details(store, &details, &failure, field_out);
 }
 
 static int add_job(rds_store *store, const jobq_record *job)
 {
     enum { FIXED_ARGS = 14 };
-    const size_t entry_count = job->error.p ? 0 : job->history_count; /* see details.c */
+    const size_t entry_count = job->error.p ? 0 : job->history_count; /* an error includes them */
     const int64_t numbers[] = {job->state,      job->priority,      job->reason,
                                job->died_at_ms, job->keep_until_ms, job->unique_role,
                                job->goes_first, job->was_rescued,   (int64_t)entry_count};
@@ -42,28 +37,27 @@ static int add_job(rds_store *store, const jobq_record *job)
                             .tracked = job->tracked,
                             .journaled = job->journaled,
                             .dedup_ms = job->dedup_ms};
-    const jobq_settlement failure = {.error = job->error};
-    rds_details details = {.history_count = job->history_count};
     rds_conn *conn = &store->conn;
     jobq_slice error = {0};
 
-    for (size_t i = 0; i < job->history_count; i++)
-        details.history[i] = job->history[i];
-    if (job->error.p && jobq__redis_compress_details(store, &details, &failure, &error) < 0)
+    if (job->error.p && compress_error(store, job, &error) < 0)
         return JOBQ_ENOMEM;
+
     jobq__redis_begin_script(store, RDS_SCRIPT_RESTORE_JOB, &job->queue, 1,
                              FIXED_ARGS + entry_count + 2 * job->attachment_count);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
         jobq__redis_add_int(conn, numbers[i]);
     jobq__redis_write_job(jobq__redis_scratch(store), &item);
     jobq__redis_add_buf(conn, &store->scratch);
-    write_metadata(jobq__redis_scratch(store), job);
+    jobq__redis_write_metadata(jobq__redis_scratch(store), job);
     jobq__redis_add_buf(conn, &store->scratch);
+
     jobq__redis_add_slice(conn, error);
     jobq__buf_adds(jobq__redis_scratch(store), job->stored_result.p ? "=" : "");
     jobq__buf_add(&store->scratch, job->stored_result.p, job->stored_result.n);
     jobq__redis_add_buf(conn, &store->scratch);
     jobq__redis_add_slice(conn, job->awaited);
+
     for (size_t i = 0; i < entry_count; i++)
         jobq__redis_add_slice(conn, job->history[i]);
     for (size_t i = 0; i < job->attachment_count; i++) {
@@ -73,23 +67,11 @@ static int add_job(rds_store *store, const jobq_record *job)
     return 0;
 }
 
-/* scripts/includes/journal.lua describes the format. */
-static void add_entry(rds_store *store, jobq_slice queue, const jobq_journal_entry *e)
+static void add_entry(rds_store *store, jobq_slice queue, const jobq_journal_entry *entry)
 {
-    const uint8_t bytes[] = {e->kind, e->old_admission, e->new_admission, e->event, e->reason};
-    const jobq_slice strings[] = {e->group, e->id, e->header, e->data};
-    jobq__buf *out;
-
     jobq__redis_begin_script(store, RDS_SCRIPT_RESTORE_ENTRY, &queue, 1, /* argc */ 1);
-    out = jobq__redis_scratch(store);
-    jobq__buf_add(out, bytes, sizeof(bytes));
-    jobq__redis_write_le(out, (uint64_t)e->count, 4);
-    jobq__redis_write_le(out, (uint64_t)e->mark, 8);
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
-        jobq__redis_write_le(out, strings[i].p ? strings[i].n : UINT32_MAX, 4);
-        jobq__buf_add(out, strings[i].p, strings[i].n);
-    }
-    jobq__redis_add_buf(&store->conn, out);
+    jobq__redis_write_journal_entry(jobq__redis_scratch(store), entry);
+    jobq__redis_add_buf(&store->conn, &store->scratch);
 }
 
 int jobq__redis_restore(void *handle, const jobq_restore *params)

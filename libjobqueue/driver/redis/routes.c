@@ -25,12 +25,14 @@ int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, r
     rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
+
     reply = replies[pipelined];
     out->queues.count = reply->count / 2;
     out->queues.names = RDS_NEW_ARRAY(store, jobq_slice, out->queues.count);
     out->id_index = RDS_NEW_ARRAY(store, size_t, out->queues.count);
     if (!out->queues.names || !out->id_index)
         return jobq__error_nomem();
+
     iter = (rds_iter){reply, 0};
     for (size_t i = 0; i < out->queues.count; i++) {
         out->id_index[i] = (size_t)jobq__redis_next_int(&iter);
@@ -74,6 +76,7 @@ int jobq__redis_call_routes(rds_store *store, rds_routes *routes, const rds_rout
 
     if (!order)
         return jobq__error_nomem();
+
     for (size_t i = 0; i < call->count; i++)
         call->results[i] = JOBQ_ENOTFOUND;
     add_scripts(store, routes, call, order);

@@ -12,18 +12,19 @@
 /* The marker is "schema-VERSION compatible-VERSION". Later versions may append to it. */
 jobq__schema jobq__redis_parse_schema(const rds_reply *reply)
 {
-    static const char first[] = "schema-", second[] = " compatible-";
+    static const char version_label[] = "schema-", compatible_label[] = " compatible-";
     jobq__schema schema = {0};
     char *end;
 
     if (!reply->p)
         return schema;
-    if (strncmp(reply->p, first, strlen(first)) == 0) {
-        schema.version = strtoll(reply->p + strlen(first), &end, 10);
-        if (strncmp(end, second, strlen(second)) == 0)
-            schema.compatible_version = strtoll(end + strlen(second), NULL, 10);
+    if (strncmp(reply->p, version_label, strlen(version_label)) == 0) {
+        schema.version = strtoll(reply->p + strlen(version_label), &end, 10);
+        if (strncmp(end, compatible_label, strlen(compatible_label)) == 0)
+            schema.compatible_version = strtoll(end + strlen(compatible_label), NULL, 10);
     }
-    schema.version = schema.version > 0 ? schema.version : -1;
+    if (schema.version <= 0)
+        schema.version = -1; /* the marker is invalid; 0 would mean that it is missing */
     return schema;
 }
 

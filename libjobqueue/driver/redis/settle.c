@@ -10,7 +10,7 @@
 
 #include "util/error.h"
 
-enum { NO_GROUP = -1, REASON_COUNT = 256 };
+enum { NO_GROUP = -1 };
 #define MAX_RETENTION_MS ((int64_t)1 << 44)
 
 /* The settlements of one stream. */
@@ -18,7 +18,7 @@ typedef struct {
     jobq_slice queue;
     uint32_t hash;
     uint8_t priority;
-    rds_entry_id low, high;
+    rds_entry_id low, high; /* the range of their entry ids */
     size_t count, failure_hook_count;
     size_t read_count; /* settlements for which the script reads the job */
 } settle_group;
@@ -38,6 +38,7 @@ static bool entry_precedes(rds_entry_id a, rds_entry_id b)
     return a.ms < b.ms || (a.ms == b.ms && a.seq < b.seq);
 }
 
+/* Whether limits or a flow must learn of the job's end, through the queue's journal. */
 static bool is_coordinated(uint8_t token_flags)
 {
     return token_flags & (RDS_GROUP | RDS_JOURNALED);
@@ -125,6 +126,7 @@ static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int
     write_optional(out, settlement->op == JOBQ_OP_BLOCK ? settlement->group : absent);
 }
 
+/* Writes the new priority, group and payload that a framework has given to a retry. */
 static void write_revision(jobq__buf *out, const jobq_settlement *settlement)
 {
     jobq__buf_addc(out, (char)settlement->priority);
@@ -154,9 +156,7 @@ static int write_delete(jobq__buf *out, const jobq_settlement *settlement, uint8
 /* The retention is capped so that it fits into one integer with the reason. 0 means forever. */
 static int64_t retention_ms(const jobq_settlement *settlement)
 {
-    return settlement->keep_ms <= 0                 ? 0
-           : settlement->keep_ms < MAX_RETENTION_MS ? settlement->keep_ms
-                                                    : MAX_RETENTION_MS;
+    return jobq__min(jobq__max(settlement->keep_ms, 0), MAX_RETENTION_MS);
 }
 
 /* Writes the data of a settlement, and returns its operation (RDS_OP_*). */
@@ -168,28 +168,35 @@ static int write_data(jobq__buf *out, const jobq_settlement *settlement, uint8_t
             return write_delete(out, settlement, flags);
         write_changes(out, settlement, settlement->keep_ms);
         return settlement->keep_tombstone ? RDS_OP_RETAIN_TOMBSTONE : RDS_OP_RETAIN;
+
     case JOBQ_OP_RETRY:
         write_changes(out, settlement, settlement->delay_ms);
         if (settlement->body.p)
             write_revision(out, settlement);
         return settlement->awaits ? RDS_OP_AWAIT : RDS_OP_RETRY;
+
     case JOBQ_OP_REQUEUE:
         if (settlement->error.p || settlement->history.p)
             write_changes(out, settlement, /* operand */ 0);
         return flags & RDS_RESCUED ? RDS_OP_REQUEUE_RESCUED : RDS_OP_REQUEUE;
+
     case JOBQ_OP_FREE_KEY:
         return RDS_OP_RELEASE_KEY;
+
     case JOBQ_OP_PROGRESS:
         jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
         return RDS_OP_PROGRESS;
+
     case JOBQ_OP_STARTED:
         return RDS_OP_STARTED;
+
     case JOBQ_OP_BLOCK:
         write_changes(out, settlement, /* operand */ 0);
         return RDS_OP_BLOCK;
+
     default:
         write_changes(out, settlement,
-                      settlement->reason + REASON_COUNT * retention_ms(settlement));
+                      settlement->reason + RDS_REASON_RANGE * retention_ms(settlement));
         return RDS_OP_MARK_DEAD;
     }
 }
@@ -204,7 +211,7 @@ static void add_settlement(rds_store *store, const jobq_settlement *settlement)
     jobq__redis_add_buf(&store->conn, &store->scratch);
 }
 
-static void add_group(rds_store *store, const jobq_exchange *x, rds_settle_batch *batch,
+static void add_group(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch,
                       size_t group)
 {
     const settle_group *stream = &batch->groups[group];
@@ -214,20 +221,20 @@ static void add_group(rds_store *store, const jobq_exchange *x, rds_settle_batch
     jobq__redis_add_entry_id(&store->conn, stream->high);
     jobq__redis_add_int(&store->conn, (int64_t)stream->count);
     jobq__redis_add_int(&store->conn, (int64_t)stream->read_count);
-    for (size_t i = 0; i < x->settle_count; i++)
+    for (size_t i = 0; i < exchange->settle_count; i++)
         if (batch->group_of[i] == (int)group) {
-            add_settlement(store, batch->compressed ? &batch->compressed[i] : &x->settle[i]);
+            add_settlement(store, batch->compressed ? &batch->compressed[i] : &exchange->settle[i]);
             batch->order[batch->sent++] = i;
         }
 }
 
 /* Adds the failure-hook jobs (callbacks that are enqueued when a job becomes dead) of this script's
  * settlements. */
-static void add_failure_hooks(rds_store *store, const jobq_exchange *x,
+static void add_failure_hooks(rds_store *store, const jobq_exchange *exchange,
                               const rds_settle_batch *batch, size_t start)
 {
     for (size_t i = start; i < batch->sent; i++) {
-        const jobq_push *hook = x->settle[batch->order[i]].failure_hook;
+        const jobq_push *hook = exchange->settle[batch->order[i]].failure_hook;
 
         if (!hook)
             continue;
@@ -242,40 +249,41 @@ static bool same_queue(const settle_group *a, const settle_group *b)
 }
 
 /* Pipelines the script for this group's queue, unless an earlier group has done so. */
-static void add_script(rds_store *store, const jobq_exchange *x, rds_settle_batch *batch,
+static void add_script(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch,
                        size_t first)
 {
-    size_t argc = 3, groups = 0; /* settle.lua lists the arguments */
+    size_t argc = RDS_SETTLE_FIXED_ARGS, groups = 0; /* settle.lua lists the arguments */
 
     for (size_t i = 0; i < first; i++)
         if (same_queue(&batch->groups[i], &batch->groups[first]))
             return;
     for (size_t i = first; i < batch->group_count; i++)
         if (same_queue(&batch->groups[i], &batch->groups[first])) {
-            argc += 5 + 3 * batch->groups[i].count +
+            argc += RDS_STREAM_ARGS + RDS_SETTLEMENT_ARGS * batch->groups[i].count +
                     batch->groups[i].failure_hook_count * (1 + RDS_ITEM_ARGS);
             groups++;
         }
+
     batch->starts[batch->scripts++] = batch->sent;
     jobq__redis_begin_script(store, RDS_SCRIPT_SETTLE, &batch->groups[first].queue, 1, argc);
-    jobq__redis_add_consumer(store, x->worker);
+    jobq__redis_add_consumer(store, exchange->worker);
     /* Request the next due time only if reserve.lua will not report it. */
-    jobq__redis_add_string(&store->conn, x->queue_count ? "0" : "1");
+    jobq__redis_add_string(&store->conn, exchange->queue_count ? "0" : "1");
     jobq__redis_add_int(&store->conn, (int64_t)groups);
     for (size_t i = first; i < batch->group_count; i++)
         if (same_queue(&batch->groups[i], &batch->groups[first]))
-            add_group(store, x, batch, i);
-    add_failure_hooks(store, x, batch, batch->starts[batch->scripts - 1]);
+            add_group(store, exchange, batch, i);
+    add_failure_hooks(store, exchange, batch, batch->starts[batch->scripts - 1]);
 }
 
 /* On a Cluster, the client must store a route (an entry from job id to queue) for each failure-hook
  * job first. A job that becomes dead also gets a route if its id does not identify its queue. If
  * another program wrote that job to the stream, it has no route yet and could not be found by its
  * id. */
-int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x)
+int jobq__redis_settle_register(rds_store *store, const jobq_exchange *exchange)
 {
-    for (size_t i = 0; i < x->settle_count && store->cluster; i++) {
-        const jobq_settlement *settlement = &x->settle[i];
+    for (size_t i = 0; i < exchange->settle_count && store->cluster; i++) {
+        const jobq_settlement *settlement = &exchange->settle[i];
 
         if (settlement->failure_hook)
             jobq__redis_register(store, settlement->failure_hook->queue,
@@ -288,61 +296,73 @@ int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x)
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
+/* Whether the settlement has an error, and the job may have an earlier error or history. */
 static bool extends_details(const jobq_settlement *settlement)
 {
     return settlement->error.p &&
            jobq__redis_token_parts(settlement->token).flags & RDS_HAS_METADATA;
 }
 
-/* Pipelines one read for the settlements from `first` that are in the same queue. Returns their
- * end. includes/detail.lua defines the fields. */
-static size_t add_details_read(rds_store *store, const jobq_exchange *x, size_t first)
+enum { ERROR_PREFIX = 'e', HISTORY_PREFIX = 'h' }; /* as in scripts/includes/detail.lua */
+
+static void add_detail_field(rds_store *store, char prefix, jobq_slice id)
 {
-    const jobq_slice queue = x->settle[first].queue;
+    jobq__buf *field = jobq__redis_scratch(store);
+
+    jobq__buf_addc(field, prefix);
+    jobq__buf_add(field, id.p, id.n);
+    jobq__redis_add_buf(&store->conn, field);
+}
+
+/* Pipelines one read for the settlements from `first` that are in the same queue. Returns their
+ * end. */
+static size_t add_details_read(rds_store *store, const jobq_exchange *exchange, size_t first)
+{
+    const jobq_slice queue = exchange->settle[first].queue;
     size_t end = first, count = 0;
 
-    while (end < x->settle_count && jobq__slice_equal(x->settle[end].queue, queue))
-        count += extends_details(&x->settle[end++]);
+    while (end < exchange->settle_count && jobq__slice_equal(exchange->settle[end].queue, queue))
+        count += extends_details(&exchange->settle[end++]);
     jobq__redis_begin_command(&store->conn, "HMGET", 1 + 2 * count);
     jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, queue, ":detail"));
     for (size_t i = first; i < end; i++)
-        for (const char *prefix = "eh"; *prefix && extends_details(&x->settle[i]); prefix++) {
-            jobq__buf_addc(jobq__redis_scratch(store), *prefix);
-            jobq__buf_add(&store->scratch, x->settle[i].id.p, x->settle[i].id.n);
-            jobq__redis_add_buf(&store->conn, &store->scratch);
+        if (extends_details(&exchange->settle[i])) {
+            add_detail_field(store, ERROR_PREFIX, exchange->settle[i].id);
+            add_detail_field(store, HISTORY_PREFIX, exchange->settle[i].id);
         }
     return end;
 }
 
 /* Moves each job's history into its new error (details.c). The history cannot change between this
  * read and the settlement without ending the lease, in which case the settlement is rejected. */
-static int compress_errors(rds_store *store, const jobq_exchange *x, rds_settle_batch *batch)
+static int compress_errors(rds_store *store, const jobq_exchange *exchange, rds_settle_batch *batch)
 {
     jobq__buf buffer = {0};
     rds_reply **replies = NULL;
     rds_iter iter = {0};
     int rc;
 
-    for (size_t i = 0; i < x->settle_count;)
-        i = extends_details(&x->settle[i]) ? add_details_read(store, x, i) : i + 1;
-    batch->compressed =
-        jobq__arena_copy(&store->arena, x->settle, x->settle_count * sizeof(*x->settle));
+    for (size_t i = 0; i < exchange->settle_count;)
+        i = extends_details(&exchange->settle[i]) ? add_details_read(store, exchange, i) : i + 1;
+    batch->compressed = jobq__arena_copy(&store->arena, exchange->settle,
+                                         exchange->settle_count * sizeof(*exchange->settle));
     if (!batch->compressed)
         return jobq__error_nomem();
+
     rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
-    for (size_t i = 0; i < x->settle_count && rc == 0; i++) {
+    for (size_t i = 0; i < exchange->settle_count && rc == 0; i++) {
         rds_details earlier = {0};
 
-        if (extends_details(&x->settle[i])) {
+        if (extends_details(&exchange->settle[i])) {
             jobq_slice error;
 
-            if (!jobq__redis_has_next(&iter) && *replies)
+            if (!jobq__redis_has_next(&iter) && *replies) /* the next queue's reply */
                 iter = (rds_iter){*replies++, 0};
             error = jobq__redis_next_string(&iter);
             rc = jobq__redis_read_details(error, jobq__redis_next_string(&iter), &buffer, &earlier);
         }
-        if (rc == 0 && x->settle[i].error.p) {
-            rc = jobq__redis_compress_details(store, &earlier, &x->settle[i],
+        if (rc == 0 && exchange->settle[i].error.p) {
+            rc = jobq__redis_compress_details(store, &earlier, &exchange->settle[i],
                                               &batch->compressed[i].error);
             batch->compressed[i].history = (jobq_slice){0};
         }
@@ -351,29 +371,33 @@ static int compress_errors(rds_store *store, const jobq_exchange *x, rds_settle_
     return rc;
 }
 
-int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settle_batch **batch_out,
-                             size_t *scripts_out)
+int jobq__redis_settle_begin(rds_store *store, jobq_exchange *exchange,
+                             rds_settle_batch **batch_out, size_t *scripts_out)
 {
-    size_t n = x->settle_count;
+    size_t n = exchange->settle_count;
     rds_settle_batch *batch = jobq__arena_alloc(&store->arena, sizeof(*batch));
-    int rc;
 
     if (!batch)
         return jobq__error_nomem();
+
     batch->groups = RDS_NEW_ARRAY(store, settle_group, n);
     batch->group_of = RDS_NEW_ARRAY(store, int, n);
     batch->order = RDS_NEW_ARRAY(store, size_t, n);
     batch->starts = RDS_NEW_ARRAY(store, size_t, n);
     if (!batch->groups || !batch->group_of || !batch->order || !batch->starts)
         return jobq__error_nomem();
+
     for (size_t i = 0; i < n; i++) {
-        assign_group(batch, &x->settle[i], i);
-        if (x->settle[i].error.p && !batch->compressed &&
-            (rc = compress_errors(store, x, batch)) < 0)
-            return rc;
+        assign_group(batch, &exchange->settle[i], i);
+        if (exchange->settle[i].error.p && !batch->compressed) {
+            const int rc = compress_errors(store, exchange, batch);
+
+            if (rc < 0)
+                return rc;
+        }
     }
     for (size_t i = 0; i < batch->group_count; i++)
-        add_script(store, x, batch, i);
+        add_script(store, exchange, batch, i);
     *batch_out = batch;
     *scripts_out = batch->scripts;
     return 0;
@@ -397,7 +421,7 @@ static int settle_error(rds_store *store, const rds_settle_batch *batch, rds_rep
 int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, rds_reply **replies)
 {
     rds_store *store = fetch->store;
-    jobq_exchange *x = fetch->x;
+    jobq_exchange *exchange = fetch->exchange;
 
     for (size_t i = 0; i < batch->scripts; i++)
         if (replies[i]->type != RDS_ARRAY)
@@ -413,7 +437,7 @@ int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, r
 
             if (position >= batch->sent)
                 return jobq__redis_protocol_error(store);
-            x->settle[batch->order[position]].result = JOBQ_ELEASE;
+            exchange->settle[batch->order[position]].result = JOBQ_ELEASE;
         }
     }
     return 0;

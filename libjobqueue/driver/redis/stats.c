@@ -14,10 +14,12 @@ int jobq__redis_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
 
     if (rc < 0)
         return rc;
+
     jobq__redis_begin_script(store, RDS_SCRIPT_COUNTS, &queue, 1, /* argc */ 0);
     rc = jobq__redis_call_array(store, &iter, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
+
     counts_out->now_ms = jobq__redis_next_bounded(&iter);
     counts_out->ready = jobq__redis_next_bounded(&iter);
     counts_out->delayed = jobq__redis_next_bounded(&iter);
@@ -41,9 +43,9 @@ int jobq__redis_queues(void *store, jobq_batch *out)
         return rc;
     qsort(queues.names, queues.count, sizeof(jobq_slice), jobq__compare_slices);
     for (size_t i = 0; i < queues.count; i++) {
-        jobq_record *r = jobq_batch_add(out);
+        jobq_record *record = jobq_batch_add(out);
 
-        if (!r || !jobq__batch_copy_slice(out, &r->queue, queues.names[i]))
+        if (!record || !jobq__batch_copy_slice(out, &record->queue, queues.names[i]))
             return jobq__error_nomem();
     }
     return 0;

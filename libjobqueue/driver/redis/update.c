@@ -8,10 +8,12 @@
 static void add_update_script(rds_store *store, const void *context, jobq_slice queue,
                               const size_t *positions, size_t count)
 {
+    enum { FIXED_ARGS = 9 };
     const jobq_update_params *params = context;
+    const size_t fence_count = params->fences ? count : 0;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_UPDATE_JOBS, &queue, 1,
-                             9 + (params->fences ? 2 : 1) * count);
+                             FIXED_ARGS + count + fence_count);
     jobq__redis_add_int(&store->conn, params->action);
     jobq__redis_add_int(&store->conn, params->states);
     jobq__redis_add_int(&store->conn, params->only_plain);
@@ -23,7 +25,7 @@ static void add_update_script(rds_store *store, const void *context, jobq_slice 
     jobq__redis_add_slice(&store->conn, params->edit.history);
     for (size_t i = 0; i < count; i++)
         jobq__redis_add_slice(&store->conn, params->ids[positions[i]]);
-    for (size_t i = 0; params->fences && i < count; i++)
+    for (size_t i = 0; i < fence_count; i++)
         jobq__redis_add_int(&store->conn, params->fences[positions[i]]);
 }
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Guards and fenced statements in Lua. The source and parameters are passed as script arguments,
- * and includes/user_script.lua executes them.
+ * Runs the application's own Lua code in Redis. A guard is a condition for a push, and a fenced
+ * statement runs only while the worker still holds its job. The source and parameters are passed as
+ * script arguments, and scripts/includes/user_script.lua executes them.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -40,11 +41,12 @@ static void add_params(rds_store *store, const jobq_statement *statement)
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered)
 {
+    enum { FIXED_ARGS = 2, ARGS_PER_GUARD = 3 };
     rds_conn *conn = &store->conn;
-    size_t argc = 2 + RDS_ITEM_ARGS * n;
+    size_t argc = FIXED_ARGS + RDS_ITEM_ARGS * n;
 
     for (size_t i = 0; i < n; i++)
-        argc += items[i]->guard ? 3 + items[i]->guard->param_count : 0;
+        argc += items[i]->guard ? ARGS_PER_GUARD + items[i]->guard->param_count : 0;
     jobq__redis_begin_script(store, RDS_SCRIPT_PUSH_CHECKED, &items[0]->queue, 1, argc);
     jobq__redis_add_int(conn, registered);
     jobq__redis_add_int(conn, (int64_t)n);
@@ -70,7 +72,7 @@ static void add_fenced_script(rds_store *store, const jobq_fenced_params *params
     rds_conn *conn = &store->conn;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_EXECUTE_FENCED, &params->queue, 1,
-                             5 + params->statement.param_count);
+                             /* argc */ 5 + params->statement.param_count);
     jobq__redis_add_consumer(store, params->worker);
     jobq__redis_add_int(conn, token->priority);
     jobq__redis_add_entry_id(conn, token->entry);
@@ -89,6 +91,7 @@ static int read_fenced_result(const rds_reply *reply, jobq_fenced_params *params
     params->value = (jobq_param){.type = JOBQ_PARAM_NULL};
     if (params->result)
         return 0;
+
     type = jobq__redis_next_string(&iter);
     switch (type.n ? *(const char *)type.p : 'n') { /* integer, double, string or nil */
     case 'i':
@@ -105,6 +108,7 @@ static int read_fenced_result(const rds_reply *reply, jobq_fenced_params *params
         params->value.type = JOBQ_PARAM_BYTES;
         params->value.bytes = jobq_batch_copy(params->out, bytes.p, bytes.n);
         return params->value.bytes.p ? 0 : jobq__error_nomem();
+
     default:
         break;
     }

@@ -72,6 +72,7 @@ static int open_subscription(rds_store *store, rds_waiter *waiter, subscription 
 
     if (rc < 0)
         return rc;
+
     for (size_t i = 0; i < 2; i++) {
         jobq__redis_begin_command(&sub->conn, "SUBSCRIBE", 1);
         jobq__redis_add_buf(&sub->conn, channels[i]);
@@ -79,6 +80,7 @@ static int open_subscription(rds_store *store, rds_waiter *waiter, subscription 
     rc = jobq__redis_transact(&sub->conn, 2, replies, deadline_ms);
     if (rc != 0)
         return rc;
+
     waiter->denied = replies[0]->type == RDS_ERROR || replies[1]->type == RDS_ERROR;
     waiter->has_subscribed = true;
     sub->awaiting_pong = false;
@@ -145,7 +147,8 @@ int jobq__redis_ensure_subscriptions(rds_store *store, rds_waiter *waiter)
     return rc;
 }
 
-/* The reply is "message", the channel and the payload, or else the answer to a PING. */
+/* The reply is "message", the channel and the payload, or else the answer to a PING. Returns true
+ * if it says that a job is ready. */
 static bool read_message(rds_waiter *waiter, const rds_reply *reply)
 {
     rds_iter iter = {reply, 1};
@@ -169,14 +172,15 @@ bool jobq__redis_read_messages(rds_waiter *waiter)
     for (size_t i = 0; i < waiter->count; i++) {
         subscription *sub = &waiter->subscriptions[i];
         rds_reply *reply;
-        int rc;
+        int received = jobq__redis_try_receive(&sub->conn, &reply);
 
-        while ((rc = jobq__redis_try_receive(&sub->conn, &reply)) > 0) {
+        while (received > 0) {
             sub->awaiting_pong = false;
             ready |= read_message(waiter, reply);
             jobq__arena_reset(&sub->conn.arena);
+            received = jobq__redis_try_receive(&sub->conn, &reply);
         }
-        if (rc < 0) {
+        if (received < 0) {
             close_subscriptions(waiter);
             jobq__error_clear();
         }
@@ -261,12 +265,14 @@ static int poll_queues(rds_store *store)
     rc = rc ? rc : jobq__redis_ensure_subscriptions(store, waiter);
     if (rc < 0)
         return rc;
+
     waiter->idle = true;
     scripts = add_scripts(store, RDS_SCRIPT_POLL);
     jobq__redis_add_get(store, ":control");
     rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
+
     now_ms = jobq__clock_mono_ms();
     store->control_version = jobq__redis_to_int(replies[scripts]);
     waiter->poll_at_ms = now_ms + (waiter->denied ? UNSUBSCRIBED_POLL_MS : waiter->interval_ms);
@@ -282,8 +288,7 @@ static int poll_queues(rds_store *store)
 int jobq__redis_sleep(rds_waiter *waiter, int wake_fd, int64_t end_ms)
 {
     struct pollfd fds[1 + MAX_SUBSCRIPTIONS] = {{.fd = wake_fd, .events = POLLIN}};
-    const int64_t until_ms =
-        jobq__earliest(waiter->due_ms, waiter->poll_at_ms < end_ms ? waiter->poll_at_ms : end_ms);
+    const int64_t until_ms = jobq__earliest(waiter->due_ms, jobq__min(waiter->poll_at_ms, end_ms));
     const int64_t remaining_ms = until_ms - jobq__clock_mono_ms();
     int n;
 
@@ -318,7 +323,7 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
         waiter->poll_at_ms = 0;
         return JOBQ_WAIT_JOBS;
     }
-    /* The sentinels' events do not end the sleep. */
+    /* The sentinels' events do not end the sleep, so it lasts at most POLL_MS. */
     return jobq__redis_sleep(waiter, params->wake_fd,
                              jobq__min(end_ms, jobq__clock_mono_ms() + POLL_MS));
 }
@@ -334,11 +339,15 @@ int jobq__redis_wait(void *handle, const jobq_wait *params)
         return jobq__redis_wait_for_job(store, params);
     if (params->watch)
         return jobq__redis_wait_for_watch(store, params, end_ms);
-    if (!store->waiter && !(store->waiter = jobq__redis_waiter_new(store, jobq__rng_u64())))
+    if (!store->waiter)
+        store->waiter = jobq__redis_waiter_new(store, jobq__rng_u64());
+    if (!store->waiter)
         return jobq__error_nomem();
+
     rc = has_same_queues(store->waiter, params) ? 0 : change_queues(store, params);
     if (rc < 0)
         return rc;
+
     store->waiter->interval_ms = params->poll_ms > POLL_MS ? params->poll_ms : POLL_MS;
     /* Older messages may be stale, so they only trigger a poll. */
     jobq__redis_read_messages(store->waiter);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Pub/Sub subscriptions that wait.c implements, and that watch.c uses too.
+ * The Pub/Sub subscriptions through which Redis wakes an idle worker. A waiter subscribes to a
+ * wake-up channel and to the control channel, which announces pauses, restarts and cancel requests.
+ * Messages can be lost, so it also polls. wait.c implements this, and watch.c uses it too.
  */
 #ifndef JOBQ_DRIVER_REDIS_WAIT_H
 #define JOBQ_DRIVER_REDIS_WAIT_H
@@ -44,6 +46,7 @@ int jobq__redis_waiter_set_queues(rds_waiter *waiter, const jobq_slice *queues, 
 int jobq__redis_ensure_subscriptions(rds_store *store, rds_waiter *waiter);
 /* Reads the messages that have arrived. Returns true if one says that a job is ready. */
 bool jobq__redis_read_messages(rds_waiter *waiter);
+/* Whether a poll is due, the connection has changed, or a failover may have begun. */
 bool jobq__redis_must_poll(const rds_store *store, const rds_waiter *waiter);
 /* Sleeps until a message, the timer, the next poll or end_ms. Returns JOBQ_WAIT_TIMEOUT if there is
  * nothing to report yet. */

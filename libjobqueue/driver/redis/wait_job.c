@@ -46,6 +46,7 @@ static int poll_job_status(rds_store *store, awaited_job *awaited)
 
     if (rc < 0)
         return rc;
+
     jobq__redis_add_get(store, ":control");
     jobq__redis_begin_script(store, RDS_SCRIPT_JOB_STATUS, &awaited->queue, 1, /* argc */ 2);
     jobq__redis_add_slice(&store->conn, awaited->params->job);
@@ -53,6 +54,7 @@ static int poll_job_status(rds_store *store, awaited_job *awaited)
     rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
+
     store->control_version = jobq__redis_to_int(replies[0]);
     iter = (rds_iter){replies[1], 0};
     awaited->finished = jobq__redis_next_int(&iter) != 0;
@@ -73,10 +75,12 @@ static void close_reader(rds_finished_reader *reader)
 static int connect_reader(rds_store *store, const awaited_job *awaited, rds_finished_reader *reader,
                           int64_t deadline_ms)
 {
+    const bool has_reconnected = reader->connection_count != store->connection_count;
+    const bool may_need_other_node =
+        store->cluster && reader->queue_hash != jobq__redis_queue_hash(awaited->queue);
+
     if (reader->conn.fd >= 0 &&
-        (reader->connection_count != store->connection_count ||
-         (store->cluster && reader->queue_hash != jobq__redis_queue_hash(awaited->queue)) ||
-         jobq__redis_is_stale(&reader->conn)))
+        (has_reconnected || may_need_other_node || jobq__redis_is_stale(&reader->conn)))
         close_reader(reader);
     if (reader->conn.fd >= 0)
         return 0;
@@ -95,6 +99,7 @@ static int send_xread(rds_store *store, const awaited_job *awaited, rds_finished
 
     if (rc < 0)
         return rc;
+
     jobq__redis_reset_pipeline(conn);
     jobq__redis_begin_command(conn, "XREAD COUNT", 6);
     jobq__redis_add_int(conn, EVENTS_PER_READ);
@@ -122,14 +127,18 @@ static void reuse_pending_read(const rds_store *store, const awaited_job *awaite
         return;
     rc = jobq__redis_try_receive(&reader->conn, &reply);
     jobq__arena_reset(&reader->conn.arena);
-    reader->read_pending = rc == 0;
-    if (rc < 0 || (rc == 0 && (reader->queue_hash != jobq__redis_queue_hash(awaited->queue) ||
-                               reader->connection_count != store->connection_count)))
+    if (rc < 0) {
         close_reader(reader);
-    if (rc < 0)
         jobq__error_clear();
+    } else if (rc > 0) { /* the reply has arrived */
+        reader->read_pending = false;
+    } else if (reader->queue_hash != jobq__redis_queue_hash(awaited->queue) ||
+               reader->connection_count != store->connection_count) {
+        close_reader(reader);
+    }
 }
 
+/* An entry is [entry id, [location, job id]]. */
 static bool matches_job(const awaited_job *awaited, const rds_reply *entry)
 {
     const rds_reply *fields = entry->count == 2 ? entry->item[1] : NULL;
@@ -166,11 +175,11 @@ static bool needs_poll(awaited_job *awaited, const rds_reply *reply)
 static int64_t next_deadline(const awaited_job *awaited, const rds_finished_reader *reader,
                              int64_t end_ms)
 {
-    const int64_t now = jobq__clock_mono_ms();
-    int64_t end = reader->until_ms < end_ms ? reader->until_ms : end_ms;
+    const int64_t deadline_ms = jobq__min(reader->until_ms, end_ms);
 
-    return awaited->params->control_version && now + CONTROL_CHECK_MS < end ? now + CONTROL_CHECK_MS
-                                                                            : end;
+    if (!awaited->params->control_version)
+        return deadline_ms;
+    return jobq__min(deadline_ms, jobq__clock_mono_ms() + CONTROL_CHECK_MS);
 }
 
 /* Sleeps until a reply (JOBQ_WAIT_JOBS), a wake-up or the deadline. */
@@ -183,30 +192,32 @@ static int sleep_on(const awaited_job *awaited, rds_conn *conn, int64_t deadline
 
     if (n < 0)
         return jobq__error_wait_failed("redis");
-    return fds[0].revents ? JOBQ_WAIT_WOKEN : n > 0 ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
+    if (fds[0].revents)
+        return JOBQ_WAIT_WOKEN;
+    return n > 0 ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
 }
 
-/* Returns 1 to poll the job again, 0 to continue reading, or an error. */
-static int handle_reply(rds_store *store, awaited_job *awaited, const rds_reply *reply)
-{
-    if (reply->type != RDS_ERROR)
-        return needs_poll(awaited, reply);
-    if (!jobq__redis_cluster_check_redirect(store, reply))
-        return jobq__redis_reply_error(store, reply);
-    close_reader(&store->finished_reader);
-    poll(NULL, 0, POLL_MS); /* avoid a busy loop while the hash slot migrates */
-    return 1;
-}
-
-static int read_events(rds_store *store, awaited_job *awaited, rds_finished_reader *reader)
+/* Reads the reply to XREAD if it has arrived, and tells whether to poll the job's status again. */
+static int read_events(rds_store *store, awaited_job *awaited, rds_finished_reader *reader,
+                       bool *must_poll)
 {
     rds_reply *reply;
-    int rc = jobq__redis_try_receive(&reader->conn, &reply);
+    const int received = jobq__redis_try_receive(&reader->conn, &reply);
+    int rc = 0;
 
-    if (rc <= 0)
-        return rc;
+    if (received <= 0)
+        return received;
+
     reader->read_pending = false;
-    rc = handle_reply(store, awaited, reply);
+    if (reply->type != RDS_ERROR) {
+        *must_poll = needs_poll(awaited, reply);
+    } else if (jobq__redis_cluster_check_redirect(store, reply)) {
+        close_reader(reader);
+        poll(NULL, 0, POLL_MS); /* avoid a busy loop while the hash slot migrates */
+        *must_poll = true;
+    } else {
+        rc = jobq__redis_reply_error(store, reply);
+    }
     jobq__arena_reset(&reader->conn.arena);
     return rc;
 }
@@ -225,7 +236,9 @@ static int handle_timeout(rds_finished_reader *reader, int64_t end_ms)
 static int wait_for_events(rds_store *store, awaited_job *awaited, rds_finished_reader *reader,
                            int64_t end_ms)
 {
-    for (;;) {
+    bool must_poll = false;
+
+    while (!must_poll) {
         int rc = reader->read_pending ? 0 : send_xread(store, awaited, reader);
 
         if (rc == 0)
@@ -235,12 +248,13 @@ static int wait_for_events(rds_store *store, awaited_job *awaited, rds_finished_
         if (rc == JOBQ_WAIT_WOKEN || rc == JOBQ_EINTR)
             return rc;
         if (rc == JOBQ_WAIT_JOBS)
-            rc = read_events(store, awaited, reader);
-        if (rc < 0)
+            rc = read_events(store, awaited, reader, &must_poll);
+        if (rc < 0) {
             close_reader(reader);
-        if (rc != 0)
-            return rc < 0 ? rc : JOBQ_WAIT_JOBS;
+            return rc;
+        }
     }
+    return JOBQ_WAIT_JOBS;
 }
 
 /* If the job's queue is unknown there is no stream to read, so the caller has to poll. */
@@ -250,7 +264,7 @@ static int sleep_poll_interval(const jobq_wait *params, int64_t end_ms)
     const int64_t now = jobq__clock_mono_ms();
     const int64_t interval_ms =
         params->poll_ms > 0 && params->poll_ms < POLL_MS ? params->poll_ms : POLL_MS;
-    int rc = sleep_on(&awaited, NULL, now + interval_ms < end_ms ? now + interval_ms : end_ms);
+    int rc = sleep_on(&awaited, NULL, jobq__min(now + interval_ms, end_ms));
 
     return rc == JOBQ_WAIT_TIMEOUT && jobq__clock_mono_ms() < end_ms ? JOBQ_WAIT_JOBS : rc;
 }
@@ -265,6 +279,7 @@ int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params)
 
     if (!params->queues)
         return sleep_poll_interval(params, end);
+
     awaited.queue = params->queues[0];
     reuse_pending_read(store, &awaited, reader);
     while (rc == JOBQ_WAIT_JOBS) {

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the queues that have work. A queue is checked (watch.lua) until it has none. It is checked
- * again when its next timer is due, or when a script that would wake one of its workers publishes
- * its key. That happens only once after each check, so pushes to a busy queue cost nothing extra.
+ * Tells a worker that serves many queues which of them have work, without polling the idle ones.
+ *
+ *   1. watch.lua checks a queue. If the queue has no work, the script returns when it next will,
+ *      and requests a notification.
+ *   2. The next script that makes a job ready there publishes the queue's key. It does so only once
+ *      per request, so pushes to a busy queue cost nothing extra.
+ *   3. The queue is checked again when that message arrives or that time comes.
  *
  * A new subscription may have missed messages, so all queues are checked then. In case a message is
  * lost in another way, each queue is also checked at least every RECHECK_SECONDS.
@@ -21,7 +25,7 @@
 enum {
     SHARED_CHANNEL_ID = 0,
     RECHECK_SECONDS = 60,
-    RESCUE_RETRY_MS = 1000, /* the caller may defer a rescue, so it is reported only this often */
+    RESCUE_RETRY_MS = 1000, /* how often to report an expired lease that the caller leaves alone */
     /* Renewals and maintenance visit each queue that the handle has fetched from. It leaves the
      * idle ones whenever this many have been added. */
     LEAVE_AFTER_QUEUES = 8
@@ -35,12 +39,12 @@ typedef struct {
 /* The arrays have an element per queue, and are in the waiter's arena. Times are monotonic. */
 struct rds_watcher {
     rds_waiter *waiter;
-    uint64_t hash;
+    uint64_t hash; /* identifies the list of queues */
     size_t count;
     queue_key *keys; /* sorted */
     int64_t *check_at_ms;
-    bool has_message;     /* since the queues to check were last selected */
-    size_t joined_queues; /* that remained when the idle ones were last left */
+    bool has_message;     /* one has arrived since the last check_queues() */
+    size_t joined_queues; /* how many the handle kept when it last left its idle queues */
 };
 
 void jobq__redis_watcher_free(rds_watcher *watcher)
@@ -69,12 +73,14 @@ static bool init_watcher(rds_store *store, rds_watcher *watcher, const jobq_watc
     *watcher = (rds_watcher){.waiter = waiter, .hash = watch->hash, .count = watch->count};
     if (!waiter || jobq__redis_waiter_set_queues(waiter, watch->queues, watch->count) < 0)
         return false;
+
     waiter->on_message = on_message;
     waiter->context = watcher;
     watcher->keys = jobq__arena_alloc(&waiter->arena, watch->count * sizeof(queue_key));
     watcher->check_at_ms = jobq__arena_alloc(&waiter->arena, watch->count * sizeof(int64_t));
     if (!watcher->keys || !watcher->check_at_ms)
         return false;
+
     for (size_t i = 0; i < watch->count; i++) {
         const jobq__buf *key = jobq__redis_queue_key(store, watch->queues[i], "");
 
@@ -117,31 +123,35 @@ static void add_watch_script(const rds_visit *visit)
 /* The checks are spread over time, but those of one second share a round trip. */
 static int64_t recheck_at_ms(int64_t now_ms)
 {
-    return (now_ms / 1000 + RECHECK_SECONDS - (int64_t)(jobq__rng_u64() % (RECHECK_SECONDS / 2))) *
-           1000;
+    const int64_t jitter_seconds = (int64_t)(jobq__rng_u64() % (RECHECK_SECONDS / 2));
+
+    return (now_ms / 1000 + RECHECK_SECONDS - jitter_seconds) * 1000;
 }
 
 static int read_watch_reply(const rds_visit *visit, const rds_reply *reply)
 {
+    enum { VALUES_PER_QUEUE = 3 };
     const int64_t now_ms = jobq__clock_mono_ms();
     jobq_watch *watch = visit->context;
     rds_iter iter = {reply, 0};
 
-    if (reply->count != 3 * visit->count)
+    if (reply->count != VALUES_PER_QUEUE * visit->count)
         return jobq__redis_protocol_error(visit->store);
+
     for (size_t i = 0; i < visit->count; i++) {
         const int64_t due_in_ms = jobq__redis_next_bounded(&iter);
         const int64_t claimed_ms = jobq__redis_next_bounded(&iter);
         int64_t rescue_in_ms = jobq__redis_next_bounded(&iter);
+        const size_t index = jobq__watch_find(watch, visit->queues[i]);
+        int64_t work_at_ms;
 
         jobq__watch_report(watch, visit->queues[i], due_in_ms, claimed_ms);
-        if (rescue_in_ms == 0) {
+        if (rescue_in_ms == 0) { /* another worker's lease has expired, so there is work now */
             jobq__watch_report(watch, visit->queues[i], 0, 0);
             rescue_in_ms = RESCUE_RETRY_MS;
         }
-        visit->store->watcher->check_at_ms[jobq__watch_find(watch, visit->queues[i])] =
-            jobq__min(now_ms + jobq__min(due_in_ms - JOBQ__WATCH_AHEAD_MS, rescue_in_ms),
-                      recheck_at_ms(now_ms));
+        work_at_ms = now_ms + jobq__min(due_in_ms - JOBQ__WATCH_AHEAD_MS, rescue_in_ms);
+        visit->store->watcher->check_at_ms[index] = jobq__min(work_at_ms, recheck_at_ms(now_ms));
     }
     return 0;
 }
@@ -162,6 +172,7 @@ static int check_queues(rds_store *store, jobq_watch *watch)
                                         .idempotency = RDS_IDEMPOTENT};
     const int64_t now_ms = jobq__clock_mono_ms();
     jobq__buf names = {0};
+    rds_names due;
     int rc;
 
     store->watcher->has_message = false;
@@ -169,11 +180,9 @@ static int check_queues(rds_store *store, jobq_watch *watch)
         if (store->watcher->check_at_ms[i] <= now_ms)
             jobq__buf_add(&names, &watch->queues[i], sizeof(jobq_slice));
     jobq__redis_add_get(store, ":control");
-    rc = names.failed
-             ? jobq__error_nomem()
-             : jobq__redis_visit_queues(store, &visitor,
-                                        &(rds_names){(void *)names.p, names.n / sizeof(jobq_slice)},
-                                        watch);
+    due = (rds_names){(void *)names.p, names.n / sizeof(jobq_slice)};
+    rc =
+        names.failed ? jobq__error_nomem() : jobq__redis_visit_queues(store, &visitor, &due, watch);
     jobq__buf_free(&names);
     return rc;
 }
@@ -184,12 +193,17 @@ static int find_work(rds_store *store, jobq_watch *watch)
     int rc = jobq__redis_begin_operation(store);
 
     jobq__redis_read_messages(waiter);
-    if (rc == 0 && jobq__redis_must_poll(store, waiter) &&
-        (rc = jobq__redis_ensure_subscriptions(store, waiter)) == 0)
-        waiter->poll_at_ms =
-            jobq__clock_mono_ms() + (waiter->denied ? UNSUBSCRIBED_POLL_MS : POLL_MS);
     if (rc < 0)
         return rc;
+    if (jobq__redis_must_poll(store, waiter)) {
+        rc = jobq__redis_ensure_subscriptions(store, waiter);
+        if (rc < 0)
+            return rc;
+        waiter->poll_at_ms =
+            jobq__clock_mono_ms() + (waiter->denied ? UNSUBSCRIBED_POLL_MS : POLL_MS);
+    }
+
+    /* If messages may have been missed, every queue is checked now. */
     if (waiter->has_subscribed || waiter->denied)
         memset(store->watcher->check_at_ms, 0, watch->count * sizeof(int64_t));
     waiter->has_subscribed = false;
@@ -205,9 +219,13 @@ int jobq__redis_watch(void *handle, jobq_watch *watch)
 
     if (!watcher)
         return jobq__error_nomem();
-    if ((rc = find_work(store, watch)) < 0)
+
+    rc = find_work(store, watch);
+    if (rc < 0)
         return rc;
-    /* The server has sent the messages of all earlier pushes only by the time of that reply. */
+
+    /* The message of an earlier push may have been under way. The server has sent it before the
+     * reply that has just arrived, so read the messages again. */
     jobq__redis_read_messages(watcher->waiter);
     if (watcher->has_message)
         rc = check_queues(store, watch);
@@ -240,9 +258,12 @@ static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
     if (watcher->has_message || waiter->due_ms <= now_ms || jobq__redis_must_poll(store, waiter)) {
         const int rc = find_work(store, params->watch);
 
-        if (rc < 0 || params->watch->is_due)
-            return rc < 0 ? rc : JOBQ_WAIT_JOBS;
-        /* The timer covers the queues whose check is still due, because their work is near. */
+        if (rc < 0)
+            return rc;
+        if (params->watch->is_due)
+            return JOBQ_WAIT_JOBS;
+        /* A queue whose work is near is always due for a check. It must not end the sleep before
+         * timer_ms, which is the time of that work. */
         waiter->due_ms = jobq__earliest(params->watch->timer_ms, next_check_ms(watcher, now_ms));
     }
     if (params->control_version && *params->control_version != store->control_version)

@@ -50,6 +50,7 @@ static int read_worker(rds_store *store, worker_list *list, const rds_reply *rep
         row->lease_ms = lease_ms;
     if (!jobq__redis_has_next(&iter)) /* only list_workers.lua returns a description */
         return 0;
+
     row->running = jobq__redis_next_bounded(&iter);
     row->host = copy_optional(list->out, jobq__redis_next_string(&iter));
     row->queues = copy_optional(list->out, jobq__redis_next_string(&iter));

@@ -62,7 +62,7 @@ static int64_t reply_deadline(const rds_store *store)
 
 static bool lacks_script(const rds_reply *reply)
 {
-    return reply->type == RDS_ERROR && strncmp(reply->p, "NOSCRIPT", 8) == 0;
+    return jobq__redis_is_error(reply, "NOSCRIPT");
 }
 
 /* Loads the scripts and resends the commands that failed with NOSCRIPT. If loading fails, its error
@@ -72,14 +72,15 @@ static int load_scripts_and_retry(rds_store *store, rds_reply **replies, size_t 
     rds_conn *conn = &store->conn;
     rds_reply *load_replies[RDS_SCRIPTS];
     jobq__buf sent = conn->out;
-    size_t retry_count = 0,
-           *starts = jobq__arena_copy(&store->arena, conn->starts, n * sizeof(*starts));
+    size_t retry_count = 0;
+    size_t *starts = jobq__arena_copy(&store->arena, conn->starts, n * sizeof(*starts));
     rds_reply **retry_replies = RDS_NEW_ARRAY(store, rds_reply *, n);
     int rc;
 
     if (!starts || !retry_replies)
         return jobq__error_nomem();
-    memset(&conn->out, 0, sizeof(conn->out));
+
+    memset(&conn->out, 0, sizeof(conn->out)); /* `sent` owns the old buffer now */
     jobq__redis_reset_pipeline(conn);
     jobq__redis_add_script_loads(conn);
     for (size_t i = 0; i < n; i++)

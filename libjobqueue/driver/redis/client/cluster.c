@@ -4,6 +4,9 @@
  * connection to each master in use, and sends each pipelined command to the owner of its key. A
  * command that fails with MOVED, ASK, TRYAGAIN or NOSCRIPT was not executed, so it is resent. Other
  * failures are returned to the caller.
+ *
+ * Connecting and loading the slot table are "requests" (rds_request in conn.h), which run on
+ * several nodes at once, so that one unresponsive node does not hold up the client.
  */
 #include <poll.h>
 #include <stdlib.h>
@@ -166,6 +169,7 @@ static int read_range(rds_cluster *cluster, const cluster_node *queried, const r
 
     if (range->count < 3 || first < 0 || last >= RDS_SLOTS)
         return JOBQ_EPROTO;
+
     fields = (rds_iter){range->item[2], 0};
     host = jobq__redis_next_string(&fields);
     address.port = (int)jobq__redis_next_int(&fields);
@@ -178,6 +182,7 @@ static int read_range(rds_cluster *cluster, const cluster_node *queried, const r
     node = find_or_add_node(cluster, &address);
     if (!node)
         return jobq__error_nomem();
+
     node->is_master = true;
     for (int64_t slot = first; slot <= last; slot++)
         cluster->owner[slot] = (uint16_t)node_index(cluster, node);
@@ -344,9 +349,9 @@ int jobq__redis_cluster_address(rds_store *store, jobq_slice key, rds_address *o
 
 /* ---- redirects ------------------------------------------------------------------------------- */
 
-static bool is_error(const rds_reply *reply, const char *prefix)
+static bool is_redirect(const rds_reply *reply)
 {
-    return reply->type == RDS_ERROR && strncmp(reply->p, prefix, strlen(prefix)) == 0;
+    return jobq__redis_is_error(reply, "MOVED ") || jobq__redis_is_error(reply, "ASK ");
 }
 
 /* Parses "MOVED 3999 127.0.0.1:6381", where an empty host means the sender. Returns NULL on
@@ -368,9 +373,9 @@ static cluster_node *read_redirect(rds_cluster *cluster, const cluster_node *sen
         memcpy(address.host, target, (size_t)(colon - target));
         address.host[colon - target] = '\0';
     }
-    return *slot_out < 0 || *slot_out >= RDS_SLOTS || address.port < 1
-               ? NULL
-               : find_or_add_node(cluster, &address);
+    if (*slot_out < 0 || *slot_out >= RDS_SLOTS || address.port < 1)
+        return NULL;
+    return find_or_add_node(cluster, &address);
 }
 
 /* Returns true if the command must be resent, or false if the reply is final. */
@@ -381,18 +386,19 @@ static bool prepare_retry(rds_store *store, pending_command *entry, const rds_re
     cluster_node *target;
 
     entry->ask_target = NULL;
-    if (is_error(reply, "NOSCRIPT")) {
+    if (jobq__redis_is_error(reply, "NOSCRIPT")) {
         entry->sent_to->needs_scripts = true;
         return true;
     }
-    if (is_error(reply, "TRYAGAIN"))
+    if (jobq__redis_is_error(reply, "TRYAGAIN"))
         return true;
-    if (!is_error(reply, "MOVED ") && !is_error(reply, "ASK "))
+    if (!is_redirect(reply))
         return false;
+
     target = read_redirect(cluster, entry->sent_to, reply, &slot);
     if (!target)
         return false;
-    if (is_error(reply, "ASK "))
+    if (jobq__redis_is_error(reply, "ASK "))
         entry->ask_target = target;
     else
         cluster->owner[slot] = (uint16_t)node_index(cluster, target);
@@ -401,8 +407,10 @@ static bool prepare_retry(rds_store *store, pending_command *entry, const rds_re
 
 bool jobq__redis_cluster_check_redirect(rds_store *store, const rds_reply *reply)
 {
-    if (!store->cluster || (!is_error(reply, "MOVED ") && !is_error(reply, "ASK ") &&
-                            !is_error(reply, "TRYAGAIN") && !is_error(reply, "CLUSTERDOWN")))
+    const bool has_changed = is_redirect(reply) || jobq__redis_is_error(reply, "TRYAGAIN") ||
+                             jobq__redis_is_error(reply, "CLUSTERDOWN");
+
+    if (!store->cluster || !has_changed)
         return false;
     store->cluster->has_slot_table = false;
     return true;
@@ -465,10 +473,13 @@ static int connect_nodes(rds_store *store, pending_command *pending, size_t n)
 {
     const int64_t deadline_ms = jobq__redis_connect_deadline(store);
     int64_t query_at_ms = next_query_time(deadline_ms);
-    cluster_node *awaited, *ended;
     int rc = assign_nodes(store, pending, n);
 
-    while (rc == 0 && (awaited = find_request(store->cluster, /* only_needed */ true))) {
+    while (rc == 0) {
+        cluster_node *awaited = find_request(store->cluster, /* only_needed */ true), *ended;
+
+        if (!awaited)
+            break;
         rc = await_node(store, query_at_ms, &ended);
         if (ended) {
             if (rc == 0 || !ended->reply_count) /* after a failed query, the old table remains */
@@ -567,6 +578,7 @@ int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t
 
     if (!pending || store->conn.out.failed)
         return jobq__error_nomem();
+
     for (size_t i = 0; i < cluster->count; i++)
         jobq__arena_reset(&cluster->nodes[i]->conn.arena);
     for (size_t i = 0; i < n; i++)

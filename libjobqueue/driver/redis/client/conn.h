@@ -22,6 +22,11 @@ typedef struct rds_reply {
     size_t count; /* number of items; 0 unless this is an array */
 } rds_reply;
 
+static inline bool jobq__redis_is_error(const rds_reply *reply, const char *prefix)
+{
+    return reply->type == RDS_ERROR && strncmp(reply->p, prefix, strlen(prefix)) == 0;
+}
+
 /* Iterates over an array reply. Reading past the end yields 0 or an empty string. */
 typedef struct {
     const rds_reply *array;

@@ -36,11 +36,16 @@ static void *out_of_memory(const redisReadTask *task)
     return NULL;
 }
 
+static rds_reply_type string_type(const redisReadTask *task)
+{
+    if (task->type == REDIS_REPLY_ERROR)
+        return RDS_ERROR;
+    return task->type == REDIS_REPLY_STATUS ? RDS_STATUS : RDS_STRING;
+}
+
 static void *make_string(const redisReadTask *task, char *p, size_t n)
 {
-    rds_reply *reply = make_reply(task, task->type == REDIS_REPLY_ERROR    ? RDS_ERROR
-                                        : task->type == REDIS_REPLY_STATUS ? RDS_STATUS
-                                                                           : RDS_STRING);
+    rds_reply *reply = make_reply(task, string_type(task));
 
     if (!reply)
         return NULL;
@@ -178,14 +183,16 @@ int64_t jobq__redis_next_bounded(rds_iter *iter)
 {
     const int64_t n = jobq__redis_next_int(iter), limit = JOBQ__REPLY_NUMBER_LIMIT;
 
-    return n > limit ? limit : n < -limit ? -limit : n;
+    return jobq__max(-limit, jobq__min(n, limit));
 }
 
 int64_t jobq__redis_next_time(rds_iter *iter)
 {
     const int64_t seconds = jobq__redis_next_int(iter), us = jobq__redis_next_int(iter);
 
-    return seconds >= 0 && seconds < INT64_MAX / 2000 ? seconds * 1000 + us % 1000000 / 1000 : 0;
+    if (seconds < 0 || seconds >= INT64_MAX / 2000) /* sums of such times could overflow */
+        return 0;
+    return seconds * 1000 + us % 1000000 / 1000;
 }
 
 jobq_slice jobq__redis_next_string(rds_iter *iter)

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens connections and runs requests on several of them at once (see rds_request in conn.h).
+ * Opens connections and runs requests on several of them at once. A request is a short pipeline,
+ * such as the login, that passes through these stages without blocking: connecting, TLS handshake,
+ * sending, receiving. The Cluster and Sentinel clients can thus try another server while one is
+ * slow.
  */
 #include <errno.h>
 #include <jobqueue/sys/array.h>
@@ -166,15 +169,18 @@ static int advance_request(rds_conn *conn, int64_t deadline_ms)
     switch (request->stage) {
     case RDS_CONNECTING:
         return finish_connecting(conn);
+
     case RDS_STARTING_TLS:
         rc = jobq__redis_tls_handshake(conn->tls, &request->events);
         if (rc == 0 && !request->events)
             jobq__redis_request_start(conn);
         return rc;
+
     case RDS_SENDING: /* a request fits into the socket's buffer, so this does not wait */
         request->stage = RDS_RECEIVING;
         request->events = POLLIN;
         return jobq__redis_send(conn, deadline_ms);
+
     default:
         return receive_replies(conn);
     }
@@ -204,7 +210,7 @@ static size_t poll_requests(rds_conn *const *conns, size_t n, int64_t deadline_m
     do {
         remaining_ms = deadline_ms - jobq__clock_mono_ms();
         ready = poll(fds, n, remaining_ms > 0 ? (int)remaining_ms : 0);
-    } while (ready < 0 ? errno == EINTR : ready == 0 && remaining_ms > 0);
+    } while ((ready < 0 && errno == EINTR) || (ready == 0 && remaining_ms > 0));
     for (i = 0; i < n; i++)
         if (fds[i].revents)
             break;
@@ -214,16 +220,20 @@ static size_t poll_requests(rds_conn *const *conns, size_t n, int64_t deadline_m
 int jobq__redis_request_wait(rds_conn *const *conns, size_t n, int64_t deadline_ms,
                              size_t *index_out)
 {
-    while ((*index_out = poll_requests(conns, n, deadline_ms)) < n) {
-        rds_conn *conn = conns[*index_out];
-        const int rc = advance_request(conn, deadline_ms);
+    for (;;) {
+        const size_t index = poll_requests(conns, n, deadline_ms);
+        int rc;
 
+        *index_out = index;
+        if (index == n)
+            return 0;
+
+        rc = advance_request(conns[index], deadline_ms);
         if (rc < 0)
-            jobq__redis_close_conn(conn);
-        if (!jobq__redis_has_request(conn))
+            jobq__redis_close_conn(conns[index]);
+        if (!jobq__redis_has_request(conns[index]))
             return jobq__redis_as_connect_error(rc);
     }
-    return 0;
 }
 
 int jobq__redis_request_time_out(rds_conn *conn)

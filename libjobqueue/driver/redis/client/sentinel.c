@@ -48,10 +48,12 @@ int jobq__redis_sentinels_open(const jobq_driver_config *config, rds_tls_setting
 {
     const char *hosts = config->host.n ? config->host.p : "";
     bool valid = *hosts && config->path.n && *(const char *)config->path.p != '/';
-    rds_sentinels *sentinels = *out = jobq__zalloc(sizeof(*sentinels));
+    rds_sentinels *sentinels = jobq__zalloc(sizeof(*sentinels));
 
+    *out = sentinels;
     if (!sentinels)
         return jobq__error_nomem();
+
     while (valid && *hosts && sentinels->count < MAX_SENTINELS) {
         sentinels->conns[sentinels->count].fd = -1;
         valid = jobq__redis_next_host(config, &hosts, SENTINEL_PORT,
@@ -61,6 +63,7 @@ int jobq__redis_sentinels_open(const jobq_driver_config *config, rds_tls_setting
         return jobq__redis_config_error(
             "the DSN must list the sentinels and the master name (allowed: "
             "redis-sentinel://host1:26379,host2:26379/master/0, up to 16 hosts)");
+
     sentinels->config = config;
     sentinels->tls = tls;
     sentinels->master_name = jobq__slice(config->path.p, strcspn(config->path.p, "/"));
@@ -137,11 +140,11 @@ static int await_sentinel(rds_conn *conns, size_t count, int64_t deadline_ms, si
 
 static int check_access(const rds_address *address, const rds_reply *reply)
 {
-    if (reply->type == RDS_ERROR && strncmp(reply->p, "NOAUTH", 6) == 0)
+    if (jobq__redis_is_error(reply, "NOAUTH"))
         return jobq__redis_config_error("cannot log in to the sentinel %s:%d: set "
                                         "sentinel_password, and sentinel_user for an ACL user",
                                         address->host, address->port);
-    if (reply->type == RDS_ERROR && strncmp(reply->p, "NOPERM", 6) == 0)
+    if (jobq__redis_is_error(reply, "NOPERM"))
         return jobq__redis_config_error("the sentinel %s:%d denied a command: its user needs "
                                         "+sentinel|master +sentinel|get-master-addr-by-name "
                                         "+subscribe allchannels",
@@ -164,7 +167,8 @@ static const char *field_value(const rds_reply *reply, const char *name)
     return "";
 }
 
-enum { EVENT_COUNT = 3, QUERY_COMMANDS = 2 + EVENT_COUNT };
+enum { MASTER_REPLY, ADDRESS_REPLY, FIRST_SUBSCRIBE_REPLY };
+enum { EVENT_COUNT = 3, QUERY_COMMANDS = FIRST_SUBSCRIBE_REPLY + EVENT_COUNT };
 
 /* Starts a request that queries one sentinel and leaves its connection subscribed. */
 static int start_query(rds_sentinels *sentinels, size_t index)
@@ -194,15 +198,16 @@ static int read_view(rds_sentinels *sentinels, size_t index, master_view *out)
 
     for (size_t i = 0; i < QUERY_COMMANDS && rc == 0; i++)
         rc = check_access(&sentinels->addresses[index], replies[i]);
-    rc = rc ? rc : read_address(replies[1], sentinels->master_name, &out->master);
+    rc = rc ? rc : read_address(replies[ADDRESS_REPLY], sentinels->master_name, &out->master);
     if (rc != 0) {
         jobq__redis_close_conn(conn);
         return rc;
     }
-    out->epoch = strtoll(field_value(replies[0], "config-epoch"), NULL, 10);
-    out->promoting = strstr(field_value(replies[0], "flags"), "failover_in_progress") &&
-                     strcmp(field_value(replies[0], "ip"), out->master.host) == 0 &&
-                     strtol(field_value(replies[0], "port"), NULL, 10) == out->master.port;
+    out->epoch = strtoll(field_value(replies[MASTER_REPLY], "config-epoch"), NULL, 10);
+    out->promoting =
+        strstr(field_value(replies[MASTER_REPLY], "flags"), "failover_in_progress") &&
+        strcmp(field_value(replies[MASTER_REPLY], "ip"), out->master.host) == 0 &&
+        strtol(field_value(replies[MASTER_REPLY], "port"), NULL, 10) == out->master.port;
     return 0;
 }
 
@@ -292,7 +297,9 @@ int jobq__redis_find_master(rds_sentinels *sentinels, bool is_connected, rds_add
 
 bool jobq__redis_sentinels_have_event(rds_sentinels *sentinels)
 {
-    return sentinels->has_event |= wait_for_event(sentinels, /* deadline_ms */ 0);
+    if (wait_for_event(sentinels, /* deadline_ms */ 0))
+        sentinels->has_event = true;
+    return sentinels->has_event;
 }
 
 bool jobq__redis_master_needs_check(rds_sentinels *sentinels)
@@ -319,7 +326,7 @@ rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t dead
     for (size_t i = 0; i < sentinels->count; i++) {
         if (conns[i].fd < 0) {
             quorum.unreachable++;
-        } else if (quorum.unreachable == i) {
+        } else if (quorum.unreachable == i) { /* the first reachable one */
             const rds_reply *reply = conns[i].request.replies[conns[i].request.reply_count - 1];
 
             quorum.reached = reply->type == RDS_STATUS;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the server's product, version, mode and start time from INFO.
+ * Reads the server's product, version, mode and start time from INFO. An unsuitable server is
+ * rejected on connecting. The start time lets workers keep their jobs while they reconnect after a
+ * restart.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -91,10 +93,10 @@ int jobq__redis_check_server(rds_store *store, const rds_reply *info, const rds_
     int64_t now_s, uptime_s, now_us;
     int rc;
 
+    if (jobq__redis_is_error(info, "NOPERM"))
+        return 0;
     if (info->type != RDS_STRING)
-        return info->type == RDS_ERROR && strncmp(info->p, "NOPERM", 6) == 0
-                   ? 0
-                   : jobq__redis_reply_error(store, info);
+        return jobq__redis_reply_error(store, info);
     rc = check_version_and_mode(info->p, store->cluster != NULL);
     if (rc < 0)
         return rc;

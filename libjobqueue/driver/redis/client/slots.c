@@ -48,7 +48,7 @@ jobq_slice jobq__redis_key_of(const char *command, size_t n)
             break;
         if (length > 0 && *p == '{')
             return jobq__slice(p, length);
-        p += length + 1;
+        p += length + 1; /* to the \n that ends the argument */
     }
     return jobq__slice(NULL, 0);
 }
@@ -61,7 +61,7 @@ bool jobq__redis_next_address(const char **list, int default_port, rds_address *
 
     *list += n + (p[n] == ',');
     for (size_t i = 0; i < n; i++)
-        if (p[i] == ':' && (p[0] != '[' || p[i - 1] == ']'))
+        if (p[i] == ':' && (p[0] != '[' || p[i - 1] == ']')) /* not inside an IPv6 address */
             colon = p + i;
     host_n = colon ? (size_t)(colon - p) : n;
     if (colon && (!jobq__str_int(colon + 1, n - host_n - 1, &port) || port < 1 || port > PORT_MAX))
@@ -72,6 +72,7 @@ bool jobq__redis_next_address(const char **list, int default_port, rds_address *
     }
     if (host_n == 0 || host_n >= sizeof(out->host))
         return false;
+
     memcpy(out->host, p, host_n);
     out->host[host_n] = '\0';
     out->port = (int)port;

@@ -205,6 +205,7 @@ static int set_up(const char *host, rds_tls *tls)
     tls->context = SSL_CTX_new(TLS_client_method());
     if (!tls->context)
         return jobq__error_nomem();
+
     SSL_CTX_set_min_proto_version(tls->context, TLS1_2_VERSION);
     SSL_CTX_set_mode(tls->context,
                      SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
@@ -212,10 +213,12 @@ static int set_up(const char *host, rds_tls *tls)
     rc = load_files(tls->settings, tls->context);
     if (rc < 0)
         return rc;
+
     tls->ssl = SSL_new(tls->context);
     bio = tls->ssl ? make_bio(tls) : NULL;
     if (!bio)
         return jobq__error_nomem();
+
     SSL_set_bio(tls->ssl, bio, bio);
     return set_server_name(tls->ssl, host)
                ? 0

@@ -30,10 +30,7 @@ static int wait_fd(int fd, short events, int64_t deadline_ms)
     for (;;) {
         struct pollfd p = {.fd = fd, .events = events};
         int64_t remaining_ms = deadline_ms - jobq__clock_mono_ms();
-        int n = poll(&p, 1,
-                     remaining_ms < 0             ? 0
-                     : remaining_ms > MAX_POLL_MS ? MAX_POLL_MS
-                                                  : (int)remaining_ms);
+        int n = poll(&p, 1, (int)jobq__max(0, jobq__min(remaining_ms, MAX_POLL_MS)));
 
         if (n > 0)
             return 1;
@@ -211,9 +208,11 @@ static int send_step(rds_conn *conn, int64_t deadline_ms)
     }
     if (n < 0 && !is_transient(errno))
         return io_error(JOBQ_EIO, errno, "cannot write to the server");
+
     rc = wait_fd(conn->fd, (short)(events | POLLIN), deadline_ms);
     if (rc == 0)
         return io_error(JOBQ_ETIMEOUT, ETIMEDOUT, "cannot send the command");
+
     n = rc > 0 ? read_some(conn, &read_events) : -1;
     if (n == 0)
         return io_error(JOBQ_EIO, ECONNRESET, "the server closed the connection");

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Adds entries to the activity log. The keys of metrics expire a day after the last write, and the
--- others after eight days.
+-- Adds entries to the activity log (includes/activity.lua). If an entry exists, the sums are added,
+-- the greater peak is kept and the data is replaced. The keys of metrics expire a day after the
+-- last write, and the others after eight days.
 --
 --   KEYS[1]  "{prefix}", the start of all store-wide key names
 --   ARGV     for each entry: kind, queue name, time, label, weight, four sums, peak, data
@@ -11,27 +12,39 @@
 --- @include "includes/activity"
 --- @include "includes/base"
 
-local written = {}
+local ID_ARGS = 5 -- the arguments before the sums
+local PEAK, DATA = JOBQ_ACTIVITY_SUMS + 1, JOBQ_ACTIVITY_SUMS + 2 -- positions in a value
+local ENTRY_ARGS = ID_ARGS + DATA
+
+-- Takes two lists of the sums, peak and data, and returns the string to store.
+local function merge_values(stored, given)
+    local merged = {}
+    for i = 1, JOBQ_ACTIVITY_SUMS do
+        merged[i] = string.format('%.0f', (stored[i] or 0) + given[i])
+    end
+    merged[PEAK] = string.format('%.0f', math.max(stored[PEAK] or 0, given[PEAK]))
+    merged[DATA] = given[DATA]
+    return table.concat(merged, ' ')
+end
+
+local retention_of_key = {}
 
 allow_writes_at_maxmemory(PREFIX)
-for i = 1, #ARGV, 11 do
-    local kind, name, at, label, weight = unpack(ARGV, i, i + 4)
+for arg = 1, #ARGV, ENTRY_ARGS do
+    local kind, name, at, label, weight = unpack(ARGV, arg, arg + ID_ARGS - 1)
+    local value = {unpack(ARGV, arg + ID_ARGS, arg + ENTRY_ARGS - 1)}
     local id = weight .. ' ' .. at .. ' ' .. name .. '\0' .. label
-    local retention_ms = tonumber(kind) == JOBQ_ACTIVITY_METRICS and JOBQ__ACTIVITY_RETENTION_MS or
-        JOBQ__SUMMARY_RETENTION_MS
-    local old, new = read_activity_value(kind, id), {}
-    for k = 1, 5 do
-        local stored, given = tonumber(old[k]) or 0, tonumber(ARGV[i + 4 + k])
-        new[k] = string.format('%.0f', k < 5 and stored + given or math.max(stored, given))
-    end
-    new[6] = ARGV[i + 10]
-    call('HSET', activity_values(kind), id, table.concat(new, ' '))
-    written[activity_values(kind)] = retention_ms
+    local is_metric = tonumber(kind) == JOBQ_ACTIVITY_METRICS
+    local retention_ms = is_metric and JOBQ__ACTIVITY_RETENTION_MS or JOBQ__SUMMARY_RETENTION_MS
+
+    call('HSET', activity_values(kind), id, merge_values(read_activity_value(kind, id), value))
+    retention_of_key[activity_values(kind)] = retention_ms
     for _, index in ipairs({activity_index(kind, ''), activity_index(kind, name)}) do
         call('ZADD', index, at, id)
-        written[index] = retention_ms
+        retention_of_key[index] = retention_ms
     end
 end
-for key, retention_ms in pairs(written) do
+
+for key, retention_ms in pairs(retention_of_key) do
     call('PEXPIRE', key, retention_ms + MINUTE_MS)
 end

@@ -1,6 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Changes and then reads a job's attachments. ARGV[5..8] identify a delivery of the job.
+-- Changes and then reads a job's attachments: the keys and values that are stored with it, such as
+-- step results and signals. Writing the key that a delayed job awaits ends the delay.
+--
+-- The worker that runs the job passes its delivery in ARGV[5..8], and is rejected if it has lost
+-- the job. Other callers, such as the sender of a signal, need no lease.
 --
 --   KEYS[1]     "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]     job id
@@ -31,18 +35,22 @@
 local FIRST_WRITE = 9
 local queue, id, now = KEYS[1], ARGV[1], current_time()
 local only_new, wants_all, next_awaited = ARGV[2] == '1', ARGV[3] == '1', ARGV[4]
-local hash, is_fenced, has_writes = attachments_key(queue, id), ARGV[5] ~= '', #ARGV >= FIRST_WRITE
-local record
+local consumer, priority, entry_id, delivery_count = ARGV[5], ARGV[6], ARGV[7], tonumber(ARGV[8])
+local requires_lease, has_writes = consumer ~= '', #ARGV >= FIRST_WRITE
+local hash = attachments_key(queue, id)
 
-if is_fenced then
-    local priority, entry_id = ARGV[6], ARGV[7]
-    local job = read_reserved(queue .. ':p' .. priority, entry_id, ARGV[5], tonumber(ARGV[8]))
+-- Step 1: check, because Redis cannot roll back.
+local record -- set if the write concerns a job that is not in a stream (includes/records.lua)
+if requires_lease then
+    local job = read_reserved(queue .. ':p' .. priority, entry_id, consumer, delivery_count)
     if not job or id_and_key(job, priority, entry_id) ~= id then
         return {RDS_ATTACHMENTS_LEASE_LOST, now}
     end
 else
     local location = locate(queue, id)
-    record = has_writes and location == IN_RECORDS and read_record(queue, id)
+    if has_writes and location == IN_RECORDS then
+        record = read_record(queue, id)
+    end
     if not location or (record and record.state == JOBQ_DONE) then
         return {RDS_ATTACHMENTS_NOT_FOUND, now}
     end
@@ -56,27 +64,30 @@ for i = FIRST_WRITE, #ARGV, 2 do
     ends_wait = ends_wait or ARGV[i] == awaited
 end
 
-local changes = has_writes or next_awaited ~= ''
-if is_fenced or ends_wait then -- these let a job go on, so they help to drain a full server
+-- Step 2: write.
+local has_changes = has_writes or next_awaited ~= ''
+if requires_lease or ends_wait then -- these let a job go on, so they help to drain a full server
     allow_writes_at_maxmemory(queue)
-elseif changes then
+elseif has_changes then
     fail_at_maxmemory(queue)
 end
 for i = FIRST_WRITE, #ARGV, 2 do
-    if ARGV[i + 1] == '' then
-        call('HDEL', hash, ARGV[i])
+    local key, value = ARGV[i], ARGV[i + 1]
+    if value == '' then
+        call('HDEL', hash, key)
     else
-        call('HSET', hash, ARGV[i], ARGV[i + 1]:sub(2))
+        call('HSET', hash, key, value:sub(2))
     end
 end
 
+-- Step 3: start or end the wait. A job does not wait for a key that already exists.
 local awaited_value = next_awaited ~= '' and call('HGET', hash, next_awaited)
-if is_fenced then
+if requires_lease then
     awaited = not awaited_value and next_awaited
 elseif ends_wait then
     awaited = nil
 end
-if changes then
+if has_changes then
     call('HSET', hash, AWAITED_FIELD, awaited or '')
     call('HSET', queue .. ':attached', id, '')
 end

@@ -117,16 +117,27 @@ local function cancel_entry(target)
     return mark_dead(target, priority, meta, job, admission)
 end
 
-local results, arg = {}, 8
-while ARGV[arg] do
-    local target = {
-        id = ARGV[arg], location = locate(queue, ARGV[arg]), retention_ms = tonumber(ARGV[arg + 1]),
-        failure_hook_arg = ARGV[arg + 2] == '1' and arg + 3,
-    }
-    local cancel = target.location == IN_RECORDS and cancel_record or cancel_entry
+local function cancel(target)
     local is_skipped = skip_with_attachments and
-        call('HGET', attachments_key(queue, target.id), AWAITED_FIELD)
-    results[#results + 1] = not is_skipped and target.location and cancel(target) or JOBQ_ENOTFOUND
-    arg = arg + 3 + (target.failure_hook_arg and RDS_ITEM_ARGS or 0)
+        call('HGET', attachments_key(queue, target.id), AWAITED_FIELD) -- every such hash has it
+    if is_skipped or not target.location then
+        return JOBQ_ENOTFOUND
+    elseif target.location == IN_RECORDS then
+        return cancel_record(target)
+    end
+    return cancel_entry(target)
+end
+
+local FIRST_JOB_ARG, JOB_ARGS = 8, 3
+local results, arg = {}, FIRST_JOB_ARG
+while ARGV[arg] do
+    local id, retention_ms, has_hook = ARGV[arg], tonumber(ARGV[arg + 1]), ARGV[arg + 2] == '1'
+    local target = {id = id, location = locate(queue, id), retention_ms = retention_ms}
+    arg = arg + JOB_ARGS
+    if has_hook then
+        target.failure_hook_arg = arg
+        arg = arg + RDS_ITEM_ARGS
+    end
+    results[#results + 1] = cancel(target)
 end
 return results

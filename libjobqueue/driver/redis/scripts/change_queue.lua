@@ -1,14 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Moves jobs to another queue (jobq_queue_change in driver/interface.h). Not for a Cluster.
+-- Moves waiting or dead jobs to another queue, with their errors, results, attachments and unique
+-- keys. This cannot run on a Cluster, where the two queues are in different hash slots.
 --
 --   KEYS[1..2]  "{prefix:queue}", the start of the key names of the source and of the target
 --   ARGV[1]     1 to act on dead jobs instead of waiting ones
 --   ARGV[2]     1 for a dry run
---   ARGV[3..]   for each job: its id, its highest fence if it has attachments, and its latest
---               available time if it is admitted or blocked
+--   ARGV[3..]   for each job:
+--                 - its id
+--                 - its fence (delivery number) as the caller read it; a job with attachments that
+--                   has run since then is not moved
+--                 - an upper bound for its available time, if it waits or has waited for a limit
 --
--- Returns one result per job: 0 or an error code.
+-- Returns one result per job: 0 or an error code (jobq_queue_change in driver/interface.h).
 
 --- @include "includes/attachments"
 --- @include "includes/base"
@@ -28,7 +32,8 @@
 local source, target, is_dead, dry_run = KEYS[1], KEYS[2], ARGV[1] == '1', ARGV[2] == '1'
 local DEFAULT_GROUP = '\1' -- in which jobs without a group wait for a limit
 
--- Returns a stream entry as a record, with what its deliveries have left, unless it is reserved.
+-- Returns a ready job in the form of a record (includes/records.lua), or nil if it is reserved. The
+-- record includes the counters, progress and cancel request of earlier deliveries.
 local function read_ready(id, location)
     local priority, entry_id = split_location(location)
     local job, encoded_meta = read_entry(source .. ':p' .. priority, entry_id)
@@ -36,6 +41,7 @@ local function read_ready(id, location)
     if not job or worker_of(consumer) then
         return nil
     end
+
     encoded_meta = redelivery_meta(source, priority, entry_id, job, encoded_meta)
     local meta = decode_meta(encoded_meta, entry_id, delivery_count)
     local rescue_counters = call('HGET', source .. ':rescued', location)
@@ -63,7 +69,8 @@ local function read_job(id)
     return is_waiting(record) and record
 end
 
--- Returns the job's result, and the unique key that it owns.
+-- Returns an error code if the job's unique key prevents the move. Otherwise returns 0, and the key
+-- if the job owns it. A successor is a job that waits for the key, and must stay with its owner.
 local function check_key(id, job)
     local key = unique_key_of(job)
     local is_owner = key and call('HGET', source .. ':unique', key) == id
@@ -103,13 +110,14 @@ local function move_data(id, record, owned_key)
     add_route(target, id)
 end
 
+-- Returns the job with the group that it was pushed with. The source's limits may have given it the
+-- default group, or appended a suffix that starts with JOBQ_LANE_SEPARATOR.
 local function with_pushed_group(job, id)
     local group = (group_of(job) or ''):match('^[^' .. string.char(JOBQ_LANE_SEPARATOR) .. ']*')
     if group ~= '' and group ~= DEFAULT_GROUP then
         return with_group(job, id, group)
     end
-    job = with_group(job, id, '')
-    return job:sub(1, 1) .. string.char(flags_of(job) - RDS_GROUP) .. job:sub(3)
+    return with_job_flag(with_group(job, id, ''), RDS_GROUP, false)
 end
 
 local function move_dead(id, record)
@@ -153,6 +161,7 @@ local function move(id, fence, latest_at)
         (decode_meta(record.meta).fence > fence and job_has_attachments(source, id)) then
         return JOBQ_ENOTFOUND
     end
+
     local result, owned_key = check_key(id, record.job)
     if result == 0 and not dry_run then
         allow_writes_at_maxmemory(source) -- the move may be what lets workers drain the server

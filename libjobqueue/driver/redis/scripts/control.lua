@@ -8,7 +8,7 @@
 --   ARGV[1]  a JOBQ_CONTROL_* action. Any other number only increments the version.
 --   ARGV[2]  queue name ('': all queues)
 --   ARGV[3]  length of a pause in milliseconds (0: until resumed)
---   ARGV[4]  attribution of a pause (opaque bytes), or ''
+--   ARGV[4]  attribution of a pause (who requested it, as opaque bytes), or ''
 --
 -- Returns the time, the control version, the generation, and for each pause its queue, end time
 -- (0: none) and attribution.
@@ -44,7 +44,8 @@ end
 local reply = {now, call('GET', control_key) or 0, call('GET', PREFIX .. ':generation') or 0}
 local pauses = call('HGETALL', pauses_key)
 for i = 1, #pauses, 2 do
-    local paused_queue, ends_at, attribution = pauses[i], pauses[i + 1]:match('^(%S*) ?(.*)$')
+    local paused_queue = pauses[i]
+    local ends_at, attribution = pauses[i + 1]:match('^(%S*) ?(.*)$')
     if ends_at == '0' or (tonumber(ends_at) or 0) > now then
         append_all(reply, {paused_queue, ends_at, attribution})
     elseif operation ~= JOBQ_CONTROL_READ then

@@ -25,10 +25,15 @@ local oldest = due > 0 and lowest_score(queue .. ':delayed') or NEVER
 local in_streams, reserved = 0, 0
 local retrying = call('ZCOUNT', queue .. ':retrying', now + 1, '+inf')
 
+-- A job stays in :retrying while it is reserved, but must not be counted then.
 local function subtract_reserved_retries(priority, consumer, count)
     local stream = queue .. ':p' .. priority
-    for _, pending in ipairs(retrying > 0 and pending_of(stream, consumer, count) or {}) do
-        local id = id_and_key(read_entry(stream, pending[1]) or '', priority, pending[1])
+    if retrying <= 0 then
+        return
+    end
+    for _, pending in ipairs(pending_of(stream, consumer, count)) do
+        local entry_id = pending[1]
+        local id = id_and_key(read_entry(stream, entry_id) or '', priority, entry_id)
         if tonumber(call('ZSCORE', queue .. ':retrying', id) or 0) > now then
             retrying = retrying - 1
         end
@@ -44,15 +49,17 @@ for _, priority in ipairs(priorities(queue)) do
     local stream = queue .. ':p' .. priority
     local summary = try_call('XPENDING', stream, GROUP)
     if not summary.err then
-        local length, pending_total, consumers = call('XLEN', stream), summary[1], summary[4]
+        local pending_total, _, _, consumers = unpack(summary)
+        local length = call('XLEN', stream)
         for _, row in ipairs(consumers or {}) do
             local consumer, count = unpack(row)
             local worker = worker_of(consumer)
             if worker and lease_expiry(queue, worker) > now then
                 reserved = reserved + count
                 subtract_reserved_retries(priority, consumer, count)
-            else
-                update_oldest(stream, pending_of(stream, consumer, 1)[1][1])
+            else -- these jobs were delivered, but are ready again
+                local first_pending = pending_of(stream, consumer, 1)[1]
+                update_oldest(stream, first_pending[1])
             end
         end
         local first_new = length > pending_total and
@@ -65,8 +72,12 @@ for _, priority in ipairs(priorities(queue)) do
 end
 
 local cancelled = call('ZCARD', queue .. ':cancelled')
+local dead = call('ZCARD', queue .. ':dead') + cancelled
+local ready = due + in_streams - reserved
+local delayed = call('ZCARD', queue .. ':delayed') - due
+local blocked = call('ZCARD', queue .. ':blocked')
+local oldest_ready_at = oldest < NEVER and oldest or 0
+local capacity = call('GET', queue .. ':capacity') or 0
 return {
-    now, due + in_streams - reserved, call('ZCARD', queue .. ':delayed') - due,
-    call('ZCARD', queue .. ':blocked'), reserved, call('ZCARD', queue .. ':dead') + cancelled,
-    oldest < NEVER and oldest or 0, call('GET', queue .. ':capacity') or 0, cancelled, retrying,
+    now, ready, delayed, blocked, reserved, dead, oldest_ready_at, capacity, cancelled, retrying,
 }

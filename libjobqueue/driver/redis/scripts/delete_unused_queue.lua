@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes a queue that has no jobs, workers or capacity, and nothing that belongs to the
--- coordinator: no keys, journal entries, claim, flags or wake-up time.
+-- Deletes the keys of a queue that is no longer used, for maintain.c. A queue is in use if it has
+-- jobs, workers or a capacity, or data or pending work of the coordinator (the code in each worker
+-- that applies limits, fires schedules and advances flows).
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --
@@ -12,10 +13,14 @@
 
 local queue, streams = KEYS[1], {}
 
-local flags, due_at, claimed_until = queue_status(queue, current_time())
-if flags > 0 or due_at > 0 or claimed_until > 0 or call('EXISTS', queue .. ':values') == 1 or
-    call('EXISTS', queue .. ':jobs', queue .. ':workers') > 0 or
-    (call('GET', queue .. ':capacity') or '0') ~= '0' then
+local function is_used_by_coordinator()
+    local flags, due_at, claimed_until = queue_status(queue, current_time())
+    return flags > 0 or due_at > 0 or claimed_until > 0 or key_exists(queue .. ':values')
+end
+
+if is_used_by_coordinator() or call('EXISTS', queue .. ':jobs', queue .. ':workers') > 0 then
+    return 1
+elseif (call('GET', queue .. ':capacity') or '0') ~= '0' then
     return 1
 end
 for priority = 0, RDS_STREAMS - 1 do
@@ -24,6 +29,7 @@ for priority = 0, RDS_STREAMS - 1 do
         return 1
     end
 end
+
 call('DEL', queue .. ':priorities', queue .. ':has_large_jobs', queue .. ':ids',
     queue .. ':coordinator', queue .. ':journal', queue .. ':next_due', queue .. ':retrying',
     unpack(streams))

@@ -5,7 +5,8 @@
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
 --   ARGV[2]  1 for a dry run
---   ARGV[3]  if present, rescued jobs that renew.lua has not reported yet count as reserved
+--   ARGV[3]  if present, jobs that were taken from the worker after its lease expired count as
+--            reserved until renew.lua has told the worker so
 --
 -- Returns 1 if the worker has reserved jobs, otherwise 0.
 
@@ -24,7 +25,9 @@ for _, priority in ipairs(priorities(queue)) do
     if pending[1] then
         return 1
     end
-    streams[#streams + 1] = not pending.err and stream or nil
+    if not pending.err then -- the stream and its consumer group exist
+        streams[#streams + 1] = stream
+    end
 end
 if not dry_run then
     for _, stream in ipairs(streams) do

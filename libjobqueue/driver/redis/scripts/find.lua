@@ -5,8 +5,8 @@
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  queue name
 --   ARGV[2]  job id
---   ARGV[3]  RDS_FORM_*
---   ARGV[4]  1 if the queue came from the routes, so that the job may have left it since
+--   ARGV[3]  which parts of the job to return (RDS_FORM_* in ../constants.h)
+--   ARGV[4]  1 to look in other queues too, in case the job was moved just now
 --
 -- Returns a list with one job description (includes/job_info.lua), or an empty list.
 
@@ -30,6 +30,7 @@ if not location and ARGV[4] == '1' and not IS_CLUSTER then
         end
     end
 end
+
 -- A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs are
 -- stream entries.
 if location == IN_RECORDS then

@@ -1,12 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Applies the coordinator's changes to one queue (doc/internals/coordination.md). Redis cannot roll
--- back, so everything that can reject the commit is checked before the first write. The claim is
--- the right to commit, which kv_read.lua grants. To admit a blocked job is to make it ready.
+-- Atomically applies to one queue the decisions of the coordinator (the code in each worker that
+-- applies limits, fires schedules and advances flows). It writes the coordinator's keys, deletes
+-- the processed entries of the journal (includes/journal.lua), pushes jobs, and admits blocked
+-- jobs, which makes them ready. It also releases the claim, the lock that kv_read.lua took.
+--
+-- Redis cannot roll back, so everything that can reject the commit is checked before the first
+-- write.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    claim token (0: none)
---   ARGV[2]    wake-up time (0: never)
+--   ARGV[2]    when the coordinator must run again (0: never)
 --   ARGV[3]    the queue's flags
 --   ARGV[4]    1 if the pushes must fit into the queue's capacity
 --   ARGV[5]    1 if the client has registered the queue (routes.c); ignored on a single server
@@ -79,7 +83,10 @@ local function pushes_fit()
             if room <= 0 and not item.ignores_capacity then
                 return false
             end
-            room, is_taken[key] = room - 1, true
+            room = room - 1
+            if key then
+                is_taken[key] = true
+            end
         end
     end
     return true
@@ -118,7 +125,7 @@ local function write_keys()
         append_all(members, {'0', ARGV[arg]})
     end
     call_with_list('HSET', ':values', writes)
-    call_in_chunks('ZADD', queue .. ':keys', members, 1, #members)
+    call_in_chunks('ZADD', queue .. ':keys', members)
     call_with_list('HDEL', ':values', deletions)
     call_with_list('ZREM', ':keys', deletions)
 end
@@ -135,8 +142,8 @@ local function delete_arrivals()
             finished_groups[#finished_groups + 1] = group
         end
     end
-    call_in_chunks('HDEL', queue .. ':arrival_counts', finished_groups, 1, #finished_groups)
-    call_in_chunks('ZREM', queue .. ':arrivals', finished_groups, 1, #finished_groups)
+    call_in_chunks('HDEL', queue .. ':arrival_counts', finished_groups)
+    call_in_chunks('ZREM', queue .. ':arrivals', finished_groups)
 end
 
 -- Returns the result and, for RDS_PUSH_CONFLICT, the id of the unique key's owner.
@@ -159,12 +166,13 @@ local function admit_job(id, record, admission)
     local priority = RDS_PRIORITIES + record.priority -- the stream for admitted jobs
     ensure_stream(queue, priority)
     admitted_ids[#admitted_ids + 1] = id
-    append_all(ids_and_locations, {id, append_entry(queue, priority, record.job, 'm',
-        with_admission(with_available_time(record.meta, now), admission))})
+    local meta = with_admission(with_available_time(record.meta, now), admission)
+    append_pair(ids_and_locations, id, append_entry(queue, priority, record.job, 'm', meta))
 end
 
--- The loop repeats only if the index has members whose records were deleted manually. These must
--- count neither as admitted nor as a shortfall, which would tell that the group is empty.
+-- Makes the first `count` blocked jobs of a group ready. If there are fewer, a shortfall entry in
+-- the journal tells the coordinator that the group is empty. The loop repeats only if the index has
+-- members whose records were deleted manually, which must not count.
 local function admit(group, count, admission, mark)
     local from, to = group_bounds(group)
     while count > 0 do
@@ -202,12 +210,14 @@ if has_claim then
     skip_journal_wakeup(queue) -- step 3 covers it
     release_claim()
 end
+
 write_keys()
 call_with_list('XDEL', ':journal', entries)
 delete_arrivals()
 for arg = messages.first, messages.last do
     journal_message(queue, ARGV[arg])
 end
+
 local push_results = {}
 for i, item in ipairs(items) do
     local result, owner = push_item(item)
@@ -215,14 +225,16 @@ for i, item in ipairs(items) do
         append_all(push_results, {i - 1, result, owner or ''})
     end
 end
+
 if ARGV[next_arg] then
     move_jobs(queue, next_arg, #ARGV)
 end
 for arg = admissions.first, admissions.last, 4 do
-    admit(ARGV[arg], tonumber(ARGV[arg + 1]), tonumber(ARGV[arg + 2]), ARGV[arg + 3])
+    local group, count, admission, mark = unpack(ARGV, arg, arg + 3)
+    admit(group, tonumber(count), tonumber(admission), mark)
 end
-call_in_chunks('HDEL', queue .. ':jobs', admitted_ids, 1, #admitted_ids)
-call_in_chunks('HSET', queue .. ':ids', ids_and_locations, 1, #ids_and_locations)
+call_in_chunks('HDEL', queue .. ':jobs', admitted_ids)
+call_in_chunks('HSET', queue .. ':ids', ids_and_locations)
 
 -- Step 3: wake a worker if the next round is needed sooner than the idle workers expect.
 

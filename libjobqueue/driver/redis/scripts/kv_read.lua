@@ -1,8 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads the coordinator's keys and journal, after optionally taking the queue's claim (the right to
--- commit). The hash :values maps these keys to their values, and the sorted set :keys orders them.
--- includes/journal.lua describes the journal and its arrivals.
+-- Reads the input of the coordinator (the code in each worker that applies limits, fires schedules
+-- and advances flows): its key-value data, and the queue's journal of job events and arrivals
+-- (includes/journal.lua). The script can first take the claim, an expiring lock that lets only one
+-- process apply its decisions with kv_commit.lua.
+--
+-- The hash :values maps the keys to their values, and the sorted set :keys orders them.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    claim token (0: take no claim)
@@ -67,7 +70,7 @@ local function read_range(from, to, limit)
                 append_all(range, {keys[i], value})
                 bytes = bytes + #keys[i] + #value
                 if bytes >= max_bytes and i < #keys then
-                    range[1] = 1
+                    range[1] = 1 -- more keys follow
                     return range
                 end
             end
@@ -82,7 +85,7 @@ local function read_entries()
         local page_size = math.min(max_entries - count, PAGE_SIZE)
         local page = call('XRANGE', queue .. ':journal', from, '+', 'COUNT', page_size)
         for _, entry in ipairs(page) do
-            local entry_id, encoded = entry[1], entry[2][2]
+            local entry_id, encoded = entry[1], entry[2][2] -- the value of the only field
             count, bytes = count + 1, bytes + #encoded
             entries[2 * count - 1], entries[2 * count] = entry_id, encoded
             if bytes >= max_bytes then

@@ -5,11 +5,11 @@
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  queue name
---   ARGV[2]  state: 0 ready, 1 delayed, 2 reserved, 3 done, 5 blocked, or -1 for the retrying jobs
+--   ARGV[2]  a state other than JOBQ_DEAD (see list_dead.lua), or RDS_LIST_RETRYING
 --   ARGV[3]  page size
---   ARGV[4]  RDS_FORM_*
+--   ARGV[4]  which parts of each job to return (RDS_FORM_* in ../constants.h)
 --   ARGV[5]  cursor of the previous job, "rank.section.position" (see below), or '' to start
---   ARGV[6]  for blocked jobs, their group, which includes its lanes ('': any)
+--   ARGV[6]  for blocked jobs, their group ('': any)
 --
 -- Returns a list of job descriptions (includes/job_info.lua).
 
@@ -38,7 +38,7 @@ end
 
 local function has_valid_lease(consumer)
     local worker = worker_of(consumer)
-    return worker and lease_expiry(queue, worker) > now
+    return worker ~= nil and lease_expiry(queue, worker) > now
 end
 
 -- Returns an iterator over the pending entries of a stream that are, or are not, reserved by a
@@ -56,7 +56,7 @@ local function pending_entries(priority, from, reserved)
             end
             index = index + 1
             local entry_id, consumer, _, count = unpack(page[index])
-            if (has_valid_lease(consumer) or false) == reserved then
+            if has_valid_lease(consumer) == reserved then
                 local job, encoded_meta = read_entry(stream, entry_id)
                 if job then
                     return {
@@ -107,8 +107,11 @@ end
 -- above `min_time` and at most `max_time`. A position, such as `after`, has the form "time.id".
 local function visit_members(key, min_time, max_time, after, visit)
     local after_time, after_id = (after or ''):match('^(%d+)%.(.*)$')
-    local first = math.max(min_time and call('ZCOUNT', key, '-inf', min_time) or 0,
-        after_time and count_before(key, after_time, after_id .. '\0') or 0)
+    local first = min_time and call('ZCOUNT', key, '-inf', min_time) or 0
+    if after_time then -- the NUL byte makes the count include that member itself
+        first = math.max(first, count_before(key, after_time, after_id .. '\0'))
+    end
+
     local total = call('ZCOUNT', key, '-inf', max_time)
     while #infos < limit and first < total do
         local last = math.min(first + SCAN_SIZE, total) - 1
@@ -122,14 +125,16 @@ local function visit_members(key, min_time, max_time, after, visit)
     end
 end
 
--- Lists the records of a state, optionally only those of one priority.
-local function list_records(record_state, min_time, max_time, after, rank, section, priority)
+-- Lists the records of a state. The options are `min_time`, `max_time` and `after` as above, a
+-- `priority` to filter by, and the `rank` and `section` for the cursors.
+local function list_records(record_state, options)
     local key = queue .. INDEX_OF_STATE[record_state]
-    visit_members(key, min_time, max_time, after, function(id, position)
+    local max_time = options.max_time or '+inf'
+    visit_members(key, options.min_time, max_time, options.after, function(id, position)
         local record = read_record(queue, id)
         if record and not record.is_corrupt and record.state == record_state and
-            (not priority or record.priority == priority) then
-            local cursor = make_cursor(rank, section, position)
+            (not options.priority or record.priority == options.priority) then
+            local cursor = make_cursor(options.rank or 0, options.section or 0, position)
             infos[#infos + 1] = record_info(source, cursor, id, record)
         end
     end)
@@ -139,7 +144,9 @@ local function add_unless_reserved(id, position)
     local cursor, location = make_cursor(0, 0, position), call('HGET', queue .. ':ids', id)
     if not location then
         local record = read_record(queue, id)
-        infos[#infos + 1] = record and record_info(source, cursor, id, record) or nil
+        if record then
+            infos[#infos + 1] = record_info(source, cursor, id, record)
+        end
         return
     end
     local priority, entry_id = split_location(location)
@@ -147,14 +154,18 @@ local function add_unless_reserved(id, position)
     local consumer, count = read_pending(stream, entry_id)
     if not has_valid_lease(consumer) then
         local job, encoded_meta = read_entry(stream, entry_id)
-        infos[#infos + 1] = job and
-            entry_info(source, cursor, priority, entry_id, consumer, count, job, encoded_meta)
+        if job then
+            infos[#infos + 1] =
+                entry_info(source, cursor, priority, entry_id, consumer, count, job, encoded_meta)
+        end
     end
 end
 
 local function list_due(rank, priority, after)
     if priority < RDS_PRIORITIES then
-        list_records(JOBQ_DELAYED, nil, now, after, rank, SECTION_DUE, priority)
+        list_records(JOBQ_DELAYED, {
+            max_time = now, after = after, priority = priority, rank = rank, section = SECTION_DUE,
+        })
     end
 end
 
@@ -181,6 +192,7 @@ local function list_reserved()
     local after_entry_id, after_id = (after_position or ''):match('^(%d+%-%d+)%.(.*)$')
     local streams = {}
 
+    -- Sets stream.head to the stream's next job that the previous page did not include.
     local function advance(stream)
         repeat
             stream.head = stream.next_entry()
@@ -215,6 +227,7 @@ end
 local function list_blocked(group)
     local from, to = '-', '+'
     if group ~= '' then
+        -- This includes the group's lanes, whose names are the group, the separator and a suffix.
         from, to = '[' .. group, '(' .. group .. string.char(JOBQ_LANE_SEPARATOR + 1)
     end
     local after = after_position and after_position:gsub('%x%x', function(digits)
@@ -229,17 +242,17 @@ local function list_blocked(group)
     end)
 end
 
-if state < 0 then
+if state == RDS_LIST_RETRYING then
     visit_members(queue .. ':retrying', now, '+inf', after_position, add_unless_reserved)
 elseif state == JOBQ_READY then
     list_ready()
 elseif state == JOBQ_DELAYED then
-    list_records(JOBQ_DELAYED, now, '+inf', after_position, 0, 0)
+    list_records(JOBQ_DELAYED, {min_time = now, after = after_position})
 elseif state == JOBQ_RESERVED then
     list_reserved()
 elseif state == JOBQ_BLOCKED then
     list_blocked(ARGV[6])
 else
-    list_records(JOBQ_DONE, nil, '+inf', after_position, 0, 0)
+    list_records(JOBQ_DONE, {after = after_position})
 end
 return infos

@@ -10,6 +10,8 @@
 
 local keys = {}
 for _, key in ipairs(call('SMEMBERS', KEYS[1] .. ':damaged_keys')) do
-    keys[#keys + 1] = call('EXISTS', key) == 1 and key or nil
+    if key_exists(key) then
+        keys[#keys + 1] = key
+    end
 end
 return keys

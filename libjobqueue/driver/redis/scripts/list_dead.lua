@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists a page of the dead jobs of some queues, newest first.
+-- Lists a page of the dead jobs of some queues, newest first. Each queue indexes them by time of
+-- death in the sorted sets :dead and :cancelled, and this script merges those sets.
 --
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     reason code (0: any), or JOBQ_REASON_ANY_FAILURE
 --   ARGV[2]     minimum age in milliseconds
 --   ARGV[3]     page size
---   ARGV[4]     RDS_FORM_*
+--   ARGV[4]     which parts of each job to return (RDS_FORM_* in ../constants.h)
 --   ARGV[5]     cursor "time of death.id", or '' to start
 --   ARGV[6..]   the n queue names
 --
@@ -26,7 +27,14 @@ local after_time, after_id = ARGV[5]:match('^(%d+)%.(.*)$')
 local newest_allowed = min_age > 0 and now - min_age or NEVER
 local max_time = math.min(tonumber(after_time or now + 1000), newest_allowed) -- now, with a margin
 
--- Sets source.id and source.died_at to the source's next dead job. The id is nil after the last.
+-- A source reads one sorted set, newest first. Besides the fields for record_info(), it has:
+--
+--   id, died_at  its current job; the id is nil after the last
+--   page         the ids and times that it has fetched, with the next job at the end
+--   unread       the number of members that it has not fetched yet
+--   scan_size    the size of its next fetch; small at first, because most queues contribute little
+
+-- Moves a source to its next job.
 local function advance(source)
     if #source.page == 0 and source.unread > 0 then
         local first, last = math.max(source.unread - source.scan_size, 0), source.unread - 1
@@ -45,19 +53,21 @@ end
 local dead_keys = {}
 for i, queue in ipairs(KEYS) do
     dead_keys[i] = queue .. (reason == JOBQ_REASON_CANCELLED and ':cancelled' or ':dead')
-    dead_keys[#KEYS + i] = reason == 0 and queue .. ':cancelled' or nil
+    if reason == 0 then
+        dead_keys[#KEYS + i] = queue .. ':cancelled'
+    end
 end
 if call('EXISTS', unpack(dead_keys)) == 0 then
     return {}
 end
 
--- A source reads one of these keys, newest first. `unread` is the number that it has not
--- fetched yet. It starts with its share of the page, because most queues contribute little.
 local sources = {}
 for position, key in ipairs(dead_keys) do
-    local i = (position - 1) % #KEYS + 1
-    local unread = math.min(call('ZCOUNT', key, '-inf', max_time),
-        after_time and count_before(key, after_time, after_id) or math.huge)
+    local i = (position - 1) % #KEYS + 1 -- the index of the key's queue
+    local unread = call('ZCOUNT', key, '-inf', max_time)
+    if after_time then
+        unread = math.min(unread, count_before(key, after_time, after_id))
+    end
     if unread > 0 then
         sources[#sources + 1] = {
             key = key, queue = KEYS[i], name = ARGV[FIRST_NAME_ARG + i - 1],

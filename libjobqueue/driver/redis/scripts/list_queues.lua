@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads a store-wide set of queues. Unlike a plain ZRANGE, this sets a key of the wrong type aside.
+-- Reads a store-wide set of queues. This is a script instead of a plain ZRANGE, because call()
+-- recovers if another program has overwritten the key (includes/base.lua).
 --
 --   KEYS[1]  "{prefix}", the start of all store-wide key names
 --   ARGV[1]  the key's suffix, such as ':queues'

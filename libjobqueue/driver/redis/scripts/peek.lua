@@ -1,7 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads the first blocked jobs of lanes, or the ready jobs that are admitted (jobq_peek in
--- driver/interface.h).
+-- Reads waiting jobs without changing them, so that the coordinator (the code in each worker that
+-- applies limits, fires schedules and advances flows) can decide which may run next. It reads
+-- either the first jobs of lanes (lists of blocked jobs that wait for the same limits), or the
+-- admitted jobs: those that the coordinator has made ready, and that no worker holds.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    the priority below which ready jobs are read
@@ -56,7 +58,7 @@ local function peek_admitted(count)
         end
     end
 
-    for i = #streams, 1, -1 do
+    for i = #streams, 1, -1 do -- lowest priority first
         local priority = streams[i] - RDS_PRIORITIES -- negative unless the jobs are admitted
         if count > 0 and priority >= 0 and priority < below_priority then
             add_stream(streams[i])

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Checks whether queues have ready jobs or need a round of the coordinator, and lists the caller as
--- idle in each so that a later push can wake it.
+-- Checks whether queues have work for an idle worker (wait.c): ready jobs, or a round of the
+-- coordinator (includes/queue_status.lua). It also lists the worker as idle in each queue, so that
+-- a later push can wake it.
 --
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     n, the number of queues
@@ -16,24 +17,25 @@
 --- @include "includes/streams"
 
 local IDLE_TTL_MS = 2 * HOUR_MS -- longer than any worker's interval (the option `sleep`)
-local queue_count, channel, now = tonumber(ARGV[1]), ARGV[2], current_time()
+local queue_count, channel, poll_ms, now = tonumber(ARGV[1]), ARGV[2], ARGV[3], current_time()
 
 -- Only one idle worker per queue sets a timer for the next delayed job or round.
 local function acquire_timer(queue)
     local owner = call('GET', queue .. ':timer')
     if owner and owner ~= channel and redis.pcall('PUBSUB', 'NUMSUB', owner)[2] == 1 then
-        return false
+        return false -- the owner is still subscribed to its channel
     end
-    return call('SET', queue .. ':timer', channel, 'PX', 2 * ARGV[3])
+    return call('SET', queue .. ':timer', channel, 'PX', 2 * poll_ms)
 end
 
 local earliest = NEVER
 for i = 1, queue_count do
-    local queue, due_at = KEYS[i], next_due_time(i, i)
-    due_at = math.min(due_at > 0 and due_at or NEVER, next_round_time(queue, now))
+    local queue, job_at = KEYS[i], next_job_time(KEYS[i])
+    local due_at = math.min(job_at > 0 and job_at or NEVER, next_round_time(queue, now))
     if due_at <= now or has_ready_jobs(queue) then
         return 0
     end
+
     call('ZREMRANGEBYSCORE', queue .. ':idle', '-inf', now - IDLE_TTL_MS)
     call('ZADD', queue .. ':idle', now, channel)
     call('PEXPIRE', queue .. ':idle', IDLE_TTL_MS)

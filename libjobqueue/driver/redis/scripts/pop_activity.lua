@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes a queue's oldest entries of the activity log.
+-- Deletes a queue's oldest entries of the activity log. Workers record what they have done in this
+-- log, and an entry's weight is how much it counts towards a limit (includes/activity.lua).
 --
 --   KEYS[1]  "{prefix}", the start of all store-wide key names
---   ARGV[1]  kind
+--   ARGV[1]  kind of entry (JOBQ_ACTIVITY_*)
 --   ARGV[2]  queue name
---   ARGV[3]  ignored
---   ARGV[4]  weight
+--   ARGV[3]  unused; the first four arguments are those of read_activity.lua
+--   ARGV[4]  total weight of the entries to delete
 --   ARGV[5]  maximum number of entries
 --
 -- Returns the entries as read_activity.lua does, but with empty data.

@@ -6,8 +6,7 @@
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    priority
---   ARGV[2]    flags: 1 if all jobs have a group (otherwise none has), plus 2 if all ids are custom
---              (never on a Cluster; otherwise all are generated)
+--   ARGV[2]    flags: RDS_ALL_HAVE_GROUPS, and RDS_ALL_HAVE_CUSTOM_IDS (never on a Cluster)
 --   ARGV[3..]  the job ids, and then the encoded jobs in the same order
 --
 -- Returns the number of jobs stored (the others exceed the capacity). Returns nil and stores
@@ -65,27 +64,38 @@ if is_plain and not has_due_jobs then
     return count
 end
 
-local have_groups, have_custom_ids = has_flag(tonumber(flags), 1), has_flag(tonumber(flags), 2)
-if have_custom_ids then
-    local function has_any(key, ...)
-        for _, value in ipairs(call('HMGET', key, ...)) do
-            if value then
-                return true
-            end
+local function has_any_field(key, fields)
+    for _, value in ipairs(call('HMGET', key, unpack(fields))) do
+        if value then
+            return true
         end
     end
-    local ids, is_seen, tags = {unpack(ARGV, FIRST_ID_ARG, first_job_arg - 1)}, {}, {}
+    return false
+end
+
+-- Checks all ids with a few commands. includes/routes.lua explains :routes and :tags.
+local function may_have_duplicate(ids)
+    local is_seen, tags = {}, {}
     for _, id in ipairs(ids) do
         if is_seen[id] or id:find('^malformed%-') then -- see includes/locate.lua
-            return nil
+            return true
         end
-        is_seen[id], tags[#tags + 1] = true, id_tag(id) or nil
+        is_seen[id] = true
+        local tag = id_tag(id)
+        if tag then
+            tags[#tags + 1] = tag
+        end
     end
-    if has_any(PREFIX .. ':routes', unpack(ids)) or has_any(queue .. ':ids', unpack(ids)) or
-        has_any(queue .. ':jobs', unpack(ids)) or
-        (tags[1] and has_any(PREFIX .. ':tags', unpack(tags))) then
-        return nil
-    end
+    return has_any_field(PREFIX .. ':routes', ids) or
+        has_any_field(queue .. ':ids', ids) or
+        has_any_field(queue .. ':jobs', ids) or
+        (#tags > 0 and has_any_field(PREFIX .. ':tags', tags))
+end
+
+local have_groups = has_flag(tonumber(flags), RDS_ALL_HAVE_GROUPS)
+local have_custom_ids = has_flag(tonumber(flags), RDS_ALL_HAVE_CUSTOM_IDS)
+if have_custom_ids and may_have_duplicate({unpack(ARGV, FIRST_ID_ARG, first_job_arg - 1)}) then
+    return nil
 end
 
 if is_bounded then

@@ -17,7 +17,7 @@
 -- Returns nil if the queue must be registered first. Otherwise returns a flat list with three
 -- values for each item whose result is not RDS_PUSH_STORED:
 --   - the index of the item (from 0)
---   - the result (see includes/push_item.lua)
+--   - the result (RDS_PUSH_* in ../constants.h)
 --   - for RDS_PUSH_CONFLICT and RDS_PUSH_REPLACED, the id of the job that will run; otherwise ''
 
 --- @include "includes/attachments"
@@ -47,10 +47,6 @@ local function with_id(job, id)
     flags = has_custom_id(job) and flags or flags + RDS_CUSTOM_ID
     return string.char(format, flags, #id) .. job:sub(4, RDS_JOB_PREFIX_SIZE) .. id ..
         job:sub(RDS_JOB_PREFIX_SIZE + id_size + 1)
-end
-
-local function with_flag(flags, flag, is_set)
-    return flags - (has_flag(flags, flag) and flag or 0) + (is_set and flag or 0)
 end
 
 -- A replaced job keeps its deduplication window, and is tracked if either push requested that.
@@ -85,6 +81,21 @@ local function add_successor(item, now)
     return RDS_PUSH_REPLACED, item.id
 end
 
+-- Returns the job, metadata and admission flags of a stream entry, unless it is reserved or gone.
+local function read_ready(queue, location)
+    local priority, entry_id = split_location(location)
+    local stream = queue .. ':p' .. priority
+    local consumer, delivery_count = read_pending(stream, entry_id)
+    if worker_of(consumer) then
+        return nil
+    end
+    local job, encoded_meta = read_entry(stream, entry_id)
+    if job then
+        local admission = admission_of(current_meta(queue, location, encoded_meta))
+        return job, decode_meta(encoded_meta, entry_id, delivery_count), admission
+    end
+end
+
 -- Gives the waiting job with the item's unique key the item's payload and due time. If the key's
 -- owner is reserved, the item becomes its successor instead. Returns the result and the id of the
 -- job that will run, or nil if the owner has already finished.
@@ -103,13 +114,7 @@ local function replace(item, owner)
         end
         old_job, meta, admission = record.job, decode_meta(record.meta), admission_of(record.meta)
     elseif location then
-        local priority, entry_id = split_location(location)
-        local consumer, delivery_count = read_pending(queue .. ':p' .. priority, entry_id)
-        if not worker_of(consumer) then
-            local job, encoded_meta = read_entry(queue .. ':p' .. priority, entry_id)
-            old_job, meta = job, job and decode_meta(encoded_meta, entry_id, delivery_count)
-            admission = job and admission_of(current_meta(queue, location, encoded_meta))
-        end
+        old_job, meta, admission = read_ready(queue, location)
     end
     -- The owner is reserved, was deleted manually, or has attachments.
     if not old_job or (id == owner and call('EXISTS', attachments_key(queue, id)) == 1) then
@@ -123,6 +128,7 @@ local function replace(item, owner)
     call('ZREM', queue .. ':retrying', id)
     call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)
     delete_attachments(queue, id)
+
     if successor_record then
         store_successor(queue, id, item.priority, encode_meta(meta), job)
         return RDS_PUSH_REPLACED, id
@@ -163,6 +169,7 @@ local function push_item(item, guard_result)
     return RDS_PUSH_STORED
 end
 
+-- Step 1: run the guards.
 local guard_results, arg = {}, first_item_arg + RDS_ITEM_ARGS * item_count
 while ARGV[arg] do
     local index, source, arg_count = tonumber(ARGV[arg]), ARGV[arg + 1], tonumber(ARGV[arg + 2])
@@ -182,6 +189,7 @@ while ARGV[arg] do
     arg = arg + 3 + arg_count
 end
 
+-- Step 2: store the jobs.
 fail_at_maxmemory(KEYS[1])
 local reply = {}
 for index = 0, item_count - 1 do

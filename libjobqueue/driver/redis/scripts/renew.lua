@@ -17,8 +17,8 @@
 --- @include "includes/leases"
 --- @include "includes/streams"
 
--- The worker's jobs are listed to count them. pending_counts() would list every other worker, and
--- each job from reserve() has a worker id of its own.
+-- The script counts the worker's jobs by listing them. pending_counts() would list all workers, and
+-- there can be many: the public reserve() function uses a new worker id for each job.
 local ALL = 1000000000
 local queue, worker, lease_ms, running = KEYS[1], ARGV[1], tonumber(ARGV[2]), ARGV[3]
 local key, now, reserved = queue .. ':worker:' .. worker, current_time(), 0

@@ -43,21 +43,24 @@ local function rescue_job(priority, entry_id, delivery_count)
         call('XACK', stream, GROUP, entry_id)
         return
     end
+
     local meta = decode_meta(encoded_meta, entry_id)
     local rescue_counters = call('HGET', queue .. ':rescued', location)
     if rescue_counters then
         merge_rescue_counters(meta, rescue_counters)
     end
+
     -- The counters start with failures, crashes, releases and stalls.
     local _, crashes, _, stalls = struct.unpack('<i8i8i8i8', meta.counters)
     stalls = stalls + 1
-    if is_running[location .. ':' .. delivery_count] or
-        (stalls_per_crash > 0 and stalls >= stalls_per_crash) then
+    local was_running = is_running[location .. ':' .. delivery_count]
+    if was_running or (stalls_per_crash > 0 and stalls >= stalls_per_crash) then
         crashes, stalls = crashes + 1, 0
         if history_entry ~= '' then
             append_history(queue, id_and_key(job, priority, entry_id), history_entry)
         end
     end
+
     -- RESCUED is a pseudo-consumer that holds the entry until another worker reserves it.
     call('XCLAIM', stream, GROUP, RESCUED, 0, entry_id, 'JUSTID')
     rescue_counters = struct.pack('<i8i8', crashes, stalls)
@@ -77,7 +80,9 @@ for _, priority in ipairs(priorities(queue)) do
         handled = handled + 1
     end
     has_more = has_more or #pending > remaining
-    streams[#streams + 1] = not pending.err and stream or nil
+    if not pending.err then -- the stream and its consumer group exist
+        streams[#streams + 1] = stream
+    end
 end
 
 if handled > 0 then

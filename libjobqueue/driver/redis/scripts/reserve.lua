@@ -1,29 +1,25 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reserves jobs in order of queue and priority. The client may follow this script with a plain
--- XREADGROUP on one stream (the "direct read", see exchange.c). The script then reserves only the
--- jobs that must go first: those in earlier streams, and requeued and rescued jobs. A requeued job
--- was returned by a worker; a rescued job was recovered from an expired lease. Both wait as pending
--- entries of a pseudo-consumer, REQUEUED or RESCUED.
+-- Reserves jobs for a worker, in order of queue and priority, and gives the worker a lease in each
+-- queue that supplies one. exchange.c calls this script, and reserve.c reads the reply.
 --
---   KEYS[1..n]  "{prefix:queue}" for each queue, in order of precedence
---   ARGV[1]     worker id
---   ARGV[2]     length of a new lease in milliseconds
---   ARGV[3]     length of the worker's current lease in its other queues
---   ARGV[4]     expiry of that lease (0: none)
---   ARGV[5]     maximum number of jobs
---   ARGV[6]     maximum number of rescued jobs among them
---   ARGV[7]     maximum body bytes (0: unlimited)
---   ARGV[8]     when Redis started (no job is rescued for one lease period after that)
---   ARGV[9]     index in KEYS of the queue of the direct read (0: no direct read)
---   ARGV[10]    priority of the direct read
---   ARGV[11]    n, the number of queues
---   ARGV[12]    1 to report the status of each queue
+-- Each queue and priority is a stream (includes/streams.lua). Within a stream, returned jobs go
+-- before new ones. A returned job was either requeued (a worker gave it back) or rescued (its
+-- worker's lease expired), and waits as a pending entry of the consumer REQUEUED or RESCUED.
+--
+-- Passing jobs through Lua is slow, so the client may follow this script with a plain XREADGROUP on
+-- one stream: the "direct read". The script then stops where the new jobs of that stream begin.
+--
+--   KEYS[1..n]    "{prefix:queue}" for each queue, in order of precedence; only one on a Cluster
+--   ARGV[1..4]    the worker and its lease (`worker` below)
+--   ARGV[5..7]    how much to reserve (`budget` below)
+--   ARGV[8..9]    the stream of the direct read: index in KEYS (0: no direct read) and priority
+--   ARGV[10..11]  when Redis started (see rescue_time()), and 1 to report the status of each queue
 --
 -- Returns a flat list:
 --   - the current time
 --   - when maintenance is next due (0: never)
---   - the sum of the flags below that apply
+--   - flags such as RDS_EXHAUSTED (../constants.h)
 --   - for each queue, the priorities in use as a string of digits, and if requested the three
 --     values of its status (includes/queue_status.lua)
 -- and then for each reserved job:
@@ -45,129 +41,209 @@
 --- @include "includes/queue_status"
 --- @include "includes/streams"
 
-local worker, new_lease_ms, current_lease_ms = ARGV[1], ARGV[2], ARGV[3]
-local current_expiry, jobs_left = tonumber(ARGV[4]), tonumber(ARGV[5])
-local rescued_left, max_bytes = tonumber(ARGV[6]), tonumber(ARGV[7])
-local server_started_at, direct_index = tonumber(ARGV[8]), tonumber(ARGV[9])
-local direct_priority, queue_count = tonumber(ARGV[10]), tonumber(ARGV[11])
-local wants_status = ARGV[12] == '1'
+local worker = {
+    id = ARGV[1],
+    new_lease_ms = ARGV[2], -- applies if the worker has no valid lease
+    lease_ms = ARGV[3], -- length of its current lease in other queues
+    expires_at = ARGV[4], -- end of that lease (0: none)
+}
+local max_bytes = tonumber(ARGV[7]) -- of all bodies together (0: unlimited)
+local budget = { -- decreases with each reserved job
+    jobs = tonumber(ARGV[5]),
+    rescued_jobs = tonumber(ARGV[6]),
+    bytes = max_bytes > 0 and max_bytes or math.huge,
+}
+local consumer, now = consumer_of(worker.id), current_time()
 
-local consumer, now = consumer_of(worker), current_time()
-local bytes_left = max_bytes > 0 and max_bytes or math.huge
-local reply, lease_is_valid, has_large_jobs, empty_streams = {now, 0, 0}, {}, {}, {}
-local digits = {} -- the value of :priorities for each queue
-local skipped_rescued, lease_started, joined_queue, avoid_direct_read = false, false, false, false
+local reply = {now, 0, 0} -- the due time and the flags are filled in at the end
+local flags = RDS_EXHAUSTED
 
 local function is_full()
-    return jobs_left <= 0 or bytes_left <= 0
+    return budget.jobs <= 0 or budget.bytes <= 0
 end
 
+-- Queues. The functions below take a `source`, which describes one queue:
+--
+--   queue, index     its element of KEYS, and the position of that element
+--   priority_digits  the priorities in use, or '' if it has no stream yet
+--   has_large_jobs   whether it may have jobs above RDS_LARGE_JOB_SIZE
+
+-- Most queues of a worker are usually idle, so one command reads the settings of all.
+local function read_sources(queue_count)
+    local keys, values, sources = {}, {}, {}
+    for index = 1, queue_count do
+        append_pair(keys, KEYS[index] .. ':priorities', KEYS[index] .. ':has_large_jobs')
+    end
+    for first = 1, #keys, MAX_UNPACK do
+        local last = math.min(first + MAX_UNPACK - 1, #keys)
+        append_all(values, call('MGET', unpack(keys, first, last)))
+    end
+    for index = 1, queue_count do
+        sources[index] = {
+            queue = KEYS[index], index = index,
+            priority_digits = values[2 * index - 1] or '', has_large_jobs = values[2 * index],
+        }
+    end
+    return sources
+end
+
+-- Adds the values of each queue to the reply. Returns when maintenance is next due (0: never).
+local function report_queues(sources, server_started_at, wants_status)
+    local next_due = NEVER
+    for index = 1, #sources do
+        local source, queue = sources[index], KEYS[index]
+        local may_have_due_work =
+            call('EXISTS', queue .. ':delayed', queue .. ':expiry', coordinator_keys(queue)) > 0
+
+        reply[#reply + 1] = source.priority_digits
+        if wants_status and may_have_due_work then
+            append_all(reply, {queue_status(queue, now)})
+        elseif wants_status then
+            local length = #reply
+            reply[length + 1], reply[length + 2], reply[length + 3] = 0, 0, 0
+        end
+        if source.has_large_jobs then
+            flags = with_flag(flags, RDS_AVOID_DIRECT_READ, true)
+        end
+
+        if may_have_due_work then
+            next_due = math.min(next_due, next_job_time(queue))
+        end
+        if source.priority_digits ~= '' then -- without a stream there is nothing to rescue
+            next_due = math.min(next_due, next_rescue_time(queue, server_started_at, worker.id))
+        end
+    end
+    return next_due < NEVER and next_due or 0
+end
+
+-- Leases.
+
+local lease_is_valid = {} -- by queue, so that each lease is read only once
 local function has_lease(queue)
     if lease_is_valid[queue] == nil then
-        lease_is_valid[queue] = lease_expiry(queue, worker) > now
+        lease_is_valid[queue] = lease_expiry(queue, worker.id) > now
     end
     return lease_is_valid[queue]
 end
 
 -- A worker's lease expires at the same time in all its queues.
-local function ensure_lease(queue)
-    if has_lease(queue) then
-        return
-    end
+local function create_lease(queue)
     allow_writes_at_maxmemory(queue)
-    if current_expiry > now then
-        store_lease(queue, worker, now, current_expiry, current_lease_ms)
-        joined_queue = true
+    if tonumber(worker.expires_at) > now then
+        store_lease(queue, worker.id, now, worker.expires_at, worker.lease_ms)
+        flags = with_flag(flags, RDS_JOINED_QUEUE, true)
     else
-        store_lease(queue, worker, now, now + new_lease_ms, new_lease_ms)
-        lease_started = true
+        store_lease(queue, worker.id, now, now + worker.new_lease_ms, worker.new_lease_ms)
+        flags = with_flag(flags, RDS_LEASE_STARTED, true)
     end
     lease_is_valid[queue] = true
 end
 
-local function deliver(index, priority, entry_id, count, job, encoded_meta, rescue_counters, cancel)
-    append_all(reply, {index - 1, priority, entry_id, count, job, encoded_meta,
-        rescue_counters or '', cancel or ''})
-    jobs_left, bytes_left = jobs_left - 1, bytes_left - body_size(job)
-    ensure_lease(KEYS[index])
+-- Jobs.
+
+-- Adds a job to the reply. Only a returned job has the last two arguments.
+local function deliver(source, priority, entry_id, count, job, meta, rescue_counters, cancel)
+    append_all(reply, {
+        source.index - 1, priority, entry_id, count, job, meta, rescue_counters or '', cancel or '',
+    })
+    budget.jobs, budget.bytes = budget.jobs - 1, budget.bytes - body_size(job)
+    if not has_lease(source.queue) then
+        create_lease(source.queue)
+    end
 end
 
-local function redeliver(index, priority, pending)
-    local entry_id, previous_consumer, _, count = unpack(pending)
-    local queue, location = KEYS[index], priority .. ':' .. entry_id
+-- Transfers a returned job to the worker. `pending` is its row from pending_of().
+local function redeliver(source, priority, pending)
+    local entry_id, previous_consumer, _, delivery_count = unpack(pending)
+    local queue, location = source.queue, priority .. ':' .. entry_id
     local stream = queue .. ':p' .. priority
     local entry = call('XCLAIM', stream, GROUP, consumer, 0, entry_id)[1]
     if not entry then -- the entry was deleted manually
         call('XACK', stream, GROUP, entry_id)
         return
     end
-    local job, encoded_meta = decode_entry(entry[2])
+
     local rescue_counters
     if previous_consumer == RESCUED then
         rescue_counters = call('HGET', queue .. ':rescued', location) or struct.pack('<i8i8', 0, 0)
-        rescued_left = rescued_left - 1
+        budget.rescued_jobs = budget.rescued_jobs - 1
     end
-    avoid_direct_read = true
-    deliver(index, priority, entry_id, count + 1, job,
-        redelivery_meta(queue, priority, entry_id, job, encoded_meta), rescue_counters,
-        call('HGET', queue .. ':delivery', location))
-    if count > 0 then
+    local job, entry_meta = decode_entry(entry[2])
+    local meta = redelivery_meta(queue, priority, entry_id, job, entry_meta)
+    local cancel = call('HGET', queue .. ':delivery', location)
+
+    deliver(source, priority, entry_id, delivery_count + 1, job, meta, rescue_counters, cancel)
+    if delivery_count > 0 then
         local id = id_and_key(job, priority, entry_id)
         reply[#reply + 1] = job_has_attachments(queue, id) and 1 or 0
     end
+    flags = with_flag(flags, RDS_AVOID_DIRECT_READ, true)
 end
 
 -- Reserves requeued and rescued jobs, merging both lists into their original order.
-local function reserve_returned(index, priority)
-    local stream = KEYS[index] .. ':p' .. priority
-    local requeued = pending_of(stream, REQUEUED, jobs_left)
+local function reserve_returned(source, priority)
+    local stream = source.queue .. ':p' .. priority
+    local requeued = pending_of(stream, REQUEUED, budget.jobs)
     if requeued.err then -- the consumer group was deleted manually
-        allow_writes_at_maxmemory(KEYS[index])
+        allow_writes_at_maxmemory(source.queue)
         try_call('XGROUP', 'CREATE', stream, GROUP, '0', 'MKSTREAM')
         return
     end
-    local rescued = rescued_left > 0 and
-        pending_of(stream, RESCUED, math.min(jobs_left, rescued_left)) or {}
+    local max_rescued = math.min(budget.jobs, budget.rescued_jobs)
+    local rescued = max_rescued > 0 and pending_of(stream, RESCUED, max_rescued) or {}
+
     local next_requeued, next_rescued = 1, 1
-    while not is_full() and (requeued[next_requeued] or rescued[next_rescued]) do
-        local a, b = requeued[next_requeued], rescued[next_rescued]
-        if b and (not a or entry_precedes(b[1], a[1])) then
-            redeliver(index, priority, b)
+    while (requeued[next_requeued] or rescued[next_rescued]) and not is_full() do
+        local requeued_row, rescued_row = requeued[next_requeued], rescued[next_rescued]
+        local rescued_is_first =
+            not requeued_row or (rescued_row and entry_precedes(rescued_row[1], requeued_row[1]))
+        if rescued_is_first then
+            redeliver(source, priority, rescued_row)
             next_rescued = next_rescued + 1
         else
-            redeliver(index, priority, a)
+            redeliver(source, priority, requeued_row)
             next_requeued = next_requeued + 1
         end
     end
-    skipped_rescued = skipped_rescued or
-        (rescued_left == 0 and not is_full() and #pending_of(stream, RESCUED, 1) > 0)
+
+    -- Rescued jobs beyond their own limit are still ready.
+    if budget.rescued_jobs == 0 and has_flag(flags, RDS_EXHAUSTED) and not is_full() then
+        flags = with_flag(flags, RDS_EXHAUSTED, #pending_of(stream, RESCUED, 1) == 0)
+    end
 end
 
 -- XREADGROUP cannot limit bytes, so a byte limit is approached in small steps.
-local function read_size(index) -- the number of entries to read next
+local function entries_per_read(source)
+    local STEP, STEP_FOR_LARGE_JOBS = 16, 2
     if max_bytes == 0 then
-        return jobs_left
+        return budget.jobs
+    elseif max_bytes == 1 then -- the first job will reach the limit
+        return 1
     end
-    return math.min(jobs_left, max_bytes == 1 and 1 or has_large_jobs[index] and 2 or 16)
+    return math.min(budget.jobs, source.has_large_jobs and STEP_FOR_LARGE_JOBS or STEP)
 end
 
-local function reserve_new(index, priority)
-    local stream = KEYS[index] .. ':p' .. priority
+local empty_streams = {} -- those for which XREADGROUP has returned nothing
+
+-- Reserves jobs that no worker has read yet.
+local function reserve_new(source, priority)
+    local stream = source.queue .. ':p' .. priority
     while not is_full() do
-        local count = read_size(index)
+        local count = entries_per_read(source)
         local result =
             call('XREADGROUP', 'GROUP', GROUP, consumer, 'COUNT', count, 'STREAMS', stream, '>')
         if not result then
-            empty_streams[#empty_streams + 1] = {queue = KEYS[index], stream = stream}
+            empty_streams[#empty_streams + 1] = {queue = source.queue, stream = stream}
             return
         end
-        local entries, surplus = result[1][2], {}
+
+        local entries, surplus = result[1][2], {} -- the result is {{stream, entries}}
         for i = 1, #entries do
             local entry_id, fields = entries[i][1], entries[i][2]
             if is_full() then
                 surplus[#surplus + 1] = entry_id
             else
-                deliver(index, priority, entry_id, 1, decode_entry(fields))
+                deliver(source, priority, entry_id, 1, decode_entry(fields))
             end
         end
         if #surplus > 0 then -- requeue these without counting a delivery
@@ -180,86 +256,63 @@ local function reserve_new(index, priority)
     end
 end
 
-local function reserve_until_direct_stream()
-    for index = 1, queue_count do
-        local is_direct = index == direct_index
-        for _, priority in ipairs(decode_priorities(digits[index])) do
-            if is_full() or (is_direct and precedence(priority) < precedence(direct_priority)) then
-                return
-            end
-            if is_direct and priority == direct_priority then
-                return reserve_returned(index, priority)
-            elseif call('XLEN', KEYS[index] .. ':p' .. priority) > 0 then
-                reserve_returned(index, priority)
-                reserve_new(index, priority)
-            end
-        end
-        if is_direct then
+-- `direct_priority` is given only for the queue of the direct read.
+local function reserve_from_queue(source, direct_priority)
+    for _, priority in ipairs(decode_priorities(source.priority_digits)) do
+        if is_full() then
             return
+        elseif priority == direct_priority then
+            return reserve_returned(source, priority)
+        elseif direct_priority and precedence(priority) < precedence(direct_priority) then
+            return
+        elseif call('XLEN', source.queue .. ':p' .. priority) > 0 then
+            reserve_returned(source, priority)
+            reserve_new(source, priority)
         end
-        if has_large_jobs[index] and not is_full() then -- every entry of the queue has been read
-            call('DEL', KEYS[index] .. ':has_large_jobs')
-        end
+    end
+    if source.has_large_jobs and not direct_priority and not is_full() then
+        call('DEL', source.queue .. ':has_large_jobs') -- every entry of the queue has been read
     end
 end
 
--- XPENDING has the same count, but also lists every consumer.
-local function has_new_entries(stream)
-    local pending = group_field(stream, 'pending')
-    return pending and call('XLEN', stream) > pending
-end
+-- Step 1: read the queues.
+local sources = read_sources(IS_CLUSTER and 1 or #KEYS)
+local direct_source, direct_priority = sources[tonumber(ARGV[8])], ARGV[9]
+local next_due = report_queues(sources, ARGV[10], ARGV[11] == '1')
 
--- Most queues of a worker are usually idle, so the commands per queue are kept few.
-local setting_keys, settings = {}, {}
-for index = 1, queue_count do
-    append_pair(setting_keys, KEYS[index] .. ':priorities', KEYS[index] .. ':has_large_jobs')
-end
-for first = 1, #setting_keys, MAX_UNPACK do
-    local last = math.min(first + MAX_UNPACK - 1, #setting_keys)
-    append_all(settings, call('MGET', unpack(setting_keys, first, last)))
-end
-local next_due = NEVER
-for index = 1, queue_count do
-    local queue, length = KEYS[index], #reply
-    local may_have_due_work =
-        call('EXISTS', queue .. ':delayed', queue .. ':expiry', coordinator_keys(queue)) > 0
-    digits[index], has_large_jobs[index] = settings[2 * index - 1] or '', settings[2 * index]
-    avoid_direct_read = avoid_direct_read or has_large_jobs[index]
-    reply[length + 1] = digits[index]
-    if wants_status and may_have_due_work then
-        append_all(reply, {queue_status(queue, now)})
-    elseif wants_status then
-        reply[length + 2], reply[length + 3], reply[length + 4] = 0, 0, 0
-    end
-    if may_have_due_work then
-        next_due = math.min(next_due, next_job_time(queue))
-    end
-    if digits[index] ~= '' then -- without a stream there is nothing to rescue
-        next_due = math.min(next_due, next_rescue_time(queue, server_started_at, worker))
+-- Step 2: create a lease for the direct read, which cannot do that, if it will return jobs.
+if direct_source and not has_lease(direct_source.queue) then
+    local stream = direct_source.queue .. ':p' .. direct_priority
+    local pending_count = group_field(stream, 'pending') -- XPENDING would list every consumer
+    if pending_count and call('XLEN', stream) > pending_count then
+        create_lease(direct_source.queue)
     end
 end
 
--- The direct read is a plain command and cannot create a lease. Create one here, but only if that
--- read will return jobs.
-local direct_queue = KEYS[direct_index]
-if direct_queue and not has_lease(direct_queue) and
-    has_new_entries(direct_queue .. ':p' .. direct_priority) then
-    ensure_lease(direct_queue)
+-- Step 3: reserve jobs.
+for index = 1, #sources do
+    if is_full() then
+        break
+    elseif sources[index] == direct_source then
+        reserve_from_queue(direct_source, tonumber(direct_priority))
+        break
+    end
+    reserve_from_queue(sources[index])
 end
 
-reserve_until_direct_stream()
-
--- XREADGROUP may add the worker to the consumer group even if it returns nothing. A consumer is
--- normally deleted when its lease ends. Without a lease it would stay forever, so delete it here.
+-- Step 4: clean up. XREADGROUP may add the worker to the consumer group even if it returns nothing.
+-- A consumer is normally deleted when its lease ends, so without a lease it would stay forever.
 for _, empty in ipairs(empty_streams) do
     if not has_lease(empty.queue) and #pending_of(empty.stream, consumer, 1) == 0 then
         call('XGROUP', 'DELCONSUMER', empty.stream, GROUP, consumer)
     end
 end
 
-reply[2] = next_due < NEVER and next_due or 0
-reply[3] = (direct_queue and has_lease(direct_queue) and RDS_HAS_DIRECT_LEASE or 0) +
-    ((is_full() or skipped_rescued) and 0 or RDS_EXHAUSTED) +
-    (lease_started and RDS_LEASE_STARTED or 0) +
-    (avoid_direct_read and RDS_AVOID_DIRECT_READ or 0) + (joined_queue and RDS_JOINED_QUEUE or 0)
+if is_full() then
+    flags = with_flag(flags, RDS_EXHAUSTED, false)
+end
+if direct_source and has_lease(direct_source.queue) then
+    flags = with_flag(flags, RDS_HAS_DIRECT_LEASE, true)
+end
+reply[2], reply[3] = next_due, flags
 return reply

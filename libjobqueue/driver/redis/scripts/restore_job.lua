@@ -1,11 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Restores a job from another store (jobq_restore in driver/interface.h).
+-- Stores one job exactly as another store has returned it, in any state except reserved. restore.c
+-- calls this when a store is copied. Ids, unique keys and the capacity are not checked.
 --
 --   KEYS[1]     "{prefix:queue}", the start of the queue's key names
---   ARGV[1..9]  state, priority, reason of death, time of death, end of the retention (0: never),
---               JOBQ_UNIQUE_*, 1 if the job goes ahead of its group, 1 if it was rescued, and the
---               number of history entries
+--   ARGV[1..2]  state and priority
+--   ARGV[3..4]  reason and time of death
+--   ARGV[5]     end of the retention (0: never)
+--   ARGV[6]     whether the job owns its unique key or waits for it (JOBQ_UNIQUE_*)
+--   ARGV[7]     1 if a blocked job goes ahead of the rest of its group
+--   ARGV[8]     1 if it was rescued (made ready again after its worker's lease expired)
+--   ARGV[9]     number of history entries
 --   ARGV[10]    the encoded job
 --   ARGV[11]    its metadata, without a sequence number
 --   ARGV[12]    its error field (details.c), or ''
@@ -25,17 +30,18 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
-local NUMBERS, FIRST_ENTRY = 9, 15
-for i = 1, NUMBERS do
-    ARGV[i] = tonumber(ARGV[i])
-end
-local state, priority, reason, died_at, keep_until, unique_role, goes_first, is_rescued,
-    entry_count, job, encoded_meta, last_error, result, awaited = unpack(ARGV, 1, FIRST_ENTRY - 1)
-local queue, id, unique_key = KEYS[1], id_and_key(job)
+local FIRST_HISTORY_ARG = 15
+local queue, state, priority = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2])
+local reason, died_at, keep_until = tonumber(ARGV[3]), tonumber(ARGV[4]), tonumber(ARGV[5])
+local unique_role, goes_first, is_rescued = tonumber(ARGV[6]), ARGV[7] == '1', ARGV[8] == '1'
+local first_attachment_arg = FIRST_HISTORY_ARG + tonumber(ARGV[9])
+local job, encoded_meta, last_error, result, awaited = unpack(ARGV, 10, 14)
+local id, unique_key = id_and_key(job)
 local meta, admission = decode_meta(encoded_meta), admission_of(encoded_meta)
 
--- Only a delivered entry can be pending, and entries are delivered in order. Any that precede the
--- rescued one therefore become requeued. These are few, because it was once the first in its queue.
+-- A rescued job is a pending entry of the consumer RESCUED. Only XREADGROUP makes an entry pending,
+-- and it also reads all earlier ones. Those are given to REQUEUED, where they stay ready. They are
+-- few, because the rescued job was once the first in its queue.
 local function mark_rescued(location)
     local number, entry_id = split_location(location)
     local stream = queue .. ':p' .. number
@@ -44,20 +50,24 @@ local function mark_rescued(location)
         local holder = entry[1] == entry_id and RESCUED or REQUEUED
         call('XCLAIM', stream, GROUP, holder, 0, entry[1], 'RETRYCOUNT', 0, 'JUSTID')
     end
-    local crashes_and_stalls = meta.counters:sub(9, 16) .. meta.counters:sub(25, 32)
-    call('HSET', queue .. ':rescued', location, crashes_and_stalls)
+    local _, crashes, _, stalls = struct.unpack('c8c8c8c8', meta.counters)
+    call('HSET', queue .. ':rescued', location, crashes .. stalls)
 end
 
 fail_at_maxmemory(queue)
 ensure_stream(queue, priority)
 meta.sequence = next_sequence(queue)
 encoded_meta = with_admission(encode_meta(meta, cancel_of(encoded_meta)), admission)
+
+-- Step 1: store the job according to its state.
 if state == JOBQ_READY then
-    priority = admission > 0 and priority + RDS_PRIORITIES or priority
+    if admission > 0 then -- admitted jobs have their own streams (includes/streams.lua)
+        priority = priority + RDS_PRIORITIES
+    end
     ensure_stream(queue, priority)
     local location = append_entry(queue, priority, job, 'm', encoded_meta)
     call('HSET', queue .. ':ids', id, location)
-    if is_rescued == 1 then
+    if is_rescued then
         mark_rescued(location)
     end
 elseif unique_role == JOBQ_UNIQUE_SUCCESSOR then
@@ -66,7 +76,7 @@ elseif unique_role == JOBQ_UNIQUE_SUCCESSOR then
 elseif state == JOBQ_DELAYED then
     store_delayed(queue, id, priority, encoded_meta, job, meta.available_at)
 elseif state == JOBQ_BLOCKED then
-    store_record(queue, id, encoded_meta, priority, state, 0, goes_first * GOES_FIRST, job)
+    store_record(queue, id, encoded_meta, priority, state, 0, goes_first and GOES_FIRST or 0, job)
     call('ZADD', queue .. ':blocked', 0, blocked_member(id, read_record(queue, id)))
 elseif state == JOBQ_DEAD then
     store_dead(queue, id, priority, encoded_meta, job, reason, died_at, keep_until - died_at)
@@ -76,6 +86,7 @@ else
     store_records(queue, batch)
 end
 
+-- Step 2: store the data that belongs to it.
 add_route(queue, id)
 if unique_role == JOBQ_UNIQUE_OWNER then
     call('HSET', queue .. ':unique', unique_key, id)
@@ -86,12 +97,12 @@ end
 if result ~= '' then
     call('HSET', queue .. ':detail', RESULT_PREFIX .. id, result:sub(2))
 end
-for i = FIRST_ENTRY, FIRST_ENTRY + entry_count - 1 do
+for i = FIRST_HISTORY_ARG, first_attachment_arg - 1 do
     append_history(queue, id, ARGV[i])
 end
-if awaited ~= '' or ARGV[FIRST_ENTRY + entry_count] then
+if awaited ~= '' or ARGV[first_attachment_arg] then
     append_pair(ARGV, AWAITED_FIELD, awaited)
-    call_in_chunks('HSET', attachments_key(queue, id), ARGV, FIRST_ENTRY + entry_count)
+    call_in_chunks('HSET', attachments_key(queue, id), ARGV, first_attachment_arg)
     call('HSET', queue .. ':attached', id, '')
 end
 if state ~= JOBQ_DONE and state ~= JOBQ_DEAD then

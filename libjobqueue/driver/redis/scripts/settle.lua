@@ -1,10 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Records the outcome of reserved jobs in one queue. A settlement is one change to a reserved job,
--- such as done, retry or dead. A failure-hook job is the callback for a job that becomes dead. A
--- successor is a job that waits for a running job to release its unique key. A route is an entry
--- that maps a job id to its queue. A rescued job was recovered from an expired lease. A coordinated
--- job has a group or is journaled, so the coordinator must learn of its end through the journal.
+-- such as done, retry or dead. The script has three steps:
+--
+--   1. Reject the settlements of jobs that the worker no longer holds, and classify the others.
+--   2. Delete the stream entries. That is all that an ordinary completed job needs.
+--   3. Store the jobs that are retried, dead or kept, and apply the remaining settlements.
+--
+-- A failure-hook job is the callback for a job that becomes dead. Each included file explains its
+-- own terms; includes/journal.lua explains admission flags and the coordinator.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    the worker's name in the consumer group
@@ -47,7 +51,7 @@ local CHANGES = '<i8c64BI4c0BI4c0BI4c0BI4c0'
 local REVISION = '<BBI4c0BI4c0'
 
 local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
-local stream_count, arg = tonumber(ARGV[3]), 4
+local stream_count, arg = tonumber(ARGV[3]), RDS_SETTLE_FIXED_ARGS + 1
 
 -- Few queues have cancel requests, progress, waiting clients, attachments or rescued jobs, so one
 -- command checks for all.
@@ -63,7 +67,7 @@ local function read_delivery_counts(stream, from, to, page_size)
     while true do
         local page = try_call('XPENDING', stream, GROUP, from, to, page_size, consumer)
         for i = 1, #page do
-            local row = page[i]
+            local row = page[i] -- entry id, consumer, idle time, delivery count
             counts[row[1]] = row[4]
         end
         if #page < page_size then
@@ -83,28 +87,61 @@ local function read_ahead(stream, from, to, count)
     return fields_of
 end
 
--- Step 1: validate the settlements and collect the writes, so that they can be batched.
+-- Adds the stored `job`, its `meta` and its `id` to a settlement that needs them. `fields` is the
+-- stream entry if it was read ahead. Returns false if the entry was deleted manually.
+local function load_job(settlement, stream, fields)
+    local op = settlement.op
+    local is_requeue = op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED
+    if fields then
+        settlement.job, settlement.meta = decode_entry(fields)
+    elseif op == RDS_OP_PROGRESS or (is_requeue and settlement.data == '') then
+        return true
+    else
+        settlement.job, settlement.meta = read_entry(stream, settlement.entry_id)
+    end
+    if not settlement.job then
+        return false
+    end
+    settlement.id = id_and_key(settlement.job, settlement.priority, settlement.entry_id)
+    return true
+end
 
-local reply, is_rejected, index = {current_time(), 0}, {}, 0
-local deletions, deleted_ids, routed_ids, stale_details, stale_delivery_data = {}, {}, {}, {}, {}
-local settlements, finished, attachment_keys = {}, {}, {}
+-- Step 1: validate the settlements and collect the writes, so that they can be batched. Every job
+-- passes through this loop, so it creates no table and calls no function for an ordinary one.
+
+local reply = {current_time(), 0} -- final_reply() fills in the due time
+local index, is_rejected = 0, {} -- the index counts the settlements of all streams
+
+local deletions = {} -- for each stream, the entries of the jobs that leave it
+local attachment_keys = {} -- the keys that hold the attachments of those jobs, if they have any
+local stale_delivery_data = {} -- their fields of :delivery
+local finished = {} -- {location, id} of those that are done or dead, if a client is waiting
+
+local deleted_ids = {} -- the completed jobs that step 2 deletes
+local routed_ids, stale_details = {}, {} -- those that may have a route; their fields of :detail
+local settlements = {} -- all other settlements, for step 3
 
 for _ = 1, stream_count do
-    local args, priority, count = ARGV, ARGV[arg], tonumber(ARGV[arg + 3])
+    local PAGE_MARGIN = 100 -- for other jobs that the worker holds in the same range
+    local args = ARGV -- a local variable is faster
+    local priority, from, to = args[arg], args[arg + 1], args[arg + 2]
+    local count, read_count = tonumber(args[arg + 3]), tonumber(args[arg + 4])
+    arg = arg + RDS_STREAM_ARGS
+
     local stream, entry_ids = queue .. ':p' .. priority, {}
-    local from, to, read_count = ARGV[arg + 1], ARGV[arg + 2], tonumber(ARGV[arg + 4])
-    local delivery_counts = read_delivery_counts(stream, from, to, count + 100)
+    local delivery_counts = read_delivery_counts(stream, from, to, count + PAGE_MARGIN)
     local fields_of = read_count > 1 and read_ahead(stream, from, to, read_count)
     local last_code, op, delivery_count
-    arg = arg + 5
+
     for _ = 1, count do
-        local entry_id, code, data, id = args[arg], args[arg + 1], args[arg + 2], nil
+        local entry_id, code, data = args[arg], args[arg + 1], args[arg + 2]
         if code ~= last_code then -- consecutive settlements are usually alike
             last_code, op = code, code % RDS_OP_RANGE
             delivery_count = (code - op) / RDS_OP_RANGE
         end
-        local is_requeue = op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED
-        local is_valid = delivery_counts[entry_id] == delivery_count
+
+        -- Assign the settlement to step 2 or step 3.
+        local is_valid, id = delivery_counts[entry_id] == delivery_count, nil
         if is_valid and (op == RDS_OP_DELETE_PLAIN or op == RDS_OP_DELETE_WITH_DETAIL) then
             id = data
             deleted_ids[#deleted_ids + 1] = id
@@ -113,45 +150,47 @@ for _ = 1, stream_count do
                 append_detail_fields(stale_details, id)
             end
         elseif is_valid then
-            local job, encoded_meta
-            if fields_of and fields_of[entry_id] then
-                job, encoded_meta = decode_entry(fields_of[entry_id])
-            elseif op ~= RDS_OP_PROGRESS and not (is_requeue and data == '') then
-                job, encoded_meta = read_entry(stream, entry_id)
-                is_valid = job ~= nil
-            end
-            id = job and id_and_key(job, priority, entry_id)
-            settlements[#settlements + 1] = is_valid and {
+            local settlement = {
                 op = op, data = data, priority = priority, entry_id = entry_id,
-                delivery_count = delivery_count, job = job, meta = encoded_meta, id = id,
-            } or nil
+                delivery_count = delivery_count,
+            }
+            is_valid = load_job(settlement, stream, fields_of and fields_of[entry_id])
+            if is_valid then
+                id = settlement.id
+                settlements[#settlements + 1] = settlement
+            end
         end
 
+        -- Decide what becomes of the stream entry.
         if not is_valid then
-            reply[#reply + 1], is_rejected[index] = index, true
-        elseif op == RDS_OP_PROGRESS or op == RDS_OP_STARTED then
+            reply[#reply + 1] = index
+            is_rejected[index] = true
+        elseif op == RDS_OP_PROGRESS or op == RDS_OP_STARTED then -- the job stays reserved
             has_delivery_data = true
-        elseif op ~= RDS_OP_RELEASE_KEY then
+        elseif op == RDS_OP_REQUEUE or op == RDS_OP_REQUEUE_RESCUED then -- it keeps its entry
             delivery_counts[entry_id] = nil -- rejects a second settlement of the same delivery
-            if not is_requeue then
-                entry_ids[#entry_ids + 1] = entry_id
-                -- An id that can be reused must not inherit attachments, even if :attached is lost.
-                if op ~= RDS_OP_RETAIN and (has_attachments or op ~= RDS_OP_DELETE_PLAIN) then
-                    attachment_keys[#attachment_keys + 1] = attachments_key(queue, id)
-                end
-                if has_delivery_data then
-                    append_all(stale_delivery_data, {delivery_fields(priority .. ':' .. entry_id)})
-                end
-                if must_notify and op ~= RDS_OP_RETRY and op ~= RDS_OP_AWAIT and
-                    op ~= RDS_OP_BLOCK then
-                    finished[#finished + 1] = {priority .. ':' .. entry_id, id}
-                end
+        elseif op ~= RDS_OP_RELEASE_KEY then -- it leaves the stream
+            delivery_counts[entry_id] = nil
+            entry_ids[#entry_ids + 1] = entry_id
+            -- An id that can be reused must not inherit attachments, even if :attached is lost.
+            if op ~= RDS_OP_RETAIN and (has_attachments or op ~= RDS_OP_DELETE_PLAIN) then
+                attachment_keys[#attachment_keys + 1] = attachments_key(queue, id)
+            end
+            if has_delivery_data then
+                append_all(stale_delivery_data, {delivery_fields(priority .. ':' .. entry_id)})
+            end
+            if must_notify and op ~= RDS_OP_RETRY and op ~= RDS_OP_AWAIT and op ~= RDS_OP_BLOCK then
+                finished[#finished + 1] = {priority .. ':' .. entry_id, id}
             end
         end
-        arg, index = arg + 3, index + 1
+        arg, index = arg + RDS_SETTLEMENT_ARGS, index + 1
     end
-    deletions[#deletions + 1] = entry_ids[1] and {stream = stream, entry_ids = entry_ids}
+
+    if #entry_ids > 0 then
+        deletions[#deletions + 1] = {stream = stream, entry_ids = entry_ids}
+    end
 end
+local has_failure_hooks = ARGV[arg] ~= nil
 
 -- Step 2: delete the stream entries, and the completed jobs that need nothing else.
 
@@ -192,7 +231,7 @@ end
 
 -- Most calls end here. Redis creates a script's functions again on every call, and creating those
 -- of step 3 takes longer than completing one job.
-if #settlements == 0 and not (has_delivery_data or must_notify or ARGV[arg]) then
+if #settlements == 0 and not (has_delivery_data or must_notify or has_failure_hooks) then
     return final_reply()
 end
 
@@ -200,9 +239,14 @@ end
 
 local now, has_requeued = reply[1], false
 local has_rescued_jobs = has_extras and call('EXISTS', queue .. ':rescued') == 1
-local records, unreserved, completed_ids, completed_details = new_record_batch(), {}, {}, {}
-local details, history_fields, history_entries, merged_fields = {}, {}, {}, {}
-local retried = {} -- maps ids to metadata
+
+local records = new_record_batch() -- jobs that become delayed, done or dead
+local unreserved = {} -- jobs that become ready or blocked
+local retried = {} -- maps the ids of retried jobs to their metadata
+local completed_ids, completed_details = {}, {} -- jobs to delete; their fields of :detail
+local details = {} -- fields and values to write to :detail
+local history_fields, history_entries = {}, {} -- histories to extend; the entry for each
+local merged_fields = {} -- histories to delete, because a new error includes them
 
 skip_journal_wakeup(queue) -- the caller runs the coordinator's next round itself
 
@@ -304,7 +348,8 @@ local function unreserve(settlement, encoded_meta, admission)
     unreserved[#unreserved + 1] = settlement
 end
 
--- Returns the admission that the job keeps. Afterwards, location_of() no longer applies.
+-- Gives a retried job a new priority, payload and perhaps group. Returns the admission flags that
+-- it keeps. Afterwards, location_of() no longer applies.
 local function revise(settlement, revision, admission)
     local priority, _, group, has_header, header, body_start = struct.unpack(REVISION, revision)
     if group ~= '' then
@@ -326,6 +371,8 @@ local function retry(settlement, meta, delay_ms, revision)
     if revision ~= '' then
         admission = revise(settlement, revision, admission)
     end
+
+    -- A job of an ordered group keeps that flag, so that later jobs do not overtake its retry.
     local kept = has_flag(admission, JOBQ_ADMISSION_ORDERED) and JOBQ_ADMISSION_ORDERED or 0
     if meta.available_at > now then
         journal_change(queue, settlement.job, admission, kept)
@@ -355,6 +402,31 @@ local function mark_dead(settlement, meta, reason, retention_ms)
         now, retention_ms)
 end
 
+-- Applies an operation that has "changes" and stores the job anew.
+local function apply_changes(settlement)
+    local op, id = settlement.op, settlement.id
+    local meta = finish_delivery(settlement) -- first, because a result replaces the progress
+    local has_details, operand, counters, result, group, revision =
+        read_changes(id, settlement.data)
+    meta.has_detail = meta.has_detail or has_details
+    if op == RDS_OP_RETRY or op == RDS_OP_AWAIT or op == RDS_OP_MARK_DEAD then
+        meta.counters = counters
+    end
+
+    if op == RDS_OP_RETRY then
+        retry(settlement, meta, operand, revision)
+    elseif op == RDS_OP_AWAIT then
+        retry(settlement, meta, awaited_key(queue, id) and operand or 0, revision)
+    elseif op == RDS_OP_MARK_DEAD then
+        local retention_ms = math.floor(operand / RDS_REASON_RANGE)
+        mark_dead(settlement, meta, operand % RDS_REASON_RANGE, retention_ms)
+    elseif op == RDS_OP_BLOCK then
+        block(settlement, meta, group)
+    else
+        retain(settlement, meta, operand, result)
+    end
+end
+
 for i = 1, #settlements do
     local settlement = settlements[i]
     local op, data, id = settlement.op, settlement.data, settlement.id
@@ -376,26 +448,11 @@ for i = 1, #settlements do
     elseif op == RDS_OP_DELETE_COORDINATED or op == RDS_OP_DELETE_WITH_KEY then
         delete_completed(settlement)
     else
-        local meta = finish_delivery(settlement) -- first, because a result replaces the progress
-        local has_details, operand, counters, result, group, revision = read_changes(id, data)
-        meta.has_detail = meta.has_detail or has_details
-        if op == RDS_OP_RETRY or op == RDS_OP_AWAIT or op == RDS_OP_MARK_DEAD then
-            meta.counters = counters
-        end
-        if op == RDS_OP_RETRY then
-            retry(settlement, meta, operand, revision)
-        elseif op == RDS_OP_AWAIT then
-            retry(settlement, meta, awaited_key(queue, id) and operand or 0, revision)
-        elseif op == RDS_OP_MARK_DEAD then
-            mark_dead(settlement, meta, operand % 256, math.floor(operand / 256))
-        elseif op == RDS_OP_BLOCK then
-            block(settlement, meta, group)
-        else
-            retain(settlement, meta, operand, result)
-        end
+        apply_changes(settlement)
     end
 end
 
+-- Write what step 3 has collected.
 if #history_fields > 0 then
     local histories = call('HMGET', queue .. ':detail', unpack(history_fields))
     for i = 1, #history_fields do
@@ -405,6 +462,7 @@ if #history_fields > 0 then
 end
 call_in_chunks('HSET', queue .. ':detail', details)
 call_in_chunks('HDEL', queue .. ':detail', merged_fields)
+
 store_records(queue, records)
 update_retrying(queue, retried)
 if #unreserved > 0 then
@@ -420,6 +478,7 @@ end
 if #stale_delivery_data > 0 then
     call('HDEL', queue .. ':delivery', unpack(stale_delivery_data))
 end
+
 if has_requeued then
     wake_worker(queue, 'ready')
 end

@@ -1,12 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes old entries of the activity log, and those of a queue that exceed a weight.
+-- Deletes old entries of the activity log, and those of a queue that exceed a weight. Workers
+-- record what they have done in this log, and an entry's weight is how much it counts towards a
+-- limit (includes/activity.lua).
 --
 --   KEYS[1]  "{prefix}", the start of all store-wide key names
---   ARGV[1]  kind
+--   ARGV[1]  kind of entry (JOBQ_ACTIVITY_*)
 --   ARGV[2]  queue name, or "" for none
 --   ARGV[3]  earliest time
---   ARGV[4]  weight
+--   ARGV[4]  total weight of the entries to keep
 --   ARGV[5]  maximum number of old entries to delete
 --
 -- Returns nothing.

@@ -1,16 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Retries, deletes or ends the delay of jobs. The arguments are those of jobq_update_params.
+-- Applies an operator's action to jobs that are not reserved: retries dead jobs, deletes jobs, or
+-- makes delayed jobs run now. jobq_update_params in driver/interface.h lists the error codes.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    JOBQ_UPDATE_*
 --   ARGV[2]    the states to act on, one bit each
---   ARGV[3]    1 to leave out the jobs that are journaled or have attachments
+--   ARGV[3]    1 to leave out the jobs that have attachments or are journaled, as in a flow
 --   ARGV[4]    1 for a dry run
 --   ARGV[5]    1 if a retry deletes the attachments
 --   ARGV[6]    the number of jobs
 --   ARGV[7..9] the header, body and history entry of an edit; empty if there is none
---   ARGV[10..] the ids, and then optionally the highest fence that each may have
+--   ARGV[10..] the ids, and then optionally the fence (delivery number) of each as the caller read
+--              it; a job that has run since then counts as not found
 --
 -- Returns one result per id: 0 or an error code.
 
@@ -28,10 +30,14 @@
 
 local queue, action, states, now = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2]), current_time()
 local only_plain, dry_run, is_fresh = ARGV[3] == '1', ARGV[4] == '1', ARGV[5] == '1'
-local ids, fences = {unpack(ARGV, 10, 9 + ARGV[6])}, {unpack(ARGV, 10 + ARGV[6])}
+local FIRST_ID_ARG = 10
+local first_fence_arg = FIRST_ID_ARG + tonumber(ARGV[6])
+local ids = {unpack(ARGV, FIRST_ID_ARG, first_fence_arg - 1)}
+local fences = {unpack(ARGV, first_fence_arg)}
 local new_header, new_body, history_entry = ARGV[7], ARGV[8], ARGV[9]
 local acquired_keys = {} -- lets a dry run detect conflicts between the given jobs
 
+-- Limits may have appended a suffix to the job's group. A retried job is matched against them anew.
 local function without_lane_suffix(job, id)
     local lane = group_of(job)
     local separator = lane and lane:find(string.char(JOBQ_LANE_SEPARATOR), 1, true)
@@ -78,7 +84,7 @@ local function retry(id, record)
 end
 
 local function run_now(id, record)
-    if record.time == IS_SUCCESSOR then
+    if record.time == IS_SUCCESSOR then -- it waits for another job's unique key
         return JOBQ_EEXISTS
     elseif awaited_key(queue, id) then
         return JOBQ_EINVAL
@@ -110,25 +116,42 @@ local function fence_of(found)
     return decode_meta(found.meta, entry_id, delivery_count).fence
 end
 
+-- Returns nil if the job is reserved or missing. The last two arguments may be false.
+local function read_job(id, encoded_record, location)
+    if not encoded_record then
+        location = location or locate(queue, id)
+        return location and read_ready(location)
+    end
+    local record = decode_record(encoded_record)
+    if record.is_corrupt and read_dead_record(queue, id) then
+        record.state = JOBQ_DEAD
+    end
+    return record
+end
+
+local function is_selected(found, max_fence)
+    local has_state = has_flag(states, 2 ^ reported_state(found, now))
+    return has_state and (not max_fence or fence_of(found) <= tonumber(max_fence))
+end
+
 local records = call('HMGET', queue .. ':jobs', unpack(ids))
 local locations = call('HMGET', queue .. ':ids', unpack(ids))
 local attached = call('HMGET', queue .. ':attached', unpack(ids))
 local results, to_delete = {}, {}
 for i, id in ipairs(ids) do
-    local location = not records[i] and (locations[i] or locate(queue, id))
-    local found = records[i] and decode_record(records[i]) or location and read_ready(location)
-    if found and found.is_corrupt and read_dead_record(queue, id) then
-        found.state = JOBQ_DEAD
-    end
-    if not found or not has_flag(states, 2 ^ reported_state(found, now)) or
-        (fences[i] and fence_of(found) > tonumber(fences[i])) then
+    local found = read_job(id, records[i], locations[i])
+    if not found or not is_selected(found, fences[i]) then
         results[i] = JOBQ_ENOTFOUND
     elseif only_plain and (attached[i] or is_journaled(found.job)) then
         results[i] = JOBQ_EPENDING
     elseif action == JOBQ_UPDATE_DELETE then
-        results[i], found.id, to_delete[#to_delete + 1] = 0, id, found
+        found.id = id
+        to_delete[#to_delete + 1] = found
+        results[i] = 0
+    elseif action == JOBQ_UPDATE_RETRY then
+        results[i] = retry(id, found)
     else
-        results[i] = (action == JOBQ_UPDATE_RETRY and retry or run_now)(id, found)
+        results[i] = run_now(id, found)
     end
 end
 if #to_delete > 0 and not dry_run then

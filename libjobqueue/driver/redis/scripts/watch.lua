@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tells when queues have work. Unless a queue has jobs now, the channel of all watchers (watch.c)
--- is put first in its list of idle workers, so that the next wake-up publishes the queue's key.
+-- Tells a worker that serves many queues when each of them next has work (watch.c). Work is a ready
+-- or due job, or a round of the coordinator (includes/queue_status.lua).
+--
+-- For a queue without ready jobs, the script also requests a notification: it puts the channel that
+-- all such workers share first in the queue's list of idle workers. The next script that wakes a
+-- worker then publishes the queue's key on that channel (includes/notify.lua).
 --
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     n, the number of queues
@@ -27,22 +31,32 @@ local function time_until(at)
     return math.max(0, math.min(at - now, HOUR_MS))
 end
 
+-- Returns the three durations of a queue.
 local function check(queue)
     if has_ready_jobs(queue) then
         return {0, 0, HOUR_MS}
     end
-    if call('ZADD', queue .. ':idle', 'inf', channel) == 1 or
-        call('PTTL', queue .. ':idle') < HOUR_MS then
+
+    local was_added = call('ZADD', queue .. ':idle', 'inf', channel) == 1
+    if was_added or call('PTTL', queue .. ':idle') < HOUR_MS then
         call('PEXPIRE', queue .. ':idle', IDLE_TTL_MS)
     end
+
+    -- Most idle queues have nothing that could become due, which one command can tell.
     if call('EXISTS', queue .. ':delayed', queue .. ':expiry', queue .. ':workers',
         coordinator_keys(queue)) == 0 then
         return {HOUR_MS, 0, HOUR_MS}
     end
-    local job_at, flags, round_at, claimed_until = next_job_time(queue), queue_status(queue, now)
-    round_at = has_flag(flags, JOBQ_QUEUE_HAS_RUNNABLE) and now or round_at
+
+    local job_at = next_job_time(queue)
+    local flags, round_at, claimed_until = queue_status(queue, now)
+    if has_flag(flags, JOBQ_QUEUE_HAS_RUNNABLE) then
+        round_at = now
+    elseif round_at <= 0 then
+        round_at = NEVER
+    end
     return {
-        time_until(math.min(job_at, round_at > 0 and round_at or NEVER)),
+        time_until(math.min(job_at, round_at)),
         time_until(math.min(job_at, claimed_until)),
         time_until(next_rescue_time(queue, server_started_at, worker)),
     }

@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- The activity log (jobq_activity in driver/interface.h). Its keys are store-wide, so that one
--- script can read the entries of all queues on a Cluster too.
+-- Stores the activity log, in which workers record what they have done, such as metrics. Its keys
+-- are store-wide, so that one script can read the entries of all queues on a Cluster too.
+--
+-- An entry (jobq_activity in driver/interface.h) has a kind, queue, time and label, which identify
+-- it, and four sums, a peak and data, whose meaning depends on the kind. Its weight is how much it
+-- counts towards the limit of a read or of the log's size.
 --
 -- An entry's id is "WEIGHT TIME QUEUE\0LABEL". Two sorted sets index the ids by time: one for the
 -- kind, and one for the kind and queue. A hash maps each id to the four sums and the peak, each
@@ -27,7 +31,10 @@ end
 local function read_activity_value(kind, id)
     local value = call('HGET', activity_values(kind), id) or ''
     local fields = {value:match('^(%d+) (%d+) (%d+) (%d+) (%d+) ()')}
-    fields[6] = fields[6] and value:sub(fields[6]) -- a pattern would visit every byte
+    local data_start = fields[#fields] -- capturing the data itself would visit every byte
+    if data_start then
+        fields[#fields] = value:sub(data_start)
+    end
     return fields
 end
 
@@ -46,10 +53,13 @@ end
 
 -- Returns the first ids whose weights add up to at least `weight`.
 local function first_activity(ids, weight)
-    local first, left = {}, tonumber(weight)
-    while left > 0 and #first < #ids do
-        first[#first + 1] = ids[#first + 1]
-        left = left - parse_activity_id(first[#first])
+    local first, weight_left = {}, tonumber(weight)
+    for i, id in ipairs(ids) do
+        if weight_left <= 0 then
+            break
+        end
+        local entry_weight = parse_activity_id(id)
+        first[i], weight_left = id, weight_left - entry_weight
     end
     return first
 end

@@ -24,7 +24,7 @@ end
 -- another program and has none of our data. It is renamed to KEY:damaged, which `jobqueue doctor`
 -- reports, because it would otherwise stop every worker of its queue, in the middle of a script.
 -- For the same reason, a counter that cannot be incremented restarts from 0.
-local function repair_key(err, ...)
+local function repair_key(err, command, ...)
     if err:find('WRONGTYPE', 1, true) then
         for _, key in ipairs({...}) do
             local base = type(key) == 'string' and key:match('^{[^}]*}')
@@ -35,8 +35,8 @@ local function repair_key(err, ...)
             end
         end
     elseif err:find('hash value is not an integer', 1, true) or
-        (... == 'HINCRBY' and err:find('would overflow', 1, true)) then
-        local _, key, field = ...
+        (command == 'HINCRBY' and err:find('would overflow', 1, true)) then
+        local key, field = ...
         redis.call('HDEL', key, field)
     end
 end
@@ -74,6 +74,12 @@ end
 -- `flag` is a power of two.
 local function has_flag(flags, flag)
     return flags % (2 * flag) >= flag
+end
+
+-- Returns `flags` with one flag set or cleared. Lua 5.1 has no bitwise operators.
+local function with_flag(flags, flag, is_set)
+    local others = has_flag(flags, flag) and flags - flag or flags
+    return is_set and others + flag or others
 end
 
 -- At maxmemory Redis rejects a script only at its first write, and only if that command can

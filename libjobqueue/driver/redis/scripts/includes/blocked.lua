@@ -1,8 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores blocked jobs: jobs of a group that wait until the coordinator admits them. They are
--- records in the hash :jobs. The sorted set :blocked indexes them for all groups. Its scores are 0,
--- so Redis orders the members by their bytes. A member consists of:
+-- Stores blocked jobs. A job that has a group, such as a customer, is blocked until the group's
+-- limits allow it to run. The coordinator then admits it: it makes the job ready (kv_commit.lua).
+--
+-- Blocked jobs are records in the hash :jobs. The sorted set :blocked indexes them for all groups,
+-- in the order in which they will be admitted. Its scores are 0, so Redis orders the members by
+-- their bytes. A member consists of:
 --
 --   group, a NUL byte, 0 for a job that goes first or else 1, 9 minus the priority (1 byte each),
 --   available time, sequence number (8 bytes each, big-endian), job id
@@ -19,9 +22,10 @@ local ORDER_FIELDS, ORDER_SIZE = '>BBBi8i8', 19
 
 local function blocked_member(id, record)
     local _, _, _, _, _, available_at, sequence = struct.unpack(META_PREFIX, record.meta)
-    return (group_of(record.job) or '') .. struct.pack(ORDER_FIELDS, 0,
-        record.time == GOES_FIRST and 0 or 1, JOBQ__TOP_PRIORITY - record.priority,
-        available_at, sequence) .. id
+    local section = record.time == GOES_FIRST and 0 or 1
+    local order = struct.pack(ORDER_FIELDS, 0, section, JOBQ__TOP_PRIORITY - record.priority,
+        available_at, sequence)
+    return (group_of(record.job) or '') .. order .. id
 end
 
 local function id_of_member(member)
@@ -61,30 +65,39 @@ end
 
 -- Returns the latest available time of a group's blocked jobs of one priority if that is in the
 -- future, which means that the clock has stepped back. Otherwise returns 0.
-local function future_of_group(queue, group, priority)
+local function latest_future_time(queue, group, priority)
     local prefix = group .. struct.pack('BBB', 0, 1, JOBQ__TOP_PRIORITY - priority)
-    local last = call('ZRANGE', queue .. ':blocked', '(' .. prefix .. '\127',
-        '[' .. prefix .. struct.pack('>i8', current_time() + 1), 'BYLEX', 'REV', 'LIMIT', 0, 1)[1]
-    return last and #last >= #prefix + 8 and struct.unpack('>i8', last, #prefix + 1) or 0
+    local from = '[' .. prefix .. struct.pack('>i8', current_time() + 1)
+    local to = '(' .. prefix .. '\127' -- above the first byte of any time
+    local last = call('ZRANGE', queue .. ':blocked', to, from, 'BYLEX', 'REV', 'LIMIT', 0, 1)[1]
+    if not last or #last < #prefix + struct.size('>i8') then
+        return 0
+    end
+    return (struct.unpack('>i8', last, #prefix + 1))
 end
 
 -- Blocks up to 1000 jobs, each a table with the fields `id`, `priority`, `meta` (encoded) and
--- `job`. A job that still has admission flags loses them and goes to the front of its group.
+-- `job`. A job that had been admitted loses its admission and goes to the front of its group.
 local function block_jobs(queue, records)
-    local ids, fields, members, arrivals, futures = {}, {}, {}, {}, {}
+    local ids, fields, members, arrivals = {}, {}, {}, {}
+    local min_time = {} -- by priority and group
     for i, record in ipairs(records) do
         local id, group, admission = record.id, group_of(record.job), admission_of(record.meta)
         record.priority = record.priority % RDS_PRIORITIES
+
+        -- A job must not overtake earlier ones because the clock has stepped back.
         local key = record.priority .. group
-        futures[key] = futures[key] or future_of_group(queue, group, record.priority)
-        if futures[key] > available_time_of(record.meta) then
-            record.meta = with_available_time(record.meta, futures[key])
+        min_time[key] = min_time[key] or latest_future_time(queue, group, record.priority)
+        if min_time[key] > available_time_of(record.meta) then
+            record.meta = with_available_time(record.meta, min_time[key])
         end
+
         record.time = admission > 0 and GOES_FIRST or 0
         if admission > 0 then
             journal_change(queue, record.job, admission, 0)
             record.meta = with_admission(record.meta, 0)
         end
+
         ids[i], arrivals[group] = id, (arrivals[group] or 0) + 1
         fields[2 * i - 1], fields[2 * i] = id,
             encode_record(record.meta, record.priority, JOBQ_BLOCKED, 0, record.time, record.job)
@@ -93,6 +106,7 @@ local function block_jobs(queue, records)
     if #ids == 0 then
         return
     end
+
     call('HSET', queue .. ':jobs', unpack(fields))
     call('ZADD', queue .. ':blocked', unpack(members))
     call('HDEL', queue .. ':ids', unpack(ids))
@@ -106,7 +120,9 @@ local last_sequence = {} -- by queue
 -- Returns a number that orders the jobs of a group that are pushed within one millisecond. A script
 -- stores at most 1000 jobs, so it allocates all the numbers that it may need at once.
 local function next_sequence(queue)
-    last_sequence[queue] =
-        (last_sequence[queue] or call('HINCRBY', queue .. ':coordinator', 'sequence', 1000)) + 1
+    if not last_sequence[queue] then
+        last_sequence[queue] = call('HINCRBY', queue .. ':coordinator', 'sequence', RDS_BATCH)
+    end
+    last_sequence[queue] = last_sequence[queue] + 1
     return last_sequence[queue]
 end

@@ -52,6 +52,7 @@ local function release_unique_key(queue, unique_key, id)
     if successor and (is_owner or successor == id) then
         call('HDEL', queue .. ':successor', unique_key)
     end
+
     local record = is_owner and successor and read_record(queue, successor)
     if not record then
         return
@@ -110,6 +111,16 @@ local function delete_finished_job(queue, id)
     end
 end
 
+-- Lets the limits and the flow of a job learn that it is gone (includes/journal.lua).
+local function journal_deletion(queue, job)
+    if job.state == JOBQ_DEAD then
+        journal_change(queue, job.job, 0, 0, JOBQ_JOB_EVENT_DEAD_DELETED)
+    elseif job.state ~= JOBQ_DONE then
+        local meta = job.location and current_meta(queue, job.location, job.meta) or job.meta
+        journal_change(queue, job.job, admission_of(meta), 0, JOBQ_JOB_EVENT_CLEARED)
+    end
+end
+
 -- Deletes 1 to 1000 jobs that are not reserved, with one command per key where possible. Each is a
 -- record with its `id`, or has the `id`, `location`, `job` and `meta` of a stream entry.
 local function delete_jobs(queue, jobs)
@@ -117,15 +128,11 @@ local function delete_jobs(queue, jobs)
     local has_details, must_notify = key_exists(queue .. ':detail'), has_waiters(queue)
     local has_attachments = key_exists(queue .. ':attached')
     local has_delivery_data = call('EXISTS', queue .. ':delivery', queue .. ':rescued') > 0
+
     allow_writes_at_maxmemory(queue)
     for i, job in ipairs(jobs) do
         ids[i] = job.id
-        if job.state == JOBQ_DEAD then
-            journal_change(queue, job.job, 0, 0, JOBQ_JOB_EVENT_DEAD_DELETED)
-        elseif job.state ~= JOBQ_DONE then
-            local meta = job.location and current_meta(queue, job.location, job.meta) or job.meta
-            journal_change(queue, job.job, admission_of(meta), 0, JOBQ_JOB_EVENT_CLEARED)
-        end
+        journal_deletion(queue, job)
         if job.state == JOBQ_BLOCKED then
             delete_waiting_record(queue, job.id, job)
         elseif job.location and has_delivery_data then
@@ -145,6 +152,7 @@ local function delete_jobs(queue, jobs)
             notify_finished(queue, job.location or IN_RECORDS, job.id)
         end
     end
+
     for priority, list in pairs(entry_ids) do
         call('XACK', queue .. ':p' .. priority, GROUP, unpack(list))
         call('XDEL', queue .. ':p' .. priority, unpack(list))
@@ -156,8 +164,11 @@ local function delete_jobs(queue, jobs)
     call('HDEL', queue .. ':ids', unpack(ids))
     call_in_chunks('HDEL', queue .. ':detail', details)
     remove_routes(unpack(ids))
+
     -- This comes last, so that no key is passed to a successor that is being deleted too.
-    for _, job in ipairs(key_exists(queue .. ':unique') and jobs or {}) do
-        release_unique_key(queue, unique_key_of(job.job), job.id)
+    if key_exists(queue .. ':unique') then
+        for _, job in ipairs(jobs) do
+            release_unique_key(queue, unique_key_of(job.job), job.id)
+        end
     end
 end

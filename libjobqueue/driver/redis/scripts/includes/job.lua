@@ -20,7 +20,8 @@ local function field_ends(job)
             struct.unpack(JOB_PREFIX, job)
         local name_end = RDS_JOB_PREFIX_SIZE + id_size + name_size
         local group_end = name_end + key_size + group_size
-        local dedup_end = flags >= RDS_DEDUP and group_end + RDS_DEDUP_SIZE or group_end -- top bit
+        local has_dedup = flags >= RDS_DEDUP -- the highest flag needs no call of has_flag()
+        local dedup_end = has_dedup and group_end + RDS_DEDUP_SIZE or group_end
         local header_end = dedup_end + header_size
         if format == RDS_JOB_FORMAT and header_end <= #job then
             return RDS_JOB_PREFIX_SIZE + id_size, name_end, name_end + key_size, group_end,
@@ -46,6 +47,10 @@ end
 
 local function flags_of(job)
     return job:byte(2)
+end
+
+local function with_job_flag(job, flag, is_set)
+    return job:sub(1, 1) .. string.char(with_flag(flags_of(job), flag, is_set)) .. job:sub(3)
 end
 
 -- Whether the application chose the id. Only such ids can collide with an existing job.
@@ -79,10 +84,9 @@ local function with_group(job, id, group)
             id .. name .. job
     end
     local _, _, key_end, group_end = field_ends(job)
-    local flags = flags_of(job) + (has_flag(flags_of(job), RDS_GROUP) and 0 or RDS_GROUP)
-    return job:sub(1, 1) .. string.char(flags) .. job:sub(3, RDS_JOB_PREFIX_SIZE - 1) ..
-        string.char(#group) .. job:sub(RDS_JOB_PREFIX_SIZE + 1, key_end) .. group ..
-        job:sub(group_end + 1)
+    local prefix = with_job_flag(job:sub(1, RDS_JOB_PREFIX_SIZE - 1), RDS_GROUP, true) ..
+        string.char(#group)
+    return prefix .. job:sub(RDS_JOB_PREFIX_SIZE + 1, key_end) .. group .. job:sub(group_end + 1)
 end
 
 -- Returns the job with another header (false: none) and body. The job must be well-formed.
@@ -90,8 +94,8 @@ local function with_payload(job, header, body)
     local format, flags, id_size, name_size, key_size, version, _, group_size =
         struct.unpack(JOB_PREFIX, job)
     local _, _, _, _, dedup_end = field_ends(job)
-    flags = flags - (has_flag(flags, RDS_HEADER) and RDS_HEADER or 0) + (header and RDS_HEADER or 0)
-    flags = flags + (has_flag(flags, RDS_BODY) and 0 or RDS_BODY)
+    flags = with_flag(flags, RDS_HEADER, header)
+    flags = with_flag(flags, RDS_BODY, true)
     header = header or ''
     local prefix = struct.pack(JOB_PREFIX, format, flags, id_size, name_size, key_size, version,
         #header, group_size)
@@ -108,5 +112,5 @@ local function without_body(job)
     if not header_end or not has_flag(flags_of(job), RDS_BODY) then
         return job
     end
-    return job:sub(1, 1) .. string.char(flags_of(job) - RDS_BODY) .. job:sub(3, header_end)
+    return with_job_flag(job:sub(1, header_end), RDS_BODY, false)
 end

@@ -38,17 +38,23 @@ local function is_omitted(source, size)
     return source.form == RDS_FORM_WITHOUT_LARGE and size > JOBQ_LARGE_BYTES
 end
 
+-- Returns the size of the job's body if the reply omits it as large, and otherwise 0.
 local function omitted_bytes(source, job)
-    local size = is_omitted(source, #job) and field_ends(job) and body_size(job) or 0
-    return is_omitted(source, size) and size or 0
+    if is_omitted(source, #job) and field_ends(job) and is_omitted(source, body_size(job)) then
+        return body_size(job)
+    end
+    return 0
 end
 
+-- Returns as much of the encoded job as the requested form includes.
 local function visible_part(source, job)
     if omitted_bytes(source, job) > 0 then
         return without_body(job)
+    elseif source.form == RDS_FORM_KEYS_ONLY then
+        local _, _, _, _, dedup_end = field_ends(job) -- the header and the body follow
+        return job:sub(1, dedup_end or #job)
     end
-    local _, _, _, _, dedup_end = field_ends(source.form == RDS_FORM_KEYS_ONLY and job or '')
-    return dedup_end and job:sub(1, dedup_end) or job
+    return job
 end
 
 -- A one-byte prefix distinguishes an empty value from an absent one.
@@ -65,9 +71,12 @@ end
 
 local function role_for_key(source, id, job)
     local key = source.form ~= RDS_FORM_KEYS_ONLY and unique_key_of(job)
-    return key and (call('HGET', source.queue .. ':unique', key) == id and JOBQ_UNIQUE_OWNER or
-        call('HGET', source.queue .. ':successor', key) == id and JOBQ_UNIQUE_SUCCESSOR) or
-        JOBQ_UNIQUE_NONE
+    if key and call('HGET', source.queue .. ':unique', key) == id then
+        return JOBQ_UNIQUE_OWNER
+    elseif key and call('HGET', source.queue .. ':successor', key) == id then
+        return JOBQ_UNIQUE_SUCCESSOR
+    end
+    return JOBQ_UNIQUE_NONE
 end
 
 local function read_awaited(source, id)
@@ -89,11 +98,18 @@ local function entry_info(source, cursor, priority, entry_id, consumer, count, j
     local worker = worker_of(consumer)
     local expires_at = worker and lease_expiry(queue, worker) or 0
     local is_reserved = expires_at > source.now
+
     return {
-        cursor, is_reserved and JOBQ_RESERVED or JOBQ_READY, source.name, id, priority, entry_id,
-        count, is_reserved and worker or '', expires_at, encoded_meta, 0, 0,
-        visible_part(source, job), rescue_counters or '', optional(last_error), history or '',
-        request or '', 0, optional(source.form ~= RDS_FORM_KEYS_ONLY and progress or result),
+        cursor, is_reserved and JOBQ_RESERVED or JOBQ_READY, source.name, id, priority,
+        entry_id, count, is_reserved and worker or '', expires_at,
+        encoded_meta,
+        0, 0, -- no reason of death or record's time
+        visible_part(source, job),
+        rescue_counters or '',
+        optional(last_error), history or '',
+        request or '',
+        0, -- no retention
+        optional(source.form ~= RDS_FORM_KEYS_ONLY and progress or result),
         role_for_key(source, id, job), read_awaited(source, id), omitted_bytes(source, job),
     }
 end
@@ -106,9 +122,16 @@ local function record_info(source, cursor, id, record)
     if result and state == JOBQ_DONE and is_omitted(source, #result) then
         result = nil
     end
+
     return {
-        cursor, state, source.name, id, record.priority, '', 0, '', 0, record.meta, record.reason,
-        record.time, visible_part(source, record.job), '', optional(last_error), history or '', '',
+        cursor, state, source.name, id, record.priority,
+        '', 0, '', 0, -- no entry id, delivery count, worker or lease
+        record.meta,
+        record.reason, record.time,
+        visible_part(source, record.job),
+        '', -- no rescue counters
+        optional(last_error), history or '',
+        '', -- a cancel request is in the metadata
         expires_at, optional(result),
         role_for_key(source, id, record.job), read_awaited(source, id),
         omitted_bytes(source, record.job),

@@ -1,7 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Writes a queue's journal, from which the coordinator learns what has happened to jobs
--- (doc/internals/coordination.md). An arrival says that jobs of a group have become blocked.
+-- Writes a queue's journal, a log of what has happened to jobs. It is read in rounds by the
+-- coordinator (the code in each worker that applies limits, fires schedules and advances flows);
+-- see doc/internals/coordination.md. A job that waits for a limit is blocked. The coordinator
+-- admits it (makes it ready), and the job's admission flags then record that it counts against the
+-- limit. The kinds of entry are:
+--
+--   arrival    jobs of a group have become blocked
+--   change     a job's admission flags have changed, or a job with RDS_JOURNALED has had an event
+--   shortfall  a group had fewer blocked jobs than the coordinator wanted to admit
+--   message    data for the coordinator, which the driver does not interpret
+--
 -- Arrivals are merged per group: the hash :arrival_counts has their numbers, and the sorted set
 -- :arrivals orders the groups by name. All other entries are in the stream :journal.
 --
@@ -66,7 +75,8 @@ local function journal_change(queue, job, old_admission, new_admission, event, r
         with_length(header) .. with_length(data))
 end
 
--- `mark` is a string of 8 bytes, because a Lua number cannot hold 64 bits.
+-- `mark` is a number that the coordinator gave with its request. It is a string of 8 bytes, because
+-- a Lua number cannot hold 64 bits.
 local function journal_shortfall(queue, group, admission, count, mark)
     append_to_journal(queue,
         struct.pack(ENTRY_PREFIX, JOBQ_JOURNAL_SHORTFALL, admission, 0, 0, 0, count) ..

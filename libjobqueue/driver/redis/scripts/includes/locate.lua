@@ -10,11 +10,13 @@
 -- Returns the job's location: "priority:entry id" for a job in a stream, IN_RECORDS for a delayed,
 -- blocked, done or dead job in the hash :jobs, or nil if it does not exist.
 local function locate(queue, id)
-    local location = call('HGET', queue .. ':ids', id) or
-        (call('HEXISTS', queue .. ':jobs', id) == 1 and IN_RECORDS)
+    local location = call('HGET', queue .. ':ids', id)
     if location then
         return location
+    elseif call('HEXISTS', queue .. ':jobs', id) == 1 then
+        return IN_RECORDS
     end
+
     -- A malformed entry written by another program is not in :ids. It is given the id
     -- "malformed-PRIORITY-ENTRY_ID", which contains its location.
     local priority, entry_id = id:match('^malformed%-(%d%d?)%-(%d+%-%d+)$')

@@ -1,23 +1,28 @@
 -- SPDX-License-Identifier: MIT
 --
--- Encodes and decodes the part of a job that changes between attempts. It consists of a flag byte
--- (1 has details, 2 soft cancel, 4 hard cancel, plus 8 times the admission flags) and fourteen
--- 8-byte little-endian integers:
+-- Encodes and decodes a job's metadata, the part of it that changes between attempts. The format is
+-- a flag byte (RDS_META_* in constants.h), fourteen 8-byte little-endian integers and a last byte:
 --
---   deliveries, fence, enqueue time, deadline base, available time, sequence number, and the
---   counters: failures, crashes, releases, stalls, snoozes, snoozed_since_ms, snoozed_for_ms, and
---   suspensions
+--   has_detail       flag: the job has an error, history or result (includes/detail.lua)
+--   cancel request   flag: JOBQ_CANCEL_*
+--   admission        flags: JOBQ_ADMISSION_*, set once the job's limits have allowed it to run
+--   deliveries       how often the job was reserved
+--   fence            the same, but never reset; a fencing token
+--   enqueued_at      when it was pushed
+--   deadline_base    the time from which relative deadlines count
+--   available_at     when it became or becomes due
+--   sequence         orders the jobs of a group that have the same available_at
+--   counters         the other eight integers, kept as a string: failures, crashes, releases,
+--                    stalls, snoozes, snoozed_since_ms, snoozed_for_ms, suspensions
+--   has_attachments  last byte: 1 if the job had attachments when its previous delivery ended. A
+--                    worker needs this, because it may read a stream entry without a script.
 --
--- The fence is a delivery number that is never reset. Relative deadlines count from the deadline
--- base. A stall is a delivery whose lease expired before the job started. A snooze is a
--- postponement because the worker had no handler for the job. The sequence number orders the jobs
--- of a group that have the same available time. The admission flags (JOBQ_ADMISSION_*) record that
--- the coordinator has allowed such a job to run.
---
--- A last byte is 1 if the job had attachments when its previous delivery ended. A worker needs it,
--- because it may read a stream entry without a script.
+-- A stall is a delivery whose lease expired before the job started. A snooze is a postponement
+-- because the worker had no handler for the job.
 --
 -- A new ready job has no metadata (''), because its stream entry id contains the enqueue time.
+
+--- @include "includes/base"
 
 local META_PREFIX, META_PREFIX_SIZE = '<Bi8i8i8i8i8i8', 49
 local ZERO_COUNTERS = string.rep('\0', RDS_META_SIZE - META_PREFIX_SIZE - 1)
@@ -43,7 +48,8 @@ local function decode_meta(encoded, entry_id, delivery_count)
     local flags, deliveries, fence, enqueued_at, deadline_base, available_at, sequence =
         struct.unpack(META_PREFIX, encoded)
     return {
-        has_detail = flags % 2 == 1, deliveries = deliveries + count, fence = fence + count,
+        has_detail = flags % RDS_META_CANCEL_UNIT == RDS_META_HAS_DETAIL,
+        deliveries = deliveries + count, fence = fence + count,
         enqueued_at = enqueued_at, deadline_base = deadline_base, available_at = available_at,
         sequence = sequence, counters = encoded:sub(META_PREFIX_SIZE + 1, -2),
         has_attachments = encoded:byte(-1) == 1,
@@ -53,7 +59,8 @@ end
 -- `cancel` is an optional cancel request to store with the job: 1 soft, 2 hard. The admission flags
 -- of the result are 0.
 local function encode_meta(meta, cancel)
-    local flags = (meta.has_detail and 1 or 0) + 2 * (cancel or 0)
+    local flags = (meta.has_detail and RDS_META_HAS_DETAIL or 0) +
+        RDS_META_CANCEL_UNIT * (cancel or JOBQ_CANCEL_NONE)
     return struct.pack(META_PREFIX, flags, meta.deliveries, meta.fence, meta.enqueued_at,
         meta.deadline_base, meta.available_at, meta.sequence) .. meta.counters ..
         (meta.has_attachments and '\1' or '\0')
@@ -61,19 +68,20 @@ end
 
 -- These functions read and change encoded metadata without decoding all of it.
 local function admission_of(encoded)
-    return math.floor((encoded:byte(1) or 0) / 8)
+    return math.floor((encoded:byte(1) or 0) / RDS_META_ADMISSION_UNIT)
 end
 
 local function cancel_of(encoded)
-    return math.floor((encoded:byte(1) or 0) / 2) % 4
+    return math.floor((encoded:byte(1) or 0) % RDS_META_ADMISSION_UNIT / RDS_META_CANCEL_UNIT)
 end
 
 local function with_admission(encoded, admission)
-    return string.char(encoded:byte(1) % 8 + 8 * admission) .. encoded:sub(2)
+    local other_flags = encoded:byte(1) % RDS_META_ADMISSION_UNIT
+    return string.char(other_flags + RDS_META_ADMISSION_UNIT * admission) .. encoded:sub(2)
 end
 
 local function with_detail(encoded)
-    return string.char(encoded:byte(1) - encoded:byte(1) % 2 + 1) .. encoded:sub(2)
+    return string.char(with_flag(encoded:byte(1), RDS_META_HAS_DETAIL, true)) .. encoded:sub(2)
 end
 
 -- The available time is in bytes 34 to 41.
@@ -95,8 +103,8 @@ end
 -- new crash and stall counts are stored in :rescued, and are merged into the metadata when the job
 -- leaves the stream.
 local function merge_rescue_counters(meta, rescue_counters)
-    local old = meta.counters -- 8 bytes each: crashes are bytes 9-16, and stalls 25-32
-    meta.counters = old:sub(1, 8) .. rescue_counters:sub(1, 8) .. old:sub(17, 24) ..
-        rescue_counters:sub(9) .. old:sub(33)
+    local crashes, stalls = rescue_counters:sub(1, 8), rescue_counters:sub(9)
+    local failures, _, releases, _, rest_start = struct.unpack('c8c8c8c8', meta.counters)
+    meta.counters = failures .. crashes .. releases .. stalls .. meta.counters:sub(rest_start)
     meta.has_detail = true
 end

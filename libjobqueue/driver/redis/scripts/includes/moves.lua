@@ -1,6 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Moves waiting jobs between lanes (jobq_move in driver/interface.h). A move has these arguments:
+-- Moves waiting jobs between lanes, for kv_commit.lua. A lane is a list of blocked jobs that wait
+-- for the same limits, and is stored as their group (includes/blocked.lua). The caller has read the
+-- jobs with peek.lua, so a job that has changed since is skipped. A ready job becomes blocked
+-- again.
+--
+-- A move (jobq_move in driver/interface.h) has these arguments:
 --
 --   job id; the lane, available time and admission flags with which the job was peeked; its new
 --   lane, available time and admission flags; 1 if it goes ahead of the rest of its new lane
@@ -47,9 +52,11 @@ local function move_jobs(queue, first, last)
             return nil
         end
         local consumer, delivery_count = read_pending(queue .. ':p' .. priority, entry_id)
-        if consumer and consumer ~= REQUEUED then
+        if consumer and consumer ~= REQUEUED then -- reserved, or rescued from an expired lease
             return nil
         end
+
+        -- Keep what earlier deliveries have stored under the location of the entry.
         local meta = decode_meta(encoded_meta, entry_id, delivery_count)
         meta.has_attachments = meta.fence > 0 and job_has_attachments(queue, id)
         local cancel = cancel_request(queue, location, encoded_meta)
@@ -58,6 +65,7 @@ local function move_jobs(queue, first, last)
             call('HSET', queue .. ':detail', RESULT_PREFIX .. id, progress)
             meta.has_detail = true
         end
+
         journal_change(queue, job, admission_of(current_meta(queue, location, encoded_meta)), 0)
         delete_entry(queue, location)
         call('HDEL', queue .. ':ids', id)
@@ -68,7 +76,8 @@ local function move_jobs(queue, first, last)
         local id, old_lane, old_time, old_flags, lane, time, flags, goes_first =
             unpack(ARGV, arg, arg + RDS_MOVE_ARGS - 1)
         local was_ready = has_flag(tonumber(old_flags), JOBQ_ADMISSION_ADMITTED)
-        local record = (was_ready and take_ready or take_blocked)(id, old_lane, tonumber(old_time))
+        local take = was_ready and take_ready or take_blocked
+        local record = take(id, old_lane, tonumber(old_time))
         if record then
             record.job = with_group(record.job, id, lane)
             record.meta =
@@ -80,6 +89,7 @@ local function move_jobs(queue, first, last)
             arrivals[lane] = (arrivals[lane] or 0) + 1
         end
     end
+
     call_in_chunks('ZREM', queue .. ':blocked', old_members)
     call_in_chunks('ZADD', queue .. ':blocked', members)
     call_in_chunks('HSET', queue .. ':jobs', fields)

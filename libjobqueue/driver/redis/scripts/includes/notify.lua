@@ -1,19 +1,23 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Wakes idle workers (wait.c) and clients that are waiting for a job to finish (wait_job.c).
+--
+-- The sorted set :idle lists the Pub/Sub channels of a queue's idle workers, scored by the time of
+-- their last poll. Workers that watch many queues share one channel, which has the score 'inf' and
+-- is sent the queue's key (watch.lua).
 
 --- @include "includes/base"
 
 -- Wakes up to `count` of a queue's most recently idle workers, skipping those that have
 -- disconnected. The message is 'ready' (reserve now) or 'poll' (run poll.lua again). Returns
--- whether there were that many. The entry of watch.lua comes first and does not count.
+-- whether there were that many. The shared channel comes first and does not count.
 local function wake_workers(queue, message, count)
     while count > 0 do
         local entry = call('ZPOPMAX', queue .. ':idle')
-        local channel = entry[1]
+        local channel, score = entry[1], entry[2]
         if not channel then
             return false
-        elseif entry[2] == 'inf' then
+        elseif score == 'inf' then
             redis.pcall('PUBLISH', channel, queue)
         elseif redis.pcall('PUBLISH', channel, message) ~= 0 then
             count = count - 1
@@ -26,7 +30,9 @@ local has_no_idle_workers = {} -- by queue
 
 -- Wakes one worker. Once none is left, further calls need no command.
 local function wake_worker(queue, message)
-    has_no_idle_workers[queue] = has_no_idle_workers[queue] or not wake_workers(queue, message, 1)
+    if not has_no_idle_workers[queue] then
+        has_no_idle_workers[queue] = not wake_workers(queue, message, 1)
+    end
 end
 
 -- Only one idle worker, named in :timer, wakes up for the queue's next delayed job. When the due

@@ -65,10 +65,10 @@ end
 -- The stream of the item's priority must exist.
 local function store_item(item)
     local queue, id = item.queue, item.id
-    local now = (item.due_at > 0 or item.delay > 0) and current_time()
-    local due_at = now and requested_due_time(item, now)
-    if now and due_at > now then
-        local encoded_meta = encode_new_meta(item, now, due_at)
+    local has_due_time = item.due_at > 0 or item.delay > 0 -- otherwise the clock is not needed
+    local due_at = has_due_time and requested_due_time(item, current_time())
+    if has_due_time and due_at > current_time() then
+        local encoded_meta = encode_new_meta(item, current_time(), due_at)
         store_delayed(queue, id, item.priority, encoded_meta, item.job, due_at)
     elseif group_of(item.job) then
         item.meta = encode_new_meta(item, current_time(), current_time())

@@ -1,6 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tells when the coordinator must run its next round for a queue (doc/internals/coordination.md).
+-- Tells when a queue next needs a round: one run of the coordinator (the code in each worker that
+-- applies limits, fires schedules and advances flows). A round is due when the queue's journal of
+-- job events has entries, or at the wake-up time that the previous round has set. Only the process
+-- that holds the claim, an expiring lock, may run it.
+--
 -- The hash :coordinator has these fields, each of which may be missing:
 --
 --   claim, claimed_until  the token of the process that runs a round, and when its claim expires
@@ -22,13 +26,15 @@ local function queue_status(queue, now)
     if call('EXISTS', key, journal, arrivals) == 0 then
         return 0, 0, 0
     end
-    local stored = call('HMGET', key, 'flags', 'wake_at', 'claimed_until')
-    local due_at = math.min(tonumber(stored[2] or 0), NEVER)
-    local claimed_until = tonumber(stored[3] or 0)
-    if (due_at == 0 or due_at > now) and call('XLEN', journal) + call('EXISTS', arrivals) > 0 then
+
+    local flags, wake_at, claim_end =
+        unpack(call('HMGET', key, 'flags', 'wake_at', 'claimed_until'))
+    local due_at, claimed_until = math.min(tonumber(wake_at or 0), NEVER), tonumber(claim_end or 0)
+    local is_due = due_at ~= 0 and due_at <= now
+    if not is_due and call('XLEN', journal) + call('EXISTS', arrivals) > 0 then
         due_at = now
     end
-    return tonumber(stored[1] or 0), due_at, claimed_until > now and claimed_until or 0
+    return tonumber(flags or 0), due_at, claimed_until > now and claimed_until or 0
 end
 
 -- Returns when an idle worker could next run a round. The time may be in the past, or NEVER.

@@ -1,14 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- The sorted set :retrying has the ids of the jobs of jobq_counts.retrying. A score is the time
--- until which the job counts. A worker may reserve a job without a script, so the job stays in the
--- set until it is settled, and readers leave out the reserved ones.
+-- Maintains the sorted set :retrying, which lets counts.lua and list.lua find the jobs that wait
+-- for another try after a failure. A member is a job id, and its score is the time until which the
+-- job counts as retrying.
+--
+-- A worker may reserve a job without a script, so the job stays in the set until its outcome is
+-- recorded, and readers leave out the reserved ones.
 
 --- @include "includes/attachments"
 --- @include "includes/base"
 --- @include "includes/detail"
 
--- Returns the score of a job that awaits nothing, or nothing if it is not retrying.
+-- Returns the job's score, or a false value if it is not retrying. A job that is suspended with an
+-- error is waiting to retry one of its steps, and counts only until that delay ends.
 local function retrying_until(queue, id, meta)
     local failures, crashes, releases, _, _, _, _, suspensions =
         struct.unpack('<i8i8i8i8i8i8i8i8', meta.counters)
@@ -26,6 +30,9 @@ local function update_retrying(queue, jobs)
     for id in pairs(jobs) do
         table.insert(attachment_keys, attachments_key(queue, id))
     end
+
+    -- A job that awaits an attachment, such as a signal, is not retrying. Few jobs have
+    -- attachments, so one command checks for all.
     local may_await = #attachment_keys > 0 and call('EXISTS', unpack(attachment_keys)) > 0
     for id, meta in pairs(jobs) do
         local score = retrying_until(queue, id, meta)
@@ -35,6 +42,7 @@ local function update_retrying(queue, jobs)
             table.insert(removed, id)
         end
     end
+
     call_in_chunks('ZADD', queue .. ':retrying', added)
     call_in_chunks('ZREM', queue .. ':retrying', removed)
 end

@@ -43,7 +43,9 @@ end
 local function set_membership(key, field, name, is_member)
     local names = {is_member and name or nil}
     for other in (call('HGET', key, field) or ''):gmatch('[^\n]+') do
-        names[#names + 1] = other ~= name and other or nil
+        if other ~= name then
+            names[#names + 1] = other
+        end
     end
     if names[1] then
         call('HSET', key, field, table.concat(names, '\n'))

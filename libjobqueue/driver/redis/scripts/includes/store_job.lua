@@ -75,13 +75,15 @@ local function promote_due_jobs(queue, limit)
         for i, encoded in ipairs(call('HMGET', queue .. ':jobs', unpack(due))) do
             local record = encoded and decode_record(encoded)
             if record then
-                record.id, records[#records + 1] = due[i], record
+                record.id = due[i]
+                records[#records + 1] = record
             end
         end
         call('ZREMRANGEBYRANK', delayed, 0, #due - 1)
         call('HDEL', queue .. ':jobs', unpack(due))
         make_ready_or_block(queue, records)
     end
+
     local next_due = lowest_score(delayed) or NEVER
     if next_due < NEVER then
         call('SET', queue .. ':next_due', next_due)
@@ -96,10 +98,14 @@ local has_promoted = {} -- by queue
 -- Call this before a job becomes ready. A stream can only be appended to, so the jobs that came due
 -- earlier must enter it first. The limit keeps a script from blocking the server for long.
 local function promote_earlier_jobs(queue)
-    local next_due = not has_promoted[queue] and tonumber(call('GET', queue .. ':next_due'))
+    if has_promoted[queue] then
+        return
+    end
     has_promoted[queue] = true
+
+    local next_due = tonumber(call('GET', queue .. ':next_due'))
     if next_due and next_due <= current_time() then
-        promote_due_jobs(queue, 1000)
+        promote_due_jobs(queue, RDS_BATCH)
     end
 end
 
@@ -171,6 +177,7 @@ local function store_records(queue, batch)
         announce_due_time(queue, batch.delayed.lowest)
         call_in_chunks('ZADD', queue .. ':delayed', batch.delayed)
     end
+
     call_in_chunks('ZREM', queue .. ':retrying', batch.finished_ids)
     for _, index in ipairs({'dead', 'cancelled'}) do
         call_in_chunks('ZADD', queue .. ':' .. index, batch[index])

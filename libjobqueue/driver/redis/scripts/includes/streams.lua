@@ -3,9 +3,9 @@
 -- Reads the streams :p0 to :p9, which hold a queue's ready and reserved jobs by priority. An entry
 -- has the field j (the job) and, unless the job is new, the field m (its metadata).
 --
--- Admitted jobs go before the others of their priority, but a stream can only be appended to. They
--- are therefore in the streams :p10 to :p19. Wherever a `priority` identifies a stream, it is the
--- number in the stream's name.
+-- Admitted jobs (those that have waited for a limit and may now run) go before the others of their
+-- priority, but a stream can only be appended to. They are therefore in the streams :p10 to :p19.
+-- Wherever a `priority` identifies a stream, it is the number in the stream's name.
 --
 -- Each stream has one consumer group. A reserved job is a pending entry of the consumer named
 -- 'w' .. worker id. Jobs that a worker has returned (requeued) or that were recovered from an
@@ -116,7 +116,7 @@ local function entries_after(stream, entry_id, count)
     return call('XRANGE', stream, '(' .. entry_id, '+', 'COUNT', count)
 end
 
--- Streams with a higher result are served first.
+-- Streams with a higher result are served first: 19, 9, 18, 8 and so on.
 local function precedence(priority)
     return 2 * (priority % RDS_PRIORITIES) + math.floor(priority / RDS_PRIORITIES)
 end
@@ -127,17 +127,19 @@ local function digit_of(priority)
 end
 
 -- Returns the streams in use, in the order in which they are served. `digits` is the value of the
--- key :priorities.
+-- key :priorities, and has a base-20 digit for each stream.
 local function decode_priorities(digits)
+    if #digits <= 1 then -- most queues use one priority, or none yet
+        return {tonumber(digits, RDS_STREAMS)}
+    end
+
     local list = {}
     for digit in digits:gmatch('[0-9A-J]') do
         list[#list + 1] = tonumber(digit, RDS_STREAMS)
     end
-    if #list > 1 then
-        table.sort(list, function(a, b)
-            return precedence(a) > precedence(b)
-        end)
-    end
+    table.sort(list, function(a, b)
+        return precedence(a) > precedence(b)
+    end)
     return list
 end
 
