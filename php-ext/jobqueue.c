@@ -14,10 +14,10 @@
 #include <zend_enum.h>
 #include <zend_observer.h>
 
-#include "classes/arginfo/arguments_arginfo.h"
 #include "classes/arginfo/console_arginfo.h"
 #include "classes/arginfo/dashboard_arginfo.h"
 #include "classes/arginfo/flow_info_arginfo.h"
+#include "classes/arginfo/internal_arginfo.h"
 #include "classes/arginfo/job_info_arginfo.h"
 #include "classes/arginfo/pools_arginfo.h"
 #include "classes/arginfo/state_arginfo.h"
@@ -127,7 +127,11 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_queue();
     php_jobq_register_next();
     php_jobq_register_worker();
-    register_class_JobQueue_Arguments();
+    register_class_JobQueue_Internal_Arguments();
+    register_class_JobQueue_Internal_QueueInternals();
+    register_class_JobQueue_Internal_JobInternals();
+    register_class_JobQueue_Internal_StepInternals();
+    register_class_JobQueue_Internal_WorkerInternals();
     register_class_JobQueue_Pools();
     register_class_JobQueue_Console();
     register_class_JobQueue_Dashboard();

@@ -48,7 +48,7 @@ jobq_connection_cache *connections; /* persistent connections; outlives the requ
 bool worker_running;                /* only one worker may run per process */
 bool dsn_selected;                  /* "work CONNECTION" has set $JOBQUEUE_DSN */
 zval as_jobs;                       /* cache: class name -> its AsJob object */
-/* The arguments of Queue::replaceAll(), if they are objects. */
+/* The arguments of QueueInternals::replaceAll(), if they are objects. */
 zval test_queue, run_test_jobs, test_transactions;
 zend_string *secret_keys; /* the argument of Secret::useKeys() */
 uint32_t files_reported;  /* included files already reported to `work --reload` */
@@ -144,11 +144,11 @@ typedef struct {
     bool lost;    /* RESERVED: the lease was lost */
     jobq_outcome decision;
     int64_t delay_ms;
-    zval on_interrupt;        /* the callback of Job::onInterrupt(), or undefined */
+    zval on_interrupt;        /* the callback of JobInternals::onInterrupt(), or undefined */
     zval defers;              /* list of callables, or undefined */
     zval queue;               /* RESERVED: the Queue object it came from */
     zval invalid_value;       /* the InvalidStepValue that a step has thrown, or undefined */
-    zval step_guard;          /* the callback of Job::guardSteps(), or undefined */
+    zval step_guard;          /* the callback of JobInternals::guardSteps(), or undefined */
     const char *running_step; /* the name of the step whose function is running, or NULL */
     unsigned boundaries;      /* active calls that will stop the unwinding of a suspension */
     bool has_unwound;         /* a step has ended this run */
@@ -209,7 +209,7 @@ static inline HashTable *php_jobq_named_arguments(zend_execute_data *execute_dat
 }
 
 /* Return the native part of the object. Throw and return NULL if its constructor was not called.
- * After Queue::replaceAll(), a Queue stands for the test's queue. */
+ * After QueueInternals::replaceAll(), a Queue stands for the test's queue. */
 php_jobq_queue *php_jobq_queue_get(zval *object);
 /* The same for the push methods, which use a view instead of its parent. */
 php_jobq_queue *php_jobq_queue_get_pusher(zval *object);
@@ -221,13 +221,13 @@ static inline php_jobq_queue *php_jobq_queue_root(php_jobq_queue *queue)
     return Z_ISUNDEF(queue->parent) ? queue : php_jobq_queue_from(Z_OBJ(queue->parent));
 }
 php_jobq_worker *php_jobq_worker_get(zval *object);
-/* Returns whether Queue::replaceAll() has put another queue in the place of this one. */
+/* Returns whether QueueInternals::replaceAll() has put another queue in the place of this one. */
 static inline bool php_jobq_queue_is_replaced(php_jobq_queue *queue)
 {
     return Z_TYPE(JQG(test_queue)) == IS_OBJECT &&
            Z_OBJ(JQG(test_queue)) != &php_jobq_queue_root(queue)->std;
 }
-/* Implements Queue::replaceAll(). Any argument may be NULL. */
+/* Implements QueueInternals::replaceAll(). Any argument may be NULL. */
 void php_jobq_queues_replace(zval *queue, zval *run_jobs, zval *transactions);
 /* Returns whether the push method of `object` must call php_jobq_view_push_in_test instead. */
 static inline bool php_jobq_is_view_in_test(zval *object)

@@ -41,24 +41,40 @@ function body(string $class, string $signature): string
     };
 }
 
-$output = $argv[1] ?? throw new InvalidArgumentException('run ./dev generate');
-$types = [];
-foreach (glob(ROOT . '/php-ext/classes/stubs/*.stub.php') as $stub) {
+/** @return array<string, string> the types of a stub with method bodies, by name */
+function implementations(string $stub): array
+{
+    $types = [];
     foreach (declarations($stub) as $class => $code) {
         $targets = array_map(fn($target) => "\Attribute::TARGET_$target", ATTRIBUTE_TARGETS[$class] ?? []);
         $code = preg_replace_callback('/^(.*) \{\}$/m', fn($m) => "$m[1] { " . body($class, $m[1]) . ' }', $code);
         $types[$class] = $targets ? '#[\Attribute(' . implode(' | ', $targets) . ")]\n" : '';
         $types[$class] .= str_replace("\n\n", "\n", $code);
     }
+
+    return $types;
 }
+
+$output = $argv[1] ?? throw new InvalidArgumentException('run ./dev generate');
+$types = [];
+foreach (glob(ROOT . '/php-ext/classes/stubs/*.stub.php') as $stub) {
+    $types += implementations($stub);
+}
+$internal = implementations(ROOT . '/php-ext/classes/stubs/internal.stub.php');
+$types = array_diff_key($types, $internal);
 $types = array_replace($types, declarations(ROOT . '/integrations/polyfill/classes.php'));
 // An interface must precede the classes that implement it.
 $types = preg_grep('/^interface /', $types) + $types;
 $autoload = substr(file_get_contents(ROOT . '/integrations/polyfill/autoload.php'), strlen("<?php\n\n"));
 $names = array_map(fn($name) => "    'JobQueue\\$name',\n", array_keys($types));
+foreach (array_keys($internal) as $name) {
+    $names[] = "    'JobQueue\\Internal\\$name',\n";
+}
 $autoload = str_replace('TYPES', "\n" . implode($names), $autoload);
+$code = "\nnamespace JobQueue;\n\n" . implode("\n", $types);
+$code .= "\nnamespace JobQueue\\Internal;\n\nuse JobQueue\\MissingExtension;\n\n" . implode("\n", $internal);
 
 $package = "$output/integrations/composer";
 mkdir($package, recursive: true);
 file_put_contents("$package/polyfill.php", HEADER . $autoload);
-file_put_contents("$package/polyfill-types.php", HEADER . "\nnamespace JobQueue;\n\n" . implode("\n", $types));
+file_put_contents("$package/polyfill-types.php", HEADER . $code);

@@ -34,19 +34,6 @@ interface QueueInterface
     public function flowResult(string $id, string|int|null $key = null): mixed;
 }
 
-final class Arguments
-{
-    public static function of(
-        object|array $source,
-        array $ignored = [],
-        ?\Closure $convert = null,
-        bool $asSerialized = true,
-    ): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public static function isSensitiveClass(string $class): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
-    public static function containsSensitive(mixed $value): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
-    public static function maskSensitive(Job $job, mixed $value): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
-}
-
 #[\Attribute(\Attribute::TARGET_PARAMETER | \Attribute::TARGET_PROPERTY | \Attribute::TARGET_FUNCTION | \Attribute::TARGET_METHOD)]
 final class ArrayOf
 {
@@ -108,7 +95,6 @@ final class Console
 {
     private function __construct() {  }
     public static function run(#[\SensitiveParameter] array $argv, ?Worker $worker = null, ?string &$output = null): int { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
-    public static function parseDuration(string $option, string $value): float { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
 }
 
 final class Dashboard
@@ -333,15 +319,10 @@ final class Job
     public readonly ?string $flowId;
     private function __construct() {  }
     public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function revise(array $item): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function throttle(\DateInterval|int|float $delay): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function postpone(float $delay): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function fail(string|\Throwable $reason, bool $undo = true): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function delete(?\Throwable $error = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function markTimedOut(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function markNotAttempted(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function defer(callable $cleanup): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function onInterrupt(callable $callback): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function extend(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function keepAlive(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function isCancelled(): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
@@ -349,25 +330,18 @@ final class Job
     public function checkpoint(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function age(): float { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function remaining(): ?float { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function resetTimeout(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function fingerprint(): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function progress(int|float $percent, ?string $note = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function log(string $message): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function mask(#[\SensitiveParameter] string $text): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function hideExceptionMessages(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function step(string $name, callable $function, ?int $tries = null, \DateInterval|int|float|array|string|null $backoff = null, \DateInterval|int|float|null $timeout = null, ?bool $failOnTimeout = null, ?callable $undo = null): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function commit(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function isUndoing(): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function suspendToUndo(\Throwable $error): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function checkUndos(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function sleep(string $name, \DateInterval|int|float $seconds): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function waitFor(string $name, \DateInterval|int|float|null $timeout = null): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function waitForAny(array $names, \DateInterval|int|float|null $timeout = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function call(string $name, string|object $job, mixed $payload = null, \DateInterval|int|float|null $within = null, ?callable $undo = null, mixed ...$options): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function callAll(string $name, iterable $jobs, \DateInterval|int|float|null $within = null, ?callable $undo = null, ?int $undoTries = null, \DateInterval|int|float|array|string|null $undoBackoff = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function untilSuspended(callable $function): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function isSuspended(): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function guardSteps(callable $guard): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function resultOf(string|int|null $key = null): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function addMembers(array $jobs): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function executeFenced(array $statement): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
@@ -428,7 +402,6 @@ final class Pools
 {
     private function __construct() {  }
     public static function run(array $pools, callable $run): int { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
-    public static function watch(array $paths, array $ignored, callable $run): int { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
     public static function check(array $pools): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
 }
 
@@ -437,7 +410,6 @@ final class Queue implements QueueInterface
     public function __construct(#[\SensitiveParameter] ?string $dsn = null, #[\SensitiveParameter] array $options = []) {  }
     public function push(string|object $job, mixed $payload = null, ?string $queue = null, \DateInterval|int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, \DateInterval|int|float|null $timeout = null, \DateInterval|int|float|array|string|null $backoff = null, array $context = [], mixed ...$options): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function using(\PDO|callable $connection, ?callable $inTransaction = null): Queue { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function usesDatabase(#[\SensitiveParameter] string $dsn): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
@@ -478,20 +450,10 @@ final class Queue implements QueueInterface
     public function pause(?string $queue = null, \DateInterval|int|float $ttl = 0, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $note = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function resume(?string $queue = null, ?string $group = null, ?string $name = null, ?string $tag = null, ?string $arg = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function pauses(?string $queue = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function isPaused(string $queue): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function restartWorkers(?string $queue = null, ?string $name = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function restartVersion(?string $name = null): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function refuseBatchRetries(string $id, ?string $reason = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function noteExternalRecords(string $name, ?string $reason = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function setEraser(string $name, \Closure $erase, ?\Closure $listEmbedded = null, ?\Closure $jobDeleted = null): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function formatOrigin(string $id, string $arguments, ?string $origin = null): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function workers(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function doctor(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function on(string $event, callable $listener): static { return $this; }
-    public function advanceTime(\DateInterval|int|float $seconds): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public static function replaceAll(?Queue $queue, ?\Closure $runJobs = null, ?object $transactions = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
-    public function labelWrites(int $label): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function undoWrites(int $label): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function migrate(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function ping(): float { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
 }
@@ -618,8 +580,6 @@ class Step
     {
         $this->cursor = $cursor;
     }
-
-    public function setTries(int $tries): void {}
 }
 
 final class Worker
@@ -637,7 +597,6 @@ final class Worker
     public function runNext(array|string $queues = []): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function stop(int $exitCode = 0): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function restart(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function backOff(\Throwable $cause): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function ready(): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function id(): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function statistics(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
@@ -660,4 +619,66 @@ final class MissingExtension
 
         throw $error;
     }
+}
+
+namespace JobQueue\Internal;
+
+use JobQueue\MissingExtension;
+
+final class QueueInternals
+{
+    public static function isPaused(\JobQueue\Queue $queue, string $name): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function usesDatabase(\JobQueue\Queue $queue, #[\SensitiveParameter] string $dsn): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function restartVersion(\JobQueue\Queue $queue, ?string $name = null): int { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function refuseBatchRetries(\JobQueue\Queue $queue, string $id, ?string $reason = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function noteExternalRecords(\JobQueue\Queue $queue, string $name, ?string $reason = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function setEraser(\JobQueue\Queue $queue, string $name, \Closure $erase, ?\Closure $listEmbedded = null, ?\Closure $jobDeleted = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function formatOrigin(\JobQueue\Queue $queue, string $id, string $arguments, ?string $origin = null): string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function advanceTime(\JobQueue\Queue $queue, \DateInterval|int|float $seconds): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function labelWrites(\JobQueue\Queue $queue, int $label): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function undoWrites(\JobQueue\Queue $queue, int $label): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function replaceAll(?\JobQueue\Queue $queue, ?\Closure $runJobs = null, ?object $transactions = null): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+}
+
+final class JobInternals
+{
+    public static function revise(\JobQueue\Job $job, array $item): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function postpone(\JobQueue\Job $job, float $delay): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function markTimedOut(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function markNotAttempted(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function onInterrupt(\JobQueue\Job $job, callable $callback): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function resetTimeout(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function mask(\JobQueue\Job $job, #[\SensitiveParameter] string $text): string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function hideExceptionMessages(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function untilSuspended(\JobQueue\Job $job, callable $function): mixed { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function guardSteps(\JobQueue\Job $job, callable $guard): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function suspendToUndo(\JobQueue\Job $job, \Throwable $error): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function checkUndos(\JobQueue\Job $job): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+}
+
+final class StepInternals
+{
+    public static function setTries(\JobQueue\Step $step, int $tries): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function encode(mixed $value): string { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function decode(string $bytes): mixed { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+}
+
+final class WorkerInternals
+{
+    public static function backOff(\JobQueue\Worker $worker, \Throwable $cause): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function watch(array $paths, array $ignored, callable $run): int { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function parseDuration(string $option, string $value): float { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+}
+
+final class Arguments
+{
+    public static function of(
+        object|array $source,
+        array $ignored = [],
+        ?\Closure $convert = null,
+        bool $asSerialized = true,
+    ): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public static function isSensitiveClass(string $class): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function containsSensitive(mixed $value): bool { return MissingExtension::call(null, __METHOD__, get_defined_vars()); }
+    public static function maskSensitive(\JobQueue\Job $job, mixed $value): void { MissingExtension::call(null, __METHOD__, get_defined_vars()); }
 }

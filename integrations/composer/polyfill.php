@@ -22,7 +22,6 @@
     'JobQueue\NotRetryable',
     'JobQueue\PayloadValue',
     'JobQueue\QueueInterface',
-    'JobQueue\Arguments',
     'JobQueue\ArrayOf',
     'JobQueue\AsJob',
     'JobQueue\BigInt',
@@ -67,4 +66,9 @@
     'JobQueue\Step',
     'JobQueue\Worker',
     'JobQueue\MissingExtension',
+    'JobQueue\Internal\QueueInternals',
+    'JobQueue\Internal\JobInternals',
+    'JobQueue\Internal\StepInternals',
+    'JobQueue\Internal\WorkerInternals',
+    'JobQueue\Internal\Arguments',
 );

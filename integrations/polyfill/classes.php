@@ -132,8 +132,6 @@ class Step
     {
         $this->cursor = $cursor;
     }
-
-    public function setTries(int $tries): void {}
 }
 
 /** doc/reference/payload.md specifies the format. */

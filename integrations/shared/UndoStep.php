@@ -48,9 +48,4 @@ final class UndoStep extends Step
         $this->stored->checkpoint($cursor);
         parent::checkpoint($cursor);
     }
-
-    public function setTries(int $tries): void
-    {
-        $this->stored->setTries($tries);
-    }
 }

@@ -172,7 +172,7 @@ ZEND_METHOD(JobQueue_Console, run)
     php_jobq_names_free(&argv);
 }
 
-ZEND_METHOD(JobQueue_Console, parseDuration)
+ZEND_METHOD(JobQueue_Internal_WorkerInternals, parseDuration)
 {
     zend_string *option, *value;
     double seconds;

@@ -236,22 +236,26 @@ ZEND_METHOD(JobQueue_Job, throttle)
     }
 }
 
-ZEND_METHOD(JobQueue_Job, postpone)
+ZEND_METHOD(JobQueue_Internal_JobInternals, postpone)
 {
+    zval *object;
     double delay;
     int64_t ms;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
         Z_PARAM_DOUBLE(delay)
     ZEND_PARSE_PARAMETERS_END();
     if (php_jobq_seconds(delay, "delay", &ms) == SUCCESS) {
-        set_outcome(require_undecided(ZEND_THIS), JOBQ_OUTCOME_THROTTLED, ms, NULL);
+        set_outcome(require_undecided(object), JOBQ_OUTCOME_THROTTLED, ms, NULL);
     }
 }
 
-ZEND_METHOD(JobQueue_Job, revise)
+ZEND_METHOD(JobQueue_Internal_JobInternals, revise)
 {
+    zval *object;
     zval *item;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
         Z_PARAM_ARRAY(item)
     ZEND_PARSE_PARAMETERS_END();
     jobq_message *message = jobq_message_new();
@@ -260,7 +264,7 @@ ZEND_METHOD(JobQueue_Job, revise)
         RETURN_THROWS();
     }
     php_jobq_job *job =
-        php_jobq_message_fill_item(message, item) == SUCCESS ? require_undecided(ZEND_THIS) : NULL;
+        php_jobq_message_fill_item(message, item) == SUCCESS ? require_undecided(object) : NULL;
     if (job) {
         php_jobq_check(jobq_job_revise(job->job, message));
     }
@@ -299,19 +303,25 @@ ZEND_METHOD(JobQueue_Job, delete)
     set_outcome(require_undecided(ZEND_THIS), JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY, error);
 }
 
-ZEND_METHOD(JobQueue_Job, markTimedOut)
+ZEND_METHOD(JobQueue_Internal_JobInternals, markTimedOut)
 {
-    ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = require_undecided(ZEND_THIS);
+    zval *object;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_undecided(object);
     if (job) {
         jobq_job_mark_timed_out(job->job);
     }
 }
 
-ZEND_METHOD(JobQueue_Job, markNotAttempted)
+ZEND_METHOD(JobQueue_Internal_JobInternals, markNotAttempted)
 {
-    ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = require_undecided(ZEND_THIS);
+    zval *object;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_undecided(object);
     if (job) {
         jobq_job_mark_not_attempted(job->job);
     }
@@ -374,13 +384,10 @@ ZEND_METHOD(JobQueue_Job, retry)
 
 /* ---- while it runs --------------------------------------------------------------------------- */
 
-/* Reads the only argument of defer() or onInterrupt(). Returns NULL after throwing. */
-static php_jobq_job *read_handler_callback(zend_execute_data *execute_data, zend_fcall_info *fci)
+/* Returns NULL after throwing unless a worker is running the job's handler. */
+static php_jobq_job *require_handler(zval *self)
 {
-    zend_fcall_info_cache fcc;
-    php_jobq_job *job = zend_parse_parameters(ZEND_NUM_ARGS(), "f", fci, &fcc) == SUCCESS
-                            ? this_job(ZEND_THIS)
-                            : NULL;
+    php_jobq_job *job = this_job(self);
     if (job && job->kind != PHP_JOBQ_HANDLER) {
         php_jobq_throw_logic("%s() can only be called in a handler", get_active_function_name());
     }
@@ -390,16 +397,26 @@ static php_jobq_job *read_handler_callback(zend_execute_data *execute_data, zend
 ZEND_METHOD(JobQueue_Job, defer)
 {
     zend_fcall_info fci;
-    php_jobq_job *job = read_handler_callback(execute_data, &fci);
+    zend_fcall_info_cache fcc;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_FUNC(fci, fcc)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_handler(ZEND_THIS);
     if (job) {
         php_jobq_append(&job->defers, &fci.function_name);
     }
 }
 
-ZEND_METHOD(JobQueue_Job, onInterrupt)
+ZEND_METHOD(JobQueue_Internal_JobInternals, onInterrupt)
 {
+    zval *object;
     zend_fcall_info fci;
-    php_jobq_job *job = read_handler_callback(execute_data, &fci);
+    zend_fcall_info_cache fcc;
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+        Z_PARAM_FUNC(fci, fcc)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_handler(object);
     if (job) {
         php_jobq_assign(&job->on_interrupt, &fci.function_name);
     }
@@ -414,21 +431,25 @@ ZEND_METHOD(JobQueue_Job, log)
     }
 }
 
-ZEND_METHOD(JobQueue_Job, mask)
+ZEND_METHOD(JobQueue_Internal_JobInternals, mask)
 {
+    zval *object;
     zend_string *text;
-    if (zend_parse_parameters(ZEND_NUM_ARGS(), "S", &text) == FAILURE) {
+    if (zend_parse_parameters(ZEND_NUM_ARGS(), "OS", &object, php_jobq_ce_job, &text) == FAILURE) {
         RETURN_THROWS();
     }
-    const jobq_slice masked = jobq_job_mask(php_jobq_job_from(Z_OBJ_P(ZEND_THIS))->job,
+    const jobq_slice masked = jobq_job_mask(php_jobq_job_from(Z_OBJ_P(object))->job,
                                             (jobq_slice){ZSTR_VAL(text), ZSTR_LEN(text)});
     RETURN_STRINGL(masked.p, masked.n);
 }
 
-ZEND_METHOD(JobQueue_Job, hideExceptionMessages)
+ZEND_METHOD(JobQueue_Internal_JobInternals, hideExceptionMessages)
 {
-    ZEND_PARSE_PARAMETERS_NONE();
-    jobq_job_hide_messages(php_jobq_job_from(Z_OBJ_P(ZEND_THIS))->job);
+    zval *object;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+    ZEND_PARSE_PARAMETERS_END();
+    jobq_job_hide_messages(php_jobq_job_from(Z_OBJ_P(object))->job);
 }
 
 ZEND_METHOD(JobQueue_Job, extend)
@@ -449,10 +470,13 @@ ZEND_METHOD(JobQueue_Job, keepAlive)
     }
 }
 
-ZEND_METHOD(JobQueue_Job, resetTimeout)
+ZEND_METHOD(JobQueue_Internal_JobInternals, resetTimeout)
 {
-    ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_job *job = require_active(ZEND_THIS);
+    zval *object;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_active(object);
     if (job) {
         jobq_job_reset_timeout(job->job);
     }

@@ -316,7 +316,7 @@ static HashTable *read_properties(zval *source, bool as_serialized, selection *s
     return zend_get_properties_for(source, ZEND_PROP_PURPOSE_ARRAY_CAST);
 }
 
-ZEND_METHOD(JobQueue_Arguments, of)
+ZEND_METHOD(JobQueue_Internal_Arguments, of)
 {
     zval *source, *convert = NULL;
     selection s = {0};

@@ -187,7 +187,7 @@ ZEND_METHOD(JobQueue_Pools, run)
     zval_ptr_dtor(&checked);
 }
 
-ZEND_METHOD(JobQueue_Pools, watch)
+ZEND_METHOD(JobQueue_Internal_WorkerInternals, watch)
 {
     HashTable *given_paths, *given_ignored;
     zend_fcall_info fci;

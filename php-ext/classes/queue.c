@@ -234,7 +234,7 @@ void php_jobq_queues_replace(zval *queue, zval *run_jobs, zval *transactions)
     php_jobq_assign(&JQG(run_test_jobs), run_jobs ? run_jobs : &EG(uninitialized_zval));
 }
 
-ZEND_METHOD(JobQueue_Queue, replaceAll)
+ZEND_METHOD(JobQueue_Internal_QueueInternals, replaceAll)
 {
     zval *queue, *run_jobs = NULL, *transactions = NULL;
     ZEND_PARSE_PARAMETERS_START(1, 3)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The administrative methods of Queue. The stub makes each an alias of jobqueue_administer, which
- * runs the library's operation of the same name (see jobqueue/sys/admin.h).
+ * The administrative methods of Queue and QueueInternals. The stubs make each an alias of
+ * jobqueue_administer, which runs the library's operation of the same name (see jobqueue/sys/admin.h).
  */
 #include "php_jobqueue.h"
 
@@ -115,17 +115,28 @@ static zend_result begin_call(call *c, zend_execute_data *execute_data)
                                           method->common.num_args);
         return FAILURE;
     }
+
+    /* The static methods of QueueInternals take the Queue before the operation's arguments. */
+    const bool is_static = method->common.fn_flags & ZEND_ACC_STATIC;
+    const uint32_t first_position = is_static ? 2 : 1;
+    zval *object = ZEND_THIS;
+    if (is_static && zend_parse_parameter(0, 1, ZEND_CALL_ARG(execute_data, 1), "O", &object,
+                                          php_jobq_ce_queue) == FAILURE) {
+        return FAILURE;
+    }
+
     for (uint32_t i = 0; !EG(exception) && (p = jobq_operation_parameter(c->operation, i)); i++) {
-        zval *value = i < count ? ZEND_CALL_ARG(execute_data, i + 1) : NULL;
+        const uint32_t position = first_position + i;
+        zval *value = position <= count ? ZEND_CALL_ARG(execute_data, position) : NULL;
         if (p->type == JOBQ_ARGUMENT_OPTIONS) {
             c->options =
                 php_jobq_conf_new(JOBQ_SCOPE_LIMIT, php_jobq_named_arguments(execute_data), NULL);
             c->arguments[i] = (jobq_argument){.is_set = true, .options = c->options};
         } else if (value && !(p->is_nullable && Z_TYPE_P(value) == IS_NULL)) {
-            read_argument(c, p, i + 1, value, &c->arguments[i]);
+            read_argument(c, p, position, value, &c->arguments[i]);
         }
     }
-    const php_jobq_queue *queue = EG(exception) ? NULL : php_jobq_queue_get(ZEND_THIS);
+    const php_jobq_queue *queue = EG(exception) ? NULL : php_jobq_queue_get(object);
     c->queue = queue ? queue->queue : NULL;
     return queue ? SUCCESS : FAILURE;
 }

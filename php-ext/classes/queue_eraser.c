@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::setEraser(), with which a framework's adapter takes part in an erasure.
+ * QueueInternals::setEraser(), with which a framework's adapter takes part in an erasure.
  */
 #include "php_jobqueue.h"
 
@@ -94,18 +94,20 @@ static void job_deleted(void *user_data, const jobq_info *job, char problem[JOBQ
     catch_problem("", problem);
 }
 
-ZEND_METHOD(JobQueue_Queue, setEraser)
+ZEND_METHOD(JobQueue_Internal_QueueInternals, setEraser)
 {
+    zval *object;
     zend_string *name;
     zval *closure, *lister = NULL, *on_deleted = NULL, name_value;
-    ZEND_PARSE_PARAMETERS_START(2, 4)
+    ZEND_PARSE_PARAMETERS_START(3, 5)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_queue)
         Z_PARAM_PATH_STR(name)
         Z_PARAM_OBJECT_OF_CLASS(closure, zend_ce_closure)
         Z_PARAM_OPTIONAL
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(lister, zend_ce_closure)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(on_deleted, zend_ce_closure)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
+    php_jobq_queue *queue = php_jobq_queue_get(object);
     if (!queue) {
         RETURN_THROWS();
     }

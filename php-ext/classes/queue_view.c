@@ -257,14 +257,16 @@ ZEND_METHOD(JobQueue_Queue, using)
     }
 }
 
-ZEND_METHOD(JobQueue_Queue, usesDatabase)
+ZEND_METHOD(JobQueue_Internal_QueueInternals, usesDatabase)
 {
+    zval *object;
     char *dsn;
     size_t n;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_queue)
         Z_PARAM_PATH(dsn, n)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
+    php_jobq_queue *queue = php_jobq_queue_get(object);
     const int rc = queue ? jobq_queue_uses_database(queue->queue, dsn) : 0;
     php_jobq_check(rc);
     RETURN_BOOL(rc > 0);

@@ -128,7 +128,7 @@ static void add_sensitive_properties(jobq_job *job, zend_object *object)
     ZEND_HASH_FOREACH_END();
 }
 
-ZEND_METHOD(JobQueue_Arguments, maskSensitive)
+ZEND_METHOD(JobQueue_Internal_Arguments, maskSensitive)
 {
     zend_object *job;
     zval *value;
@@ -149,7 +149,7 @@ ZEND_METHOD(JobQueue_Arguments, maskSensitive)
     zend_hash_destroy(&found);
 }
 
-ZEND_METHOD(JobQueue_Arguments, isSensitiveClass)
+ZEND_METHOD(JobQueue_Internal_Arguments, isSensitiveClass)
 {
     zend_class_entry *ce = NULL;
     ZEND_PARSE_PARAMETERS_START(1, 1)
@@ -158,7 +158,7 @@ ZEND_METHOD(JobQueue_Arguments, isSensitiveClass)
     RETURN_BOOL(php_jobq_is_sensitive_class(ce));
 }
 
-ZEND_METHOD(JobQueue_Arguments, containsSensitive)
+ZEND_METHOD(JobQueue_Internal_Arguments, containsSensitive)
 {
     zval *value;
     ZEND_PARSE_PARAMETERS_START(1, 1)

@@ -84,8 +84,8 @@ static zend_result unwind(php_jobq_job *job, const char *name)
     const php_jobq_attempt *a = attempt_of(job);
     if (job->boundaries == 0) {
         return php_jobq_throw_logic(
-            "step \"%s\" has ended the job's run; outside a handler, run steps "
-            "inside Job::untilSuspended()",
+            "step \"%s\" has ended the job's run; outside a handler, catch this "
+            "and call release() if isSuspended()",
             name);
     }
     if (EG(active_fiber) && a && a->worker->child) {
@@ -107,14 +107,16 @@ void php_jobq_job_leave_boundary(php_jobq_job *job)
     }
 }
 
-ZEND_METHOD(JobQueue_Job, untilSuspended)
+ZEND_METHOD(JobQueue_Internal_JobInternals, untilSuspended)
 {
+    zval *object;
     zend_fcall_info fci;
     zend_fcall_info_cache fcc;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
         Z_PARAM_FUNC(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(ZEND_THIS));
+    php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(object));
     job->boundaries++;
     fci.retval = return_value;
     zend_call_function(&fci, &fcc);
@@ -223,14 +225,16 @@ ZEND_METHOD(JobQueue_Job, isSuspended)
                          : job->decision == JOBQ_OUTCOME_SUSPENDED);
 }
 
-ZEND_METHOD(JobQueue_Job, guardSteps)
+ZEND_METHOD(JobQueue_Internal_JobInternals, guardSteps)
 {
+    zval *object;
     zend_fcall_info fci;
     zend_fcall_info_cache fcc;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
         Z_PARAM_FUNC(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_assign(&php_jobq_job_from(Z_OBJ_P(ZEND_THIS))->step_guard, &fci.function_name);
+    php_jobq_assign(&php_jobq_job_from(Z_OBJ_P(object))->step_guard, &fci.function_name);
 }
 
 /* ---- step() and checkpoint() ----------------------------------------------------------------- */
@@ -536,7 +540,7 @@ ZEND_METHOD(JobQueue_Step, __construct)
     PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS))->is_detached = !EG(exception);
 }
 
-ZEND_METHOD(JobQueue_Step, encode)
+ZEND_METHOD(JobQueue_Internal_StepInternals, encode)
 {
     zval *value;
     zend_string *bytes;
@@ -546,7 +550,7 @@ ZEND_METHOD(JobQueue_Step, encode)
     }
 }
 
-ZEND_METHOD(JobQueue_Step, decode)
+ZEND_METHOD(JobQueue_Internal_StepInternals, decode)
 {
     zend_string *bytes;
     if (zend_parse_parameters(ZEND_NUM_ARGS(), "S", &bytes) == SUCCESS) {
@@ -573,13 +577,15 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
     }
 }
 
-ZEND_METHOD(JobQueue_Step, setTries)
+ZEND_METHOD(JobQueue_Internal_StepInternals, setTries)
 {
+    zval *object;
     zval *tries;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, step_ce)
         Z_PARAM_ZVAL(tries)
     ZEND_PARSE_PARAMETERS_END();
-    const step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(ZEND_THIS));
+    const step_object *self = PHP_JOBQ_FROM(step_object, Z_OBJ_P(object));
     if (self->job) {
         php_jobq_conf_set(self->options, "tries", tries);
     }
@@ -604,13 +610,15 @@ ZEND_METHOD(JobQueue_Job, isUndoing)
     RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
 }
 
-ZEND_METHOD(JobQueue_Job, suspendToUndo)
+ZEND_METHOD(JobQueue_Internal_JobInternals, suspendToUndo)
 {
+    zval *object;
     zend_object *error;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
         Z_PARAM_OBJ_OF_CLASS(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    const php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(ZEND_THIS));
+    const php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(object));
     if (!job->job || job->decided) {
         RETURN_FALSE;
     }
@@ -643,10 +651,13 @@ void php_jobq_check_undos(jobq_job *job)
     }
 }
 
-ZEND_METHOD(JobQueue_Job, checkUndos)
+ZEND_METHOD(JobQueue_Internal_JobInternals, checkUndos)
 {
-    ZEND_PARSE_PARAMETERS_NONE();
-    php_jobq_check_undos(php_jobq_job_from(Z_OBJ_P(ZEND_THIS))->job);
+    zval *object;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_check_undos(php_jobq_job_from(Z_OBJ_P(object))->job);
 }
 
 /* ---- sleep() and waitFor() ------------------------------------------------------------------- */

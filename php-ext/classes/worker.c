@@ -503,13 +503,15 @@ ZEND_METHOD(JobQueue_Worker, restart)
     }
 }
 
-ZEND_METHOD(JobQueue_Worker, backOff)
+ZEND_METHOD(JobQueue_Internal_WorkerInternals, backOff)
 {
+    zval *object;
     zend_object *cause;
-    ZEND_PARSE_PARAMETERS_START(1, 1)
+    ZEND_PARSE_PARAMETERS_START(2, 2)
+        Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_worker)
         Z_PARAM_OBJ_OF_CLASS(cause, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
+    php_jobq_worker *worker = php_jobq_worker_get(object);
     RETURN_BOOL(worker && php_jobq_back_off(worker, cause));
 }
 

@@ -5,53 +5,6 @@
 namespace JobQueue;
 
 /**
- * For framework adapters: finds the named arguments of a job, which they store as "$arguments" in its payload.
- *
- * @internal
- * @strict-properties
- * @not-serializable
- */
-final class Arguments
-{
-    /**
-     * Returns the scalars, enums, dates, Stringable ids and lists of these among the properties of an object or the
-     * entries of an array. The result has at most 32 entries and 32 elements per list, and is valid as JSON. A string
-     * of more than 128 bytes is cut. The scalars in an associative array come last, and are named "property.key".
-     *
-     * If a constructor of the object has a #[\SensitiveParameter], only the properties that are named after its other
-     * parameters count, because the rest may have been derived from it.
-     *
-     * @phpstan-param object|array<mixed> $source
-     * @phpstan-param array<string, mixed> $ignored its keys are the names to omit
-     * @phpstan-param (\Closure(object): mixed)|null $convert returns what stands for any other object, or null
-     * @phpstan-param bool $asSerialized whether __serialize() or __sleep() is called to select the properties
-     * @phpstan-return array<scalar|list<scalar|null>|null>
-     */
-    public static function of(
-        object|array $source,
-        array $ignored = [],
-        ?\Closure $convert = null,
-        bool $asSerialized = true,
-    ): array {}
-
-    /**
-     * Returns whether the constructor of the class, or of an ancestor, has a #[\SensitiveParameter].
-     *
-     * @phpstan-param class-string $class
-     */
-    public static function isSensitiveClass(string $class): bool {}
-
-    /** Returns whether the value is or refers to an object of such a class. Runs no code of the application. */
-    public static function containsSensitive(mixed $value): bool {}
-
-    /**
-     * Finds such objects in the value. The strings in their properties that are named after a sensitive parameter are
-     * then masked in the job's stored error and log.
-     */
-    public static function maskSensitive(Job $job, mixed $value): void {}
-}
-
-/**
  * Declares the class of the elements of an array parameter, in the constructor of a job class or of
  * a value object: #[ArrayOf(Line::class)] array $lines. The worker rebuilds each element as that
  * class. Keys are preserved. On the function of a step, it describes the returned array.
@@ -159,14 +112,6 @@ final class Console
      *     command. Do not use it with `work` or in a threaded server.
      */
     public static function run(#[\SensitiveParameter] array $argv, ?Worker $worker = null, ?string &$output = null): int {}
-
-    /**
-     * Returns the seconds of a duration such as "90" or "1h30m".
-     *
-     * @throws \ValueError if it is malformed; the message names $option
-     * @internal
-     */
-    public static function parseDuration(string $option, string $value): float {}
 }
 
 /**
@@ -567,22 +512,8 @@ final class Job
      */
     public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void {}
 
-    /**
-     * For a framework that retries a changed message: makes the following release() replace the job's payload, and
-     * those of the options priority, group, tags, timeout and sensitive that are given.
-     *
-     * @internal
-     * @param array $item as for Queue::pushMany()
-     * @phpstan-param array<mixed> $item
-     * @throws PayloadException the payload cannot be stored
-     */
-    public function revise(array $item): void {}
-
     /** Pauses the job's group, or else its name, for $delay seconds, and releases the job without counting that. */
     public function throttle(\DateInterval|int|float $delay): void {}
-
-    /** @internal Like throttle(), but pauses no other job. It is for a framework whose middleware delays the job. */
-    public function postpone(float $delay): void {}
 
     /**
      * Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error.
@@ -600,42 +531,12 @@ final class Job
     public function delete(?\Throwable $error = null): void {}
 
     /**
-     * Records this attempt as a timeout, for a framework that has its own retry rules and failure callbacks. Call it just
-     * before fail(), delete(), or release() with an error. After fail(), the reason is `timed_out`, and no failure hook runs.
-     */
-    public function markTimedOut(): void {}
-
-    /**
-     * Like markTimedOut(), for a delivery that only lets the framework react to earlier attempts. It uses no try, and
-     * appears in neither the history nor the metrics. If the previous attempt timed out, crashed or exited, fail() gives
-     * the job that attempt's reason and error.
-     */
-    public function markNotAttempted(): void {}
-
-    /**
      * Registers a cleanup that runs after the handler returns or throws, before the outcome is
      * stored. Cleanups run in reverse order. If one throws, the attempt fails.
      *
      * @phpstan-param callable(): mixed $cleanup
      */
     public function defer(callable $cleanup): void {}
-
-    /**
-     * Sets a callback that runs when the handler is interrupted, before the exception is thrown and so before any catch or
-     * finally block. Its first argument is true for a timeout and false for a hard cancel or a shutdown that cannot wait
-     * any longer. The second says where the handler is, for RecordedException::applyTrace().
-     *
-     * The callback must finish within the timeoutGrace option, and may call release(), fail() or delete() to
-     * choose the job's outcome.
-     *
-     * In a worker with child processes, the callback may kill its own process to keep catch and finally blocks from
-     * running. That does not count as a crash: the job keeps the outcome that the callback chose, or else counts as
-     * timed out or stopped.
-     *
-     * @phpstan-param callable(bool, array{location: string, trace: string}): mixed $callback
-     * @throws \LogicException outside a handler
-     */
-    public function onInterrupt(callable $callback): void {}
 
     /**
      * Renews the lease of a job that came from Queue::reserve() or runs in a worker with processes: 0.
@@ -675,9 +576,6 @@ final class Job
     /** Returns the seconds until the timeout, or null if the job has no timeout. */
     public function remaining(): ?float {}
 
-    /** Counts the timeout from now, for a handler that gives each part of its work the full time. */
-    public function resetTimeout(): void {}
-
     /** Returns the hexadecimal SHA-256 of the name, version and payload. The id is not included. */
     public function fingerprint(): string {}
 
@@ -694,19 +592,6 @@ final class Job
      * blocks or throws, and does nothing after the attempt has ended.
      */
     public function log(string $message): void {}
-
-    /**
-     * Replaces the secrets that were revealed during this attempt by "***", as in the job's stored error and log. Use
-     * it for text that you store elsewhere, and only until the attempt has ended.
-     */
-    public function mask(#[\SensitiveParameter] string $text): string {}
-
-    /**
-     * For framework adapters: stores "(hidden)" as the message of each exception of this attempt and its steps.
-     *
-     * @internal
-     */
-    public function hideExceptionMessages(): void {}
 
     /**
      * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
@@ -741,25 +626,6 @@ final class Job
 
     /** Returns whether this run only replays the stored steps to reach the next undo. */
     public function isUndoing(): bool {}
-
-    /**
-     * For a framework that must not report a failure before the undos have run. If some are pending, and the job is not
-     * being undone already, this suspends the job with $error as the cause and returns true.
-     *
-     * @internal
-     */
-    public function suspendToUndo(\Throwable $error): bool {}
-
-    /**
-     * For frameworks: call this when the handler has returned or was suspended. After an exception the job no longer
-     * counts as suspended, and becomes dead however it is settled. It can also suspend the job, to undo a step whose
-     * failure the handler has caught.
-     *
-     * @internal
-     * @throws JobUndone
-     * @throws UndoFailed
-     */
-    public function checkUndos(): void {}
 
     /**
      * Suspends the job until $seconds after it first reached this step. A suspended job holds no process and uses no try.
@@ -835,31 +701,10 @@ final class Job
     public function callAll(string $name, iterable $jobs, \DateInterval|int|float|null $within = null, ?callable $undo = null, ?int $undoTries = null, \DateInterval|int|float|array|string|null $undoBackoff = null): array {}
 
     /**
-     * Returns the result of $function, or null if a step ends the run inside it. Use isSuspended() to tell them apart.
-     * A worker does this around its middleware and handler. For a job from Queue::reserve(), run the steps in $function:
-     * elsewhere, a suspension throws \LogicException.
-     *
-     * @template T
-     * @phpstan-param callable(): T $function
-     * @phpstan-return T|null
-     */
-    public function untilSuspended(callable $function): mixed {}
-
-    /**
      * Returns whether a step has suspended the job in this run. The job is then suspended whatever the handler does next.
-     * For a job from Queue::reserve(), call release() to store that.
+     * For a job from Queue::reserve(), the step throws \LogicException. Call release() then, to store the suspension.
      */
     public function isSuspended(): bool {}
-
-    /**
-     * Sets a callback that may throw to refuse a step, for frameworks that track their own transactions. It is called with
-     * the step's name before each step and checkpoint, and before a step's result is stored.
-     *
-     * The extension itself checks only the connections that were passed to Worker::addConnection().
-     *
-     * @phpstan-param callable(string): mixed $guard
-     */
-    public function guardSteps(callable $guard): void {}
 
     /**
      * Returns the result of another member of this job's flow. Each call reads from the store.
@@ -1043,7 +888,6 @@ final class JobInfo
 /**
  * The $next callable that the worker passes to a middleware.
  *
- * @internal
  * @strict-properties
  * @not-serializable
  */
@@ -1100,18 +944,6 @@ final class Pools
      * @throws \TypeError a value has the wrong type
      */
     public static function run(array $pools, callable $run): int {}
-
-    /**
-     * For framework adapters: implements --reload, and returns the exit code.
-     *
-     * This process executes its own command line, and again after each change of a file. In those processes, the same
-     * call only invokes $run, which starts a worker or pools, and returns its result.
-     *
-     * @phpstan-param list<string> $paths files and directories to watch besides the included files; they need not exist
-     * @phpstan-param list<string> $ignored the resolved paths of directories with generated files, which are not watched
-     * @phpstan-param callable(): int $run
-     */
-    public static function watch(array $paths, array $ignored, callable $run): int {}
 
     /**
      * Validates the pools like run(), without starting them.
@@ -1223,12 +1055,6 @@ final class Queue implements QueueInterface
      * @throws \ValueError the PDO is for another kind of database
      */
     public function using(\PDO|callable $connection, ?callable $inTransaction = null): Queue {}
-
-    /**
-     * Returns whether the store is in the SQL database that $dsn names, which is a DSN as for the constructor. It compares
-     * the driver, host, port and database name, or the SQLite file, and does not connect.
-     */
-    public function usesDatabase(#[\SensitiveParameter] string $dsn): bool {}
 
     /**
      * Pushes any number of jobs in chunks. Each job is accepted or rejected individually, and the
@@ -1678,11 +1504,6 @@ final class Queue implements QueueInterface
     public function pauses(?string $queue = null): array {}
 
     /**
-     * Whether the queue is paused, individually or globally. Unlike stats(), this counts no jobs.
-     */
-    public function isPaused(string $queue): bool {}
-
-    /**
      * Asks the running workers to restart. They finish their jobs and exit with code 0, so that their
      * process manager starts them again. A worker with rollingRestart starts the new code itself.
      *
@@ -1690,53 +1511,6 @@ final class Queue implements QueueInterface
      * @throws NotFound $queue or $name is given, and no live worker matches
      */
     public function restartWorkers(?string $queue = null, ?string $name = null): void {}
-
-    /**
-     * For a loop that takes no jobs from this store: returns a number that grows with each restart request for all
-     * workers or for those with this name, or -1 if the store is unavailable.
-     *
-     * @internal
-     */
-    public function restartVersion(?string $name = null): int {}
-
-    /**
-     * For a framework's cancelled batch: makes every retry skip the jobs with the tag "batch:$id" and report $reason
-     * (up to 255 bytes). Null allows retries again.
-     *
-     * @internal
-     */
-    public function refuseBatchRetries(string $id, ?string $reason = null): void {}
-
-    /**
-     * Records that the framework $name keeps failed jobs outside the store. An erasure then fails with $reason, unless
-     * its Queue has that framework's eraser. Null removes the record.
-     *
-     * @internal
-     */
-    public function noteExternalRecords(string $name, ?string $reason = null): void {}
-
-    /**
-     * Makes each erasure through this object call $erase(array $filter, array $erased, bool $dryRun), which deletes the
-     * matching failed jobs of the framework $name. $filter has named arguments for jobs(), and the keys of $erased are
-     * the ids of the erased jobs. It returns [int $deleted, string $problem]. A problem other than "", or an exception,
-     * makes the erasure fail with that message.
-     *
-     * The other closures get the JobInfo of a job whose context entry "$eraser" is $name. $listEmbedded returns the
-     * later jobs inside it, as items of pushMany(). $jobDeleted is called if the erasure has deleted it while it
-     * waited, or before its failure hook had run.
-     *
-     * @internal
-     */
-    public function setEraser(string $name, \Closure $erase, ?\Closure $listEmbedded = null, ?\Closure $jobDeleted = null): void {}
-
-    /**
-     * Returns the context entry "$origin" for the jobs that derive from the job $id. It does not use the store.
-     *
-     * @param string $arguments that job's arguments, as a JSON object
-     * @param string|null $origin that job's own entry
-     * @internal
-     */
-    public function formatOrigin(string $id, string $arguments, ?string $origin = null): string {}
 
     /**
      * Returns the store's live workers. lease is in seconds. state is "running", or "paused" or "stopping" at an operator's request.
@@ -1764,37 +1538,6 @@ final class Queue implements QueueInterface
      * @phpstan-param callable(Event): mixed $listener
      */
     public function on(string $event, callable $listener): static {}
-
-    /**
-     * For tests: moves the clock of a memory: store forward, so that delays, backoffs, deadlines and
-     * retention periods elapse. Leases, handler timeouts and PHP's own clock are not affected.
-     *
-     * @throws QueueException the store is not memory:
-     */
-    public function advanceTime(\DateInterval|int|float $seconds): void {}
-
-    /**
-     * For Testing\InteractsWithJobs: makes every Queue object act as $queue, until it is called with null.
-     * wait() then calls $runJobs instead of waiting. $transactions is a Testing\MemoryTransactions: its check()
-     * precedes each use of the queue, and its push() replaces the push methods of views.
-     *
-     * @internal
-     */
-    public static function replaceAll(?Queue $queue, ?\Closure $runJobs = null, ?object $transactions = null): void {}
-
-    /**
-     * For test helpers: gives the following writes to a memory: store a label, or none if it is 0.
-     *
-     * @internal
-     */
-    public function labelWrites(int $label): void {}
-
-    /**
-     * For test helpers: reverts the pushes, flows and signals that have this label.
-     *
-     * @internal
-     */
-    public function undoWrites(int $label): void {}
 
     /**
      * Creates or updates the schema. Does nothing if it is up to date.
@@ -2142,12 +1885,6 @@ class Step
     /** Creates a step that stores nothing, for calling a step's function without a worker. The default key is unique. */
     public function __construct(string $name, mixed $cursor = null, int $failures = 0, ?string $key = null, mixed $result = null) {}
 
-    /** @internal Returns the bytes of a result, cursor or signal, for an adapter that encrypts them. */
-    protected static function encode(mixed $value): string {}
-
-    /** @internal Reverses encode(). */
-    protected static function decode(string $bytes): mixed {}
-
     /**
      * Stores the cursor, which may consist of scalars, arrays and DateTimeImmutable. Each call is one write to the store.
      * If the worker is stopping, the job is then suspended.
@@ -2157,9 +1894,6 @@ class Step
      * @throws \LogicException a database transaction is open, or the step has ended
      */
     public function checkpoint(mixed $cursor): void {}
-
-    /** @internal Replaces `tries` for the exception that the function is about to throw, as a framework's rules require. */
-    public function setTries(int $tries): void {}
 }
 
 /**
@@ -2421,12 +2155,6 @@ final class Worker
      */
     public function restart(): void {}
 
-    /**
-     * For framework adapters: makes this process back off as if a `looping` listener had thrown $cause. A listener of
-     * `child.started` must also throw it. Returns true once per outage in the whole worker, for reporting it.
-     */
-    public function backOff(\Throwable $cause): bool {}
-
     /** Returns whether the worker is currently accepting jobs. */
     public function ready(): bool {}
 
@@ -2440,4 +2168,291 @@ final class Worker
      * @phpstan-return array<string, int>
      */
     public function statistics(): array {}
+}
+
+namespace JobQueue\Internal;
+
+/**
+ * The operations on a Queue that only framework adapters and test helpers need.
+ *
+ * @internal
+ */
+final class QueueInternals
+{
+    /**
+     * Whether the queue $name is paused, individually or globally. Unlike Queue::stats(), this counts no jobs.
+     */
+    public static function isPaused(\JobQueue\Queue $queue, string $name): bool {}
+
+    /**
+     * Returns whether the store is in the SQL database that $dsn names, which is a DSN as for the constructor. It compares
+     * the driver, host, port and database name, or the SQLite file, and does not connect.
+     */
+    public static function usesDatabase(\JobQueue\Queue $queue, #[\SensitiveParameter] string $dsn): bool {}
+
+    /**
+     * For a loop that takes no jobs from this store: returns a number that grows with each restart request for all
+     * workers or for those with this name, or -1 if the store is unavailable.
+     *
+     */
+    public static function restartVersion(\JobQueue\Queue $queue, ?string $name = null): int {}
+
+    /**
+     * For a framework's cancelled batch: makes every retry skip the jobs with the tag "batch:$id" and report $reason
+     * (up to 255 bytes). Null allows retries again.
+     *
+     */
+    public static function refuseBatchRetries(\JobQueue\Queue $queue, string $id, ?string $reason = null): void {}
+
+    /**
+     * Records that the framework $name keeps failed jobs outside the store. An erasure then fails with $reason, unless
+     * its Queue has that framework's eraser. Null removes the record.
+     *
+     */
+    public static function noteExternalRecords(\JobQueue\Queue $queue, string $name, ?string $reason = null): void {}
+
+    /**
+     * Makes each erasure through $queue call $erase(array $filter, array $erased, bool $dryRun), which deletes the
+     * matching failed jobs of the framework $name. $filter has named arguments for jobs(), and the keys of $erased are
+     * the ids of the erased jobs. It returns [int $deleted, string $problem]. A problem other than "", or an exception,
+     * makes the erasure fail with that message.
+     *
+     * The other closures get the JobInfo of a job whose context entry "$eraser" is $name. $listEmbedded returns the
+     * later jobs inside it, as items of pushMany(). $jobDeleted is called if the erasure has deleted it while it
+     * waited, or before its failure hook had run.
+     */
+    public static function setEraser(\JobQueue\Queue $queue, string $name, \Closure $erase, ?\Closure $listEmbedded = null, ?\Closure $jobDeleted = null): void {}
+
+    /**
+     * Returns the context entry "$origin" for the jobs that derive from the job $id. It does not use the store.
+     *
+     * @param string $arguments that job's arguments, as a JSON object
+     * @param string|null $origin that job's own entry
+     */
+    public static function formatOrigin(\JobQueue\Queue $queue, string $id, string $arguments, ?string $origin = null): string {}
+
+    /**
+     * For tests: moves the clock of a memory: store forward, so that delays, backoffs, deadlines and
+     * retention periods elapse. Leases, handler timeouts and PHP's own clock are not affected.
+     *
+     * @throws \JobQueue\QueueException the store is not memory:
+     */
+    public static function advanceTime(\JobQueue\Queue $queue, \DateInterval|int|float $seconds): void {}
+
+    /**
+     * For test helpers: gives the following writes to a memory: store a label, or none if it is 0.
+     *
+     */
+    public static function labelWrites(\JobQueue\Queue $queue, int $label): void {}
+
+    /**
+     * For test helpers: reverts the pushes, flows and signals that have this label.
+     *
+     */
+    public static function undoWrites(\JobQueue\Queue $queue, int $label): void {}
+
+    /**
+     * For Testing\InteractsWithJobs: makes every Queue object act as $queue, until it is called with null.
+     * wait() then calls $runJobs instead of waiting. $transactions is a Testing\MemoryTransactions: its check()
+     * precedes each use of the queue, and its push() replaces the push methods of views.
+     */
+    public static function replaceAll(?\JobQueue\Queue $queue, ?\Closure $runJobs = null, ?object $transactions = null): void {}
+}
+
+/**
+ * The operations on a Job with which a framework adapter applies its own rules for retries, timeouts and steps.
+ *
+ * @internal
+ */
+final class JobInternals
+{
+    /**
+     * For a framework that retries a changed message: makes the following release() replace the job's payload, and
+     * those of the options priority, group, tags, timeout and sensitive that are given.
+     *
+     * @param array $item as for Queue::pushMany()
+     * @phpstan-param array<mixed> $item
+     * @throws \JobQueue\PayloadException the payload cannot be stored
+     */
+    public static function revise(\JobQueue\Job $job, array $item): void {}
+
+    /** Like Job::throttle(), but pauses no other job. It is for a framework whose middleware delays the job. */
+    public static function postpone(\JobQueue\Job $job, float $delay): void {}
+
+    /**
+     * Records this attempt as a timeout, for a framework that has its own retry rules and failure callbacks. Call it just
+     * before fail(), delete(), or release() with an error. After fail(), the reason is `timed_out`, and no failure hook runs.
+     */
+    public static function markTimedOut(\JobQueue\Job $job): void {}
+
+    /**
+     * Like markTimedOut(), for a delivery that only lets the framework react to earlier attempts. It uses no try, and
+     * appears in neither the history nor the metrics. If the previous attempt timed out, crashed or exited, fail() gives
+     * the job that attempt's reason and error.
+     */
+    public static function markNotAttempted(\JobQueue\Job $job): void {}
+
+    /**
+     * Sets a callback that runs when the handler is interrupted, before the exception is thrown and so before any catch or
+     * finally block. Its first argument is true for a timeout and false for a hard cancel or a shutdown that cannot wait
+     * any longer. The second says where the handler is, for RecordedException::applyTrace().
+     *
+     * The callback must finish within the timeoutGrace option, and may call release(), fail() or delete() to
+     * choose the job's outcome.
+     *
+     * In a worker with child processes, the callback may kill its own process to keep catch and finally blocks from
+     * running. That does not count as a crash: the job keeps the outcome that the callback chose, or else counts as
+     * timed out or stopped.
+     *
+     * @phpstan-param callable(bool, array{location: string, trace: string}): mixed $callback
+     * @throws \LogicException outside a handler
+     */
+    public static function onInterrupt(\JobQueue\Job $job, callable $callback): void {}
+
+    /** Counts the timeout from now, for a handler that gives each part of its work the full time. */
+    public static function resetTimeout(\JobQueue\Job $job): void {}
+
+    /**
+     * Replaces the secrets that were revealed during this attempt by "***", as in the job's stored error and log. Use
+     * it for text that you store elsewhere, and only until the attempt has ended.
+     */
+    public static function mask(\JobQueue\Job $job, #[\SensitiveParameter] string $text): string {}
+
+    /**
+     * Stores "(hidden)" as the message of each exception of this attempt and its steps.
+     */
+    public static function hideExceptionMessages(\JobQueue\Job $job): void {}
+
+    /**
+     * Returns the result of $function, or null if a step ends the run inside it. Use Job::isSuspended() to tell them apart.
+     * A worker does this around its middleware and handler. Elsewhere, a suspension throws \LogicException.
+     *
+     * @template T
+     * @phpstan-param callable(): T $function
+     * @phpstan-return T|null
+     */
+    public static function untilSuspended(\JobQueue\Job $job, callable $function): mixed {}
+
+    /**
+     * Sets a callback that may throw to refuse a step, for frameworks that track their own transactions. It is called with
+     * the step's name before each step and checkpoint, and before a step's result is stored.
+     *
+     * The extension itself checks only the connections that were passed to Worker::addConnection().
+     *
+     * @phpstan-param callable(string): mixed $guard
+     */
+    public static function guardSteps(\JobQueue\Job $job, callable $guard): void {}
+
+    /**
+     * For a framework that must not report a failure before the undos have run. If some are pending, and the job is not
+     * being undone already, this suspends the job with $error as the cause and returns true.
+     */
+    public static function suspendToUndo(\JobQueue\Job $job, \Throwable $error): bool {}
+
+    /**
+     * Call this when the handler has returned or was suspended. After an exception the job no longer
+     * counts as suspended, and becomes dead however it is settled. It can also suspend the job, to undo a step whose
+     * failure the handler has caught.
+     *
+     * @throws \JobQueue\JobUndone
+     * @throws \JobQueue\UndoFailed
+     */
+    public static function checkUndos(\JobQueue\Job $job): void {}
+}
+
+/**
+ * What framework adapters need to retry a step by their own rules, and to encrypt its values.
+ *
+ * @internal
+ */
+final class StepInternals
+{
+    /** Replaces `tries` for the exception that the function is about to throw, as a framework's rules require. */
+    public static function setTries(\JobQueue\Step $step, int $tries): void {}
+
+    /** Returns the bytes of a result, cursor or signal, for an adapter that encrypts them. */
+    public static function encode(mixed $value): string {}
+
+    /** Reverses encode(). */
+    public static function decode(string $bytes): mixed {}
+}
+
+/**
+ * What framework adapters need to implement their worker commands.
+ *
+ * @internal
+ */
+final class WorkerInternals
+{
+    /**
+     * Makes this process back off as if a `looping` listener had thrown $cause. A listener of
+     * `child.started` must also throw it. Returns true once per outage in the whole worker, for reporting it.
+     */
+    public static function backOff(\JobQueue\Worker $worker, \Throwable $cause): bool {}
+
+    /**
+     * Implements --reload, and returns the exit code.
+     *
+     * This process executes its own command line, and again after each change of a file. In those processes, the same
+     * call only invokes $run, which starts a worker or pools, and returns its result.
+     *
+     * @phpstan-param list<string> $paths files and directories to watch besides the included files; they need not exist
+     * @phpstan-param list<string> $ignored the resolved paths of directories with generated files, which are not watched
+     * @phpstan-param callable(): int $run
+     */
+    public static function watch(array $paths, array $ignored, callable $run): int {}
+
+    /**
+     * Returns the seconds of a duration such as "90" or "1h30m".
+     *
+     * @throws \ValueError if it is malformed; the message names $option
+     */
+    public static function parseDuration(string $option, string $value): float {}
+}
+
+/**
+ * For framework adapters: finds the named arguments of a job, which they store as "$arguments" in its payload.
+ *
+ * @internal
+ * @strict-properties
+ * @not-serializable
+ */
+final class Arguments
+{
+    /**
+     * Returns the scalars, enums, dates, Stringable ids and lists of these among the properties of an object or the
+     * entries of an array. The result has at most 32 entries and 32 elements per list, and is valid as JSON. A string
+     * of more than 128 bytes is cut. The scalars in an associative array come last, and are named "property.key".
+     *
+     * If a constructor of the object has a #[\SensitiveParameter], only the properties that are named after its other
+     * parameters count, because the rest may have been derived from it.
+     *
+     * @phpstan-param object|array<mixed> $source
+     * @phpstan-param array<string, mixed> $ignored its keys are the names to omit
+     * @phpstan-param (\Closure(object): mixed)|null $convert returns what stands for any other object, or null
+     * @phpstan-param bool $asSerialized whether __serialize() or __sleep() is called to select the properties
+     * @phpstan-return array<scalar|list<scalar|null>|null>
+     */
+    public static function of(
+        object|array $source,
+        array $ignored = [],
+        ?\Closure $convert = null,
+        bool $asSerialized = true,
+    ): array {}
+
+    /**
+     * Returns whether the constructor of the class, or of an ancestor, has a #[\SensitiveParameter].
+     *
+     * @phpstan-param class-string $class
+     */
+    public static function isSensitiveClass(string $class): bool {}
+
+    /** Returns whether the value is or refers to an object of such a class. Runs no code of the application. */
+    public static function containsSensitive(mixed $value): bool {}
+
+    /**
+     * Finds such objects in the value. The strings in their properties that are named after a sensitive parameter are
+     * then masked in the job's stored error and log.
+     */
+    public static function maskSensitive(\JobQueue\Job $job, mixed $value): void {}
 }

@@ -35,7 +35,7 @@ static void append_frame(smart_str *out, zend_long frame_number, HashTable *fram
     smart_str_appends(out, "()\n");
 }
 
-/* The Laravel and Symfony adapters call a handler through Job::untilSuspended(). The 40 frames
+/* The Laravel and Symfony adapters call a handler through JobInternals::untilSuspended(). The 40 frames
  * below that are the same for every job, and would be most of a dead job's size. */
 static bool is_handler_call(HashTable *frame)
 {

@@ -55,7 +55,7 @@ void php_jobq_trace_write(jobq_trace *out)
                   : slprintf(at, (size_t)(end - at), "#%d [internal function]: %s()\n", number,
                              function);
         number++;
-        if (strcmp(function, "JobQueue\\Job->untilSuspended") == 0) {
+        if (strcmp(function, "JobQueue\\Internal\\JobInternals::untilSuspended") == 0) {
             break; /* see is_handler_call() in job_error.c */
         }
     }

@@ -6,6 +6,7 @@ posix
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
+use JobQueue\Internal\JobInternals;
 use JobQueue\{Job, Queue, Worker};
 
 function run(string $name, int $processes, Closure $handler): void
@@ -31,14 +32,14 @@ foreach (['fail', 'delete'] as $method) {
         if ($job->crashes === 0) {
             posix_kill(getmypid(), 9);
         }
-        $job->markNotAttempted();
+        JobInternals::markNotAttempted($job);
         $job->$method(new Exception('too many attempts'));
     });
     run("slow-$method", 0, function (Job $job) use ($method) {
         if ($job->deliveries === 2) {
-            $job->markNotAttempted();
+            JobInternals::markNotAttempted($job);
         } else {
-            $job->markTimedOut();
+            JobInternals::markTimedOut($job);
         }
         if ($job->deliveries < 3) {
             $job->release(0, new Exception('retrying'));

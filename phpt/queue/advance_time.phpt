@@ -5,16 +5,17 @@ jobqueue
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
+use JobQueue\Internal\QueueInternals;
 use JobQueue\Queue;
 
 $queue = new Queue('memory:');
 $id = $queue->push('a', delay: 3600);
 foreach ([1800, 1800.5] as $seconds) {
-    $queue->advanceTime($seconds);
+    QueueInternals::advanceTime($queue, $seconds);
     echo $queue->find($id)->state->value, "\n";
 }
-print_exception(fn () => $queue->advanceTime(-1));
-print_exception(fn () => (new Queue(store()))->advanceTime(1));
+print_exception(fn () => QueueInternals::advanceTime($queue, -1));
+print_exception(fn () => QueueInternals::advanceTime((new Queue(store())), 1));
 ?>
 --EXPECTF--
 delayed

@@ -6,6 +6,7 @@ jobqueue
 <?php
 declare(strict_types=1);
 require __DIR__ . '/../_util/util.inc';
+use JobQueue\Internal\QueueInternals;
 use JobQueue\{Job, Queue, RetryAfter, Worker};
 
 $day = new DateInterval('P1D');
@@ -15,12 +16,12 @@ $id = $queue->push('nap', delay: $day, timeout: $day, backoff: [$day], expires: 
 $info = $queue->find($id);
 echo $info->availableAt->getTimestamp() - $info->enqueuedAt->getTimestamp(), "\n";
 
-$queue->advanceTime($day);
+QueueInternals::advanceTime($queue, $day);
 $queue->reserve(lease: $day)->release($day);
 foreach (['released', 'sleeping', 'woken'] as $phase) {
     while ($worker->runNext());
     echo "$phase: {$queue->find($id)->state->value}\n";
-    $queue->advanceTime($day);
+    QueueInternals::advanceTime($queue, $day);
 }
 echo (new RetryAfter(DateInterval::createFromDateString('1500 milliseconds')))->seconds, "\n";
 print_exception(fn () => $queue->pause(ttl: DateInterval::createFromDateString('1 hour ago')));

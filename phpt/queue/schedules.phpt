@@ -5,6 +5,7 @@ jobqueue
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
+use JobQueue\Internal\QueueInternals;
 use JobQueue\{AsJob, Job, Queue, Worker};
 
 $queue = new Queue('memory:');
@@ -50,7 +51,7 @@ final class Send
 $worker = (new Worker($queue))->register(Poll::class);
 print_exception(fn () => $worker->register(Send::class));
 $worker->storeSchedules();
-$queue->advanceTime(3600);
+QueueInternals::advanceTime($queue, 3600);
 show('ran a job', $worker->runNext());
 show('ran another', $worker->runNext());
 ?>

@@ -13,6 +13,7 @@ extension_loaded($driver) or die("skip $driver is not installed");
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
+use JobQueue\Internal\QueueInternals;
 use JobQueue\{Bytes, Queue};
 
 function drain(Queue $queue): string
@@ -116,8 +117,8 @@ $memory = new Queue('memory:');
 echo $memory->find($memory->using($pdo)->push('in.memory'))->name, "\n";
 echo exception_class(fn () => (new Queue('sqlite:unused.db'))->using(new PDO('sqlite::memory:'))->push('x')), "\n";
 echo exception_class(fn () => (new Queue('mysql://host/shop'))->using(new PDO('sqlite::memory:'))), "\n";
-echo 'own database: ', json_encode($queue->usesDatabase($dsn)), "\n";
-echo 'another database: ', json_encode($queue->usesDatabase('sqlite:another.db')), "\n";
+echo 'own database: ', json_encode(QueueInternals::usesDatabase($queue, $dsn)), "\n";
+echo 'another database: ', json_encode(QueueInternals::usesDatabase($queue, 'sqlite:another.db')), "\n";
 ?>
 --EXPECT--
 rollBack: []

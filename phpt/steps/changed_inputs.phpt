@@ -5,6 +5,7 @@ jobqueue
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
+use JobQueue\Internal\QueueInternals;
 use JobQueue\{Job, Queue, Worker};
 
 $queue = new Queue('memory:');
@@ -17,7 +18,7 @@ $worker->handle('deadline', function (Job $job) use (&$now) {
 });
 $queue->signal($queue->push('deadline'), 'answer', 'yes');
 work($worker);
-$queue->advanceTime($now = 61);
+QueueInternals::advanceTime($queue, $now = 61);
 work($worker);
 
 $worker = new Worker($queue, processes: 0, tries: 1);

@@ -5,6 +5,7 @@ jobqueue
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
+use JobQueue\Internal\QueueInternals;
 use JobQueue\{Event, Job, Queue, RetryAfter, Step, StepFailed, Worker};
 
 final class Declined extends DomainException
@@ -50,7 +51,7 @@ $worker->handle(
 foreach (['retried', 'dontRetry', 'final'] as $case) {
     $queue->push('caught', $case);
     work($worker);
-    $queue->advanceTime(1);
+    QueueInternals::advanceTime($queue, 1);
     work($worker);
 }
 
@@ -58,7 +59,7 @@ echo "-- uncaught, with its own options\n";
 $queue->push('uncaught');
 foreach ([0, 2000, 2000, 20000] as $seconds) {
     echo "+$seconds\n";
-    $queue->advanceTime($seconds);
+    QueueInternals::advanceTime($queue, $seconds);
     work($worker);
 }
 

@@ -5,6 +5,8 @@ jobqueue
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
+use JobQueue\Internal\JobInternals;
+use JobQueue\Internal\QueueInternals;
 use JobQueue\{Event, Job, Queue, SignalTimedOut, Worker};
 
 $queue = new Queue('memory:');
@@ -25,7 +27,7 @@ $worker->handle('waits', function (Job $job) {
 $id = $queue->push('waits');
 $queue->signal($id, 'early', ['by' => 'Ada']);
 work($worker);
-$queue->advanceTime(60);
+QueueInternals::advanceTime($queue, 60);
 work($worker);
 $queue->signal($id, 'never', 'too late');
 $queue->signal($id, 'late');
@@ -71,12 +73,12 @@ foreach (['return', 'fail', 'delete', 'step', 'fiber'] as $then) {
 echo "-- reserve()\n";
 $id = $queue->push('manual', queue: 'manual');
 $job = $queue->reserve('manual');
-show('returns', $job->untilSuspended(fn () => 7));
-print_exception(fn () => $job->untilSuspended(fn () => throw new Exception('passes')));
-show('suspends', [$job->untilSuspended(fn () => $job->sleep('pause', 60)), $job->isSuspended()]);
+show('returns', JobInternals::untilSuspended($job, fn () => 7));
+print_exception(fn () => JobInternals::untilSuspended($job, fn () => throw new Exception('passes')));
+show('suspends', [JobInternals::untilSuspended($job, fn () => $job->sleep('pause', 60)), $job->isSuspended()]);
 $job->release();
 show('after release()', job_summary($queue->find($id)));
-$queue->advanceTime(60);
+QueueInternals::advanceTime($queue, 60);
 $job = $queue->reserve('manual');
 $job->sleep('pause', 60);
 show('attempt', $job->attempt);
@@ -113,4 +115,4 @@ after release(): "manual delayed - no history failures=0 crashes=0 releases=0"
 attempt: 1
 any: ["no",1]
 JobQueue\SignalTimedOut: the signal "yes" and its alternatives did not arrive in time
-LogicException: step "outside" has ended the job's run; outside a handler, run steps inside Job::untilSuspended()
+LogicException: step "outside" has ended the job's run; outside a handler, catch this and call release() if isSuspended()

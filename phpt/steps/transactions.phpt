@@ -6,6 +6,7 @@ pdo_sqlite
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
+use JobQueue\Internal\JobInternals;
 use JobQueue\{Job, Queue, Step, Worker};
 
 $pdo = new PDO('sqlite::memory:');
@@ -39,7 +40,7 @@ work($worker);
 echo "-- reserve()\n";
 $queue->push('steps');
 $job = $queue->reserve();
-$job->guardSteps(fn (string $name) => throw new DomainException("the framework refuses $name"));
+JobInternals::guardSteps($job, fn (string $name) => throw new DomainException("the framework refuses $name"));
 print_exception(fn () => $job->step('guarded', fn () => 1));
 $job->done();
 

@@ -1,5 +1,5 @@
 --TEST--
-Job::onInterrupt() runs before the stack unwinds and may kill the child
+JobInternals::onInterrupt() runs before the stack unwinds and may kill the child
 --DESCRIPTION--
 work() runs a worker until its queues are empty; ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
@@ -10,13 +10,14 @@ error_log=/dev/null
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
+use JobQueue\Internal\JobInternals;
 use JobQueue\{Job, Queue, Worker};
 
 $dsn = store();
 $queue = new Queue($dsn);
 $worker = new Worker($queue, tries: 1, timeout: 0.5);
 $worker->handle('slow', function (Job $job, bool $kill) use ($dsn) {
-    $job->onInterrupt(function (bool $timedOut) use ($dsn, $kill) {
+    JobInternals::onInterrupt($job, function (bool $timedOut) use ($dsn, $kill) {
         record($dsn, 'callback ' . json_encode($timedOut));
         if ($kill) posix_kill(getmypid(), 9);
     });

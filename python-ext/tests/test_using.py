@@ -404,4 +404,4 @@ def test_unsuitable_connection_is_rejected() -> None:
     ],
 )
 def test_uses_database(dsn: str, is_same: bool) -> None:
-    assert Queue("postgresql://app@localhost/shop?schema=jobs").uses_database(dsn) is is_same
+    assert Queue("postgresql://app@localhost/shop?schema=jobs")._uses_database(dsn) is is_same

@@ -17,7 +17,8 @@ preg_match_all(
 );
 $lines = [];
 foreach ($m[1] as $name) {
-    $class = new \ReflectionClass("JobQueue\\$name");
+    $namespace = class_exists("JobQueue\\Internal\\$name") ? 'JobQueue\Internal' : 'JobQueue';
+    $class = new \ReflectionClass("$namespace\\$name");
     $lines[] = "$name " . json_encode([$class->isFinal() || $class->isEnum(), get_parent_class($class->name)]);
     foreach ($class->getInterfaceNames() as $interface) {
         $lines[] = "$name implements $interface";

@@ -9,6 +9,7 @@ use Illuminate\Bus\Batch;
 use Illuminate\Bus\DatabaseBatchRepository;
 use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Support\Arr;
+use JobQueue\Internal\QueueInternals;
 
 /**
  * Laravel's batch repository, which also tells the store which batches are cancelled. A job of such a batch usually
@@ -122,10 +123,12 @@ class Batches extends DatabaseBatchRepository
     /** An error of the store is only reported, because the batch has been changed and its callbacks must still run. */
     private function setRefusal(string $connection, string $batchId, ?string $refusal): void
     {
-        $this->connection->afterCommit(
-            fn() => rescue(
-                fn() => Queue::of($this->app, $connection)?->native()->refuseBatchRetries($batchId, $refusal),
-            ),
-        );
+        $record = function () use ($connection, $batchId, $refusal): void {
+            $driver = Queue::of($this->app, $connection);
+            if ($driver) {
+                QueueInternals::refuseBatchRetries($driver->native(), $batchId, $refusal);
+            }
+        };
+        $this->connection->afterCommit(static fn() => rescue($record));
     }
 }

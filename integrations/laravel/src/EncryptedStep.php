@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use JobQueue\Internal\StepInternals;
 use JobQueue\Step;
 
 /**
@@ -27,9 +28,9 @@ final class EncryptedStep extends Step
 
     public function checkpoint(mixed $cursor): void
     {
-        $cursor = self::decode(self::encode($cursor));
+        $cursor = StepInternals::decode(StepInternals::encode($cursor));
         // A new ciphertext of the same cursor would count as progress, and renew the step's tries.
-        $isSame = self::encode($cursor) === self::encode($this->cursor);
+        $isSame = StepInternals::encode($cursor) === StepInternals::encode($this->cursor);
         $this->stored->checkpoint($isSame ? $this->stored->cursor : self::encrypt($cursor));
         if (!$isSame) {
             parent::checkpoint($cursor);
@@ -38,14 +39,16 @@ final class EncryptedStep extends Step
 
     public static function encrypt(mixed $value): ?array
     {
-        return $value === null ? null : [StepValue::ENCRYPTED => encrypt(self::encode($value), serialize: false)];
+        return $value === null
+            ? null
+            : [StepValue::ENCRYPTED => encrypt(StepInternals::encode($value), serialize: false)];
     }
 
     /** Also accepts plain values, such as signals from the dashboard. Nothing is unserialized. */
     public static function decrypt(mixed $stored): mixed
     {
         return is_array($stored) && isset($stored[StepValue::ENCRYPTED])
-            ? self::decode(decrypt($stored[StepValue::ENCRYPTED], unserialize: false))
+            ? StepInternals::decode(decrypt($stored[StepValue::ENCRYPTED], unserialize: false))
             : $stored;
     }
 }

@@ -10,7 +10,7 @@ use JobQueue\ActionIncomplete;
 use JobQueue\JobInfo;
 
 /**
- * The part of an erasure that needs the application. See JobQueue\Queue::setEraser().
+ * The part of an erasure that needs the application. See QueueInternals::setEraser().
  *
  * @internal
  */

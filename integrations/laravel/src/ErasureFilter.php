@@ -7,6 +7,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Support\Arr;
 use JobQueue\ActionIncomplete;
+use JobQueue\Internal\QueueInternals;
 use JobQueue\Queue as Native;
 
 /**
@@ -23,7 +24,12 @@ final class ErasureFilter
     public function __construct(public readonly array $criteria, private readonly Eraser $eraser)
     {
         $this->scratch = new Native('memory:', ['maxPayload' => Connector::MAX_PAYLOAD_BYTES]);
-        $this->scratch->setEraser(Eraser::FRAMEWORK, static fn() => [0, ''], $eraser->listEmbedded(...));
+        QueueInternals::setEraser(
+            $this->scratch,
+            Eraser::FRAMEWORK,
+            static fn() => [0, ''],
+            $eraser->listEmbedded(...),
+        );
     }
 
     /**

@@ -8,6 +8,7 @@ namespace JobQueue\Laravel;
 use Illuminate\Contracts\Container\Container;
 use Illuminate\Queue\Failed\NullFailedJobProvider;
 use JobQueue\ActionIncomplete;
+use JobQueue\Internal\QueueInternals;
 
 /**
  * Extends the erasure of a person's jobs to the rows of Laravel's failed-job driver, usually in failed_jobs.
@@ -27,7 +28,9 @@ final class FailedJobEraser
     {
         $failer = $this->app->make('queue.failer');
         if (!($failer instanceof FailedJobs || $failer instanceof NullFailedJobProvider)) {
-            rescue(fn() => $this->driver->native()->noteExternalRecords(Eraser::FRAMEWORK, self::NOTICE));
+            rescue(
+                fn() => QueueInternals::noteExternalRecords($this->driver->native(), Eraser::FRAMEWORK, self::NOTICE),
+            );
         }
     }
 
@@ -60,7 +63,7 @@ final class FailedJobEraser
             }
         }
         if (!$dryRun && $count === count($ids)) {
-            $this->driver->native()->noteExternalRecords(Eraser::FRAMEWORK, null);
+            QueueInternals::noteExternalRecords($this->driver->native(), Eraser::FRAMEWORK, null);
         }
 
         return [$count, $chainHolders];

@@ -13,7 +13,7 @@ use Illuminate\Contracts\Queue\ShouldBeUniqueUntilProcessing;
 use Illuminate\Database\Eloquent\ModelNotFoundException;
 use Illuminate\Queue\CallQueuedHandler;
 use Illuminate\Queue\InteractsWithQueue;
-use JobQueue\Arguments;
+use JobQueue\Internal\Arguments;
 
 /**
  * Laravel's handler of job classes, with a check for open transactions before it continues the chain, updates the batch

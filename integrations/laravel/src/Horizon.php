@@ -14,6 +14,7 @@ use Illuminate\Foundation\DevCommands;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Collection;
 use Illuminate\Support\Str;
+use JobQueue\Internal\QueueInternals;
 
 /**
  * Keeps the scripts of an application working while Horizon is still installed.
@@ -130,7 +131,8 @@ final class Horizon
             foreach ($driver->native()->workers() as $worker) {
                 if (str_starts_with((string) $worker['name'], $driver->poolName(''))) {
                     foreach ($worker['queues'] as $queue) {
-                        $paused[] = $worker['state'] === 'paused' || $driver->native()->isPaused($queue);
+                        $paused[] =
+                            $worker['state'] === 'paused' || QueueInternals::isPaused($driver->native(), $queue);
                     }
                 }
             }

@@ -17,6 +17,8 @@ use Illuminate\Queue\MaxAttemptsExceededException;
 use Illuminate\Queue\TimeoutExceededException;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\Carbon;
+use JobQueue\Internal\JobInternals;
+use JobQueue\Internal\QueueInternals;
 use JobQueue\InvalidStepValue;
 use JobQueue\Job as Native;
 use JobQueue\JobInfo;
@@ -166,7 +168,7 @@ final class Job extends Base implements JobContract
     public function forSteps(): Native
     {
         $job = \WeakReference::create($this);
-        $this->native->guardSteps(static fn(string $name) => $job->get()?->beforeStoring($name));
+        JobInternals::guardSteps($this->native, static fn(string $name) => $job->get()?->beforeStoring($name));
 
         return $this->native;
     }
@@ -276,7 +278,7 @@ final class Job extends Base implements JobContract
     public function untilSuspended(\Closure $handle): mixed
     {
         try {
-            return $this->native->untilSuspended($handle);
+            return JobInternals::untilSuspended($this->native, $handle);
         } catch (StepException $e) {
             throw_unless($this->suspendToUndo($e), $e);
             report($e);
@@ -295,13 +297,13 @@ final class Job extends Base implements JobContract
     {
         if (!$this->settled && !$this->postponed) {
             $this->suspended = false; // The check can end the suspension, so isSuspended() has to ask again.
-            $this->native->checkUndos();
+            JobInternals::checkUndos($this->native);
         }
     }
 
     private function suspendToUndo(\Throwable $cause): bool
     {
-        return !$this->settled && !$this->postponed && $this->native->suspendToUndo($cause);
+        return !$this->settled && !$this->postponed && JobInternals::suspendToUndo($this->native, $cause);
     }
 
     /**
@@ -355,7 +357,12 @@ final class Job extends Base implements JobContract
 
         return [
             'tags' => $job->tags,
-            'origin' => $this->driver->native()->formatOrigin($job->id, $arguments, $job->context['$origin'] ?? null),
+            'origin' => QueueInternals::formatOrigin(
+                $this->driver->native(),
+                $job->id,
+                $arguments,
+                $job->context['$origin'] ?? null,
+            ),
             'afterBatch' => $this->payload()[JobOptions::CHAIN_FIELD] ?? null,
         ];
     }
@@ -386,7 +393,7 @@ final class Job extends Base implements JobContract
         $this->onFire?->__invoke($this);
         $this->container->make(JobLog::class)->begin($this);
         if (Payload::isHidden($this->payload())) {
-            $this->native->hideExceptionMessages(); // A QueryException, for example, quotes its bindings.
+            JobInternals::hideExceptionMessages($this->native); // A QueryException, for example, quotes its bindings.
         }
         if ($this->driver->tracing) {
             WorkerTracing::run($this->native, $this->attempts(), fn() => $this->fireGuarded($arguments));
@@ -437,7 +444,7 @@ final class Job extends Base implements JobContract
     /** @internal Releases the job for at least a second, without using an attempt. */
     public function postpone(int|float $seconds): void
     {
-        $this->releaseWith(fn() => $this->settle(fn() => $this->native->postpone(max(1, $seconds))));
+        $this->releaseWith(fn() => $this->settle(fn() => JobInternals::postpone($this->native, max(1, $seconds))));
     }
 
     private function releaseWith(\Closure $release, array $arguments = []): void
@@ -855,9 +862,9 @@ final class Job extends Base implements JobContract
         $this->settled = true; // If the store is down, the job is delivered again. It must not be failed as well.
         try {
             if ($this->isAboutEarlierAttempts($error)) {
-                $this->native->markNotAttempted();
+                JobInternals::markNotAttempted($this->native);
             } elseif ($error instanceof TimeoutExceededException) {
-                $this->native->markTimedOut();
+                JobInternals::markTimedOut($this->native);
             }
             $operation();
         } catch (LeaseLost $e) {

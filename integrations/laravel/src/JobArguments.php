@@ -19,7 +19,7 @@ use Illuminate\Notifications\SendQueuedNotifications;
 use Illuminate\Queue\CallQueuedClosure;
 use Illuminate\Queue\SerializesModels;
 use Illuminate\Support\Collection;
-use JobQueue\Arguments;
+use JobQueue\Internal\Arguments;
 
 /**
  * Finds the named arguments of a job, listener, mailable, notification, broadcast event, closure or Artisan command.

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use JobQueue\Internal\JobInternals;
 use JobQueue\Job as Native;
 
 /**
@@ -19,11 +20,11 @@ final class MaskedException extends \RuntimeException
     /** Returns null if the exception quotes no secret. */
     public static function of(\Throwable $original, Native $job): ?self
     {
-        $text = $job->mask((string) $original);
+        $text = JobInternals::mask($job, (string) $original);
         if ($text === (string) $original) {
             return null;
         }
-        $masked = new self($job->mask($original->getMessage()));
+        $masked = new self(JobInternals::mask($job, $original->getMessage()));
         $masked->text = $text;
 
         return $masked;

@@ -6,7 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Queue\ShouldBeEncrypted;
-use JobQueue\Arguments;
+use JobQueue\Internal\Arguments;
 use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 

@@ -15,6 +15,9 @@ use Illuminate\Queue\WorkerStopReason;
 use Illuminate\Support\Arr;
 use Illuminate\Support\Str;
 use JobQueue\Event;
+use JobQueue\Internal\JobInternals;
+use JobQueue\Internal\QueueInternals;
+use JobQueue\Internal\WorkerInternals;
 use JobQueue\Job as NativeJob;
 use JobQueue\JobInfo;
 use JobQueue\Laravel\Events\LongWaitDetected;
@@ -190,7 +193,7 @@ final class PoolWorker extends Worker
         return $this->flags->remember(
             "paused:$queue",
             fn() => parent::queuePaused($connectionName, $queue, ...$arguments) &&
-                $this->driver->native()->isPaused($queue),
+                QueueInternals::isPaused($this->driver->native(), $queue),
         );
     }
 
@@ -202,7 +205,7 @@ final class PoolWorker extends Worker
             fn() => array_values(
                 array_filter(
                     parent::getPausedQueues($connectionName, $queues, ...$arguments),
-                    $this->driver->native()->isPaused(...),
+                    fn(string $queue) => QueueInternals::isPaused($this->driver->native(), $queue),
                 ),
             ),
         );
@@ -327,7 +330,7 @@ final class PoolWorker extends Worker
     /** Returns the job's result. */
     private function handleJob(NativeJob $native): mixed
     {
-        $native->onInterrupt($this->interruptJob(...));
+        JobInternals::onInterrupt($native, $this->interruptJob(...));
         $this->awaitingJob = false;
         $this->preparedUntilNs = 0;
         $this->runningJob = $job = new Job($this->app, $this->driver, $native, inPool: true);
@@ -514,7 +517,7 @@ final class PoolWorker extends Worker
         try {
             return $step();
         } catch (\Throwable $e) {
-            if ($this->pool->backOff($e)) {
+            if (WorkerInternals::backOff($this->pool, $e)) {
                 rescue(fn() => $this->exceptions->report($e), report: false);
             }
 

@@ -20,6 +20,7 @@ use Illuminate\Support\Arr;
 use Illuminate\Support\Carbon;
 use Illuminate\Support\Str;
 use JobQueue\DuplicateJob;
+use JobQueue\Internal\QueueInternals;
 use JobQueue\JobInfo;
 use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\TracedQueue;
@@ -88,7 +89,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $this->dispatchAfterCommit = (bool) ($settings['after_commit'] ?? false);
         // A strong reference would keep the store's connection open until the next garbage collection.
         $driver = \WeakReference::create($this);
-        $native->setEraser(
+        QueueInternals::setEraser(
+            $native,
             Eraser::FRAMEWORK,
             static fn(...$arguments) => (new Eraser($driver->get()))->erase(...$arguments),
             static fn($job) => (new Eraser($driver->get()))->listEmbedded($job),
@@ -627,7 +629,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         $now = (float) Carbon::now()->format('U.u');
         if ((Carbon::hasTestNow() || $this->hadTestTime) && $now > ($this->lastSeenTime ?? $now)) {
-            $this->native->advanceTime(min($now - $this->lastSeenTime, self::MAX_DELAY_SECONDS));
+            QueueInternals::advanceTime($this->native, min($now - $this->lastSeenTime, self::MAX_DELAY_SECONDS));
         }
         [$this->lastSeenTime, $this->hadTestTime] = [$now, Carbon::hasTestNow()];
     }

@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Queue\QueueManager as Base;
+use JobQueue\Internal\QueueInternals;
 
 /**
  * Defines Queue::signal() for the other drivers, which accept no macros, and lets the store end a pause. It is not
@@ -48,7 +49,8 @@ class QueueManager extends Base
     {
         $driver = Queue::of($this->app, (string) ($connection->value ?? ($connection->name ?? $connection)));
 
-        return $driver && !$driver->native()->isPaused((string) ($queue->value ?? ($queue->name ?? $queue)));
+        return $driver &&
+            !QueueInternals::isPaused($driver->native(), (string) ($queue->value ?? ($queue->name ?? $queue)));
     }
 
     /** See Queue::signal(). */

@@ -10,6 +10,7 @@ use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Queue\Console\RetryCommand as Base;
 use Illuminate\Queue\Events\JobRetryRequested;
 use JobQueue\DuplicateJob;
+use JobQueue\Internal\QueueInternals;
 use Symfony\Component\Console\Attribute\AsCommand;
 
 /**
@@ -90,11 +91,11 @@ final class RetryCommand extends Base
         if (!$this->option('force')) {
             throw new \ValueError("cannot retry job \"$row->id\": " . Batches::refusal($batchId));
         }
-        $driver->native()->refuseBatchRetries($batchId, null);
+        QueueInternals::refuseBatchRetries($driver->native(), $batchId, null);
         try {
             return $this->requeue($driver, $row);
         } finally {
-            $driver->native()->refuseBatchRetries($batchId, Batches::refusal($batchId));
+            QueueInternals::refuseBatchRetries($driver->native(), $batchId, Batches::refusal($batchId));
         }
     }
 

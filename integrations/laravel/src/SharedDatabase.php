@@ -13,6 +13,7 @@ use Illuminate\Database\Events\TransactionCommitting;
 use Illuminate\Database\Events\TransactionRolledBack;
 use Illuminate\Database\SQLiteConnection;
 use Illuminate\Foundation\Testing\DatabaseTransactionsManager as TestTransactions;
+use JobQueue\Internal\QueueInternals;
 use JobQueue\Queue as Native;
 use PHPUnit\Framework\TestCase;
 
@@ -97,14 +98,14 @@ final class SharedDatabase
     /** Calls $write on a store in memory, and undoes it if a transaction that is open now is rolled back. */
     public function undoOnRollback(string $database, Native $store, \Closure $write): mixed
     {
-        $store->labelWrites($label = ++$this->nextPosition);
+        QueueInternals::labelWrites($store, $label = ++$this->nextPosition);
         for ($level = $this->app['db']->connection($database)->transactionLevel(); $level > 0; $level--) {
             $this->undoable[$database][$level][$label] = $store;
         }
         try {
             return $write();
         } finally {
-            $store->labelWrites(0);
+            QueueInternals::labelWrites($store, 0);
         }
     }
 
@@ -117,7 +118,7 @@ final class SharedDatabase
     {
         $writes = $this->undoable[$event->connectionName][$event->connection->transactionLevel() + 1] ?? [];
         foreach (array_reverse($writes, preserve_keys: true) as $label => $store) {
-            $store->undoWrites($label);
+            QueueInternals::undoWrites($store, $label);
         }
     }
 
@@ -159,7 +160,7 @@ final class SharedDatabase
     {
         $dsn = $this->store->databaseDsn($config);
 
-        return $dsn !== null && $native->usesDatabase($dsn);
+        return $dsn !== null && QueueInternals::usesDatabase($native, $dsn);
     }
 
     /**

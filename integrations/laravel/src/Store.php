@@ -9,6 +9,7 @@ use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\Connection;
 use Illuminate\Support\Arr;
 use Illuminate\Support\ConfigurationUrlParser;
+use JobQueue\Internal\QueueInternals;
 
 /**
  * Turns the settings `store` and `dsn` of a queue connection into a DSN, using the connections in config/database.php.
@@ -119,7 +120,7 @@ final class Store
             $store = new \JobQueue\Queue($name === null ? $this->dsn($config) : $this->database($name));
 
             return $namespace($central) === $namespace($db->getConfig()) &&
-                $store->usesDatabase($this->databaseDsn($db->getConfig()));
+                QueueInternals::usesDatabase($store, $this->databaseDsn($db->getConfig()));
         };
 
         // A missing extension or an invalid store is reported when the queue is used.

@@ -11,11 +11,10 @@ use Illuminate\Queue\Console\WorkCommand as Base;
 use Illuminate\Queue\Events\JobFailed;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\Str;
-use JobQueue\Console;
 use JobQueue\Event;
+use JobQueue\Internal\WorkerInternals;
 use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\Laravel\Fallback\Listeners;
-use JobQueue\Pools;
 use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Output\BufferedOutput;
 
@@ -64,7 +63,7 @@ final class WorkCommand extends Base
             app()->environmentFilePath(),
         ];
         $generated = array_values(array_filter([realpath(storage_path()), config('view.compiled')]));
-        $status = $reload ? Pools::watch($paths, $generated, $run) : $run();
+        $status = $reload ? WorkerInternals::watch($paths, $generated, $run) : $run();
 
         return file_exists(base_path()) ? $status : exit($status);
     }
@@ -163,7 +162,10 @@ final class WorkCommand extends Base
         foreach (['backoff', 'delay', 'max-time', 'rest', 'sleep', 'stop-when-empty-for', 'timeout'] as $name) {
             $value = $this->options()[$name] ?? null;
             if (is_string($value) && preg_match('/[a-z]/i', $value)) {
-                $seconds = array_map(fn($part) => Console::parseDuration("--$name", trim($part)), explode(',', $value));
+                $seconds = array_map(
+                    fn($part) => WorkerInternals::parseDuration("--$name", trim($part)),
+                    explode(',', $value),
+                );
                 $this->input->setOption($name, implode(',', $seconds));
             }
         }

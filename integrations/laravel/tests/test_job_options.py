@@ -79,7 +79,7 @@ def test_debounce_runs_the_latest_dispatch_after_the_delay(app):
         dispatch(job('first', class: 'Debounced'));
         Queue::bulk([job('latest', class: 'Debounced')]);
         record([Queue::size(), Queue::pop()]);
-        store()->advanceTime(3601);
+        JobQueue\\Internal\\QueueInternals::advanceTime(store(), 3601);
         Artisan::call('queue:work --once');
         """
     )
@@ -144,7 +144,7 @@ def test_queue_retry_does_not_replace_a_newer_debounced_job(app, failed_driver):
     app.configure({"queue.failed.driver": failed_driver, "queue.connections.tested.dsn": "memory:"})
     app.php(
         """
-        $run = function () { store()->advanceTime(3601); Artisan::call('queue:work --once'); };
+        $run = function () { JobQueue\\Internal\\QueueInternals::advanceTime(store(), 3601); Artisan::call('queue:work --once'); };
         dispatch(job('old', fn () => throw new DomainException, 'Debounced'));
         $run();
         dispatch(job('new', class: 'Debounced'));

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use JobQueue\Internal\JobInternals;
 use JobQueue\Job;
 use Symfony\Component\ErrorHandler\Exception\FlattenException;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
@@ -38,14 +39,14 @@ final class ErrorDetails implements EventSubscriberInterface
     private static function mask(ErrorDetailsStamp $stamp, Job $job): ErrorDetailsStamp
     {
         $text = serialize($stamp);
-        if ($job->mask($text) === $text) {
+        if (JobInternals::mask($job, $text) === $text) {
             return $stamp;
         }
 
         return new ErrorDetailsStamp(
             $stamp->getExceptionClass(),
             $stamp->getExceptionCode(),
-            $job->mask($stamp->getExceptionMessage()),
+            JobInternals::mask($job, $stamp->getExceptionMessage()),
             self::maskException($stamp->getFlattenException(), $job),
         );
     }
@@ -65,7 +66,7 @@ final class ErrorDetails implements EventSubscriberInterface
         return FlattenException::createFromThrowable(new \Exception(), $original->getStatusCode())
             ->setClass($original->getClass())
             ->setCode($original->getCode())
-            ->setMessage($job->mask($original->getMessage()))
+            ->setMessage(JobInternals::mask($job, $original->getMessage()))
             ->setFile($original->getFile())
             ->setLine($original->getLine())
             ->setTrace($frames, $original->getFile(), $original->getLine())

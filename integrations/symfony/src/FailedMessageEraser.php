@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use JobQueue\Internal\QueueInternals;
 use JobQueue\Queue;
 use JobQueue\Symfony\Steps\DeadJobStamp;
 use Symfony\Component\Messenger\Envelope;
@@ -31,12 +32,12 @@ final class FailedMessageEraser
     public function noteFailure(): void
     {
         if ($this->transports->failureTransportsOutside($this->transport)) {
-            $this->transport->store->noteExternalRecords(self::FRAMEWORK, self::NOTICE);
+            QueueInternals::noteExternalRecords($this->transport->store, self::FRAMEWORK, self::NOTICE);
         }
     }
 
     /**
-     * See JobQueue\Queue::setEraser().
+     * See QueueInternals::setEraser().
      *
      * @param array<string, string> $filter
      * @param array<true> $erased
@@ -63,7 +64,7 @@ final class FailedMessageEraser
             }
         }
         if (!$dryRun && $kept === 0) {
-            $this->transport->store->noteExternalRecords(self::FRAMEWORK, null);
+            QueueInternals::noteExternalRecords($this->transport->store, self::FRAMEWORK, null);
         }
 
         $others = implode(', ', $this->otherStores($filter, $erased));

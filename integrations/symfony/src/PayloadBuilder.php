@@ -5,7 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
-use JobQueue\Arguments;
+use JobQueue\Internal\Arguments;
 use Symfony\Component\Mailer\Messenger\SendEmailMessage;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;

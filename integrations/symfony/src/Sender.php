@@ -6,6 +6,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Platforms\PostgreSQLPlatform;
+use JobQueue\Internal\QueueInternals;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
 use JobQueue\QueueException;
@@ -133,12 +134,12 @@ final class Sender
      */
     private function undoOnRollback(\Closure $write): mixed
     {
-        $this->store->labelWrites($label = ++self::$lastLabel);
-        $this->connections->onRollback(fn() => $this->store->undoWrites($label));
+        QueueInternals::labelWrites($this->store, $label = ++self::$lastLabel);
+        $this->connections->onRollback(fn() => QueueInternals::undoWrites($this->store, $label));
         try {
             return $write();
         } finally {
-            $this->store->labelWrites(0);
+            QueueInternals::labelWrites($this->store, 0);
         }
     }
 

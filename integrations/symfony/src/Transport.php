@@ -5,8 +5,9 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
-use JobQueue\Arguments;
 use JobQueue\DuplicateJob;
+use JobQueue\Internal\Arguments;
+use JobQueue\Internal\JobInternals;
 use JobQueue\Job;
 use JobQueue\JobInfo;
 use JobQueue\LeaseLost;
@@ -238,7 +239,7 @@ final class Transport implements
             'tags' => array_slice(array_unique([...$job->tags, ...$new->tags]), 0, self::MAX_TAGS),
         ];
         [, $payload] = $this->encode($envelope);
-        $this->call(static fn() => $job->revise([$job->name, $payload] + $options));
+        $this->call(static fn() => JobInternals::revise($job, [$job->name, $payload] + $options));
     }
 
     /**
@@ -621,7 +622,9 @@ final class Transport implements
         while (!$stamp->settled) {
             try {
                 if ($stamp->abort && $stamp->error) {
-                    $stamp->job?->markNotAttempted();
+                    if ($stamp->job) {
+                        JobInternals::markNotAttempted($stamp->job);
+                    }
                 }
                 $operation();
             } catch (NotFound) {

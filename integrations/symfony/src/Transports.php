@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use JobQueue\Internal\QueueInternals;
 use Symfony\Component\Console\Event\ConsoleCommandEvent;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Transport\CloseableTransportInterface;
@@ -48,7 +49,8 @@ final class Transports
     public function add(string $name, Transport $transport): Transport|FailureView
     {
         $this->created[$name] = $transport;
-        $transport->store->setEraser(
+        QueueInternals::setEraser(
+            $transport->store,
             FailedMessageEraser::FRAMEWORK,
             (new FailedMessageEraser($this, $transport))->erase(...),
         );

@@ -6,8 +6,8 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Connection;
-use JobQueue\Console;
 use JobQueue\Event;
+use JobQueue\Internal\WorkerInternals;
 use JobQueue\Pools;
 use JobQueue\Queue;
 use JobQueue\Symfony\Doctrine\Connections;
@@ -238,7 +238,9 @@ final class WorkCommand
             )
             : $this->work($io, reset($pools), reset($pools)->workerOptions(), $stores);
         try {
-            $status = $reload ? Pools::watch($this->files->sources(), $this->files->generated(), $run) : $run();
+            $status = $reload
+                ? WorkerInternals::watch($this->files->sources(), $this->files->generated(), $run)
+                : $run();
         } catch (\ValueError $e) {
             throw new InvalidOptionException(str_replace('--preload=false', '--no-preload', $e->getMessage()));
         }
@@ -253,7 +255,7 @@ final class WorkCommand
             return match (true) {
                 $duration === null => null,
                 is_numeric($duration) => (float) $duration, // works without the extension
-                default => Console::parseDuration($option, $duration),
+                default => WorkerInternals::parseDuration($option, $duration),
             };
         } catch (\ValueError $e) {
             throw new InvalidOptionException($e->getMessage());

@@ -19,12 +19,4 @@ final class Console
      *     command. Do not use it with `work` or in a threaded server.
      */
     public static function run(#[\SensitiveParameter] array $argv, ?Worker $worker = null, ?string &$output = null): int {}
-
-    /**
-     * Returns the seconds of a duration such as "90" or "1h30m".
-     *
-     * @throws \ValueError if it is malformed; the message names $option
-     * @internal
-     */
-    public static function parseDuration(string $option, string $value): float {}
 }

@@ -68,22 +68,8 @@ final class Job
      */
     public function release(\DateInterval|int|float $delay = 0, ?\Throwable $error = null): void {}
 
-    /**
-     * For a framework that retries a changed message: makes the following release() replace the job's payload, and
-     * those of the options priority, group, tags, timeout and sensitive that are given.
-     *
-     * @internal
-     * @param array $item as for Queue::pushMany()
-     * @phpstan-param array<mixed> $item
-     * @throws PayloadException the payload cannot be stored
-     */
-    public function revise(array $item): void {}
-
     /** Pauses the job's group, or else its name, for $delay seconds, and releases the job without counting that. */
     public function throttle(\DateInterval|int|float $delay): void {}
-
-    /** @internal Like throttle(), but pauses no other job. It is for a framework whose middleware delays the job. */
-    public function postpone(float $delay): void {}
 
     /**
      * Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error.
@@ -101,42 +87,12 @@ final class Job
     public function delete(?\Throwable $error = null): void {}
 
     /**
-     * Records this attempt as a timeout, for a framework that has its own retry rules and failure callbacks. Call it just
-     * before fail(), delete(), or release() with an error. After fail(), the reason is `timed_out`, and no failure hook runs.
-     */
-    public function markTimedOut(): void {}
-
-    /**
-     * Like markTimedOut(), for a delivery that only lets the framework react to earlier attempts. It uses no try, and
-     * appears in neither the history nor the metrics. If the previous attempt timed out, crashed or exited, fail() gives
-     * the job that attempt's reason and error.
-     */
-    public function markNotAttempted(): void {}
-
-    /**
      * Registers a cleanup that runs after the handler returns or throws, before the outcome is
      * stored. Cleanups run in reverse order. If one throws, the attempt fails.
      *
      * @phpstan-param callable(): mixed $cleanup
      */
     public function defer(callable $cleanup): void {}
-
-    /**
-     * Sets a callback that runs when the handler is interrupted, before the exception is thrown and so before any catch or
-     * finally block. Its first argument is true for a timeout and false for a hard cancel or a shutdown that cannot wait
-     * any longer. The second says where the handler is, for RecordedException::applyTrace().
-     *
-     * The callback must finish within the timeoutGrace option, and may call release(), fail() or delete() to
-     * choose the job's outcome.
-     *
-     * In a worker with child processes, the callback may kill its own process to keep catch and finally blocks from
-     * running. That does not count as a crash: the job keeps the outcome that the callback chose, or else counts as
-     * timed out or stopped.
-     *
-     * @phpstan-param callable(bool, array{location: string, trace: string}): mixed $callback
-     * @throws \LogicException outside a handler
-     */
-    public function onInterrupt(callable $callback): void {}
 
     /**
      * Renews the lease of a job that came from Queue::reserve() or runs in a worker with processes: 0.
@@ -176,9 +132,6 @@ final class Job
     /** Returns the seconds until the timeout, or null if the job has no timeout. */
     public function remaining(): ?float {}
 
-    /** Counts the timeout from now, for a handler that gives each part of its work the full time. */
-    public function resetTimeout(): void {}
-
     /** Returns the hexadecimal SHA-256 of the name, version and payload. The id is not included. */
     public function fingerprint(): string {}
 
@@ -195,19 +148,6 @@ final class Job
      * blocks or throws, and does nothing after the attempt has ended.
      */
     public function log(string $message): void {}
-
-    /**
-     * Replaces the secrets that were revealed during this attempt by "***", as in the job's stored error and log. Use
-     * it for text that you store elsewhere, and only until the attempt has ended.
-     */
-    public function mask(#[\SensitiveParameter] string $text): string {}
-
-    /**
-     * For framework adapters: stores "(hidden)" as the message of each exception of this attempt and its steps.
-     *
-     * @internal
-     */
-    public function hideExceptionMessages(): void {}
 
     /**
      * Runs $function, stores its result and returns it. Later runs of this job return the stored result without calling
@@ -242,25 +182,6 @@ final class Job
 
     /** Returns whether this run only replays the stored steps to reach the next undo. */
     public function isUndoing(): bool {}
-
-    /**
-     * For a framework that must not report a failure before the undos have run. If some are pending, and the job is not
-     * being undone already, this suspends the job with $error as the cause and returns true.
-     *
-     * @internal
-     */
-    public function suspendToUndo(\Throwable $error): bool {}
-
-    /**
-     * For frameworks: call this when the handler has returned or was suspended. After an exception the job no longer
-     * counts as suspended, and becomes dead however it is settled. It can also suspend the job, to undo a step whose
-     * failure the handler has caught.
-     *
-     * @internal
-     * @throws JobUndone
-     * @throws UndoFailed
-     */
-    public function checkUndos(): void {}
 
     /**
      * Suspends the job until $seconds after it first reached this step. A suspended job holds no process and uses no try.
@@ -316,31 +237,10 @@ final class Job
     public function callAll(string $name, iterable $jobs, \DateInterval|int|float|null $within = null, ?callable $undo = null, ?int $undoTries = null, \DateInterval|int|float|array|string|null $undoBackoff = null): array {}
 
     /**
-     * Returns the result of $function, or null if a step ends the run inside it. Use isSuspended() to tell them apart.
-     * A worker does this around its middleware and handler. For a job from Queue::reserve(), run the steps in $function:
-     * elsewhere, a suspension throws \LogicException.
-     *
-     * @template T
-     * @phpstan-param callable(): T $function
-     * @phpstan-return T|null
-     */
-    public function untilSuspended(callable $function): mixed {}
-
-    /**
      * Returns whether a step has suspended the job in this run. The job is then suspended whatever the handler does next.
-     * For a job from Queue::reserve(), call release() to store that.
+     * For a job from Queue::reserve(), the step throws \LogicException. Call release() then, to store the suspension.
      */
     public function isSuspended(): bool {}
-
-    /**
-     * Sets a callback that may throw to refuse a step, for frameworks that track their own transactions. It is called with
-     * the step's name before each step and checkpoint, and before a step's result is stored.
-     *
-     * The extension itself checks only the connections that were passed to Worker::addConnection().
-     *
-     * @phpstan-param callable(string): mixed $guard
-     */
-    public function guardSteps(callable $guard): void {}
 
     /**
      * Returns the result of another member of this job's flow. Each call reads from the store.

@@ -7,7 +7,6 @@ namespace JobQueue;
 /**
  * The $next callable that the worker passes to a middleware.
  *
- * @internal
  * @strict-properties
  * @not-serializable
  */

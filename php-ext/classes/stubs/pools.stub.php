@@ -33,18 +33,6 @@ final class Pools
     public static function run(array $pools, callable $run): int {}
 
     /**
-     * For framework adapters: implements --reload, and returns the exit code.
-     *
-     * This process executes its own command line, and again after each change of a file. In those processes, the same
-     * call only invokes $run, which starts a worker or pools, and returns its result.
-     *
-     * @phpstan-param list<string> $paths files and directories to watch besides the included files; they need not exist
-     * @phpstan-param list<string> $ignored the resolved paths of directories with generated files, which are not watched
-     * @phpstan-param callable(): int $run
-     */
-    public static function watch(array $paths, array $ignored, callable $run): int {}
-
-    /**
      * Validates the pools like run(), without starting them.
      *
      * @phpstan-param array<string, array<string, mixed>> $pools

@@ -90,12 +90,6 @@ final class Queue implements QueueInterface
     public function using(\PDO|callable $connection, ?callable $inTransaction = null): Queue {}
 
     /**
-     * Returns whether the store is in the SQL database that $dsn names, which is a DSN as for the constructor. It compares
-     * the driver, host, port and database name, or the SQLite file, and does not connect.
-     */
-    public function usesDatabase(#[\SensitiveParameter] string $dsn): bool {}
-
-    /**
      * Pushes any number of jobs in chunks. Each job is accepted or rejected individually, and the
      * accepted jobs of a chunk are stored together.
      *
@@ -542,12 +536,6 @@ final class Queue implements QueueInterface
     public function pauses(?string $queue = null): array {}
 
     /**
-     * Whether the queue is paused, individually or globally. Unlike stats(), this counts no jobs.
-     * @implementation-alias jobqueue_administer
-     */
-    public function isPaused(string $queue): bool {}
-
-    /**
      * Asks the running workers to restart. They finish their jobs and exit with code 0, so that their
      * process manager starts them again. A worker with rollingRestart starts the new code itself.
      *
@@ -556,57 +544,6 @@ final class Queue implements QueueInterface
      * @implementation-alias jobqueue_administer
      */
     public function restartWorkers(?string $queue = null, ?string $name = null): void {}
-
-    /**
-     * For a loop that takes no jobs from this store: returns a number that grows with each restart request for all
-     * workers or for those with this name, or -1 if the store is unavailable.
-     *
-     * @internal
-     * @implementation-alias jobqueue_administer
-     */
-    public function restartVersion(?string $name = null): int {}
-
-    /**
-     * For a framework's cancelled batch: makes every retry skip the jobs with the tag "batch:$id" and report $reason
-     * (up to 255 bytes). Null allows retries again.
-     *
-     * @internal
-     * @implementation-alias jobqueue_administer
-     */
-    public function refuseBatchRetries(string $id, ?string $reason = null): void {}
-
-    /**
-     * Records that the framework $name keeps failed jobs outside the store. An erasure then fails with $reason, unless
-     * its Queue has that framework's eraser. Null removes the record.
-     *
-     * @internal
-     * @implementation-alias jobqueue_administer
-     */
-    public function noteExternalRecords(string $name, ?string $reason = null): void {}
-
-    /**
-     * Makes each erasure through this object call $erase(array $filter, array $erased, bool $dryRun), which deletes the
-     * matching failed jobs of the framework $name. $filter has named arguments for jobs(), and the keys of $erased are
-     * the ids of the erased jobs. It returns [int $deleted, string $problem]. A problem other than "", or an exception,
-     * makes the erasure fail with that message.
-     *
-     * The other closures get the JobInfo of a job whose context entry "$eraser" is $name. $listEmbedded returns the
-     * later jobs inside it, as items of pushMany(). $jobDeleted is called if the erasure has deleted it while it
-     * waited, or before its failure hook had run.
-     *
-     * @internal
-     */
-    public function setEraser(string $name, \Closure $erase, ?\Closure $listEmbedded = null, ?\Closure $jobDeleted = null): void {}
-
-    /**
-     * Returns the context entry "$origin" for the jobs that derive from the job $id. It does not use the store.
-     *
-     * @param string $arguments that job's arguments, as a JSON object
-     * @param string|null $origin that job's own entry
-     * @internal
-     * @implementation-alias jobqueue_administer
-     */
-    public function formatOrigin(string $id, string $arguments, ?string $origin = null): string {}
 
     /**
      * Returns the store's live workers. lease is in seconds. state is "running", or "paused" or "stopping" at an operator's request.
@@ -636,40 +573,6 @@ final class Queue implements QueueInterface
      * @phpstan-param callable(Event): mixed $listener
      */
     public function on(string $event, callable $listener): static {}
-
-    /**
-     * For tests: moves the clock of a memory: store forward, so that delays, backoffs, deadlines and
-     * retention periods elapse. Leases, handler timeouts and PHP's own clock are not affected.
-     *
-     * @throws QueueException the store is not memory:
-     * @implementation-alias jobqueue_administer
-     */
-    public function advanceTime(\DateInterval|int|float $seconds): void {}
-
-    /**
-     * For Testing\InteractsWithJobs: makes every Queue object act as $queue, until it is called with null.
-     * wait() then calls $runJobs instead of waiting. $transactions is a Testing\MemoryTransactions: its check()
-     * precedes each use of the queue, and its push() replaces the push methods of views.
-     *
-     * @internal
-     */
-    public static function replaceAll(?Queue $queue, ?\Closure $runJobs = null, ?object $transactions = null): void {}
-
-    /**
-     * For test helpers: gives the following writes to a memory: store a label, or none if it is 0.
-     *
-     * @internal
-     * @implementation-alias jobqueue_administer
-     */
-    public function labelWrites(int $label): void {}
-
-    /**
-     * For test helpers: reverts the pushes, flows and signals that have this label.
-     *
-     * @internal
-     * @implementation-alias jobqueue_administer
-     */
-    public function undoWrites(int $label): void {}
 
     /**
      * Creates or updates the schema. Does nothing if it is up to date.

@@ -29,12 +29,6 @@ class Step
     /** Creates a step that stores nothing, for calling a step's function without a worker. The default key is unique. */
     public function __construct(string $name, mixed $cursor = null, int $failures = 0, ?string $key = null, mixed $result = null) {}
 
-    /** @internal Returns the bytes of a result, cursor or signal, for an adapter that encrypts them. */
-    protected static function encode(mixed $value): string {}
-
-    /** @internal Reverses encode(). */
-    protected static function decode(string $bytes): mixed {}
-
     /**
      * Stores the cursor, which may consist of scalars, arrays and DateTimeImmutable. Each call is one write to the store.
      * If the worker is stopping, the job is then suspended.
@@ -44,7 +38,4 @@ class Step
      * @throws \LogicException a database transaction is open, or the step has ended
      */
     public function checkpoint(mixed $cursor): void {}
-
-    /** @internal Replaces `tries` for the exception that the function is about to throw, as a framework's rules require. */
-    public function setTries(int $tries): void {}
 }

@@ -143,12 +143,6 @@ final class Worker
      */
     public function restart(): void {}
 
-    /**
-     * For framework adapters: makes this process back off as if a `looping` listener had thrown $cause. A listener of
-     * `child.started` must also throw it. Returns true once per outage in the whole worker, for reporting it.
-     */
-    public function backOff(\Throwable $cause): bool {}
-
     /** Returns whether the worker is currently accepting jobs. */
     public function ready(): bool {}
 

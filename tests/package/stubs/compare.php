@@ -5,7 +5,7 @@
  * Exits with 1 if the stub and the loaded extension declare different classes, methods, properties or parameters. The stub is
  * loaded into another namespace, so that both sets of classes can be reflected.
  */
-$code = preg_replace('/^namespace JobQueue;/m', 'namespace JobQueueStub;', file_get_contents($argv[1]), 1);
+$code = preg_replace('/^namespace JobQueue\b/m', 'namespace JobQueueStub', file_get_contents($argv[1]));
 $code = preg_replace_callback('/^(    (?:[a-z]+ )*function .*\)(?:: (?!void|static)[^ ]+)?) \{\}$/m', fn ($m) => "$m[1] { throw new \\Error; }", $code);
 eval(substr($code, strlen('<?php')));
 

@@ -9,6 +9,7 @@ namespace JobQueue\Testing;
 
 use JobQueue\AsJob;
 use JobQueue\Event;
+use JobQueue\Internal\QueueInternals;
 use JobQueue\JobInfo;
 use JobQueue\Queue;
 use JobQueue\Worker;
@@ -69,7 +70,7 @@ trait InteractsWithJobs
         }
         $this->jobQueue = $queue = new Queue($dsn, $options + ['persistent' => false]);
         $this->jobTransactions = str_starts_with($dsn, 'memory:') ? new MemoryTransactions($queue) : null;
-        Queue::replaceAll($queue, $this->runPendingJobs(...), $this->jobTransactions);
+        QueueInternals::replaceAll($queue, $this->runPendingJobs(...), $this->jobTransactions);
         $queue->migrate(); // A transaction of the test would block it later.
         foreach ($queue->queues() as $name) {
             $queue->clear($name, withoutUndo: true);
@@ -135,7 +136,7 @@ trait InteractsWithJobs
     protected function advanceTime(\DateInterval|int|float $seconds): void
     {
         $this->jobWorker()->storeSchedules();
-        $this->jobQueue()->advanceTime($seconds);
+        QueueInternals::advanceTime($this->jobQueue(), $seconds);
     }
 
     /**
@@ -228,7 +229,7 @@ trait InteractsWithJobs
     protected function tearDownJobs(): void
     {
         if (extension_loaded('jobqueue')) {
-            Queue::replaceAll(null);
+            QueueInternals::replaceAll(null);
         } else {
             PushRecorder::install($this->pushRecorder = null);
         }
@@ -312,11 +313,11 @@ trait InteractsWithJobs
         if ($this->pushRecorder) {
             return self::comparable(PushRecorder::payloadOf($job));
         }
-        Queue::replaceAll($queue = new Queue('memory:'));
+        QueueInternals::replaceAll($queue = new Queue('memory:'));
         try {
             return self::comparable($queue->find($queue->push($job))?->payload);
         } finally {
-            Queue::replaceAll($this->jobQueue(), $this->runPendingJobs(...), $this->jobTransactions);
+            QueueInternals::replaceAll($this->jobQueue(), $this->runPendingJobs(...), $this->jobTransactions);
         }
     }
 

@@ -7,6 +7,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Testing;
 
+use JobQueue\Internal\QueueInternals;
 use JobQueue\Queue;
 
 /** @internal */
@@ -41,15 +42,15 @@ final class MemoryTransactions
         $this->check();
         [$outer, $label] = [$this->label, ++$this->lastLabel];
         $this->detector->watch($connection, $inTransaction, function () use ($label): void {
-            $this->queue->undoWrites($label);
+            QueueInternals::undoWrites($this->queue, $label);
             $this->rolledBack[$label] = true;
         });
-        $this->queue->labelWrites($this->label = $label);
+        QueueInternals::labelWrites($this->queue, $this->label = $label);
         try {
             // Reflection does not apply this file's strict_types.
             return (new \ReflectionMethod($this->queue, $method))->invokeArgs($this->queue, $arguments);
         } finally {
-            $this->queue->labelWrites($outer);
+            QueueInternals::labelWrites($this->queue, $outer);
             $this->label = $outer;
         }
     }

@@ -9,6 +9,7 @@ use Doctrine\DBAL\Connection;
 use Doctrine\DBAL\Connections\PrimaryReadReplicaConnection;
 use Doctrine\DBAL\Exception;
 use Doctrine\DBAL\ParameterType;
+use JobQueue\Internal\QueueInternals;
 use JobQueue\Queue;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
 use Symfony\Component\Messenger\Exception\TransportException;
@@ -62,7 +63,7 @@ final class StoreConnections
                 ($name ?? $other) == $other &&
                 (!$found || self::inTransaction($db)) &&
                 ($dsn = StoreDsn::of($db)) &&
-                $store->usesDatabase($dsn)
+                QueueInternals::usesDatabase($store, $dsn)
             ) {
                 $found = $db;
             }

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Pool;
 
+use JobQueue\Internal\JobInternals;
 use JobQueue\Job;
 use JobQueue\JobTimeout;
 use JobQueue\Symfony\AttemptAbortedException;
@@ -45,7 +46,7 @@ final class Batch
                 $this->collect($job);
             } finally {
                 if ($this->pending && !$this->messenger->stopped) {
-                    $job->resetTimeout();
+                    JobInternals::resetTimeout($job);
                     $this->messenger->idle();
                 }
             }
@@ -69,7 +70,7 @@ final class Batch
         $wait = $this->settings->stopWhenEmpty ? 0 : $this->settings->sleep - $job->age();
         $remaining = ($this->settings->limit ?: PHP_INT_MAX) - 1;
         while ($remaining && $this->canGrow() && !$job->isStopping() && microtime(true) - $start < self::MAX_SECONDS) {
-            $job->resetTimeout();
+            JobInternals::resetTimeout($job);
             if ($this->handleNext()) {
                 $remaining--;
             } elseif (microtime(true) - $start < $wait) {

@@ -6,6 +6,9 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Pool;
 
 use JobQueue\Event;
+use JobQueue\Internal\JobInternals;
+use JobQueue\Internal\QueueInternals;
+use JobQueue\Internal\WorkerInternals;
 use JobQueue\Job;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\Queue;
@@ -171,7 +174,7 @@ final class Pool
     /** Handles an error that concerns no message, such as an outage of a cache or a lock store. */
     private function backOff(\Throwable $e): void
     {
-        if ($this->native->backOff($e)) {
+        if (WorkerInternals::backOff($this->native, $e)) {
             $this->logger->error('Cannot consume from "{name}": {error}', [
                 'name' => implode('", "', $this->settings->transports),
                 'error' => $e->getMessage(),
@@ -183,7 +186,7 @@ final class Pool
     /** Returns the result of a child message. */
     private function handleJob(Job $job): mixed
     {
-        $job->onInterrupt($this->interrupt(...));
+        JobInternals::onInterrupt($job, $this->interrupt(...));
         $this->waiting = $this->messenger->events->received = false;
         if (!$this->transports) {
             if ($this->restartRequestedInOtherStores()) {
@@ -297,7 +300,7 @@ final class Pool
     private function restartRequestedInOtherStores(): bool
     {
         foreach ($this->otherStores as $key => $store) {
-            $version = $store->restartVersion(StopWorkersListener::WORKER_NAME);
+            $version = QueueInternals::restartVersion($store, StopWorkersListener::WORKER_NAME);
             if ($version >= 0 && $version > ($this->restartVersions[$key] ??= $version)) {
                 return true;
             }

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Steps;
 
+use JobQueue\Internal\JobInternals;
 use JobQueue\Job;
 use JobQueue\JobUndone;
 use JobQueue\Shared\InPlaceSteps;
@@ -90,7 +91,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     {
         $levels = $this->connections->nestingLevels();
         // The job owns the callback. A reference back to it would delay the end of the lease of an abandoned envelope.
-        $job->guardSteps(fn(string $step) => $this->guard($step, $levels));
+        JobInternals::guardSteps($job, fn(string $step) => $this->guard($step, $levels));
         $throttled = null;
         try {
             $result = $stack->next()->handle($envelope, $stack);
@@ -130,7 +131,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     private static function suspendIfCancelled(JobStamp $stamp, Job $job, \Throwable $error): bool
     {
         return ($stamp->hasUndos ? $stamp->transport->isCancelled($job->id) : $job->fence > 1 && $job->isCancelled()) &&
-            $job->suspendToUndo($error);
+            JobInternals::suspendToUndo($job, $error);
     }
 
     /**
@@ -140,7 +141,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     private static function checkUndos(Envelope $envelope, JobStamp $stamp, Job $job): void
     {
         try {
-            $job->checkUndos();
+            JobInternals::checkUndos($job);
         } catch (JobUndone | UndoFailed $e) {
             if ($e instanceof JobUndone && $e->reason === 'cancelled') {
                 $stamp->endsCancelled = true;

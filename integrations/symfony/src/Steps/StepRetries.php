@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Steps;
 
+use JobQueue\Internal\StepInternals;
 use JobQueue\NotRetryable;
 use JobQueue\RetryAfter;
 use JobQueue\Step;
@@ -94,7 +95,7 @@ final class StepRetries
             $context,
         );
         $this->sentry?->reportStep($envelope, $error, $retry);
-        $step->setTries($retry ? 0 : 1);
+        StepInternals::setTries($step, $retry ? 0 : 1);
         if (!$retry) {
             return $error;
         }

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Steps;
 
+use JobQueue\Internal\JobInternals;
 use JobQueue\InvalidSecret;
 use JobQueue\NotRetryable;
 use JobQueue\StepException;
@@ -70,10 +71,10 @@ final class SuspensionBoundary implements MiddlewareInterface
         do {
             $stamp->takesOneHandler = true;
             try {
-                $envelope =
-                    $stamp->job?->untilSuspended(
-                        static fn() => $handleMessage->handle($envelope, new StackMiddleware()),
-                    ) ?? $envelope;
+                if ($stamp->job) {
+                    $handle = static fn() => $handleMessage->handle($envelope, new StackMiddleware());
+                    $envelope = JobInternals::untilSuspended($stamp->job, $handle) ?? $envelope;
+                }
             } catch (HandlerFailedException $e) {
                 $envelope = $e->getEnvelope();
                 foreach ($e->getWrappedExceptions() as $handler => $error) {
@@ -112,7 +113,8 @@ final class SuspensionBoundary implements MiddlewareInterface
             return $errors;
         }
         unset($errors[$handler]);
+        $isSuspended = $stamp->job && JobInternals::suspendToUndo($stamp->job, $cause ?? $error);
 
-        return $stamp->job?->suspendToUndo($cause ?? $error) ? $errors : [$handler => $error] + $errors;
+        return $isSuspended ? $errors : [$handler => $error] + $errors;
     }
 }

@@ -5,6 +5,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Testing;
 
+use JobQueue\Internal\QueueInternals;
 use JobQueue\Symfony\Fallback\Fallback;
 use JobQueue\Symfony\Transports;
 use Symfony\Component\EventDispatcher\EventDispatcherInterface;
@@ -49,7 +50,7 @@ final class MessageRunner
     public function advance(int|float $seconds): void
     {
         foreach ($this->transports->onePerStore() as $transport) {
-            $transport->store->advanceTime($seconds);
+            QueueInternals::advanceTime($transport->store, $seconds);
         }
         foreach ($this->fallback->transports ?? [] as $transport) {
             $transport->offsetSeconds += $seconds;

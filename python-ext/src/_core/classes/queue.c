@@ -309,7 +309,7 @@ static PyGetSetDef getters[] = {
 
 static PyMethodDef methods[] = {
     {"push", METHOD(core_queue_push), KEYWORDS, DOC_PUSH},
-    {"uses_database", METHOD(core_queue_uses_database), METH_O, DOC_USES_DATABASE},
+    {"_uses_database", METHOD(core_queue_uses_database), METH_O, DOC_USES_DATABASE},
     {"_view", METHOD(core_queue_view), METH_VARARGS, NULL},
     {"_join_with", METHOD(core_queue_join_with), METH_O, NULL},
     {"_push_chunk", METHOD(core_queue_push_chunk), METH_O, NULL},

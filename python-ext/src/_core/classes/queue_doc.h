@@ -38,7 +38,7 @@
     "OutcomeUnknown means that the reply was lost and the job may have been stored."
 
 #define DOC_USES_DATABASE                                                                    \
-    "uses_database($self, dsn, /)\n--\n\n"                                                   \
+    "_uses_database($self, dsn, /)\n--\n\n"                                                  \
     "Returns whether the store is in the SQL database that the DSN names. It compares the\n" \
     "driver, host, port and database name, or the SQLite file, and does not connect."
 

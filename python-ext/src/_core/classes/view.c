@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Native views, which push through a Python callable (see jobqueue/_view.py), and uses_database().
+ * Native views, which push through a Python callable (see jobqueue/_view.py), and _uses_database().
  * A native view is a Queue object that supports only the push methods. It shares its parent's lock.
  */
 #include "classes/queue.h"

@@ -90,9 +90,9 @@ def is_database_of(queue: Queue, connection: Any) -> bool:
     if connection.vendor == "mysql":
         host = settings["HOST"] if settings["HOST"][:1] not in ("", "/") else "localhost"
         name = quote(settings["NAME"], safe="")
-        return queue.uses_database(f"mysql://{host}:{settings['PORT'] or 3306}/{name}")
+        return queue._uses_database(f"mysql://{host}:{settings['PORT'] or 3306}/{name}")
     try:
-        return queue.uses_database(dsn_of(connection))
+        return queue._uses_database(dsn_of(connection))
     except ImproperlyConfigured:
         return False
 
