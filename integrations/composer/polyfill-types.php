@@ -27,7 +27,7 @@ interface QueueInterface
     public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
     public function graph(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, \DateInterval|int|float|null $keepFor = null, ?string $id = null, ?bool $idempotent = null): string;
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool;
-    public function cancel(string $id, bool $hard = false): bool;
+    public function cancel(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int;
     public function find(string $id): ?JobInfo;
     public function wait(string $id, \DateInterval|int|float $timeout): mixed;
     public function findFlow(string $id): ?FlowInfo;
@@ -327,7 +327,7 @@ final class Job
     public function keepAlive(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function isCancelled(): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function isStopping(): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function checkpoint(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function throwIfInterrupted(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function age(): float { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function remaining(): ?float { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function fingerprint(): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
@@ -420,18 +420,14 @@ final class Queue implements QueueInterface
     public function flowResult(string $id, string|int|null $key = null): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function reserve(array|string $queues = [], \DateInterval|int|float $lease = 30): ?Job { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function stats(string $queue, int $minutes = 60): Stats { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function allStats(int $minutes = 0): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function counters(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function queues(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function find(string $id): ?JobInfo { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function wait(string $id, \DateInterval|int|float $timeout): mixed { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function cancelAll(?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function retry(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $fresh = false, ?string $step = null): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $withoutUndo = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function prune(bool $dryRun = false, \DateInterval|int|float|null $olderThan = null, bool $withoutUndo = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function cancel(string $id, bool $hard = false): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function cancel(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function signal(string $id, string $name, mixed $value = null, ?string $key = null): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function steps(string $id): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function clear(string $queue, bool $withoutUndo = false): int { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
@@ -455,7 +451,6 @@ final class Queue implements QueueInterface
     public function doctor(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function on(string $event, callable $listener): static { return $this; }
     public function migrate(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function ping(): float { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
 }
 
 final class Secret implements \Stringable
@@ -599,7 +594,7 @@ final class Worker
     public function restart(): void { MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function ready(): bool { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
     public function id(): string { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
-    public function statistics(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
+    public function counters(): array { return MissingExtension::call($this, __METHOD__, get_defined_vars()); }
 }
 
 final class MissingExtension

@@ -496,7 +496,7 @@ ZEND_METHOD(JobQueue_Job, isStopping)
     RETURN_BOOL(job && jobq_job_is_stopping(job->job));
 }
 
-ZEND_METHOD(JobQueue_Job, checkpoint)
+ZEND_METHOD(JobQueue_Job, throwIfInterrupted)
 {
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_job *job = this_job(ZEND_THIS);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The administrative methods of Queue and QueueInternals. The stubs make each an alias of
- * jobqueue_administer, which runs the library's operation of the same name (see jobqueue/sys/admin.h).
+ * jobqueue_administer, which runs the library's operation of the same name (see
+ * jobqueue/sys/admin.h).
  */
 #include "php_jobqueue.h"
 

@@ -536,7 +536,7 @@ static int64_t counter(const void *worker, size_t i, const char **name)
     return jobq_worker_counter(worker, i, name);
 }
 
-ZEND_METHOD(JobQueue_Worker, statistics)
+ZEND_METHOD(JobQueue_Worker, counters)
 {
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);

@@ -423,8 +423,8 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
     return php_jobq_attempt_finish(&a);
 }
 
-/* Runs the callback of JobInternals::onInterrupt(). The callback may kill the process, so the outcome is
- * recorded first. Otherwise the worker would count the attempt as a crash. */
+/* Runs the callback of JobInternals::onInterrupt(). The callback may kill the process, so the
+ * outcome is recorded first. Otherwise the worker would count the attempt as a crash. */
 static void call_on_interrupt(php_jobq_attempt *a, bool timed_out)
 {
     php_jobq_job *job = job_of(a);

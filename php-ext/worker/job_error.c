@@ -35,8 +35,8 @@ static void append_frame(smart_str *out, zend_long frame_number, HashTable *fram
     smart_str_appends(out, "()\n");
 }
 
-/* The Laravel and Symfony adapters call a handler through JobInternals::untilSuspended(). The 40 frames
- * below that are the same for every job, and would be most of a dead job's size. */
+/* The Laravel and Symfony adapters call a handler through JobInternals::untilSuspended(). The 40
+ * frames below that are the same for every job, and would be most of a dead job's size. */
 static bool is_handler_call(HashTable *frame)
 {
     zval *function = zend_hash_find(frame, ZSTR_KNOWN(ZEND_STR_FUNCTION));

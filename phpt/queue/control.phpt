@@ -1,5 +1,5 @@
 --TEST--
-Queue::pause, resume, restartWorkers, cancel, clear, prune (rules L1, L2, L3, F4)
+Queue::pause, resume, restartWorkers, cancel, clear, forget (rules L1, L2, L3, F4)
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -35,14 +35,17 @@ print_exception(fn () => $queue->pause('mail', NAN));
 print_exception(fn () => $queue->pause('mail', 1e12));
 $queue->restartWorkers();
 
-// cancel() makes a waiting job dead, and returns false for an unknown id.
+// cancel() makes a waiting job dead, and returns 0 for an unknown id.
 $id = $queue->push('a', ['n' => 1], queue: 'mail', unique: 'key');
 show('unique key', $queue->find($id)->unique);
 show('unique key of another job', $queue->find($queue->push('b', queue: 'mail', delay: 60))->unique);
 show('cancel a waiting job', $queue->cancel($id));
 show('cancel it again', $queue->cancel($id));
 show('cancel an unknown id', $queue->cancel('unknown', hard: true));
-show('cancel an invalid id', $queue->cancel("\0"));
+show('cancel an empty id', $queue->cancel(''));
+print_exception(fn () => $queue->cancel("\0"));
+show('cancel null', exception_class(fn () => $queue->cancel(null)));
+show('cancel an empty list', exception_class(fn () => $queue->cancel([])));
 $info = $queue->find($id);
 echo $info->state->value, ' ', $info->reason, ' ', json_encode($info->payload), "\n";
 $job = $queue->reserve('mail');
@@ -64,20 +67,19 @@ show('backlog', $queue->stats('mail')->backlog);
 show('cancelled', $queue->stats('mail')->cancelled);
 print_exception(fn () => $queue->clear(''));
 
-// prune() deletes dead jobs only if an age is given.
-show('pruned without an age', $queue->prune());
-show('pruned in a dry run', $queue->prune(dryRun: true, olderThan: 0));
-show('pruned if older than an hour', $queue->prune(olderThan: 3600));
-show('pruned at any age', $queue->prune(false, 0));
-show('pruned again', $queue->prune(olderThan: 0));
-print_exception(fn () => $queue->prune(olderThan: -1));
+// forget() by age includes cancelled jobs.
+show('pruned in a dry run', $queue->forget(dryRun: true, olderThan: 0));
+show('pruned if older than an hour', $queue->forget(olderThan: 3600));
+show('pruned at any age', $queue->forget(olderThan: 0));
+show('pruned again', $queue->forget(olderThan: 0));
+print_exception(fn () => $queue->forget(olderThan: -1));
 // Flags must be booleans; truthy values are rejected.
 foreach ([-1, 'no', 0, null] as $flag) {
-    print_exception(fn () => $queue->prune($flag));
+    print_exception(fn () => $queue->forget(all: true, dryRun: $flag));
 }
 print_exception(fn () => $queue->cancel('x', hard: 1));
 print_exception(fn () => $queue->retry(all: 'no'));
-// prune() deletes more than one page of finished jobs whose retention has expired.
+// forget() by age deletes more than one page of finished jobs whose retention has expired.
 $queue->pushMany(array_map(fn ($i) => ['k', $i, 'queue' => 'keep'], range(1, 1200)));
 $queue->push('retained', 0, queue: 'keep');
 (new Worker($queue, processes: 0, output: 'quiet', keepDone: 2, memory: 0))
@@ -86,7 +88,7 @@ $queue->push('retained', 0, queue: 'keep');
     ->run('keep', stopWhenEmpty: true);
 // The summaries of recent jobs are listed too, but have no payload.
 $retained = fn () => array_filter($queue->jobs('keep', State::Done, 1000), fn ($job) => $job->payload !== null);
-for ($i = 0; $i < 600 && $queue->prune() === 0 && count($retained()) > 1; $i++) {
+for ($i = 0; $i < 600 && $queue->forget(olderThan: 3600) === 0 && count($retained()) > 1; $i++) {
     usleep(50_000);
 }
 show('done jobs left', array_column($retained(), 'name'));
@@ -104,29 +106,31 @@ ValueError: ttl must be a number of seconds, 0 or more
 ValueError: ttl must be 0 (until resumed) to 315619200 seconds, got 1000000000000000 ms
 unique key: "key"
 unique key of another job: null
-cancel a waiting job: true
-cancel it again: false
-cancel an unknown id: false
-cancel an invalid id: false
+cancel a waiting job: 1
+cancel it again: 0
+cancel an unknown id: 0
+cancel an empty id: 0
+ValueError: JobQueue\Queue::cancel(): Argument #1 ($ids) must not contain any null bytes
+cancel null: "ValueError"
+cancel an empty list: "ValueError"
 dead cancelled {"n":1}
 reserved after the cancellation: null
-cancel a reserved job: true
+cancel a reserved job: 1
 still reserved: true
 cleared: 1201
 cleared again: 0
 backlog: 0
 cancelled: 1
 ValueError: queue must be %s
-pruned without an age: 0
 pruned in a dry run: 1
 pruned if older than an hour: 0
 pruned at any age: 1
 pruned again: 0
 ValueError: olderThan must be a number of seconds, 0 or more
-TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, int given
-TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, string given
-TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, int given
-TypeError: JobQueue\Queue::prune(): Argument #1 ($dryRun) must be of type bool, null given
-TypeError: JobQueue\Queue::cancel(): Argument #2 ($hard) must be of type bool, int given
+TypeError: JobQueue\Queue::forget(): Argument #15 ($dryRun) must be of type bool, int given
+TypeError: JobQueue\Queue::forget(): Argument #15 ($dryRun) must be of type bool, string given
+TypeError: JobQueue\Queue::forget(): Argument #15 ($dryRun) must be of type bool, int given
+TypeError: JobQueue\Queue::forget(): Argument #15 ($dryRun) must be of type bool, null given
+TypeError: JobQueue\Queue::cancel(): Argument #16 ($hard) must be of type bool, int given
 TypeError: JobQueue\Queue::retry(): Argument #14 ($all) must be of type bool, string given
 done jobs left: ["retained"]

@@ -16,8 +16,8 @@ while ($job = $queue->reserve('one,two')) {
     $job->fail("no $job->name");
 }
 $names = fn (array $list) => implode(' ', array_map(fn ($info) => $info->name, $list));
-echo $names($queue->dead()), ' | ', $names($queue->dead('one')), ' | ', $names($queue->dead(name: 'a')), ' | ',
-    $names($queue->dead(reason: 'failed_by_handler', limit: 2)), ' | ', $names($queue->dead(olderThan: 3600)), "\n";
+echo $names($queue->jobs(state: 'dead')), ' | ', $names($queue->jobs('one', 'dead')), ' | ', $names($queue->jobs(state: 'dead', name: 'a')), ' | ',
+    $names($queue->jobs(state: 'dead', reason: 'failed_by_handler', limit: 2)), ' | ', $names($queue->jobs(state: 'dead', olderThan: 3600)), "\n";
 show('dead in one', $queue->stats('one')->dead);
 show('dead in two', $queue->stats('two')->dead);
 
@@ -82,14 +82,14 @@ echo implode(' | ', $pages), "\n";
 while ($job = $queue->reserve('pages')) {
     $job->fail('x');
 }
-$first = $queue->dead('pages', limit: 2);
+$first = $queue->jobs('pages', 'dead', limit: 2);
 $other = new Queue($dsn);
-echo $names($first), ' | ', $names($queue->dead('pages', limit: 4, after: $first[1]->cursor)), ' | ', $names($other->dead('pages', limit: 4, after: $first[1]->cursor)), ' | ',
-    $names($other->dead('pages', after: $first[0]->cursor)), "\n";
-print_exception(fn () => $queue->dead(after: 'unknown'));
-print_exception(fn () => $queue->dead(limit: 0));
-print_exception(fn () => $queue->dead(olderThan: -1));
-echo exception_class(fn () => $queue->dead(reason: 'whatever')), "\n";
+echo $names($first), ' | ', $names($queue->jobs('pages', 'dead', limit: 4, after: $first[1]->cursor)), ' | ', $names($other->jobs('pages', 'dead', limit: 4, after: $first[1]->cursor)), ' | ',
+    $names($other->jobs('pages', 'dead', after: $first[0]->cursor)), "\n";
+print_exception(fn () => $queue->jobs(state: 'dead', after: 'unknown'));
+print_exception(fn () => $queue->jobs(state: 'dead', limit: 0));
+print_exception(fn () => $queue->jobs(state: 'dead', olderThan: -1));
+echo exception_class(fn () => $queue->jobs(state: 'dead', reason: 'whatever')), "\n";
 ?>
 --EXPECT--
 u c b a a | b a a | a a | u c | 

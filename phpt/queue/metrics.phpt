@@ -40,7 +40,7 @@ echo implode(' ', array_keys($json)), "\n", implode(' ', array_keys($json['per_m
 show('pushed', $total('manual', 'pushed'));
 show('done', $total('manual', 'done'));
 show('metrics of 0 minutes', $queue->stats('manual', 0)->perMinute);
-show('metrics in allStats()', $queue->allStats()['manual']->perMinute);
+show('metrics of 0 minutes', $queue->stats('manual', 0)->perMinute);
 print_exception(fn () => $queue->stats('manual', 1441));
 ?>
 --EXPECTF--
@@ -57,5 +57,5 @@ at pushed done failed retried crashed released timed_out runs up_to count
 pushed: 1
 done: 1
 metrics of 0 minutes: []
-metrics in allStats(): []
+metrics of 0 minutes: []
 ValueError: minutes must be between 0 and 1440, got 1441

@@ -22,7 +22,7 @@ show('age is not negative', $job->age() >= 0);
 show('cancelled', $job->isCancelled());
 show('stopping', $job->isStopping());
 $job->extend();
-$job->checkpoint();
+$job->throwIfInterrupted();
 $job->done();
 print_exception(fn () => $job->release());
 show('job after done()', $queue->find($job->id));

@@ -26,7 +26,7 @@ $queue->push('breaks');
 $queue->push('prints');
 show('exit code', work($worker));
 echo implode("\n", ledger($dsn)), "\n";
-show('dead', count($queue->dead()));
+show('dead', count($queue->jobs(state: 'dead')));
 show('ignore_user_abort', ini_get('ignore_user_abort'));
 ?>
 --EXPECT--

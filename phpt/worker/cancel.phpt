@@ -1,5 +1,5 @@
 --TEST--
-Cancellation: isCancelled(), checkpoint(), hard cancel; returning completes a cancelled job and throwing makes it dead (rule L3)
+Cancellation: isCancelled(), throwIfInterrupted(), hard cancel; returning completes a cancelled job and throwing makes it dead (rule L3)
 --DESCRIPTION--
 ledger() returns the lines that any process has passed to record().
 --EXTENSIONS--
@@ -26,7 +26,7 @@ $worker->handle('checks', function (Job $job) use ($dsn) {
     for (;;) {
         usleep(5000);
         try {
-            $job->checkpoint();
+            $job->throwIfInterrupted();
         } catch (JobStop $e) {
             record($dsn, "$e->errorCode: {$e->getMessage()}");
             throw $e;
@@ -56,7 +56,7 @@ foreach (['returns' => false, 'checks' => false, 'throws' => false, 'sleeps' => 
     @unlink(ledger_path($dsn));
     $queue->push($name, id: $name);
     wait_until(fn () => in_array('begin', ledger($dsn)), "$name begins");
-    $queue->cancel($name, $hard);
+    $queue->cancel($name, hard: $hard);
     wait_until(fn () => $queue->stats('default')->reserved === 0, "$name ends");
     $info = $queue->find($name);
     echo "$name: ", implode(', ', ledger($dsn)), '; ', $info ? $info->state->value . ' ' . $info->reason : 'gone', "\n";
@@ -69,7 +69,7 @@ $job = $queue->reserve('other');
 show('cancelled', $job->isCancelled());
 $queue->cancel('reserved');
 wait_until(fn () => $job->isCancelled(), 'the reserved job is cancelled');
-echo exception_class(fn () => $job->checkpoint()), "\n";
+echo exception_class(fn () => $job->throwIfInterrupted()), "\n";
 $job->retry();
 echo $queue->find('reserved')->state->value, ' ', $queue->find('reserved')->reason, "\n";
 posix_kill($pid, SIGTERM);

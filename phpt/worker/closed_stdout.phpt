@@ -22,7 +22,7 @@ foreach ([1, 0] as $processes) {
     $queue->push('close', $processes);
     work($worker, processes: $processes);
 }
-echo count($queue->dead()), " dead\n";
+echo count($queue->jobs(state: 'dead')), " dead\n";
 --EXPECT--
 processes 1
 processes 1

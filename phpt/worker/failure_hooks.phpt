@@ -68,8 +68,8 @@ foreach (['throws', 'fails', 'crashes', 'fatal', 'slow', 'expired', 'cancelled',
 $queue->push(new Report(12), id: 'r12');
 $queue->cancel($ids['cancelled']);
 show('exit code', work($worker));
-show('failed', $worker->statistics()['failed']);
-show('dead', $worker->statistics()['dead']);
+show('failed', $worker->counters()['failed']);
+show('dead', $worker->counters()['dead']);
 $all = ledger($dsn);
 sort($all);
 echo implode("\n", $all), "\n--\n";
@@ -77,7 +77,7 @@ $log = array_filter(file(test_dir($dsn) . '/errors', FILE_IGNORE_NEW_LINES), fn 
 $lines = array_map(fn ($line) => strtr(substr($line, strpos($line, '] ') + 2), array_combine($ids, array_map(fn ($id) => 'ID', $ids))), $log);
 sort($lines);
 echo implode("\n", $lines), "\n--\n";
-show('dead jobs', count($queue->dead(reason: 'any')));
+show('dead jobs', count($queue->jobs(state: 'dead', reason: 'any')));
 show('queues', $queue->queues());
 print_exception(fn () => $worker->handle('other', 'strlen', failed: 'no such function'));
 print_exception(fn () => (new Worker($queue))->handle('other', 'strlen', faild: 'strlen'));

@@ -30,7 +30,7 @@ $queue->push('always', ['invoice' => 8]);
 show('exit code', work($worker));
 $all = ledger($dsn);
 echo implode("\n", preg_grep('/^once/', $all)), "\n", implode("\n", preg_grep('/^always/', $all)), "\n";
-show('dead jobs', count($queue->dead()));
+show('dead jobs', count($queue->jobs(state: 'dead')));
 ?>
 --EXPECT--
 exit code: 0

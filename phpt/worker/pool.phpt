@@ -32,7 +32,7 @@ show('attempt numbers', array_unique(array_column($seen, 2)));
 show('a job ran in the master', in_array((string) getmypid(), array_column($seen, 4), true));
 show('delayed', $queue->stats('low')->delayed);
 show('backlog', $queue->stats('low')->backlog);
-show('done', $worker->statistics()['done']);
+show('done', $worker->counters()['done']);
 show('id is HOST:PID:SUFFIX', (bool) preg_match('/^[^:]+:\d+:\w+$/', $worker->id()));
 show('ready after the run', $worker->ready());
 

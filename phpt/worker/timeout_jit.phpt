@@ -34,7 +34,7 @@ foreach (range(1, 40) as $i) {
 }
 show('exit code', work($worker));
 show('ledger lines', count(ledger($dsn)));
-$reasons = array_count_values(array_map(fn ($info) => "$info->reason $info->crashes", $queue->dead(limit: 100)));
+$reasons = array_count_values(array_map(fn ($info) => "$info->reason $info->crashes", $queue->jobs(state: 'dead', limit: 100)));
 var_dump($reasons);
 ?>
 --EXPECT--

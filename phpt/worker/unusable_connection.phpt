@@ -25,7 +25,7 @@ $worker->on('child.started', function () use ($worker, $dsn, &$pdo): void {
 });
 $start = microtime(true);
 $worker->handle('job', fn (Job $job) => print "attempt $job->attempt\n")->run(stopWhenEmpty: true);
-var_dump(microtime(true) - $start > 0.5, $queue->dead());
+var_dump(microtime(true) - $start > 0.5, $queue->jobs(state: 'dead'));
 --EXPECTF--
 %Aattempt 1
 %Abool(true)

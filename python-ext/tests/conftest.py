@@ -70,7 +70,7 @@ class WorkerRun:
 
     def dead(self, name: str) -> JobInfo:
         """Returns the newest dead job with this name, which must exist."""
-        jobs = self.queue.dead(name=name)
+        jobs = self.queue.jobs(state="dead", name=name)
         assert jobs, f"no dead job {name}; the worker printed:\n{self.out}{self.err}"
         return jobs[0]
 

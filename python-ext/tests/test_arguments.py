@@ -293,7 +293,7 @@ def test_mismatch_in_a_stored_job_is_not_retried(
     handler, received = declaring(annotation)
     queue.push("t", {"value": stored})
     run(queue, handler)
-    (dead,) = queue.dead()
+    (dead,) = queue.jobs(state="dead")
     assert not received and dead.reason == "undecodable"
     assert dead.last_error is not None and message in str(dead.last_error["message"])
 
@@ -356,7 +356,7 @@ def test_rejected_push_inside_a_handler_is_an_ordinary_failure(queue: Queue) -> 
 
     outer.push(queue)
     run(queue, outer)
-    assert queue.dead() == []
+    assert queue.jobs(state="dead") == []
 
 
 @pytest.mark.parametrize(
@@ -370,7 +370,7 @@ def test_unsupported_annotation(queue: Queue, annotation: Any, message: str) -> 
     queue.push("t", {"value": "1"})
     run(queue, handler)
     # The job is not dead, so a worker with a corrected annotation can still run it.
-    assert not received and queue.dead() == []
+    assert not received and queue.jobs(state="dead") == []
 
 
 def test_registered_type(queue: Queue, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -439,4 +439,6 @@ def test_recursive_union_is_not_converted_in_exponential_time(queue: Queue) -> N
     evaluate.push(queue, expression)
     queue.push("evaluate", {"expression": stored})
     Worker(queue, tasks=[evaluate], processes=0, timeout=10).run(stop_when_empty=True)
-    assert received == [expression] and [job.reason for job in queue.dead()] == ["undecodable"]
+    assert received == [expression] and [job.reason for job in queue.jobs(state="dead")] == [
+        "undecodable"
+    ]

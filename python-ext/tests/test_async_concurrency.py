@@ -122,7 +122,7 @@ def test_attempt_lifecycle(program: Program) -> None:
     assert ["job.processed", "done"] in records and ["job.released", "releases"] in records
     assert ["job.exception", "fails"] in records and ["job.exception", "cancels"] in records
     reasons = {}
-    for info in run.queue.dead():
+    for info in run.queue.jobs(state="dead"):
         reasons[info.payload["case"]] = (info.reason, info.history[-1]["outcome"])
     assert reasons == {
         "fails": ("attempts_exhausted", "failed"),
@@ -175,13 +175,13 @@ def test_job_that_ignores_cancellation_is_killed(program: Program) -> None:
                 except asyncio.CancelledError: record("swallowed")
         @on("sleeps", async_concurrency=10)
         async def sleeps(job, payload):
-            await until(queue.dead)
+            await until(lambda: queue.jobs(state="dead"))
             record("slept", job.attempt, job.crashes)
         """,
         timeout_grace=0.5,
     )
     assert run.code == 0, run.err
-    assert [info.id for info in run.queue.dead()] == [ignoring_id]
+    assert [info.id for info in run.queue.jobs(state="dead")] == [ignoring_id]
     assert "killed" in (last_attempt(run.queue, ignoring_id)["message"] or "")
     records = run.records()
     assert records.count(["slept", 1, 0]) == 3 and len(records) == 4
@@ -323,7 +323,10 @@ def test_failure_hook_runs_once(program: Program) -> None:
     )
     assert run.code == 0, run.err
     notified = [row[1] for row in run.records()]
-    assert sorted(notified) == sorted(info.id for info in run.queue.dead()) and len(notified) == 3
+    assert (
+        sorted(notified) == sorted(info.id for info in run.queue.jobs(state="dead"))
+        and len(notified) == 3
+    )
 
 
 def test_payloads_are_isolated(program: Program) -> None:

@@ -42,9 +42,11 @@ async def test_async_variants(dsn: str) -> None:
         job = await queue.areserve("mail")
         assert job is not None and job.id == id
         job.fail("no")
-        assert [info.id for info in await queue.adead(reason="failed_by_handler")] == [id]
+        assert [
+            info.id for info in await queue.ajobs(state="dead", reason="failed_by_handler")
+        ] == [id]
         assert await queue.aretry(id) == 1 and await queue.aforget(all=True) == 0
-        assert await queue.aping() >= 0 and len(await queue.aworkers()) >= 0
+        assert "mail" in await queue.aqueues() and len(await queue.aworkers()) >= 0
 
 
 async def test_concurrent_pushes(queue: Queue) -> None:
@@ -158,9 +160,9 @@ async def test_cancellation(dsn: str) -> None:
         with pytest.raises(asyncio.CancelledError):
             await calls
         proceed.set()
-        # Calls run in order on one thread. When aping() returns, the cancelled reserve() has ended
+        # Calls run in order on one thread. After aqueues(), the cancelled reserve() has ended
         # and queued its release, so the release runs before the ajobs() below.
-        await queue.aping()
+        await queue.aqueues()
         assert [job.id for job in await queue.ajobs("default", State.READY)] == [id]
 
 

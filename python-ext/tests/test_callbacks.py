@@ -95,7 +95,7 @@ def test_wrapped_callbacks_run_or_fail(program: Program, processes: int, concurr
         """,
         processes=processes,
     )
-    errors = {job.id: str(job.last_error) for job in program.queue.dead()}
+    errors = {job.id: str(job.last_error) for job in program.queue.jobs(state="dead")}
     assert sorted(run.records()) == ["nested", "returned"]
     assert "did not await call_next()" in errors.pop("dropped")
     assert sorted(errors) == sorted(generators)

@@ -49,9 +49,13 @@ def mixed(queue: Queue) -> Queue:
 def test_lists_and_counts_agree(mixed: Queue) -> None:
     stats = mixed.stats("default")
     assert (stats.dead, stats.cancelled) == (1, 1)
-    assert names(mixed.dead(limit=1)) == names(mixed.jobs("default", "dead")) == ["failed"]
-    assert names(mixed.dead(reason="cancelled")) == ["cancelled"]
-    assert names(mixed.dead(reason="any")) == ["cancelled", "failed"]
+    assert (
+        names(mixed.jobs(state="dead", limit=1))
+        == names(mixed.jobs("default", "dead"))
+        == ["failed"]
+    )
+    assert names(mixed.jobs(state="dead", reason="cancelled")) == ["cancelled"]
+    assert names(mixed.jobs(state="dead", reason="any")) == ["cancelled", "failed"]
 
 
 @pytest.mark.parametrize(
@@ -86,7 +90,7 @@ def test_a_job_that_fails_before_it_notices_the_request_is_cancelled(queue: Queu
     job = reserve(queue)
     queue.cancel(job.id)
     job.fail("no")
-    assert names(queue.dead(reason="cancelled")) == ["member"]
+    assert names(queue.jobs(state="dead", reason="cancelled")) == ["member"]
     info = queue.find_flow(flow)
     assert info and (info.failed, info.dead) == (1, 0)
 
@@ -110,7 +114,7 @@ def test_the_retry_of_a_parent_leaves_out_a_child_that_was_cancelled_alone(queue
     assert names(queue.jobs("children", "ready")) == ["failed"]
     reserve(queue, "children").done()
     run_parent(queue)
-    assert names(queue.dead()) == ["parent"]
+    assert names(queue.jobs(state="dead")) == ["parent"]
 
 
 def test_a_cancelled_child_can_be_retried_with_its_parent(queue: Queue) -> None:

@@ -158,5 +158,5 @@ def test_the_cause_of_a_retry_is_logged_once(
 def test_the_cause_of_a_retry_is_stored(queue: Queue) -> None:
     """Rule E2."""
     run_one(queue, retry_with_a_cause, tries=1)
-    (error,) = [info.last_error for info in queue.dead()]
+    (error,) = [info.last_error for info in queue.jobs(state="dead")]
     assert error and (error["class"], error["message"]) == ("ConnectionError", "refused")

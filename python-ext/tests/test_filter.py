@@ -58,8 +58,8 @@ def test_a_cursor_continues_across_queues_and_states(mixed: Queue) -> None:
 
 
 def test_cancelling_selects_waiting_jobs_by_default(mixed: Queue) -> None:
-    assert mixed.cancel_all(tag="user:4", dry_run=True) == 3
-    assert mixed.cancel_all(tag="user:4") == 3
+    assert mixed.cancel(tag="user:4", dry_run=True) == 3
+    assert mixed.cancel(tag="user:4") == 3
     assert states(mixed.jobs(tag="user:4")) == ["dead"] * 4 + ["reserved", "done"]
     assert states(mixed.jobs(tag="user:42")) == STATES
 
@@ -74,7 +74,7 @@ def test_deleting_reports_the_running_job_that_it_leaves(mixed: Queue) -> None:
     assert states(mixed.jobs(tag="user:42")) == STATES
 
 
-@pytest.mark.parametrize("action", ["cancel_all", "forget"])
+@pytest.mark.parametrize("action", ["cancel", "forget"])
 def test_no_job_of_a_limited_group_is_missed(store: Queue, action: str) -> None:
     store.limit("default", "shop", concurrency=1)
     store.push_many([("mail", i, {"group": "shop"}) for i in range(900)])
@@ -102,7 +102,7 @@ def test_a_host_selects_the_jobs_that_its_workers_hold_or_have_attempted(store: 
     host = socket.gethostname()
     assert ids(store.jobs(worker=host)) == ["dead", "reserved", "retrying"]
     assert store.jobs(worker=host[:-1]) == []
-    assert store.cancel_all(worker=host) == 1
+    assert store.cancel(worker=host) == 1
     assert store.retry(worker=host) == 1
 
 
@@ -164,18 +164,18 @@ def test_lists_and_actions_select_the_same_jobs(filter: Any, expected: list[str]
     queue._advance_time(3600)
     queue.push("report", {"user": 421, "hash": "a42f"}, id="new", group="shop")
     assert ids(queue.jobs(**filter)) == expected
-    queue.cancel_all(**filter)
-    assert ids(queue.dead(reason="cancelled")) == expected
+    queue.cancel(**filter)
+    assert ids(queue.jobs(state="dead", reason="cancelled")) == expected
 
 
 @pytest.mark.parametrize(
     ("action", "arguments", "message"),
     [
-        ("cancel_all", {"tag": None}, 'option "all"'),
-        ("cancel_all", {"tag": ""}, "must not be empty"),
-        ("cancel_all", {"all": True, "hard": True}, "running or any"),
-        ("cancel_all", {"state": "dead"}, "only waiting and running"),
-        ("cancel_all", {"reason": "expired"}, "only to dead jobs"),
+        ("cancel", {"tag": None}, 'option "all"'),
+        ("cancel", {"tag": ""}, "must not be empty"),
+        ("cancel", {"all": True, "hard": True}, "running or any"),
+        ("cancel", {"state": "dead"}, "only waiting and running"),
+        ("cancel", {"reason": "expired"}, "only to dead jobs"),
         ("forget", {"state": "any"}, 'option "all"'),
         ("forget", {"state": "any", "search": ""}, "1 to 256 bytes"),
         ("forget", {"state": "waiting", "tags": "a"}, "unexpected keyword argument 'tags'"),
@@ -207,9 +207,9 @@ def test_cancelled_jobs_occupy_no_capacity(store: Queue) -> None:
     """Checks rule B4."""
     store.set_capacity("default", 30)
     assert fill(store) == 30
-    assert store.cancel_all(name="filler") == 30
+    assert store.cancel(name="filler") == 30
     store.push("mail")
-    cancelled = ids(store.dead(reason="cancelled"))
+    cancelled = ids(store.jobs(state="dead", reason="cancelled"))
     assert store.retry(cancelled[:5]) == 5
     assert store.forget(cancelled[5:10]) == 5
     assert fill(store) == 24
@@ -218,7 +218,7 @@ def test_cancelled_jobs_occupy_no_capacity(store: Queue) -> None:
 def test_a_retry_by_id_keeps_the_order_of_a_group(store: Queue) -> None:
     """Checks rule U5."""
     pushed = [str(id) for id in store.push_many([("post", i, {"group": "a"}) for i in range(450)])]
-    store.cancel_all(group="a")
+    store.cancel(group="a")
     assert store.retry(pushed[::-1]) == 450
     assert ids(store.jobs(state="blocked", limit=450)) == pushed
 
@@ -252,7 +252,7 @@ def test_retry_skips_a_child_job_whose_failure_its_parent_will_read(store: Queue
     worker.handle("parent", lambda job, _: job.call("call", "child"))
     parent = store.push("parent")
     assert worker.run_next()
-    assert store.cancel_all(name="child") == 1
+    assert store.cancel(name="child") == 1
     assert store.cancel(parent)
     with pytest.raises(ActionIncomplete, match="1 retried, 1 skipped"):
         store.retry(reason="cancelled")
@@ -261,7 +261,7 @@ def test_retry_skips_a_child_job_whose_failure_its_parent_will_read(store: Queue
 def test_a_flow_can_be_cancelled_right_after_the_retry_of_a_member(store: Queue) -> None:
     """Checks rules V5, V6."""
     flow = store.chain(["first", "second"])
-    assert store.cancel_all(name="first") == 1
+    assert store.cancel(name="first") == 1
     assert store.retry(reason="cancelled") == 1
     assert store.cancel(flow)
     assert store.reserve() is None
@@ -313,8 +313,8 @@ def test_cancelling_tells_prefetched_jobs_from_a_running_one(
     process = program.start(source, processes=1, prefetch=10, lease=3600, timeout=0)
     try:
         wait_for(program.records, "the first job")
-        assert queue.cancel_all(name="block") == 20
-        assert queue.cancel_all(name="block", state="any", hard=True) == 1
+        assert queue.cancel(name="block") == 20
+        assert queue.cancel(name="block", state="any", hard=True) == 1
         wait_for(lambda: queue.stats("default").cancelled == 21, "the interruption")
     finally:
         process.kill()
@@ -356,7 +356,7 @@ def test_retrying_lists_the_jobs_that_wait_after_a_failure(broken: Queue) -> Non
     assert "sending" in broken.find("step").log
 
 
-@pytest.mark.parametrize(("action", "count"), [("retry", 2), ("cancel_all", 3), ("forget", 3)])
+@pytest.mark.parametrize(("action", "count"), [("retry", 2), ("cancel", 3), ("forget", 3)])
 def test_an_action_on_retries_leaves_other_delayed_jobs(
     broken: Queue, action: str, count: int
 ) -> None:

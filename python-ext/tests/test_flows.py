@@ -96,7 +96,7 @@ def test_failed_chain_runs_the_failure_hook_and_can_be_retried(store: Queue) -> 
     with pytest.raises(JobDead, match="1 failed, 1 skipped") as caught:
         store.wait(id, 0)
     assert (caught.value.id, caught.value.reason) == (id, "failed")
-    assert store.dead()[0].flow_id == id
+    assert store.jobs(state="dead")[0].flow_id == id
     assert store.retry(id) == 1
     assert store.cancel(id) and not store.cancel(id)
     assert store.flows()[0].state == "cancelled"
@@ -114,7 +114,10 @@ def test_catch_finds_the_failed_member_and_its_error(store: Queue) -> None:
     worker = Worker(store, tasks=[note, bad], processes=0, output="quiet").handle("alert", alert)
     assert worker.run(stop_when_empty=True) == 0
     (failed,) = [item for item in seen if not isinstance(item, str)]
-    assert (failed.id, failed.last_error["message"]) == (min(job.id for job in store.dead()), "no")
+    assert (failed.id, failed.last_error["message"]) == (
+        min(job.id for job in store.jobs(state="dead")),
+        "no",
+    )
     store.retry(id)
     assert store.flows()[0].failed_job_id is None
 
@@ -126,7 +129,7 @@ def test_catch_gets_the_failure_of_a_deleted_job_in_another_queue(store: Queue) 
         catch=("alert", None, {"queue": "alerts", "context": {"tenant": "7"}}),
     )
     Worker(store, tasks=[bad], processes=0, output="quiet").run(["other"], stop_when_empty=True)
-    job_id = store.dead()[0].id
+    job_id = store.jobs(state="dead")[0].id
     assert store.forget(job_id) == 1
     job, flow = store.reserve("alerts"), store.find_flow(id)
     assert job and flow
@@ -188,7 +191,7 @@ def test_cancel_is_final_in_queues_that_are_paused_and_full(store: Queue) -> Non
     worker = Worker(store, tasks=[note], processes=0, output="quiet")
     worker.handle("end", lambda job, payload: seen.append("end"))
     assert worker.run(names, stop_when_empty=True) == 0
-    assert (seen, store.flows()[0].skipped, store.dead()) == (["end"], 20, [])
+    assert (seen, store.flows()[0].skipped, store.jobs(state="dead")) == (["end"], 20, [])
 
 
 def test_added_members_and_results_that_cannot_be_stored(store: Queue) -> None:

@@ -342,7 +342,7 @@ def test_job_closes_unbuffered_stdout(program: Program) -> None:
     program.queue.push_many([("a", None)] * 3)
     path = program.write("worker.handle('a', lambda *_: print('printed') or sys.stdout.close())")
     assert subprocess.check_output([sys.executable, "-u", path], timeout=60).count(b"printed") == 3
-    assert not program.queue.dead()
+    assert not program.queue.jobs(state="dead")
 
 
 @pytest.mark.skipif("san" in os.environ.get("LD_PRELOAD", ""), reason="sanitizers map terabytes")
@@ -423,4 +423,4 @@ def test_job_changes_the_encoding_of_redirected_output(program: Program) -> None
     path = program.write("worker.handle('a', lambda *_: sys.stdout.reconfigure(encoding='utf-8'))")
     with open(program.directory / "log", "w") as log:
         subprocess.run([sys.executable, path], stdout=log, check=True, timeout=60)
-    assert not program.queue.dead()
+    assert not program.queue.jobs(state="dead")

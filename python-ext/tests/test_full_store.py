@@ -116,7 +116,7 @@ def test_jobs_and_flows_are_cancelled(store: Store) -> None:
         assert all(queue.cancel(id) for id in [*jobs, flow])
         drain(queue)
         assert [queue.stats(name).backlog for name in ("default", "other")] == [0, 0]
-        assert {job.id for job in queue.dead(reason="any")} == set(jobs)
+        assert {job.id for job in queue.jobs(state="dead", reason="any")} == set(jobs)
 
 
 def test_a_flow_with_an_id_is_refused_like_any_other(store: Store) -> None:
@@ -144,7 +144,7 @@ def test_jobs_are_deleted(store: Store) -> None:
         assert queue.clear("default") == 3 * JOBS
         assert queue.forget(dead)
         assert queue.forget(queue="other") == JOBS
-        assert queue.prune(older_than=0.001) == JOBS
+        assert queue.forget(older_than=0.001) == JOBS
 
 
 def test_the_sources_of_new_jobs_are_stopped(store: Store) -> None:

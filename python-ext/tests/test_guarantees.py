@@ -702,8 +702,8 @@ def test_per_minute_metrics(queue: Queue) -> None:
     plain = stats.as_dict()
     assert plain["capacity"] == 0 and plain["per_minute"][0]["at"].endswith(":00Z")
     assert queue.stats("mail", minutes=0).per_minute == []
-    assert queue.all_stats()["mail"].per_minute == []
-    assert queue.all_stats(minutes=5)["mail"].per_minute == stats.per_minute
+    assert queue.stats("mail", minutes=0).per_minute == []
+    assert queue.stats("mail", minutes=5).per_minute == stats.per_minute
     with pytest.raises(ValueError, match="minutes"):
         queue.stats("mail", minutes=1441)
 

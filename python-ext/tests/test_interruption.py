@@ -225,7 +225,7 @@ def test_run_next_raises_after_an_interrupt(queue: Queue) -> None:
         with pytest.raises(QueueError, match="restart the process") as raised:
             worker.run_next()
         assert raised.value.error_code == "restart_required"
-    assert [info.reason for info in queue.dead()] == ["timed_out"]
+    assert [info.reason for info in queue.jobs(state="dead")] == ["timed_out"]
 
 
 def test_run_next_reports_an_unusable_store(directory: Path) -> None:

@@ -44,7 +44,7 @@ def run(program: Program, jobs: str, source: str, head: str = "", **options: Any
 
 
 def dead(result: WorkerRun) -> dict[str, str]:
-    return {job.name: (job.last_error or {})["class"] for job in result.queue.dead()}
+    return {job.name: (job.last_error or {})["class"] for job in result.queue.jobs(state="dead")}
 
 
 UNCOMMITTED = "jobqueue.UncommittedTransaction"

@@ -98,7 +98,7 @@ def test_max_memory_kills_only_the_large_job(start: Start, queue: Queue, directo
 def test_job_is_not_killed_for_the_leaks_of_earlier_jobs(start: Start, queue: Queue) -> None:
     queue.push_many([("leak", None)] * 5)
     drain(start, "--max-memory=130")
-    assert queue.dead() == []
+    assert queue.jobs(state="dead") == []
 
 
 def test_max_memory_needs_children(start: Start, directory: Path) -> None:

@@ -89,7 +89,7 @@ def test_filter_selects_by_exact_value(
     for value in different:
         queue.push("a", {"value": value, "other": equal[0]})
     assert {job.id for job in queue.jobs(arg=f"value={text}")} == ids
-    assert queue.cancel_all(arg=f"value={text}") == len(ids)
+    assert queue.cancel(arg=f"value={text}") == len(ids)
 
 
 @pytest.mark.parametrize("arg", ["customer", "customer=", "=42", "text=" + "x" * 129])
@@ -151,7 +151,7 @@ def test_hiding_payloads_hides_arguments_and_error_messages(queue: Queue) -> Non
     worker = Worker(queue, processes=0, output="quiet", tries=1)
     worker.handle("a", lambda job, payload: job.step("charge", charge))
     worker.run(stop_when_empty=True)
-    job = f"jobs/{queue.dead()[0].id}"
+    job = f"jobs/{queue.jobs(state='dead')[0].id}"
     hiding = Dashboard(queue, hide_payloads=True)
     for target in "jobs", "newest", "dead/groups", job, f"{job}/steps", "flows", f"flows/{flow}":
         assert CARD in str(get(Dashboard(queue), target)), target

@@ -99,7 +99,7 @@ def test_boolean_arguments(queue: Queue) -> None:
         ("all", lambda: queue.retry(all="no")),  # type: ignore[arg-type]
         ("all", lambda: queue.forget(all="no")),  # type: ignore[arg-type]
         ("dry_run", lambda: queue.forget(all=True, dry_run="yes")),  # type: ignore[arg-type]
-        ("dry_run", lambda: queue.prune(dry_run=0)),  # type: ignore[arg-type]
+        ("dry_run", lambda: queue.cancel(all=True, dry_run=0)),  # type: ignore[arg-type]
         ("hard", lambda: queue.cancel("x", hard="no")),  # type: ignore[arg-type]
     ]
     for name, call in calls:
@@ -115,7 +115,7 @@ STRINGS = "a string or an iterable of strings"
     ("call", "argument", "expected"),
     [
         (lambda q: q.find(5), "id", STRING),
-        (lambda q: q.cancel(5), "id", STRING),
+        (lambda q: q.cancel(name=5), "name", STRING),
         (lambda q: q.wait(5, 1), "id", STRING),
         (lambda q: q.stats(5), "queue", STRING),
         (lambda q: q.pause(5), "queue", STRING),
@@ -125,9 +125,9 @@ STRINGS = "a string or an iterable of strings"
         (lambda q: q.jobs(5, "ready"), "queue", STRING),
         (lambda q: q.jobs("a", 5), "state", STRING),
         (lambda q: q.jobs("a", "ready", after=5), "after", STRING),
-        (lambda q: q.dead(queue=5), "queue", STRING),
-        (lambda q: q.dead(name=5), "name", STRING),
-        (lambda q: q.dead(after=5), "after", STRING),
+        (lambda q: q.jobs(state="dead", queue=5), "queue", STRING),
+        (lambda q: q.jobs(state="dead", name=5), "name", STRING),
+        (lambda q: q.jobs(state="dead", after=5), "after", STRING),
         (lambda q: q.retry(reason=5), "reason", STRING),
         (lambda q: q.retry(5), "ids", STRINGS),
         (lambda q: q.retry([5]), "ids", STRING),
@@ -151,10 +151,10 @@ def test_string_and_object_arguments(queue: Queue, call: Any, argument: str, exp
     ("call", "argument"),
     [
         (lambda q: q.stats("a", minutes="x"), "minutes"),
-        (lambda q: q.all_stats("x"), "minutes"),
+        (lambda q: q.stats("a", minutes="x"), "minutes"),
         (lambda q: q.set_capacity("a", "x"), "n"),
         (lambda q: q.jobs("a", "ready", "x"), "limit"),
-        (lambda q: q.dead(limit="x"), "limit"),
+        (lambda q: q.jobs(state="dead", limit="x"), "limit"),
         (lambda q: Worker(q).handle("a", lambda job, payload: None, "x"), "version"),
     ],
 )

@@ -248,7 +248,7 @@ def test_limits_the_concurrency_of_a_name(queue: Queue) -> None:
     assert [(row["name"], row["concurrency_used"]) for row in queue.limits()] == [("mail", 2)]
 
 
-@pytest.mark.parametrize("action", ["cancel_all", "forget"])
+@pytest.mark.parametrize("action", ["cancel", "forget"])
 def test_action_reports_a_later_member_of_a_chain(queue: Queue, action: str) -> None:
     """Checks rule F7."""
     tagged: Any = ("mail", None, {"tags": ["shop"]})

@@ -297,7 +297,7 @@ def test_handlers_that_alter_their_process(program: Program) -> None:
         and rows["alarm"][1] == 1
     )
     assert rows["logs"][1] is True and rows["exec"][1] == "x"
-    dead = run.queue.dead(limit=100)
+    dead = run.queue.jobs(state="dead", limit=100)
     assert {info.name for info in dead} == {"times_out"} and len(dead) == len(names), run.out
     assert {info.reason for info in dead} == {"timed_out"}
     assert not any("killed" in str(info.history[-1]["message"]) for info in dead), run.out
@@ -399,7 +399,11 @@ def test_a_stop_lets_running_jobs_finish(program: Program, number: signal.Signal
     wait_for(program.records, "the job to start")
     process.send_signal(number)
     run = program.wait(process)
-    assert run.code == 0 and run.records() == ["started", "finished"] and run.queue.dead() == []
+    assert (
+        run.code == 0
+        and run.records() == ["started", "finished"]
+        and run.queue.jobs(state="dead") == []
+    )
     assert "Stopping: shutdown requested" in run.out
 
 
@@ -472,7 +476,7 @@ def test_stop_ready_statistics_from_a_handler(program: Program) -> None:
         @on("a")
         def a(job, payload):
             while not worker.ready(): time.sleep(0.01)
-            record(worker.ready(), worker.statistics()["received"], ":" in worker.id())
+            record(worker.ready(), worker.counters()["received"], ":" in worker.id())
             worker.stop()
         """,
         stop_when_empty=False,

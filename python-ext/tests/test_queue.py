@@ -354,7 +354,7 @@ def test_stats(queue: Queue) -> None:
     assert isinstance(stats, Stats) and (stats.ready, stats.delayed, stats.backlog) == (1, 1, 2)
     assert stats.oldest_ready_age is not None and stats.oldest_ready_age >= 0
     assert queue.stats("unknown").backlog == 0 and queue.stats("unknown").oldest_ready_age is None
-    assert stats.as_dict()["queue"] == "default" and queue.all_stats().keys() == {"default"}
+    assert stats.as_dict()["queue"] == "default" and queue.queues() == ["default"]
     assert queue.counters()["pushed"] == 2
 
 
@@ -403,8 +403,10 @@ def test_retry_forget_and_flush(queue: Queue) -> None:
     """Rule F4: dead jobs are selected by id or by filter."""
     ids = make_dead_jobs(queue, 4)
     make_dead_jobs(queue, 1, "b")
-    assert len(queue.dead()) == 5 and [info.name for info in queue.dead(name="b")] == ["b"]
-    assert len(queue.dead(reason="failed_by_handler", queue="default", limit=2)) == 2
+    assert len(queue.jobs(state="dead")) == 5 and [
+        info.name for info in queue.jobs(state="dead", name="b")
+    ] == ["b"]
+    assert len(queue.jobs(state="dead", reason="failed_by_handler", queue="default", limit=2)) == 2
     with pytest.raises(ValueError):
         queue.retry()
     with pytest.raises(ValueError):
@@ -423,7 +425,7 @@ def test_retry_forget_and_flush(queue: Queue) -> None:
         queue.forget(all=True, dry_run=True) == 1
         and queue.forget(name="missing") == 0
         and queue.forget(all=True) == 1
-        and queue.dead() == []
+        and queue.jobs(state="dead") == []
     )
 
 
@@ -478,20 +480,43 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
         worker.run("idle", stop_when_empty=True)
         assert (worker._core.stop_summary()[0] == "restart requested") == restarts
     waiting = queue.push("b", delay=60)
-    assert queue.cancel(waiting) is True and queue.cancel("unknown") is False
+    assert queue.cancel(waiting) == 1 and queue.cancel("unknown") == 0
     found = queue.find(waiting)
     assert found is not None and found.reason == "cancelled"
     assert queue.push_many([("c", None), ("c", None, {"delay": 5})]) and queue.clear("default") >= 2
     assert queue.stats("default").backlog == 0 and queue.stats("default").cancelled == 1
-    assert (
-        queue.prune() == 0
-        and queue.prune(older_than=3600) == 0
-        and queue.prune(True, older_than=0) <= 1
-    )
+    assert queue.forget(older_than=3600) == 0 and queue.forget(dry_run=True, older_than=0) <= 1
+
+
+def test_cancel_counts_the_ids_that_it_cancels(queue: Queue) -> None:
+    for id in "abc":
+        queue.push("mail", id=id)
+    assert queue.cancel("") == 0
+    assert queue.cancel(["a", "unknown", "b", "a"]) == 2
+    assert [job.id for job in queue.jobs(state="ready")] == ["c"]
+
+
+@pytest.mark.parametrize(
+    ("ids", "options"),
+    [
+        (None, {}),
+        (None, {"hard": True}),
+        ([], {}),
+        ([], {"all": True}),
+        ("a", {"name": "mail"}),
+        ("a", {"state": "delayed"}),
+        ("a", {"dry_run": True}),
+    ],
+)
+def test_cancel_rejects_an_unclear_selection(queue: Queue, ids: Any, options: Any) -> None:
+    queue.push("mail", id="a")
+    with pytest.raises(ValueError, match="ids"):
+        queue.cancel(ids, **options)
+    assert queue.stats("default").ready == 1
 
 
 def test_running_job_notices_its_cancellation(queue: Queue) -> None:
-    """Rule L3: checkpoint raises, and the job is dead with the reason `cancelled`."""
+    """Rule L3: raise_if_interrupted() raises, and the job is dead as `cancelled`."""
     seen: list[Any] = []
 
     def handler(job: Job, payload: Any) -> None:
@@ -501,7 +526,7 @@ def test_running_job_notices_its_cancellation(queue: Queue) -> None:
             assert time.monotonic() < deadline, "waited for is_cancelled"
             time.sleep(0.02)
         try:
-            job.checkpoint()
+            job.raise_if_interrupted()
         except JobStop as error:
             seen.append(error.error_code)
             raise
@@ -610,7 +635,7 @@ def test_objects_are_freed(dsn: str) -> None:
 def test_doctor_workers_ping_migrate(queue: Queue) -> None:
     """Rule N5: the diagnostic methods work on a healthy store."""
     queue.migrate()
-    assert queue.ping() >= 0
+    assert isinstance(queue.queues(), list)
     findings = queue.doctor()
     assert {"connection", "schema"} <= {finding["check"] for finding in findings}
     assert all(finding["severity"] in ("ok", "note", "problem") for finding in findings)

@@ -82,4 +82,4 @@ def test_tries_of_the_task_override_those_of_the_worker(queue: Queue, resolved: 
         worker = Worker(queue, tries=1)
         worker = worker.resolver(lambda name: fails) if resolved else worker.handle("a", fails)
         assert worker.run_next()
-    assert queue.dead()[0].failures == 3
+    assert queue.jobs(state="dead")[0].failures == 3

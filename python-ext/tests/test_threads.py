@@ -89,7 +89,7 @@ def test_threads_and_handlers_push_while_the_worker_runs(dsn: str) -> None:
     assert ran.pop("first") == PUSHERS * JOBS_PER_PUSHER
     assert len(ran) == PUSHERS * JOBS_PER_PUSHER and set(ran.values()) == {1}
     assert queue.stats("default").backlog == 0
-    assert worker.statistics()["pushed"] == 2 * PUSHERS * JOBS_PER_PUSHER
+    assert worker.counters()["pushed"] == 2 * PUSHERS * JOBS_PER_PUSHER
 
 
 def test_a_push_by_a_thread_wakes_an_idle_worker(dsn: str) -> None:
@@ -137,7 +137,7 @@ def test_a_thread_stops_a_worker_that_is_just_starting(directory: Path, processe
         while not finished.is_set():
             worker.stop()
             worker.ready()
-            assert worker.statistics()["received"] == 0
+            assert worker.counters()["received"] == 0
 
     interval = sys.getswitchinterval()
     sys.setswitchinterval(1e-6)

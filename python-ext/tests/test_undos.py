@@ -267,7 +267,7 @@ def test_every_kind_of_worker_undoes_jobs(program, processes, concurrency):
     )
     for n, cause in enumerate(["ZeroDivisionError", "", "jobqueue.SignalTimedOut"]):
         assert [what for job, what in run.records() if job == n] == ["b", "a", cause], run.err
-    assert len(run.queue.dead()) == 3
+    assert len(run.queue.jobs(state="dead")) == 3
 
 
 @pytest.mark.parametrize("has_fallback", [False, True])

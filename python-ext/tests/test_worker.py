@@ -244,7 +244,13 @@ def test_job_methods_raise_after_the_attempt(queue: Queue) -> None:
     run_one(queue, lambda job, payload: kept.append(job), {"a": 1})
     job = kept[0]
     assert job.payload == {"a": 1} and job.attempt == 1
-    for method in (job.release, job.extend, job.is_cancelled, job.remaining, job.checkpoint):
+    for method in (
+        job.release,
+        job.extend,
+        job.is_cancelled,
+        job.remaining,
+        job.raise_if_interrupted,
+    ):
         with pytest.raises(RuntimeError, match="ended"):
             method()
 
@@ -708,7 +714,7 @@ def test_failure_hook(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
     lines = [r.getMessage() for r in caplog.records if "failed permanently" in r.getMessage()]
     assert len(lines) == 3 and any(line.endswith("failed permanently: no row") for line in lines)
     assert any(line.endswith("failed permanently: by task") for line in lines)  # one line each
-    assert queue.stats("default").dead == 3 and worker.statistics()["dead"] == 3
+    assert queue.stats("default").dead == 3 and worker.counters()["dead"] == 3
     with pytest.raises(TypeError, match="failed"):
         worker.handle("b", fails, failed="x")
 
@@ -903,7 +909,7 @@ def test_ctrl_c_during_run_next(queue: Queue) -> None:
     with pytest.raises(KeyboardInterrupt):
         worker.run_next()
     assert worker.run_next() and not worker.run_next() and done == ["signal", "stop"]
-    assert queue.stats("default").backlog == 0 and queue.dead() == []
+    assert queue.stats("default").backlog == 0 and queue.jobs(state="dead") == []
 
 
 def test_inline_output_goes_to_a_callable(queue: Queue) -> None:
@@ -928,11 +934,11 @@ def test_statistics_of_all_runs(queue: Queue) -> None:
     for n in range(1, 4):
         queue.push("a")
         assert worker.run_next()
-        assert worker.statistics()["done"] == n and worker.statistics()["received"] == n
-    assert not worker.run_next() and worker.statistics()["done"] == 3
+        assert worker.counters()["done"] == n and worker.counters()["received"] == n
+    assert not worker.run_next() and worker.counters()["done"] == 3
     queue.push("a")
     assert worker.run(processes=0, stop_when_empty=True) == 0
-    assert worker.statistics()["done"] == 4
+    assert worker.counters()["done"] == 4
 
 
 def test_run_options_override_constructor_options(queue: Queue) -> None:
@@ -941,7 +947,7 @@ def test_run_options_override_constructor_options(queue: Queue) -> None:
     worker = Worker(queue, processes=3, output="quiet").handle("a", lambda job, payload: None)
     assert worker.run("high", processes=0, stop_when_empty=True) == 0
     assert queue.stats("low").ready == 1 and queue.stats("high").ready == 0
-    assert worker.statistics()["done"] == 1
+    assert worker.counters()["done"] == 1
     with pytest.raises(ValueError, match="tires"):
         worker.run(tires=3)
 

@@ -27,7 +27,7 @@ final class AgedStore
         (new Worker($this->queue, output: 'quiet', stopWhenEmpty: true, keepDone: self::DAY))
             /* The child reads each dead job from the store to report it. Unless the application has
              * opened the connection, as ping() does, the child reconnects every time. */
-            ->on('child.started', fn() => $this->queue->ping())
+            ->on('child.started', fn() => $this->queue->queues())
             ->handle('done', fn() => null)
             ->handle('dead', fn(Job $job) => $job->fail('aged'))
             ->run([QUEUE]);

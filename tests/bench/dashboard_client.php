@@ -96,7 +96,7 @@ function fill_dashboard(string $dsn, string $jobs, string $queues): array
     ini_set('error_log', '/dev/null'); /* the worker logs every dead job */
     $code = (new JobQueue\Worker($queue, output: 'quiet', stopWhenEmpty: true))
         /* Without an open connection, the child would reconnect to report each dead job. */
-        ->on('child.started', fn() => $queue->ping())
+        ->on('child.started', fn() => $queue->queues())
         ->handle('noop', fn(JobQueue\Job $job) => $job->fail('benchmark'))
         ->run([QUEUE]);
     ini_restore('error_log');

@@ -92,11 +92,12 @@ def fill(dsn, waiting, dead, payload):
     """Puts the rare jobs behind the others of their listing. Returns the id of a flow."""
     with closing(Queue(dsn, read_timeout=120)) as queue:
         push(queue, FEW, payload)
-        queue.cancel_all(queue="orders")
+        queue.cancel(queue="orders")
         push(queue, dead, payload, "broken", tries=3)
         push(queue, FEW, payload, track=True)
         worker = Worker(queue, processes=1, output="quiet")
-        worker.on("child.started", lambda event: queue.ping())  # or it reconnects for each dead job
+        # Without an open connection, the child would reconnect for each dead job.
+        worker.on("child.started", lambda event: queue.queues())
         worker.handle("order", lambda job, payload: payload)
         worker.handle("broken", lambda job, payload: job.fail("benchmark"))
         with without_stderr():  # the worker logs every dead job

@@ -314,10 +314,10 @@ class Operator:
 
     def do_cancel(self, pick, hard):
         job = pick_from(self.jobs("waiting") + self.jobs("reserved") * 3, pick)
-        return self.act_on_job("cancel", job, lambda: self.queue.cancel(job.id, hard))
+        return self.act_on_job("cancel", job, lambda: self.queue.cancel(job.id, hard=hard))
 
     def do_cancel_all(self, filter, state, hard):
-        call = partial(self.queue.cancel_all, state=state, hard=hard, **filter)
+        call = partial(self.queue.cancel, state=state, hard=hard, **filter)
         return self.act_on_filter("cancel", filter, state, call)
 
     def do_retry(self, pick, fresh):
@@ -328,7 +328,7 @@ class Operator:
         """Cancels a job with pending undos, which may be dead (rule S19)."""
         jobs = self.jobs("waiting", "reserved", "dead")
         job = pick_from(list(filter(self.pending_undos, jobs)), pick)
-        return self.act_on_job("cancel", job, lambda: self.queue.cancel(job.id, hard))
+        return self.act_on_job("cancel", job, lambda: self.queue.cancel(job.id, hard=hard))
 
     def do_retry_saga(self, pick, how):
         """`how` is "plain", "fresh" or the name of a step."""

@@ -158,7 +158,7 @@ def retry_newest_first(queue, state="dead", **options):
 
 
 def cancel_retried_jobs(queue, count):
-    queue.cancel_all(all=True)
+    queue.cancel(all=True)
     return count
 
 
@@ -182,7 +182,7 @@ def push_again_under_one_id(queue, /, *arguments, **options):
 WITHOUT_KEY = overriding("push", unique=None, unique_scope=None, on_duplicate=None)
 
 
-class HidingQueue(overriding("cancel_all", "tag", dry_run=True), ignoring("find")):
+class HidingQueue(overriding("cancel", "tag", dry_run=True), ignoring("find")):
     """Pretends that the jobs that it should have cancelled are gone."""
 
 
@@ -197,11 +197,11 @@ CONTROLS = [  # the check that must fail, the scenario, the defect
     ("tries", "due_retry", overriding("push", tries=1)),
     ("timeouts", "timeout", overriding("push", tries=3)),
     ("action_is_complete", "cancel", ignoring("cancel", True)),
-    ("action_is_complete", "cancel_paused", overriding("cancel_all", "tag", dry_run=True)),
+    ("action_is_complete", "cancel_paused", overriding("cancel", "tag", dry_run=True)),
     ("action_is_complete", "delete", ignoring("forget", 0)),
     ("action_is_complete", "retry", ignoring("retry", 0)),
     ("failure_has_reason", "cancel", raising("cancel", NotFound("no such job"))),
-    ("counts", "cancel_paused", following("cancel_all", lambda queue, count: count - 1)),
+    ("counts", "cancel_paused", following("cancel", lambda queue, count: count - 1)),
     ("counts", "retry", following("retry", lambda queue, count: count + 1)),
     ("retried_job_runs", "retry", following("retry", cancel_retried_jobs)),
     ("stays_removed", "cancel_paused", HidingQueue),

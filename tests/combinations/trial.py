@@ -242,4 +242,4 @@ class Trial(Operator):
             for id in self.queue.push_many(("mail", spec, {**options, "unique": k}) for k in KEYS):
                 if isinstance(id, Exception):
                     self.ledger.report(check, repr(id))
-            self.queue.cancel_all(queue=queue)
+            self.queue.cancel(queue=queue)

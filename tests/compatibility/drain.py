@@ -56,7 +56,7 @@ def show_store(queue: Queue) -> None:
     for name in ALL_QUEUES:
         show(f"queue {name}", queue.stats(name), " ".join(STATES) + " cancelled paused capacity")
         jobs = [job for s in STATES for job in queue.jobs(name, s)]
-        for job in sorted(jobs + queue.dead(name, reason="cancelled"), key=name_of):
+        for job in sorted(jobs + queue.jobs(name, "dead", reason="cancelled"), key=name_of):
             show_job(queue, job.id)
     for flow in sorted(queue.flows(), key=lambda flow: (flow.kind, flow.total, flow.name)):
         show(f"flow of {flow.name}", flow, FLOW_FIELDS)
@@ -137,7 +137,7 @@ def drain(dsn: str) -> None:
     set_clock("06:40")
     queue.signal("approval", "vote", "Grace")
     queue.resume("paused")
-    for job in queue.dead():
+    for job in queue.jobs(state="dead"):
         if job.name == "fail_first":
             queue.retry(job.id)
     run_workers(queue)

@@ -184,7 +184,7 @@ def test_rolling_upgrade_and_rollback_run_every_job_once(
             process.wait()
 
     check_ledger(deployment)
-    assert deployment.queue.dead() == []
+    assert deployment.queue.jobs(state="dead") == []
     report = jobqueue(OLD, dsn, "doctor", succeeds=None)
     assert f"schema version {NEXT} is newer" in report
     assert "unreadable" not in report and "later version" not in report

@@ -130,7 +130,7 @@ class Application:
         queue.cancel(job_or_flow)
 
     def retry_dead_members(self, queue: Queue) -> int:
-        dead = queue.dead(name="work", reason="failed_by_handler")
+        dead = queue.jobs(state="dead", name="work", reason="failed_by_handler")
         for job in dead:
             (self.directory / f"retried-{job.id}").touch()
             try:

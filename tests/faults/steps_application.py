@@ -304,7 +304,7 @@ class StepsApplication(Application):
             if time.time() - ended.stat().st_mtime > STUCK_SECONDS:
                 self.log("stuck", jobs=left)
                 break
-        for job in queue.dead(reason="any", limit=1000):
+        for job in queue.jobs(state="dead", reason="any", limit=1000):
             self.log("dead", id=job.id, reason=job.reason, error=job.last_error)
             queue.forget(job.id)
 

@@ -147,9 +147,9 @@ class UndosApplication(StepsApplication):
         step = random.choice([step.name for step in queue.steps(job.id)] or ["reserve"])
         fresh = random.random() < 0.5
         of_unfinished: dict[str, Callable[[], object]] = {
-            "cancel": lambda: queue.cancel(job.id, hard),
-            "cancel flow": lambda: queue.cancel(job.flow_id or job.id, hard),
-            "cancel by filter": lambda: queue.cancel_all(tag=tag, state="any", hard=hard),
+            "cancel": lambda: queue.cancel(job.id, hard=hard),
+            "cancel flow": lambda: queue.cancel(job.flow_id or job.id, hard=hard),
+            "cancel by filter": lambda: queue.cancel(tag=tag, state="any", hard=hard),
             "run now": lambda: queue.retry(tag=tag, state="delayed"),
             "delete": lambda: queue.forget(job.id, state="waiting"),
         }

@@ -297,7 +297,7 @@ def test_manage_py_finds_the_store_and_the_tasks(project):
 def test_a_task_that_crashes_runs_three_times_and_then_fails(project, requeues):
     project.settings |= {"task_acks_late": requeues, "task_reject_on_worker_lost": requeues}
     result = project.app.send_task("crash")
-    project.run_until(lambda: project.queue.dead() and result.ready(), *WORK)
+    project.run_until(lambda: project.queue.jobs(state="dead") and result.ready(), *WORK)
     assert project.ledger() == ["redelivered=False", "redelivered=True", "redelivered=True"]
     assert isinstance(result.result, WorkerLostError)
 
@@ -341,7 +341,7 @@ def test_retrying_a_dead_task_continues_its_chain(project):
 def test_a_chain_continues_after_an_outage_of_the_store(project):
     project.settings["broker"] += "?read_timeout=0.2"
     (project.app.signature("lock_store", [3]) | project.app.signature("note")).delay()
-    project.run_until(lambda: project.ledger() or project.queue.dead(), *WORK)
+    project.run_until(lambda: project.ledger() or project.queue.jobs(state="dead"), *WORK)
     assert project.ledger() == ["continued"]
 
 
@@ -361,14 +361,14 @@ def test_a_revocation_needs_no_running_worker(project):
     project.app.send_task("note", ["waiting"]).revoke()
     project.app.control.revoke("unpublished")
     project.app.send_task("note", ["unpublished"], task_id="unpublished")
-    project.run_until(lambda: len(project.queue.dead(reason="cancelled")) == 2, *WORK)
+    project.run_until(lambda: len(project.queue.jobs(state="dead", reason="cancelled")) == 2, *WORK)
     assert project.ledger() == []
 
 
 @pytest.mark.parametrize("countdown", [0, 86400])
 def test_revoking_a_running_task_stops_its_retry(project, countdown):
     project.app.send_task("revoke_and_retry", [countdown])
-    project.run_until(lambda: project.queue.dead(reason="cancelled"), *WORK)
+    project.run_until(lambda: project.queue.jobs(state="dead", reason="cancelled"), *WORK)
     assert project.ledger() == ["started"]
 
 
@@ -379,18 +379,22 @@ def test_a_revoked_or_expired_task_runs_when_its_job_is_retried(project, task, c
     result = project.app.send_task(task, ["ran"], task_id="chosen", expires=expires)
     if cause == "revoked":
         result.revoke()
-    project.run_until(lambda: project.queue.dead(reason="any"), *WORK)
+    project.run_until(lambda: project.queue.jobs(state="dead", reason="any"), *WORK)
     project.settings["task_annotations"] = {"hourly": {"rate_limit": "100/s"}}
     project.queue.remove_limit("celery", "task:hourly")
     assert project.queue.retry(queue="celery", reason="any") == 1
-    project.run_until(lambda: project.ledger() or project.queue.dead(reason="any"), *WORK)
+    project.run_until(
+        lambda: project.ledger() or project.queue.jobs(state="dead", reason="any"), *WORK
+    )
     assert (project.ledger(), project.app.AsyncResult("chosen").state) == (["ran"], "SUCCESS")
 
 
 def test_a_retried_task_can_be_revoked_again(project):
     project.app.send_task("revoke_and_retry", [0], task_id="chosen").revoke()
     project.queue.retry("chosen")
-    project.run_until(lambda: project.queue.dead(reason="any") or project.ledger()[1:], *WORK)
+    project.run_until(
+        lambda: project.queue.jobs(state="dead", reason="any") or project.ledger()[1:], *WORK
+    )
     assert project.ledger() == ["started"]
 
 

@@ -123,7 +123,7 @@ def test_a_retry_stays_hidden_and_tagged(tester):
     give_up.apply_async([CARD], argsrepr="?", **TAGGED)
     with pytest.raises(celery.exceptions.MaxRetriesExceededError):
         tester.run_pending()
-    [job] = app.queue.dead()
+    [job] = app.queue.jobs(state="dead")
     assert (job.payload["$arguments"], tags(job)) == ({}, ["ada"])
     status, _, page = Dashboard(app.queue).handle("GET", f"/api/jobs/{job.id}", "/", "", "", b"")
     assert status == 200 and CARD not in page.decode()

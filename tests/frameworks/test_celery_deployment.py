@@ -157,7 +157,10 @@ def test_neither_the_worker_nor_inspect_unpickles_what_is_not_accepted(project):
     for countdown in 0, 3600:
         project.app.send_task("note", [exploit], serializer="pickle", countdown=countdown)
     with running(project, *WORK):
-        assert "ContentDisallowed" in wait_until(project.queue.dead)[0].last_error["message"]
+        assert (
+            "ContentDisallowed"
+            in wait_until(lambda: project.queue.jobs(state="dead"))[0].last_error["message"]
+        )
         (entry,) = project.app.control.inspect().scheduled()[f"celery@{HOST}"]
     assert "Exploit" in entry["request"]["args"]
     assert not exploit.path.exists()
@@ -220,7 +223,7 @@ def test_celery_control_terminates_with_any_signal(project, name):
     with running(project, *WORKER):
         result = occupy(project)
         project.run(*CELERY, "control", "terminate", name, result.id)
-        wait_until(lambda: project.queue.dead(reason="cancelled"))
+        wait_until(lambda: project.queue.jobs(state="dead", reason="cancelled"))
 
 
 SCHEDULE = {

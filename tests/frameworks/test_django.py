@@ -364,7 +364,7 @@ def test_a_failure_is_a_dead_job_that_the_dashboard_can_retry(project):
         f"""
         result = fail.enqueue()
         work()
-        [dead] = backend.queue.dead()
+        [dead] = backend.queue.jobs(state="dead")
         assert (dead.id, dead.name) == (result.id, "shop.tasks.fail")
         assert "tasks.py" in dead.last_error["trace"]
         assert ["tasks.py" in error.traceback for error in refreshed(result).errors] == [True, True]
@@ -546,7 +546,7 @@ def test_a_task_that_returns_inside_a_transaction_fails(project, processes):
         native_aleave_atomic_open.delay()
         write_without_autocommit.enqueue(commit=True)
         work("--processes={processes}")
-        errors = [str(job.last_error) for job in backend.queue.dead()]
+        errors = [str(job.last_error) for job in backend.queue.jobs(state="dead")]
         assert len(errors) == 4 and all("transaction open on the Django" in e for e in errors), errors
         for result in results:
             assert [status for _, status in signals_of(result)] == ["READY", "RUNNING", "FAILED"]
@@ -567,7 +567,9 @@ def test_without_autocommit_a_task_must_commit(project, processes):
     project.database = {**database, "AUTOCOMMIT": False, "CONN_MAX_AGE": 600}
     project.manage("jobqueue", "work", "--stop-when-empty", "--tries=1", f"--processes={processes}")
     project.database = database
-    project.run('assert notes() == ["commit=True"] and len(backend.queue.dead()) == 1, notes()')
+    project.run(
+        'assert notes() == ["commit=True"] and len(backend.queue.jobs(state="dead")) == 1, notes()'
+    )
 
 
 def test_native_async_tasks_use_the_orm_concurrently(project):
@@ -576,7 +578,7 @@ def test_native_async_tasks_use_the_orm_concurrently(project):
         for text in "abc":
             concurrent_note.delay(text=text)
         work("--preload=false")
-        assert sorted(notes()) == ["a", "b", "c"] and not backend.queue.dead()
+        assert sorted(notes()) == ["a", "b", "c"] and not backend.queue.jobs(state="dead")
         """
     )
 

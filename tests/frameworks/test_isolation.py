@@ -85,7 +85,10 @@ def test_misbehaving_jobs_harm_no_other_job(tmp_path, kind, library, mode, expli
             code = subprocess.call(command, cwd=tmp_path, timeout=120)
         assert code == 0
         with Queue(dsn) as queue:
-            errors = {job.payload["args"][0]: job.last_error["message"] for job in queue.dead()}
+            errors = {
+                job.payload["args"][0]: job.last_error["message"]
+                for job in queue.jobs(state="dead")
+            }
         runs = (tmp_path / "runs").read_text().splitlines()
         misbehaving_jobs.check(jobs, runs, query(url, "SELECT label FROM note"), errors)
 
@@ -113,7 +116,7 @@ def test_sqlalchemy_transaction_of_a_test_is_left_alone(tmp_path):
         worker = jobqueue.Worker(queue).add_connection(session)
         worker.handle("a", lambda *_: session.execute(sa.text("INSERT INTO t VALUES (1)")) and None)
         queue.push("a"), worker.run_next()
-        assert connection.scalar(sa.text("SELECT count(*) FROM t")) == 1 and not queue.dead()
+        assert connection.scalar(sa.text("SELECT count(*) FROM t")) == 1 and not queue.jobs(state="dead")
         """
     run_script(tmp_path, source)
 
@@ -132,7 +135,7 @@ def test_django_transaction_of_a_test_is_left_alone(tmp_path):
         worker.handle("a", lambda *_: connection.cursor().execute("CREATE TEMP TABLE t ()") and None)
         with transaction.atomic():
             queue.push("a"), worker.run_next()
-            assert not queue.dead()
+            assert not queue.jobs(state="dead")
             connection.cursor().execute("SELECT * FROM t")
         """
     run_script(tmp_path, source)
@@ -188,6 +191,6 @@ def test_flask_sample_of_the_guide_gives_each_job_its_own_session(tmp_path):
         queue.push("careless"), queue.push("correct"), worker.run(stop_when_empty=True)
         with app.app_context():
             assert [note.id for note in Note.query] == [2]
-        assert not queue.dead()
+        assert not queue.jobs(state="dead")
         """
     run_script(tmp_path, source)

@@ -104,7 +104,7 @@ def test_invalid_model_is_undecodable() -> None:
     queue = Queue("memory:")
     queue.push("send", {"invoice": {"lines": [{"unit_price": "-1"}]}})
     Worker(queue, tasks=[send], processes=0).run_next()
-    (dead,) = queue.dead()
+    (dead,) = queue.jobs(state="dead")
     assert dead.reason == "undecodable" and "payload.invoice.lines.0.unit_price" in str(
         dead.last_error
     )

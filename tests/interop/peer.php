@@ -199,7 +199,7 @@ switch ($command) {
 
     // no break
     case 'dead':
-        $info = $queue->dead(limit: 1)[0];
+        $info = $queue->jobs(state: 'dead', limit: 1)[0];
         finish([
             'name' => $info->name,
             'reason' => $info->reason,

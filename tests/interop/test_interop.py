@@ -116,7 +116,7 @@ def test_php_pushes_python_handles_php_compares(dsn: str) -> None:
     pushed = php("push", dsn)
     assert pushed > 80
     queue = Queue(dsn)
-    assert echo_back(queue) == pushed and queue.dead() == []
+    assert echo_back(queue) == pushed and queue.jobs(state="dead") == []
     report = php("check-echoes", dsn)
     assert report == {"compared": pushed, "changed": []}
 
@@ -132,7 +132,7 @@ def test_python_pushes_php_handles_python_compares(dsn: str, maps: str) -> None:
         for name, value in values.items()
     )
     php("echo", dsn, maps)
-    assert queue.dead() == []
+    assert queue.jobs(state="dead") == []
     changed, n = [], 0
     while job := queue.reserve("replies"):
         name = job.payload["name"]
@@ -261,7 +261,7 @@ def test_python_reads_an_error_from_php(dsn: str) -> None:
     queue = Queue(dsn)
     id = queue.push("php.raises", {"n": 1})
     php("raise", dsn)
-    (info,) = queue.dead()
+    (info,) = queue.jobs(state="dead")
     assert info.id == id and info.reason == "attempts_exhausted" and info.payload == {"n": 1}
     assert info.last_error and info.last_error["class"] == "DomainException"
     assert info.last_error["message"] == "no such invoice \U0001f4a5"

@@ -66,7 +66,9 @@ def test_no_job_harms_another(database: str, mode: str, dsn: str, tmp_path: Path
         )
         for status in [RESTART_REQUIRED] * restarts + [0]:
             assert subprocess.run(command, timeout=90).returncode == status
-        errors = {job.payload["label"]: job.last_error["message"] for job in queue.dead()}
+        errors = {
+            job.payload["label"]: job.last_error["message"] for job in queue.jobs(state="dead")
+        }
     rows = query(f"SELECT label FROM {table}")
     query(f"DROP TABLE {table}")
     misbehaving_jobs.check(pushed, ledger.read_text().splitlines(), rows, errors)

@@ -77,7 +77,7 @@ def test_job_fields(dsn: str, queue: Queue) -> None:
     for job in listed:  # diagnostics that only the CLI shows
         del job["snoozed"]
     assert len(listed) == 3
-    assert python(dsn, "dead") == php(dsn, "dead") == listed
+    assert python(dsn, "jobs", state="dead") == php(dsn, "jobs", state="dead") == listed
 
 
 @sqlite_only
@@ -87,11 +87,11 @@ def test_worker_fields(dsn: str, queue: Queue) -> None:
 
 
 def test_a_cursor_works_in_any_client_after_its_job_is_retried(dsn: str, queue: Queue) -> None:
-    first, *rest = queue.dead()
+    first, *rest = queue.jobs(state="dead")
     queue.retry(first.id)
     for page in (
-        python(dsn, "dead", after=first.cursor),
-        php(dsn, "dead", after=first.cursor),
+        python(dsn, "jobs", state="dead", after=first.cursor),
+        php(dsn, "jobs", state="dead", after=first.cursor),
         json.loads(cli(dsn, "failed", "--json", f"--after={first.cursor}").stdout)["jobs"],
     ):
         assert [job["id"] for job in page] == [job.id for job in rest]
@@ -107,7 +107,7 @@ def test_a_cursor_works_in_any_client_after_its_job_is_retried(dsn: str, queue: 
         ("forget", {"ids": "missing"}, "forget missing", "NotFound"),
         ("retry", {"ids": "a"}, "retry a", "DuplicateJob"),
         ("forget", {"reason": "typo"}, "forget --reason=typo", "ValueError"),
-        ("dead", {"after": "a"}, "failed --after=a", "ValueError"),
+        ("jobs", {"state": "dead", "after": "a"}, "failed --after=a", "ValueError"),
     ],
 )
 def test_errors(
@@ -117,7 +117,7 @@ def test_errors(
     assert result.returncode == (2 if error == "ValueError" else 1)
     expected = {"error": error, "message": result.stderr.strip().removeprefix("error: ")}
     assert python(dsn, method, **arguments) == php(dsn, method, **arguments) == expected
-    assert len(queue.dead()) == 3
+    assert len(queue.jobs(state="dead")) == 3
 
 
 @sqlite_only
@@ -125,7 +125,7 @@ def test_errors(
 def test_bulk_operations(dsn: str, queue: Queue, call: Any) -> None:
     assert call(dsn, "forget", ids="a\0b")["error"] == "ValueError"
     assert call(dsn, "retry", all=True)["error"] == "DuplicateJob"
-    assert [job.id for job in queue.dead()] == ["a"]
+    assert [job.id for job in queue.jobs(state="dead")] == ["a"]
     assert cli(dsn, "retry", "--all").returncode == 1
     assert cli(dsn, "forget", "--all", "--dry-run").stdout == "1 would be forgotten\n"
     assert call(dsn, "forget", all=True) == 1
@@ -177,7 +177,7 @@ def run_failure_hooks(queue: Queue) -> list[str]:
 def test_prune_deletes_only_the_hooks_of_deleted_jobs(queue: Queue) -> None:
     """Each dead job has a pending internal job that fires job.failed in a worker."""
     queue.forget(["a", "c"])
-    queue.prune()
+    queue.forget(older_than=3600)
     assert run_failure_hooks(queue) == ["b"]
 
 

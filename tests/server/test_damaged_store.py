@@ -148,8 +148,9 @@ def assert_listings_work(dsn: str, queue: Queue, server: Server) -> None:
     for state in STATES:
         for job in queue.jobs("bad", state):
             assert job.id and job.name and job.enqueued_at
-    assert "bad" in queue.all_stats(minutes=60)
-    for listing in (queue.dead, queue.workers, queue.limits):
+    assert "bad" in all_stats(queue)
+    queue.jobs(state="dead")
+    for listing in (queue.workers, queue.limits):
         listing()
     for command in (["stats"], ["dead"], ["workers"], ["jobs", "bad"]):
         run = subprocess.run([PROGRAM, *command, f"--dsn={dsn}", "--json"], capture_output=True)
@@ -167,6 +168,10 @@ def assert_healthy_jobs_run(queue: Queue) -> None:
     for name in ("bad", "good"):
         queue.push("note", name, queue=name)
     assert {"bad", "good"} <= set(work(queue))
+
+
+def all_stats(queue: Queue) -> dict[str, object]:
+    return {name: queue.stats(name) for name in queue.queues()}
 
 
 def problems(queue: Queue, check: str) -> list[Any]:
@@ -277,8 +282,10 @@ def test_redis_queue_list_of_the_wrong_type_is_set_aside(dsn: str, queue: Queue,
     reserved = add_job_in_every_state(queue)
     assert reserved
     redis("set", name, "foreign")
-    for listing in (queue.all_stats, queue.dead, queue.workers, queue.limits):
+    all_stats(queue)
+    queue.jobs(state="dead")
+    for listing in (queue.workers, queue.limits):
         listing()
     assert_healthy_jobs_run(queue)
-    assert "bad" in queue.all_stats()
+    assert "bad" in all_stats(queue)
     assert name in problems(queue, "keys")[0]["text"]

@@ -67,7 +67,7 @@ DELETIONS: dict[str, tuple[str, Callable[..., int]]] = {
     "waiting": ("delayed", lambda queue, **options: queue.forget(state="waiting", **options)),
     "erasure": ("ready", lambda queue, **options: queue.forget(state="any", tag="ada", **options)),
     "clear": ("ready", lambda queue, **options: queue.clear("default", **options)),
-    "prune": ("dead", lambda queue, **options: queue.prune(older_than=0, **options)),
+    "prune": ("dead", lambda queue, **options: queue.forget(older_than=0, **options)),
 }
 
 

@@ -66,7 +66,7 @@ def test_an_argument_that_is_not_shown_still_selects(queue, server):
     assert Api(server).job_ids(arg="to=99") == [in_list]
     assert Api(server).job_ids(arg="k99=99") == [in_map]
     assert Api(server).job_ids(arg="to=…") == []
-    assert queue.cancel_all(arg="to=99") == 1
+    assert queue.cancel(arg="to=99") == 1
 
 
 def test_sensitive_entries_of_a_large_payload_stay_hidden(queue, server):

@@ -70,7 +70,7 @@ def test_emptied_queue_disappears(queue: Queue, move: Command) -> None:
     """The other stores forget an unused queue only after some time."""
     queue.push_many(("a", None, {"queue": "typo", "group": f"g{i}"}) for i in range(1200))
     move("--queue=typo")
-    assert "typo" not in queue.all_stats()
+    assert "typo" not in queue.queues()
 
 
 @on_all_stores
@@ -162,7 +162,7 @@ def test_dead_job_keeps_its_failure_hook(queue: Queue, move: Command) -> None:
     reserve(queue).fail("bug")
     assert "0 moved" in move(status=1)
     move("--state=dead")
-    queue.prune(older_than=3600)
+    queue.forget(older_than=3600)
     payloads = []
     worker = Worker(queue, processes=0, output="quiet")
     worker.handle("a", print, failed=lambda info, error: payloads.append(info.payload))

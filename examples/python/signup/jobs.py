@@ -31,7 +31,7 @@ def shrink(ppm: bytes, job: Job) -> bytes:
                 total = ppm[upper + c] + ppm[upper + c + 3] + ppm[lower + c] + ppm[lower + c + 3]
                 small.append(total // 4)
         job.progress(100 * y / height, f"row {y} of {height}")
-        job.checkpoint()  # stop if the job was cancelled or its lease was lost
+        job.raise_if_interrupted()  # stop if the job was cancelled or its lease was lost
     return bytes(small)
 
 
@@ -62,7 +62,7 @@ def report(job: Job) -> dict[str, int]:
     connection = database()
     (users,) = connection.execute("SELECT count(*) FROM users").fetchone()
     connection.close()
-    summary = {"users": users, "failed": sum(s.dead for s in queue.all_stats().values())}
+    summary = {"users": users, "failed": sum(queue.stats(name).dead for name in queue.queues())}
     (DATA_DIR / f"{job.id}.json").write_text(json.dumps(summary))
     return summary
 

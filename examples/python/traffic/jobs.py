@@ -43,7 +43,7 @@ def resize_photo(file: str, width: int) -> str:
 @task("video.convert", queue="media", track=True, timeout=300)
 def convert_video(job: Job, file: str) -> dict[str, Any]:
     for segment in range(20):
-        job.checkpoint()
+        job.raise_if_interrupted()
         job.progress(segment * 5, f"segment {segment + 1} of 20")
         services.wait(1)
     return {"file": file.replace(".mov", ".mp4"), "bytes": random.randrange(10**7, 10**8)}

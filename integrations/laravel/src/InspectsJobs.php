@@ -47,22 +47,22 @@ trait InspectsJobs
 
     public function totalSize(...$arguments): int
     {
-        return collect($this->native()->allStats())->sum('backlog');
+        return $this->statsOfAllQueues()->sum('backlog');
     }
 
     public function totalPendingSize(...$arguments): int
     {
-        return collect($this->native()->allStats())->sum(static fn($stats) => $stats->ready + $stats->blocked);
+        return $this->statsOfAllQueues()->sum(static fn($stats) => $stats->ready + $stats->blocked);
     }
 
     public function totalDelayedSize(...$arguments): int
     {
-        return collect($this->native()->allStats())->sum('delayed');
+        return $this->statsOfAllQueues()->sum('delayed');
     }
 
     public function totalReservedSize(...$arguments): int
     {
-        return collect($this->native()->allStats())->sum('reserved');
+        return $this->statsOfAllQueues()->sum('reserved');
     }
 
     public function pendingJobs($queue = null, ...$arguments): Collection
@@ -110,7 +110,14 @@ trait InspectsJobs
         return LazyCollection::make(function () use ($queue, $olderThan, $reason) {
             for (
                 $after = null;
-                ($page = $this->native()->dead($queue, null, $reason, $olderThan, limit: 5, after: $after));
+                ($page = $this->native()->jobs(
+                    $queue,
+                    State::Dead,
+                    reason: $reason,
+                    olderThan: $olderThan,
+                    limit: 5,
+                    after: $after,
+                ));
                 $after = last($page)->cursor
             ) {
                 yield from $page;
@@ -145,5 +152,13 @@ trait InspectsJobs
         }
 
         return $jobs;
+    }
+
+    /** @return Collection<int, \JobQueue\Stats> */
+    private function statsOfAllQueues(): Collection
+    {
+        $store = $this->native();
+
+        return collect($store->queues())->map(static fn(string $queue) => $store->stats($queue, minutes: 0));
     }
 }

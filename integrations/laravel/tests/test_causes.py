@@ -19,7 +19,8 @@ def fail_jobs(app, *messages, options=()):
     ids = app.php("".join(f"echo Queue::push(job('a', {JOBS[m]})), ' ';\n" for m in messages))
     app.supervise(*options)
     dead = {
-        job["id"]: job for job in json.loads(app.php("echo json_encode(Queue::native()->dead());"))
+        job["id"]: job
+        for job in json.loads(app.php("echo json_encode(Queue::native()->jobs(state: 'dead'));"))
     }
     jobs = [dead[id] for id in ids.split()]
     for message, job in zip(messages, jobs):

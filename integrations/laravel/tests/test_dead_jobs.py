@@ -38,7 +38,7 @@ def fail_jobs(app, count=1):
 def dead_jobs(app):
     return json.loads(
         app.php(
-            f"echo json_encode(array_column({STORE}->dead(Queue::getQueue(), reason: 'any'), 'id'));"
+            f"echo json_encode(array_column({STORE}->jobs(Queue::getQueue(), 'dead', reason: 'any'), 'id'));"
         )
     )
 
@@ -290,7 +290,7 @@ def fail_logging_job(app, settings=None):
     use_view(app).configure(settings or {})
     app.php("dispatch(new Fixtures\\LoggingJob());")
     app.work()
-    return json.loads(app.php(f"echo json_encode({STORE}->dead(Queue::getQueue())[0]);"))
+    return json.loads(app.php(f"echo json_encode({STORE}->jobs(Queue::getQueue(), 'dead')[0]);"))
 
 
 @pytest.mark.parametrize("worker", [DRIVER, POOL])

@@ -25,7 +25,7 @@ def test_failed_job_stays_listed(make_app, failer):
         assert_refused(app, "queue:prune-failed", "--hours=-1")
         assert_refused(app, "jobqueue", "forget", "--state=any", "--search=no", "--force")
         assert app.php(list_ids) == failed_id
-        assert app.php(f"echo count({STORE}->dead(Queue::getQueue()));") == "1"
+        assert app.php(f"echo count({STORE}->jobs(Queue::getQueue(), 'dead'));") == "1"
 
         app.php(f"{STORE}->retry({ID});")
         assert_refused(app, "queue:clear", "--force")

@@ -23,7 +23,9 @@ def app(make_app, worker):
 
 def records(app):
     """Returns the numbers of rows and of dead jobs."""
-    return len(app.failed_jobs()), int(app.php(f"echo count({STORE}->dead(Queue::getQueue()));"))
+    return len(app.failed_jobs()), int(
+        app.php(f"echo count({STORE}->jobs(Queue::getQueue(), 'dead'));")
+    )
 
 
 @pytest.mark.parametrize("worker", [DRIVER, POOL])

@@ -17,7 +17,7 @@ from application import wait_until
 
 
 def dead_jobs(app):
-    return int(app.php(f"echo count(Queue::native()->dead('{app.queue}', reason: 'any'));"))
+    return int(app.php(f"echo count(Queue::native()->jobs('{app.queue}', 'dead', reason: 'any'));"))
 
 
 def kill_whole_pool(master):

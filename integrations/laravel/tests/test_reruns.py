@@ -51,7 +51,7 @@ def test_batches_chains_and_edits_are_refused(pool):
     )
     pool.work()
     ids = pool.php(
-        f"echo implode(' ', array_column({STORE}->dead(Queue::getQueue()), 'id'));"
+        f"echo implode(' ', array_column({STORE}->jobs(Queue::getQueue(), 'dead'), 'id'));"
     ).split()
     assert pool.start("jobqueue", "rerun", *ids).output(1).count("retry it instead") == 2
     assert "not plain data" in pool.start("jobqueue", "retry", ids[0], "--set=name=c").output(1)

@@ -54,7 +54,7 @@ def test_the_cancelled_jobs_of_a_batch_are_skipped_and_others_are_retried(app):
     app.work()
     output = jobqueue(app, "retry", f"--queue={app.queue}", "--reason=cancelled", status=1)
     assert "1 retried" in output and REFUSAL in output and "new batch" in output
-    job_id = app.php(f"echo {STORE}->dead(Queue::getQueue(), reason: 'any')[0]->id;")
+    job_id = app.php(f"echo {STORE}->jobs(Queue::getQueue(), 'dead', reason: 'any')[0]->id;")
     assert REFUSAL in jobqueue(app, "retry", job_id, status=1)
     assert REFUSAL in jobqueue(app, "retry", job_id, "--fresh", status=1)
     assert succeed(app) == ["other 1"]

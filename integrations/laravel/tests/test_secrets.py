@@ -15,7 +15,7 @@ def test_a_revealed_secret_is_masked_in_the_failed_job(make_app, monkeypatch, wo
         app.php(r"dispatch(new Fixtures\SecretJob(JobQueue\Secret::of('swordfish')));")
         app.work()
         stored = app.php(
-            "echo json_encode([app('queue.failer')->all(), Queue::connection()->native()->dead()]);"
+            "echo json_encode([app('queue.failer')->all(), Queue::connection()->native()->jobs(state: 'dead')]);"
         )
         assert json.loads(stored)[0][0]["exception"].startswith("RuntimeException: key=*** in ")
         assert "swordfish" not in stored
@@ -25,7 +25,7 @@ def work_and_read_log(app):
     app.configure({"queue.failed.driver": "jobqueue"})
     app.work()
     return app.php(
-        "echo Queue::connection()->native()->dead(Queue::getQueue())[0]->history[0]['log'];"
+        "echo Queue::connection()->native()->jobs(Queue::getQueue(), 'dead')[0]->history[0]['log'];"
     )
 
 

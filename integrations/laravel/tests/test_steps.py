@@ -155,7 +155,7 @@ FLAKY = """
         record('shipped');
     }, tries: 2));
 """
-DEAD = f"echo count({STORE}->dead(Queue::getQueue()));"
+DEAD = f"echo count({STORE}->jobs(Queue::getQueue(), 'dead'));"
 
 
 @pytest.mark.parametrize("failer", ["database-uuids", "jobqueue"])

@@ -181,12 +181,12 @@ class Application:
 
     def dead_reasons(self):
         return self.run(
-            "return array_column($this->transports->get('async')->store->dead(reason: 'any'), 'reason')"
+            "return array_column($this->transports->get('async')->store->jobs(state: 'dead', reason: 'any'), 'reason')"
         )
 
     def dead_outcomes(self):
         """Returns the outcomes in the history of the newest dead job."""
-        history = "$this->transports->get('async')->store->dead()[0]->history"
+        history = "$this->transports->get('async')->store->jobs(state: 'dead')[0]->history"
         return self.run(f"return array_column({history}, 'outcome')")
 
     def proceed(self):

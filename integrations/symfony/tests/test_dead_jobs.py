@@ -36,7 +36,9 @@ def assert_nothing_is_left(app):
 @pytest.mark.smoke
 def test_the_failure_transport_lists_the_dead_job(app):
     [id] = fail(app, FAIL)
-    [error] = app.run(f"return array_column({STORE}->dead(name: 'symfony:App\\Run'), 'lastError')")
+    [error] = app.run(
+        f"return array_column({STORE}->jobs(state: 'dead', name: 'symfony:App\\Run'), 'lastError')"
+    )
     assert error["class"].endswith("\\UnrecoverableMessageHandlingException")
     assert error["message"] == "boom"
     assert "Script" in error["trace"]

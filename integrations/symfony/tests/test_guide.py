@@ -209,7 +209,7 @@ def test_without_a_failure_transport_the_last_failure_is_a_dead_job(site):
         .replace('number\\n";', 'number");'),
     )
     site.shell(dispatch_and_work())
-    dead = 'echo (new JobQueue\\Queue("sqlite:var/queue.db"))->dead()[0]->lastError["message"];'
+    dead = 'echo (new JobQueue\\Queue("sqlite:var/queue.db"))->jobs(state: "dead")[0]->lastError["message"];'
     assert site.shell(f"php -r '{dead}'") == "sending invoice 7"
 
 

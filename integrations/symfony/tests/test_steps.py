@@ -183,7 +183,9 @@ def test_a_saga_compensates_after_a_step_fails_for_good(app):
     app.work("async")
     wait_until(lambda: errors(app) and app.dead_reasons())
     assert app.notes() == [*SAGA[:2], *["try"] * 3, "refund", "release", declined("ship")]
-    error = app.run("return $this->transports->get('async')->store->dead()[0]->lastError")
+    error = app.run(
+        "return $this->transports->get('async')->store->jobs(state: 'dead')[0]->lastError"
+    )
     assert (error["class"], error["message"]) == ("DomainException", "declined")
     assert 'step "ship"' in str(error)
 

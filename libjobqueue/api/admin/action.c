@@ -3,6 +3,7 @@
  * Validates an action on the jobs that a user has selected (see jobqueue/filter.h), and passes it
  * to retry.c, remove.c, erase.c, delete.c or move.c.
  */
+#include <jobqueue/control.h>
 #include <jobqueue/steps.h>
 #include <string.h>
 
@@ -20,16 +21,21 @@
 
 /* ---- validation ------------------------------------------------------------------------------ */
 
+static bool cancels_by_id(const jobq_action *action)
+{
+    return action->kind == JOBQ_ACTION_CANCEL && action->ids;
+}
+
 static const char *find_selection_error(const jobq_action *action, const jobq_filter *f)
 {
     const bool has_filter = action->all || f->queue || f->reason || jobq__filter_tests_jobs(f);
 
     if (action->ids && action->id_count == 0)
         return "ids: the list is empty; omit it to select by a filter";
+    if (cancels_by_id(action) && (f->state || action->dry_run))
+        return "a cancellation by ids takes neither a state nor a dry run";
     if (action->ids)
-        return has_filter || action->kind == JOBQ_ACTION_CANCEL
-                   ? "specify either ids or a filter, not both"
-                   : NULL;
+        return has_filter ? "specify either ids or a filter, not both" : NULL;
     if (action->step)
         return "step needs the id of one job, and excludes fresh";
     if (has_filter || (f->state && strcmp(f->state, "any") != 0))
@@ -63,7 +69,7 @@ static const char *find_state_error(const jobq_action *action, const jobq__selec
 static unsigned default_states(const jobq_action *action)
 {
     if (action->kind == JOBQ_ACTION_CANCEL)
-        return JOBQ__ANY_WAITING;
+        return JOBQ__ANY_WAITING | (action->ids ? JOBQ__ONLY_RESERVED : 0);
     if (action->kind == JOBQ_ACTION_MOVE)
         return JOBQ__ANY_WAITING | (action->ids ? JOBQ__ONLY_DEAD : 0);
     if (!action->ids || action->fresh || action->step)
@@ -95,6 +101,22 @@ static int select_jobs(const jobq_filter *filter, const jobq_action *action, job
 }
 
 /* ---- applying -------------------------------------------------------------------------------- */
+
+/* A job may end at any moment, so an id that has nothing to cancel is no error. */
+static int cancel_ids(jobq_queue *queue, jobq_action *action)
+{
+    for (size_t i = 0; i < action->id_count; i++) {
+        const char *id = action->ids[i];
+        const int rc = jobq_queue_cancel(queue, id, strlen(id), action->hard);
+
+        if (rc >= 0)
+            action->affected++;
+        else if (rc != JOBQ_ENOTFOUND)
+            return rc;
+    }
+    jobq__error_clear();
+    return 0;
+}
 
 static int apply_to_ids(jobq_queue *queue, jobq_action *a, unsigned states)
 {
@@ -130,6 +152,8 @@ int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *
 
     action->affected = action->skipped = action->scan.scanned = 0;
     action->skip_reason[0] = action->conflict_id[0] = '\0';
+    if (rc == 0 && cancels_by_id(action))
+        return cancel_ids(queue, action);
     if (rc == 0 && action->ids)
         return action->kind == JOBQ_ACTION_MOVE ? jobq__move_ids(&run)
                                                 : apply_to_ids(queue, action, run.selection.states);

@@ -128,14 +128,6 @@ static int migrate(call *c)
     return jobq_queue_migrate(c->handle);
 }
 
-static int ping(call *c)
-{
-    const int64_t microseconds = jobq_queue_ping(c->handle);
-
-    JOBQ__EMIT(c->out, .type = JOBQ_FIELD_REAL, .real = (double)microseconds / 1e6);
-    return microseconds < 0 ? (int)microseconds : 0;
-}
-
 static int advance_time(call *c)
 {
     return jobq_queue_advance_time(c->handle, c->duration.integer);
@@ -257,54 +249,29 @@ static int list_queues(call *c)
     return rc;
 }
 
-static int check_minutes(int64_t minutes)
+static int read_stats(call *c)
 {
-    if (minutes >= 0 && minutes <= MINUTES_PER_DAY)
-        return 0;
-    return jobq__error_invalid("minutes", "minutes must be between 0 and %d, got %lld",
-                               MINUTES_PER_DAY, (long long)minutes);
-}
-
-static int emit_stats(call *c, const char *key, const char *queue)
-{
+    const char *queue = c->queue.string;
     const int64_t minutes = c->minutes.integer;
     int64_t values[JOBQ_STATS];
     jobq_metrics *metrics = NULL;
     size_t count = 0;
-    int rc = jobq_queue_stats(c->handle, queue, strlen(queue), values);
+    int rc;
 
+    if (minutes < 0 || minutes > MINUTES_PER_DAY)
+        return jobq__error_invalid("minutes", "minutes must be between 0 and %d, got %lld",
+                                   MINUTES_PER_DAY, (long long)minutes);
+    rc = jobq_queue_stats(c->handle, queue, strlen(queue), values);
     if (rc == 0 && minutes > 0)
         rc = jobq_queue_metrics(c->handle, queue, strlen(queue), minutes, &metrics, &count);
     if (rc < 0)
         return rc;
-    jobq__emit_map(c->out, key, JOBQ_RECORD_STATS);
+    jobq__emit_map(c->out, NULL, JOBQ_RECORD_STATS);
     jobq_stats_fields(queue, strlen(queue), values, c->out);
     jobq_metrics_fields(metrics, count, c->out);
     end_map(c);
     jobq_metrics_free(metrics);
     return 0;
-}
-
-static int read_stats(call *c)
-{
-    const int rc = check_minutes(c->minutes.integer);
-
-    return rc < 0 ? rc : emit_stats(c, NULL, c->queue.string);
-}
-
-static int read_all_stats(call *c)
-{
-    char **names = NULL;
-    size_t count = 0;
-    int rc = check_minutes(c->minutes.integer);
-
-    rc = rc < 0 ? rc : jobq_queue_names(c->handle, &names, &count);
-    jobq__emit_map(c->out, NULL, JOBQ_RECORD_DATA);
-    for (size_t i = 0; i < count && rc == 0; i++)
-        rc = emit_stats(c, names[i], names[i]);
-    end_map(c);
-    jobq_names_free(names, count);
-    return rc;
 }
 
 static jobq_selector make_selector(const call *c)
@@ -364,11 +331,6 @@ static int find_job(call *c)
         jobq__emit_job(c->out, NULL, job, /* payload_error */ NULL);
     jobq_info_free(job);
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
-}
-
-static int cancel(call *c)
-{
-    return reply_found(c, jobq_queue_cancel(c->handle, TEXT(c->id), c->hard.integer));
 }
 
 static void emit_step(const jobq_step_info *step, void *user_data)
@@ -493,12 +455,6 @@ static int list_jobs(call *c)
     return jobq_scan_finish(scan, NULL);
 }
 
-static int list_dead(call *c)
-{
-    c->state.string = "dead";
-    return list_jobs(c);
-}
-
 /* Fails if some jobs could not be processed, after the others have been. */
 static int check_completion(call *c, const jobq_action *a, int rc)
 {
@@ -518,7 +474,13 @@ static int apply(call *c, jobq_action_kind kind)
     int rc;
 
     action.results = jobq__zalloc((action.id_count + 1) * sizeof(int));
-    rc = action.results ? jobq_queue_apply(c->handle, &filter, &action) : jobq__error_nomem();
+    if (!action.results)
+        return jobq__error_nomem();
+
+    if (kind == JOBQ_ACTION_DELETE && c->older_than.is_set)
+        rc = jobq_queue_prune(c->handle, &filter, &action);
+    else
+        rc = jobq_queue_apply(c->handle, &filter, &action);
     rc = check_completion(c, &action, rc);
     for (size_t i = 0; rc == JOBQ_EINCOMPLETE && i < action.id_count; i++)
         action.skipped += action.results[i] < 0;
@@ -539,18 +501,6 @@ static int retry_jobs(call *c)
 static int delete_jobs(call *c)
 {
     return apply(c, JOBQ_ACTION_DELETE);
-}
-
-/* Dead jobs are deleted by age only if an age is given. */
-static int prune(call *c)
-{
-    const jobq_filter filter = make_filter(c);
-    jobq_action deletion = make_action(c, JOBQ_ACTION_DELETE);
-    int rc = 0;
-
-    if (c->older_than.is_set || !deletion.dry_run)
-        rc = jobq_queue_prune(c->handle, &filter, c->older_than.is_set ? &deletion : NULL);
-    return reply_action(c, &deletion, rc);
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
@@ -731,7 +681,6 @@ struct jobq_operation {
 /* clang-format off */
 static const jobq_operation operations[] = {
     {"migrate", migrate, ONE, {NULL}},
-    {"ping", ping, ONE, {NULL}},
     {"advance_time", advance_time, ONE, {PARAMETER(duration, "seconds", DURATION, false, 0)}},
     {"label_writes", label_writes, ONE, {REQUIRED(label, EXACT_INT)}},
     {"undo_writes", undo_writes, ONE, {REQUIRED(label, EXACT_INT)}},
@@ -742,7 +691,6 @@ static const jobq_operation operations[] = {
 
     {"queues", list_queues, MANY, {NULL}},
     {"stats", read_stats, ONE, {QUEUE, DEFAULT(minutes, INT, 60)}},
-    {"all_stats", read_all_stats, ONE, {DEFAULT(minutes, INT, 0)}},
     {"pause", pause_queue, ONE,
      {ANY_QUEUE, PARAMETER(duration, "ttl", DURATION, false, 0), SELECTOR, NULLABLE(note, STRING)}},
     {"resume", resume_queue, ONE, {ANY_QUEUE, SELECTOR}},
@@ -752,15 +700,11 @@ static const jobq_operation operations[] = {
     {"set_capacity", set_capacity, ONE, {QUEUE, PARAMETER(capacity, "n", EXACT_INT, false, 0)}},
 
     {"find", find_job, ONE, {ID}},
-    {"cancel", cancel, ONE, {ID, FLAG(hard)}},
     {"steps", list_steps, MANY, {REQUIRED(id, STRING)}},
     {"wait", wait_for_end, ONE, {ID, PARAMETER(duration, "timeout", DURATION, false, 0)}},
 
     {"jobs", list_jobs, MANY, {STATE_FILTER, PAGE, JOB_FILTER}},
-    {"dead", list_dead, MANY,
-     {ANY_QUEUE, NULLABLE(name, STRING), NULLABLE(reason, STRING), NULLABLE(older_than, DURATION),
-      PAGE}},
-    {"cancel_all", cancel_jobs, ONE, {ACTION, FLAG(hard)}},
+    {"cancel", cancel_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(hard)}},
     {"retry", retry_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(fresh), NULLABLE(step, STRING)}},
     {"forget", delete_jobs, ONE, {NULLABLE(ids, IDS), ACTION, FLAG(without_undo)}},
     {"refuse_batch_retries", refuse_batch_retries, ONE,
@@ -770,7 +714,6 @@ static const jobq_operation operations[] = {
     {"find_short_history", find_short_history, ONE, {REQUIRED(duration, DURATION)}},
     {"format_origin", format_origin, ONE,
      {REQUIRED(id, STRING), REQUIRED(arguments, STRING), NULLABLE(origin, STRING)}},
-    {"prune", prune, ONE, {FLAG(dry_run), NULLABLE(older_than, DURATION), FLAG(without_undo)}},
 
     {"limit", set_limit, ONE,
      {QUEUE, SELECTOR, NULLABLE(note, STRING), REQUIRED(options, OPTIONS)}},

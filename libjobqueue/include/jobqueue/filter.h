@@ -122,7 +122,10 @@ typedef struct {
      * `results` receives a code for each id, for jobq_queue_partial_error.
      *
      * A move takes waiting and dead jobs. It does not use `results`, and reports an id that it
-     * cannot move as a skipped job. */
+     * cannot move as a skipped job.
+     *
+     * A cancellation calls jobq_queue_cancel for each id, and ignores those that are not found. It
+     * does not use `results`, and allows neither a state nor a dry run. */
     const char *const *ids;
     size_t id_count;
     int *results;

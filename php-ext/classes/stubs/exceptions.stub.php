@@ -51,7 +51,11 @@ final class QueueFull extends QueueException
     public int $capacity = 0;
 }
 
-/** The condition in the guard option of a push was not met, so the job was not stored. */
+/**
+ * The condition in the guard option of a push was not met, so the job was not stored.
+ *
+ * @experimental
+ */
 final class GuardFailed extends QueueException
 {
 }

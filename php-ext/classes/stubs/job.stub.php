@@ -124,7 +124,7 @@ final class Job
      * @throws JobTimeout
      * @throws JobStop
      */
-    public function checkpoint(): void {}
+    public function throwIfInterrupted(): void {}
 
     /** Returns the seconds since the job was first pushed, by the store's clock. */
     public function age(): float {}
@@ -273,6 +273,7 @@ final class Job
      * @return mixed the script's result
      * @throws LeaseLost the script was not executed
      * @throws QueueException the store is not Redis; on SQL stores, use doneStatement()
+     * @experimental
      */
     public function executeFenced(array $statement): mixed {}
 

@@ -53,7 +53,7 @@ final class Queue implements QueueInterface
      * @param array $context string metadata stored with the job, such as trace ids
      * @phpstan-param array<string, string> $context
      * @phpstan-param \DateInterval|int|float|non-empty-list<\DateInterval|int|float>|string|null $backoff
-     * @param mixed $options the other push options by name (doc/reference/configuration.md), and guard
+     * @param mixed $options the other push options by name (doc/reference/configuration.md), and guard, which is experimental
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
      * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is in use
      * @throws QueueFull the queue's capacity is reached
@@ -215,15 +215,6 @@ final class Queue implements QueueInterface
     public function stats(string $queue, int $minutes = 60): Stats {}
 
     /**
-     * Returns the statistics of all queues. $minutes is as in stats().
-     *
-     * @return array
-     * @phpstan-return array<string, Stats> keyed by queue name
-     * @implementation-alias jobqueue_administer
-     */
-    public function allStats(int $minutes = 0): array {}
-
-    /**
      * Returns this object's local counters: pushed, pushRejected, storeFailures, received, done and
      * others.
      *
@@ -285,28 +276,6 @@ final class Queue implements QueueInterface
     public function jobs(?string $queue = null, State|string|null $state = null, int $limit = 50, ?string $after = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null): array {}
 
     /**
-     * Returns a page of dead jobs, newest first. Cancelled jobs need the $reason "cancelled" or "any".
-     *
-     * @param string|null $reason attempts_exhausted, timed_out, crashed, ...
-     * @param \DateInterval|int|float|null $olderThan minimum number of seconds since the job died
-     * @return array
-     * @phpstan-return list<JobInfo>
-     * @implementation-alias jobqueue_administer
-     */
-    public function dead(?string $queue = null, ?string $name = null, ?string $reason = null, \DateInterval|int|float|null $olderThan = null, int $limit = 50, ?string $after = null): array {}
-
-    /**
-     * Cancels the jobs that match a filter (see jobs()), each like cancel(), and returns their number. Running jobs need the $state
-     * "reserved" or "any". Jobs that are pushed meanwhile are left alone, and an interrupted call can be repeated.
-     *
-     * @param bool $all needed when no filter is given
-     * @param bool $dryRun only count the jobs
-     * @throws ActionIncomplete if jobs that a worker has reserved but may not have started remain after five seconds
-     * @implementation-alias jobqueue_administer
-     */
-    public function cancelAll(?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
-
-    /**
      * Requeues dead jobs and resets their counters, or makes delayed jobs due now. A filter (see jobs()) selects dead jobs unless $state
      * is "retrying" or State::Delayed. Ids can be combined only with a State.
      * Cancelled jobs need their own ids, or the $reason "cancelled" or "any".
@@ -331,6 +300,8 @@ final class Queue implements QueueInterface
      * selects dead and cancelled jobs, and an id any finished job or flow. The state "any" with $tag, $arg, $group or $search
      * erases a person's jobs: it also deletes their child jobs and their results in flows, and runs no callback.
      *
+     * With $olderThan, the call also deletes the done jobs and flows whose retention has expired, but does not count them.
+     *
      * @param bool $withoutUndo also delete jobs with pending undos, which then never run
      * @throws NotFound if some ids do not belong to such a job, after the others were deleted
      * @throws ActionIncomplete if something has to stay, such as a running job, after the others were deleted
@@ -340,23 +311,23 @@ final class Queue implements QueueInterface
     public function forget(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $withoutUndo = false): int {}
 
     /**
-     * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan
-     * seconds. Returns the number of dead jobs deleted. $dryRun only counts them.
-     * @param bool $withoutUndo also delete jobs with pending undos, which then never run
-     * @throws ActionIncomplete if jobs with pending undos remain
-     * @implementation-alias jobqueue_administer
-     */
-    public function prune(bool $dryRun = false, \DateInterval|int|float|null $olderThan = null, bool $withoutUndo = false): int {}
-
-    /**
-     * Cancels a job. A waiting job becomes dead with the reason "cancelled". For a running job,
-     * Job::isCancelled() starts to return true. The id of a flow cancels all of its members.
+     * Cancels jobs, and returns their number. A waiting job becomes dead with the reason "cancelled". For a running job,
+     * Job::isCancelled() starts to return true.
      *
-     * @param bool $hard also interrupt a running job, in the same way as a timeout
-     * @return bool false if no waiting or running job has this id
+     * Pass either ids or a filter (see jobs()). A filter selects running jobs only with the $state "reserved" or "any".
+     * It leaves alone the jobs that are pushed meanwhile, and an interrupted call can be repeated.
+     *
+     * @param array|string|null $ids one id or a non-empty list of ids. The id of a flow cancels all of its members, and
+     *     counts as one. An id that is unknown, or whose job has ended, is not counted and is no error.
+     * @phpstan-param non-empty-list<string>|string|null $ids
+     * @param bool $all needed when neither ids nor a filter are given
+     * @param bool $dryRun only count the jobs that match the filter
+     * @param bool $hard also interrupt running jobs, in the same way as a timeout
+     * @throws ActionIncomplete if a filter selects jobs that a worker has reserved but may not have started, and they
+     *     remain after five seconds
      * @implementation-alias jobqueue_administer
      */
-    public function cancel(string $id, bool $hard = false): bool {}
+    public function cancel(array|string|null $ids = null, ?string $queue = null, State|string|null $state = null, ?string $name = null, ?string $tag = null, ?string $arg = null, ?string $group = null, ?string $reason = null, ?string $search = null, \DateInterval|int|float|null $olderThan = null, \DateInterval|int|float|null $newerThan = null, ?string $worker = null, ?int $largerThan = null, bool $all = false, bool $dryRun = false, bool $hard = false): int {}
 
     /**
      * Sends a signal, which the job receives from Job::waitFor(). It is stored, so it may be sent before the job waits.
@@ -579,10 +550,4 @@ final class Queue implements QueueInterface
      * @implementation-alias jobqueue_administer
      */
     public function migrate(): void {}
-
-    /**
-     * Returns the round-trip time to the store in seconds.
-     * @implementation-alias jobqueue_administer
-     */
-    public function ping(): float {}
 }

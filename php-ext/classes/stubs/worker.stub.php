@@ -155,5 +155,5 @@ final class Worker
      * @return array
      * @phpstan-return array<string, int>
      */
-    public function statistics(): array {}
+    public function counters(): array {}
 }

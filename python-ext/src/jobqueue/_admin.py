@@ -44,10 +44,6 @@ class AdminMethods(_core.Queue):
         """Creates or updates the schema. Does nothing if it is up to date."""
         self._administer("migrate")
 
-    def ping(self) -> float:
-        """Returns the round-trip time to the store in seconds."""
-        return self._administer("ping")
-
     def _advance_time(self, seconds: Seconds) -> None:
         self._administer("advance_time", seconds)
 
@@ -92,10 +88,6 @@ class AdminMethods(_core.Queue):
         All counts are 0 for an unknown queue.
         """
         return self._administer("stats", queue, minutes)
-
-    def all_stats(self, minutes: int = 0) -> dict[str, Stats]:
-        """Returns the Stats of every queue, keyed by name. See stats()."""
-        return self._administer("all_stats", minutes)
 
     def pause(
         self,
@@ -142,7 +134,7 @@ class AdminMethods(_core.Queue):
     def clear(self, queue: str, *, without_undo: bool = False) -> int:
         """Deletes the ready, delayed and blocked jobs of a queue and returns their number.
 
-        It treats reserved jobs as cancel_all() does, and pending undos as forget() does.
+        It treats reserved jobs as cancel() does, and pending undos as forget() does.
         """
         return self._administer("clear", queue, without_undo)
 
@@ -159,15 +151,6 @@ class AdminMethods(_core.Queue):
     def find(self, id: str) -> JobInfo | None:
         """Returns the JobInfo of the job with this id, or None if it does not exist."""
         return self._administer("find", id)
-
-    def cancel(self, id: str, hard: bool = False) -> bool:
-        """Cancels a job. Returns False if no waiting or running job has this id.
-
-        A waiting job becomes dead with the reason "cancelled". For a running job,
-        Job.is_cancelled() starts to return True; hard=True also interrupts it, in the same way as a
-        timeout.
-        """
-        return self._administer("cancel", id, hard)
 
     def steps(self, id: str) -> list[StepInfo]:
         """Returns the job's stored steps in the order in which they began, and its unused signals.
@@ -204,24 +187,9 @@ class AdminMethods(_core.Queue):
         """
         return self._administer("jobs", queue, state, limit, after, *_values(filter))
 
-    def dead(
+    def cancel(
         self,
-        queue: str | None = None,
-        name: str | None = None,
-        reason: str | None = None,
-        older_than: Seconds | None = None,
-        limit: int = 50,
-        after: str | None = None,
-    ) -> list[JobInfo]:
-        """Returns up to `limit` (1 to 1000) JobInfos of dead jobs, newest first.
-
-        older_than is in seconds since the job died. For the next page, pass the last job's cursor
-        as `after`. Cancelled jobs need the reason "cancelled" or "any".
-        """
-        return self._administer("dead", queue, name, reason, older_than, limit, after)
-
-    def cancel_all(
-        self,
+        ids: str | Iterable[str] | None = None,
         *,
         queue: str | None = None,
         state: State | str | None = None,
@@ -230,16 +198,22 @@ class AdminMethods(_core.Queue):
         hard: bool = False,
         **filter: Unpack[Filter],
     ) -> int:
-        """Cancels the jobs that match a filter (see jobs()) like cancel(), and returns their number.
+        """Cancels jobs and returns their number. Select them with ids, all=True or a filter.
 
-        Running jobs need the state "reserved" or "any". An empty filter raises ValueError unless
-        all=True. dry_run only counts the jobs. Jobs that are pushed meanwhile are left alone, and
-        an interrupted call can be repeated.
+        A waiting job becomes dead with the reason "cancelled". For a running job,
+        Job.is_cancelled() starts to return True; hard=True also interrupts it, like a timeout.
 
-        Waits up to five seconds for jobs that a worker has reserved but may not have started, and
-        raises ActionIncomplete if some remain.
+        ids is one id or an iterable. The id of a flow cancels all of its members, and counts as
+        one. An id that is unknown, or whose job has ended, is not counted and is no error. Raises
+        ValueError if the selection is missing, or ids is empty or combined with more than `hard`.
+
+        A filter (see jobs()) selects running jobs only with the state "reserved" or "any". dry_run
+        only counts the jobs. Jobs that are pushed meanwhile are left alone, and an interrupted call
+        can be repeated. It waits up to five seconds for jobs that a worker has reserved but may not
+        have started, and raises ActionIncomplete if some remain.
         """
-        return self._administer("cancel_all", queue, state, *_values(filter), all, dry_run, hard)
+        ids = [ids] if isinstance(ids, str) else ids
+        return self._administer("cancel", ids, queue, state, *_values(filter), all, dry_run, hard)
 
     def retry(
         self,
@@ -292,25 +266,14 @@ class AdminMethods(_core.Queue):
         their child jobs and their results in flows, and runs no callback. If something has to stay,
         such as a running job, deletes the rest and raises ActionIncomplete. A job with pending
         undos stays unless `without_undo` is set, in which case they never run.
+
+        With older_than, the call also deletes the done jobs and flows whose retention has expired,
+        but does not count them.
         """
         ids = [ids] if isinstance(ids, str) else ids
         return self._administer(
             "forget", ids, queue, state, *_values(filter), all, dry_run, without_undo
         )
-
-    def prune(
-        self,
-        dry_run: bool = False,
-        older_than: Seconds | None = None,
-        *,
-        without_undo: bool = False,
-    ) -> int:
-        """Deletes finished jobs whose retention has expired, and dead jobs older than older_than.
-
-        older_than is in seconds. Returns the number of dead jobs deleted. dry_run only counts them.
-        It treats pending undos as forget() does.
-        """
-        return self._administer("prune", dry_run, older_than, without_undo)
 
     # ---- limits ------------------------------------------------------------------------------
 

@@ -44,7 +44,10 @@ class QueueFull(QueueError):
 
 
 class GuardFailed(QueueError):
-    """The condition in a push's `guard` option was false, so the job was not stored."""
+    """The condition in a push's `guard` option was false, so the job was not stored.
+
+    Experimental: guards may change in any release.
+    """
 
 
 class JobDead(QueueError):

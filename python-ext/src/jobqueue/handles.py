@@ -58,8 +58,8 @@ class JobHandle(str, Generic[R]):
         return self._queue.find(self.id)
 
     def cancel(self, hard: bool = False) -> bool:
-        """Cancels the job; see Queue.cancel()."""
-        return self._queue.cancel(self.id, hard)
+        """Cancels the job, or returns False if it has ended; see Queue.cancel()."""
+        return self._queue.cancel(self.id, hard=hard) > 0
 
     def signal(self, name: str, value: Any = None, *, key: str | None = None) -> bool:
         """Sends a signal for the job's wait_for(name); see Queue.signal()."""

@@ -62,7 +62,7 @@ class Worker:
 
     Register everything before run(); the registration methods return self. A worker runs in the
     main thread, and only one may run per process. Call run() outside any event loop. stop(),
-    ready() and statistics() are thread-safe. doc/guides/forking.md says what children inherit.
+    ready() and counters() are thread-safe. doc/guides/forking.md says what children inherit.
     """
 
     _limits_per_child = False  # whether `work --max-jobs` and `--max-time` apply to each child
@@ -243,9 +243,9 @@ class Worker:
         """Returns the worker's id, in the form host:pid:random."""
         return self._core.id()
 
-    def statistics(self) -> dict[str, int]:
+    def counters(self) -> dict[str, int]:
         """Returns the worker's counters, summed over its processes."""
-        return self._core.statistics()
+        return self._core.counters()
 
     # ---- running -----------------------------------------------------------------------------
 

@@ -67,8 +67,8 @@ function check(bool $condition, string $description): void
 function run_all(Worker $worker, Queue $queue): void
 {
     $worker->run(['mail', 'default'], stopWhenEmpty: true);
-    foreach ($queue->dead() as $job) {
+    foreach ($queue->jobs(state: 'dead') as $job) {
         check(false, "{$job->name} succeeds, but got: {$job->reason} {$job->lastError['message']}");
     }
-    check($worker->statistics()['done'] > 0, 'a job has run');
+    check($worker->counters()['done'] > 0, 'a job has run');
 }

@@ -47,6 +47,6 @@ def create_sqlite_tables():
 def run_all(worker, queue):
     """Runs all waiting jobs in this process and asserts that none failed."""
     worker.run(["mail", "default"], stop_when_empty=True)
-    for job in queue.dead():
+    for job in queue.jobs(state="dead"):
         raise AssertionError(f"{job.name}: {job.reason} {job.last_error}")
-    assert worker.statistics()["done"] > 0
+    assert worker.counters()["done"] > 0

@@ -7,6 +7,6 @@ require getenv('JOBQ_DOCS') . '/start.php';
 (new PDO('sqlite:shop.db'))->exec('CREATE TABLE IF NOT EXISTS carts (expired boolean)');
 $queue->push("carts.clean");
 register_shutdown_function(function () use ($queue): void {
-    check($queue->stats("default")->backlog === 0 && !$queue->dead(), "the job is done");
+    check($queue->stats("default")->backlog === 0 && !$queue->jobs(state: 'dead'), "the job is done");
 });
 // SAMPLE

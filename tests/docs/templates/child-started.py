@@ -10,4 +10,4 @@ with closing(sqlite3.connect("shop.db")) as connection:
 queue = Queue()
 queue.push("carts.clean")
 # SAMPLE
-assert queue.stats("default").backlog == 0 and not list(queue.dead())
+assert queue.stats("default").backlog == 0 and not list(queue.jobs(state="dead"))

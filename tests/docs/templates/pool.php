@@ -10,6 +10,6 @@ $queue->push("invoice.send", ["invoice" => 6, "due" => $due]);
 $queue->push("thumbnail.make", ["file" => "a.jpg"]);
 $queue->push("log.trim");
 register_shutdown_function(function () use ($queue): void {
-    check($queue->stats("default")->backlog === 0 && !$queue->dead(), "all jobs are done");
+    check($queue->stats("default")->backlog === 0 && !$queue->jobs(state: 'dead'), "all jobs are done");
 });
 // SAMPLE

@@ -22,7 +22,7 @@ def send_invoice(job: Job, invoice: int) -> None:
 
 
 def check_all_done():
-    if queue.stats("default").backlog or list(queue.dead()):
+    if queue.stats("default").backlog or list(queue.jobs(state="dead")):
         print("assertion failed: all jobs are done")
         os._exit(1)
 

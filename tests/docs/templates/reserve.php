@@ -9,4 +9,4 @@ require getenv('JOBQ_DOCS') . '/start.php';
 $queue->push("mail.send", ["to" => 7], queue: "mail");
 $queue->push("mail.send", ["to" => 8], queue: "mail");
 // SAMPLE
-check($queue->stats("mail")->backlog === 0 && !$queue->dead(), "all jobs are done");
+check($queue->stats("mail")->backlog === 0 && !$queue->jobs(state: 'dead'), "all jobs are done");

@@ -18,4 +18,4 @@ queue = Queue()
 queue.push("mail.send", {"to": 7}, queue="mail")
 queue.push("mail.send", {"to": 8}, queue="mail")
 # SAMPLE
-assert queue.stats("mail").backlog == 0 and not list(queue.dead())
+assert queue.stats("mail").backlog == 0 and not list(queue.jobs(state="dead"))

@@ -87,7 +87,7 @@ function describe(Queue $queue, string $id): string
     foreach ($queue->stats('mail', minutes: 5)->perMinute as $minute) {
         $summary .= $minute['at']->format('H:i') . ($minute['done'] + $minute['failed']);
     }
-    foreach ($queue->dead(reason: 'timed_out') as $dead) {
+    foreach ($queue->jobs(state: 'dead', reason: 'timed_out') as $dead) {
         $summary .= $dead->id . (string) ($dead->progress['percent'] ?? 0.0);
     }
     foreach ($queue->workers() as $worker) {

@@ -270,7 +270,7 @@ static void operation_never_returns_a_partial_document(void **state)
     create_dead_job(*state, "n", id);
     for (int64_t n = 1; rc == JOBQ_ENOMEM; n++) {
         jobq__alloc_fail_at(n, /* sticky */ 1);
-        rc = jobq_operation_run(jobq_operation_find("dead"), *state, omitted, &document);
+        rc = jobq_operation_run(jobq_operation_find("jobs"), *state, omitted, &document);
         jobq__alloc_fail_at(0, 0);
         assert_int_equal(document != NULL, rc == 0);
     }

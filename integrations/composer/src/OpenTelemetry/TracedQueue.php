@@ -12,6 +12,7 @@ use JobQueue\FlowInfo;
 use JobQueue\JobInfo;
 use JobQueue\Queue;
 use JobQueue\QueueInterface;
+use JobQueue\State;
 use OpenTelemetry\API\Globals;
 use OpenTelemetry\API\Trace\Propagation\TraceContextPropagator;
 use OpenTelemetry\API\Trace\SpanInterface;
@@ -134,9 +135,25 @@ final class TracedQueue implements QueueInterface
         return $this->target->signal($id, $name, $value, $key);
     }
 
-    public function cancel(string $id, bool $hard = false): bool
-    {
-        return $this->target->cancel($id, $hard);
+    public function cancel(
+        array|string|null $ids = null,
+        ?string $queue = null,
+        State|string|null $state = null,
+        ?string $name = null,
+        ?string $tag = null,
+        ?string $arg = null,
+        ?string $group = null,
+        ?string $reason = null,
+        ?string $search = null,
+        \DateInterval|int|float|null $olderThan = null,
+        \DateInterval|int|float|null $newerThan = null,
+        ?string $worker = null,
+        ?int $largerThan = null,
+        bool $all = false,
+        bool $dryRun = false,
+        bool $hard = false,
+    ): int {
+        return $this->target->cancel(...func_get_args());
     }
 
     public function find(string $id): ?JobInfo

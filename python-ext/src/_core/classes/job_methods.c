@@ -344,7 +344,7 @@ static PyObject *job_is_stopping(core_job *self, PyObject *Py_UNUSED(args))
     return core_job_check_not_ended(self) ? PyBool_FromLong(jobq_job_is_stopping(self->job)) : NULL;
 }
 
-static PyObject *job_checkpoint(core_job *self, PyObject *Py_UNUSED(args))
+static PyObject *job_raise_if_interrupted(core_job *self, PyObject *Py_UNUSED(args))
 {
     const int cancelled = poll_cancelled(self);
     if (cancelled) {
@@ -423,8 +423,8 @@ PyMethodDef core_job_methods[] = {
     {"is_stopping", METHOD(job_is_stopping), METH_NOARGS,
      "is_stopping($self, /)\n--\n\n"
      "Returns whether the worker was asked to stop."},
-    {"checkpoint", METHOD(job_checkpoint), METH_NOARGS,
-     "checkpoint($self, /)\n--\n\n"
+    {"raise_if_interrupted", METHOD(job_raise_if_interrupted), METH_NOARGS,
+     "raise_if_interrupted($self, /)\n--\n\n"
      "Raises LeaseLost if the lease was lost, JobTimeout after the timeout, and JobStop if the\n"
      "job was cancelled or the worker cannot wait for it. Call it regularly in long loops."},
     {"age", METHOD(job_age), METH_NOARGS,
@@ -438,6 +438,7 @@ PyMethodDef core_job_methods[] = {
      "Executes [Lua script, parameters] in Redis, atomically with a check that this attempt\n"
      "still owns the job. If it does not, raises LeaseLost and executes nothing. Other stores\n"
      "raise QueueError; use done_statement() there.\n\n"
+     "Experimental: fenced statements may change in any release.\n\n"
      "Returns the script's result. "
      "Parameters can be None, bool, int, float, str or bytes."},
     {"fingerprint", METHOD(job_fingerprint), METH_NOARGS,

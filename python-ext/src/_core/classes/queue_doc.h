@@ -32,7 +32,7 @@
     "existing id (on_duplicate='keep'), replaces the job and postpones it by at most\n"        \
     "max_wait ('replace'), or raises DuplicateJob ('error'). With idempotent, pushing an\n"    \
     "existing id is not an error. guard is a condition, [Lua script, parameters], that\n"      \
-    "Redis checks atomically with the push.\n\n"                                               \
+    "Redis checks atomically with the push. Guards are experimental.\n\n"                      \
     "Raises PayloadError, QueueFull, GuardFailed, DuplicateJob or StoreError, and\n"           \
     "ValueError or TypeError for an invalid option; the job is then not stored.\n"             \
     "OutcomeUnknown means that the reply was lost and the job may have been stored."

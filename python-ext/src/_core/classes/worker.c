@@ -282,7 +282,7 @@ static int64_t counter_entry(const void *source, size_t i, const char **name)
     return from_worker + from_queue;
 }
 
-static PyObject *worker_statistics(core_worker *self, PyObject *Py_UNUSED(args))
+static PyObject *worker_counters(core_worker *self, PyObject *Py_UNUSED(args))
 {
     return core_counters_make(counter_entry, self);
 }
@@ -384,7 +384,7 @@ static PyMethodDef methods[] = {
     {"restart", METHOD(worker_restart), METH_NOARGS, NULL},
     {"ready", METHOD(worker_ready), METH_NOARGS, NULL},
     {"id", METHOD(worker_id), METH_NOARGS, NULL},
-    {"statistics", METHOD(worker_statistics), METH_NOARGS, NULL},
+    {"counters", METHOD(worker_counters), METH_NOARGS, NULL},
     {NULL, NULL, 0, NULL},
 };
 

@@ -86,7 +86,7 @@ class Node:
             self._started_steps.append(step)
         if signals.worker_ready.receivers:
             try:
-                self.worker.queue.ping()
+                self.worker.queue.queues()  # tests the connection
             except QueueError:  # the worker reports it, and run_timers() continues from here
                 return
         self._send_ready()

@@ -146,7 +146,7 @@ class ImmediateJob(StepMethods):
     def log(self, message: str) -> None:
         """Does nothing, because no attempt is stored."""
 
-    checkpoint = extend = keep_alive = progress
+    raise_if_interrupted = extend = keep_alive = progress
 
     def _call(
         self, name: str, messages: Any, keys: bytes, within: Any, options: Any, undoable: Any

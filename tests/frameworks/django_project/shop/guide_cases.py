@@ -44,7 +44,7 @@ async def time_out():
 @task(takes_context=True)
 def report_progress(context):
     job = context.job
-    job.progress(50, "half"), job.keep_alive(), job.checkpoint()
+    job.progress(50, "half"), job.keep_alive(), job.raise_if_interrupted()
     return job.is_cancelled() or job.is_stopping()
 
 
