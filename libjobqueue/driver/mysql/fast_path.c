@@ -53,14 +53,14 @@ static int send_statement(mysql_store *store, const reservation *r, size_t max_j
     int64_t ops[FAST_PATH_MAX_JOBS] = {0};
     jobq_slice results[FAST_PATH_MAX_JOBS] = {{0}};
     const mysql_call call = {
-        .sql = x->settle_count ? SQL_FAST_SETTLE_AND_RESERVE : SQL_FAST_RESERVE,
+        .sql = SQL_FAST_EXCHANGE,
         .args = ARGS(
             int_arg(store->server_start_ms), bytes_arg(x->worker),
             bytes_list_arg(x->queues, queue_count), int_list_arg(queue_indexes, queue_count),
             int_arg((int64_t)max_jobs), int_arg(x->want_bytes ? (int64_t)x->want_bytes : INT64_MAX),
             int_arg(r->nonce_base), bytes_arg(jobq__running_bytes(x)), bytes_arg(queue_list),
             int_list_arg(seqs, x->settle_count), int_list_arg(nonces, x->settle_count),
-            int_arg((int64_t)x->settle_count), int_arg(are_all_plain(x)),
+            int_arg((int64_t)x->settle_count), int_arg(x->settle_count > 0 && are_all_plain(x)),
             int_list_arg(ops, x->settle_count), bytes_list_arg(results, x->settle_count)),
         .repeat = queue_count};
 

@@ -5,7 +5,7 @@
  * individually if it replaces another job or goes to a nearly full queue.
  *
  * The INSERT also validates the connection's cache of queue capacities. If the cache is stale the
- * INSERT fails, and the push is retried after reloading it. An INSERT of a single job skips this
+ * INSERT fails, and the push is retried after reloading it. A single plain job skips this
  * check if the cache was validated within VALIDATE_EVERY_US, so it can miss a capacity that was set
  * within that time.
  */
@@ -82,8 +82,8 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
            ARGS(bytes_arg(item->id), bytes_arg(item->queue), bytes_arg(item->name),
                 int_arg(item->version), int_arg(jobq__sql_rank(item->priority)),
                 bytes_arg(item->unique), bytes_arg(item->header), bytes_arg(item->body),
-                int_arg(item->at_ms), int_arg(item->delay_ms > 0 ? item->delay_ms : 0),
-                int_arg(store->capacity_cache.version), bytes_arg(item->group),
+                int_arg(store->capacity_cache.version), int_arg(item->at_ms),
+                int_arg(jobq__max(item->delay_ms, 0)), bytes_arg(item->group),
                 int_arg(item->journaled), int_arg(item->tracked), int_arg(item->dedup_ms)),
            MYSQL_JOB_ARG_COUNT * sizeof(*args));
 }
@@ -109,17 +109,20 @@ int jobq__mysql_handle_insert_error(mysql_store *store, int error)
     return error;
 }
 
+/* A plain job is ready at once, and uses no feature that has a column of its own. */
+static bool is_plain(const jobq_push *item)
+{
+    const bool is_scheduled = item->at_ms > 0 || item->delay_ms > 0;
+
+    return !is_scheduled && !item->group.p && !item->journaled && !item->tracked && !item->dedup_ms;
+}
+
 static const char *choose_insert(const jobq_push *items, size_t count, bool validate)
 {
-    const char *sql = validate ? SQL_INSERT_READY_VALIDATED : SQL_INSERT_READY;
-
-    for (size_t i = 0; i < count; i++) {
-        if (items[i].group.p || items[i].journaled || items[i].tracked || items[i].dedup_ms)
-            return SQL_INSERT_ALL_COLUMNS;
-        if (items[i].at_ms > 0 || items[i].delay_ms > 0)
-            sql = validate ? SQL_INSERT_SCHEDULED_VALIDATED : SQL_INSERT_SCHEDULED;
-    }
-    return sql;
+    for (size_t i = 0; i < count; i++)
+        if (!is_plain(&items[i]))
+            return SQL_INSERT_JOBS;
+    return validate ? SQL_INSERT_PLAIN_JOBS : SQL_INSERT_PLAIN_JOB_UNVALIDATED;
 }
 
 /* Reports the inserted jobs that are blocked. Only the server knows whether an absolute due time

@@ -10,7 +10,7 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/journal.sql.inc"
-#include "driver/mysql/sql/queries/push.sql.inc"
+#include "driver/mysql/sql/queries/unique.sql.inc"
 #include "util/rng.h"
 
 enum { MAX_LOOKUPS = 8, MAX_YIELD_MS = 20, YIELD_DIVISOR = 8 };

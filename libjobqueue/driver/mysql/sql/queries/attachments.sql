@@ -1,8 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- A job's attachments (attachments.c). ../schema.sql describes the columns and the two boundary
--- rows, and common.sql defines the names in braces. The nonce is a random number that identifies
--- one reservation.
+-- Reads and writes a job's attachments (attachments.c). Attachments are named values that are
+-- stored with a job, such as the results of its steps.
+--
+-- - A job can await one name (jobqueue_job.awaited). Writing that name ends the job's delay, which
+--   is how a signal wakes a job.
+-- - A query named *_fenced matches only while the calling worker still has the job reserved. :nonce
+--   is the random number that identifies that reservation.
+-- - Two boundary rows enclose each job's attachments, to keep InnoDB's gap locks away from other
+--   jobs.
+--
+-- common.sql explains the notation, and ../schema.sql the columns.
 
 -- fragment: attached_job_columns
 seq, state_or_worker, has_attachments, awaited, {now}, {journal_columns}
@@ -23,6 +31,7 @@ INTO v_seq, v_state, v_has_attachments, v_has_group, v_queue, v_awaited
 FROM jobqueue_job j FORCE INDEX (PRIMARY)
 
 -- fragment: wake_jobs(seqs)
+-- Ends the delay of jobs.
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET available_at = LEAST(available_at, {now}), state_or_worker = {ready_or_blocked},
     {match_new_state}
@@ -61,12 +70,15 @@ BEGIN NOT ATOMIC
     DECLARE v_value LONGBLOB;
     DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;
 
+    -- Lock the job.
     START TRANSACTION;
     IF :worker_id IS NULL THEN
         SELECT {job_into_variables} WHERE {has_id} FOR UPDATE;
     ELSE
         SELECT {job_into_variables} WHERE {is_reserved_by_caller} FOR UPDATE;
     END IF;
+
+    -- Decide whether this statement can handle the call.
     SET v_new_awaited = IF(v_awaited IN (:names), NULL, v_awaited),
         v_wakes = v_state <=> {STATE_DELAYED} AND NOT (v_new_awaited <=> v_awaited),
         v_accepted = v_seq IS NOT NULL AND v_state <> {STATE_DONE}
@@ -77,6 +89,7 @@ BEGIN NOT ATOMIC
     END IF;
 
     IF v_accepted THEN
+        -- Write the values. The first write removes leftover rows and adds the boundaries.
         IF :count > 0 AND NOT v_has_attachments THEN
             DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY) WHERE job = v_seq;
             INSERT INTO jobqueue_attachment (job, name, value)
@@ -84,6 +97,8 @@ BEGIN NOT ATOMIC
         END IF;
         [INSERT INTO jobqueue_attachment (job, name, value) VALUES (v_seq, :names, :values)
         ON DUPLICATE KEY UPDATE value = VALUES(value);]
+
+        -- A worker makes its job await :awaited, unless that value exists already.
         IF :worker_id IS NOT NULL THEN
             IF :awaited IS NOT NULL AND (v_has_attachments OR :count > 0) THEN
                 SELECT value INTO v_value FROM jobqueue_attachment
@@ -91,13 +106,14 @@ BEGIN NOT ATOMIC
             END IF;
             SET v_new_awaited = IF(v_value IS NULL, :awaited, NULL);
         END IF;
-        IF :count > 0 AND NOT v_has_attachments OR NOT (v_new_awaited <=> v_awaited) THEN
+        IF (:count > 0 AND NOT v_has_attachments) OR NOT (v_new_awaited <=> v_awaited) THEN
             UPDATE jobqueue_job
             SET has_attachments = has_attachments OR :count > 0, awaited = v_new_awaited
             WHERE seq = v_seq;
         END IF;
         IF v_wakes THEN {wake_jobs(v_seq)}; END IF;
     END IF;
+
     -- Sending a large value to a frozen client would block while the job is locked.
     IF OCTET_LENGTH(v_value) > {MAX_INLINE_BYTES} THEN SET v_accepted = 0, v_value = NULL; END IF;
     SELECT v_accepted, {now}, v_value;

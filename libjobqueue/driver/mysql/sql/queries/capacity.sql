@@ -2,6 +2,8 @@
 --
 -- Queue capacities and the size estimates that enforce them (capacity.c). A size delta is a row
 -- that records how many jobs one push added. Compaction deletes the deltas and recounts the queue.
+--
+-- common.sql explains the notation, and ../schema.sql the columns.
 
 -- A queue's size deltas are compacted when there are more than this many.
 -- constant: MAX_SIZE_DELTAS = 64
@@ -30,6 +32,8 @@ INSERT INTO jobqueue_capacity (queue, capacity) VALUES ('', {now})
 ON DUPLICATE KEY UPDATE capacity = capacity + 1;
 
 -- name: remaining_estimate
+-- Returns the capacity, a lower bound on the number of jobs that still fit, and the number of
+-- deltas.
 -- params: queue
 SELECT capacity,
     remaining - (SELECT IFNULL(SUM(added), 0) FROM jobqueue_size_delta WHERE queue = :queue),
@@ -41,6 +45,7 @@ FROM jobqueue_capacity WHERE queue = :queue;
 UPDATE jobqueue_capacity SET remaining = :remaining WHERE queue = :queue;
 
 -- fragment: queue_size
+-- The number of jobs that occupy capacity: all except those that are done or cancelled.
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
  WHERE queue = :queue AND state_or_worker IN ({STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED},
     {STATE_DEAD}, {STATE_SUCCESSOR}, {STATE_BLOCKED}))
@@ -53,6 +58,7 @@ UPDATE jobqueue_capacity SET remaining = :remaining WHERE queue = :queue;
 SELECT {queue_size};
 
 -- name: size_deltas_and_queue_size
+-- Reads both from one snapshot. The outer join yields a row even if there are no deltas.
 -- params: queue
 SELECT d.id, {queue_size}
 FROM (SELECT 1 AS one) single_row LEFT JOIN jobqueue_size_delta d ON d.queue = :queue;

@@ -1,9 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Constants, fragments and queries that several parts of the driver use. embed-sql.sh describes the
--- format of these files, and client/client.h describes list parameters and [repeated sections].
+-- Constants, fragments and queries that several parts of the driver use. ../schema.sql describes
+-- the columns. At build time, libjobqueue/embed-sql.sh turns the files of this directory into C
+-- strings. The notation is:
+--
+-- - "name: x" starts a query, which C knows as SQL_X.
+-- - :x is a parameter. C passes them in the order of the "params" lines. A parameter can be a list,
+--   as in IN (:ids).
+-- - {X} is a constant, defined in SQL or as JOBQ_X in a C header.
+-- - {x} or {x(arguments)} inserts the SQL of "fragment: x", from the same file or this one.
+-- - A section in [brackets] is repeated for each row or list element (client/client.h).
+--
 -- Queries on jobqueue_job name their index, so that their plans do not depend on table statistics.
--- `deadline_base` is the time from which relative deadlines, such as the expiry, count.
+-- The journal is the table of job events for the coordinator, the code that applies limits and
+-- advances flows. Attachments are named values that are stored with a job, such as the results of
+-- its steps.
 
 -- The values of jobqueue_job.state_or_worker. From FIRST_WORKER up, the job is reserved, and the
 -- value is its worker's key. A rescued job is one that became ready again because its worker's
@@ -38,6 +49,8 @@
 -- Queries that read many of the coordinator's values or journal entries omit data above this size.
 -- constant: MAX_INLINE_BYTES = 4096
 
+-- constant: MAX_BIGINT = 9223372036854775807
+
 -- fragment: now
 -- The server's clock in milliseconds, whatever the session's time zone is.
 (TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)
@@ -71,23 +84,30 @@ GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
 
 -- fragment: unreserved_state
 -- The state that is reported for the job j, unless a live worker has reserved it.
-CASE j.state_or_worker WHEN {STATE_DELAYED} THEN IF(j.available_at > {now}, {DELAYED}, {READY})
-    WHEN {STATE_SUCCESSOR} THEN {DELAYED} WHEN {STATE_BLOCKED} THEN {BLOCKED}
-    WHEN {STATE_DONE} THEN {DONE} WHEN {STATE_DEAD} THEN {DEAD} ELSE {READY} END
+CASE j.state_or_worker
+    WHEN {STATE_DELAYED} THEN IF(j.available_at > {now}, {DELAYED}, {READY})
+    WHEN {STATE_SUCCESSOR} THEN {DELAYED}
+    WHEN {STATE_BLOCKED} THEN {BLOCKED}
+    WHEN {STATE_DONE} THEN {DONE}
+    WHEN {STATE_DEAD} THEN {DEAD}
+    ELSE {READY}
+END
 
 -- fragment: category_of_waiting_job
-IF(failures > 0 OR crashes > 0 OR suspensions > 0 AND awaited IS NULL AND error IS NOT NULL,
+-- A job is a retry if an attempt has failed, or if it was suspended after the error of a step.
+IF(failures > 0 OR crashes > 0 OR (suspensions > 0 AND awaited IS NULL AND error IS NOT NULL),
     {CATEGORY_RETRY}, {CATEGORY_OTHER})
 
 -- fragment: retrying_jobs
--- The jobs j of jobq_counts.retrying.
+-- The FROM and WHERE clauses for the jobs j that wait for another try after a failure.
 jobqueue_job j FORCE INDEX (jobqueue_job_queue)
 WHERE queue = :queue AND category = {CATEGORY_RETRY} AND died_at = 0 AND awaited IS NULL
-    AND (failures > 0 OR crashes > 0 OR releases = 0 AND {unreserved_state} = {DELAYED})
+    AND (failures > 0 OR crashes > 0 OR (releases = 0 AND {unreserved_state} = {DELAYED}))
     AND (state_or_worker < {FIRST_WORKER} OR (SELECT 1 FROM jobqueue_worker w
         WHERE w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}) IS NULL)
 
 -- fragment: key_has_owner(job)
+-- Whether any job owns the unique key of the given job.
 ((SELECT 1 FROM jobqueue_job o FORCE INDEX (jobqueue_job_unique)
   WHERE o.queue = {job}.queue AND o.unique_key = {job}.unique_key AND o.key_state = {KEY_OWNER}
 ) IS NOT NULL)
@@ -125,7 +145,7 @@ queue = {queue} AND block_key = X''
 block_key BETWEEN {name} AND CONCAT({name}, X'00')
 
 -- fragment: group_without_suffix
--- The group with which the job was pushed, given its lane.
+-- The group with which the job was pushed, without the suffix that the coordinator may have added.
 SUBSTRING_INDEX(group_name, CHAR({LANE_SEPARATOR}), 1)
 
 -- fragment: ready_or_blocked
@@ -138,7 +158,8 @@ IF(state_or_worker = {STATE_BLOCKED}, CONCAT(group_name, IF(admission, X'', X'00
 -- fragment: match_new_state
 -- Follows the assignment that makes a job delayed, ready or blocked, and updates the columns that
 -- depend on the state. Each assignment sees the results of those before it. The caller must report
--- a job with a group in the journal (journal.c).
+-- a job with a group in the journal (journal.c). Setting the lowest bit of the rank marks the job
+-- as not admitted.
 due = IF(state_or_worker = {STATE_DELAYED}, available_at, NULL), due_state = {STATE_DELAYED},
 block_key = {new_block_key},
 admission = IF(state_or_worker = {STATE_BLOCKED}, 0, admission), `rank` = `rank` | 1

@@ -6,6 +6,8 @@
 -- generation counts only restarts. A successor is a job that waits for a reserved job to release
 -- its unique key. `key_state` says whether a job owns its unique key or waits for it; NULL means
 -- neither.
+--
+-- common.sql explains the notation, and ../schema.sql the columns.
 
 -- name: control_get
 SELECT {now}, c.control_version, c.generation, p.queue, p.expires_at, p.attribution
@@ -32,8 +34,8 @@ DELETE FROM jobqueue_pause WHERE queue = :queue;
 
 -- name: unfinished_jobs_lock
 -- params: ids
-SELECT FIELD(id, :ids) - 1, seq, state_or_worker, history, IF(has_successor, unique_key, NULL),
-    has_attachments, {journal_columns}
+SELECT FIELD(id, :ids) - 1 AS id_index, seq, state_or_worker, history,
+    IF(has_successor, unique_key, NULL) AS key_to_pass_on, has_attachments, {journal_columns}
 FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids) AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD})
 FOR UPDATE;
@@ -69,20 +71,24 @@ SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids) AND state_or_worker < {FIRST_WORKER};
 
 -- name: jobs_to_update_get
--- The second column is the job's result (jobq_update_params).
+-- `result` is 0 if :action (retry, delete or run now) can be applied to the job, and otherwise the
+-- reason why not. :states has one bit for each state to act on.
 -- params: ids, seqs, action, states, only_plain
-SELECT FIELD(id, :ids) - 1, CASE
-        WHEN :only_plain AND (journaled OR has_attachments) THEN {EPENDING}
+SELECT FIELD(id, :ids) - 1 AS id_index,
+    CASE
+        WHEN :only_plain AND (journaled OR has_attachments) THEN {EPENDING} -- has a flow or steps
         WHEN :action = {UPDATE_DELETE} THEN 0
-        WHEN keep_until <= {now} THEN {ELIMIT}
+        WHEN keep_until <= {now} THEN {ELIMIT} -- its retention has ended
         WHEN state_or_worker <> {STATE_DELAYED} AND {key_has_owner(j)} THEN {EEXISTS}
+        -- The job waits for a signal or a child job, and not just for a time.
         WHEN state_or_worker = {STATE_DELAYED} AND awaited IS NOT NULL THEN {EINVAL}
-        ELSE 0 END,
+        ELSE 0
+    END AS result,
     seq, state_or_worker, keep_until, has_attachments, fence,
     IF(has_successor AND key_state = {KEY_OWNER}, unique_key, NULL), {journal_columns}
 FROM jobqueue_job j FORCE INDEX (PRIMARY)
 WHERE seq IN (:seqs) AND state_or_worker < {FIRST_WORKER} AND :states & (1 << {unreserved_state})
-ORDER BY 1;
+ORDER BY id_index;
 
 -- name: job_history_get
 -- params: id

@@ -8,6 +8,11 @@
 -- version counts pauses, restarts and cancel requests. ../schema.sql describes the columns.
 -- client/client.h describes list parameters and [repeated sections]. A nonce is a random number
 -- that identifies one reservation, and the fence is a delivery count that is never reset.
+--
+-- To settle a job is to record its outcome. The journal is the table of job events for the
+-- coordinator, the code that applies limits and advances flows. common.sql explains the notation.
+
+-- ---- the store's status -------------------------------------------------------------------------
 
 -- fragment: any_ready
 EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
@@ -67,6 +72,7 @@ listed.number, c.flags, c.wake_at, IF(c.claimed_until > {now}, c.claimed_until, 
 {listed_has_journal}
 
 -- fragment: any_needs_round
+-- Whether the coordinator of a listed queue has work, and no process is running it.
 (SELECT 1 FROM {coordinators}
  WHERE IFNULL(c.claimed_until, 0) <= {now} AND (c.flags & {QUEUE_HAS_RUNNABLE}
     OR c.wake_at BETWEEN 1 AND {now} OR {listed_has_journal})
@@ -97,6 +103,61 @@ SELECT {any_ready}, {any_needs_round}, {next_delayed_due} - {now}, {control_vers
 -- params: id
 SELECT 1 FROM jobqueue_job WHERE id = :id AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD});
 
+-- ---- finding the queues that have work ----------------------------------------------------------
+
+-- fragment: listed_has_jobs(state)
+(SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+ WHERE state_or_worker = {state} AND queue = UNHEX(listed.hex_name) LIMIT 1) IS NOT NULL
+
+-- name: queues_with_jobs_get
+-- Returns indexes into the list.
+-- params: queue_list, any_rescued
+SELECT listed.number - 1 FROM {listed_queues}
+WHERE {listed_has_jobs({STATE_READY})} OR :any_rescued AND {listed_has_jobs({STATE_RESCUED})}
+ORDER BY listed.number;
+
+-- Where a row of work_page_get comes from. The first three are read WORK_PAGE_ROWS at a time.
+-- constant: SOURCE_READY = 0
+-- constant: SOURCE_RESCUED = 1
+-- constant: SOURCE_JOURNAL = 2
+-- constant: SOURCE_UNPAGED = 3
+-- constant: WORK_PAGE_ROWS = 32
+
+-- name: work_page_get
+-- Returns queues after :after that have work (watch.c). The first page also has those whose
+-- coordinator must run within :ahead ms.
+-- params: after, ahead
+(SELECT queue, 0 AS due_in, 0 AS claimed_for, {SOURCE_READY}
+ FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+ WHERE state_or_worker = {STATE_READY} AND queue > :after ORDER BY queue LIMIT {WORK_PAGE_ROWS})
+UNION ALL
+(SELECT queue, 0, 0, {SOURCE_RESCUED}
+ FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+ WHERE state_or_worker = {STATE_RESCUED} AND queue > :after ORDER BY queue LIMIT {WORK_PAGE_ROWS})
+UNION ALL
+(SELECT queue, 0,
+    (SELECT claimed_until - {now} FROM jobqueue_coordinator c WHERE c.queue = entry.queue),
+    {SOURCE_JOURNAL}
+ FROM jobqueue_journal entry FORCE INDEX (jobqueue_journal_queue)
+ WHERE queue > :after ORDER BY queue LIMIT {WORK_PAGE_ROWS})
+UNION ALL
+(SELECT queue, IF(flags & {QUEUE_HAS_RUNNABLE}, 0, wake_at - {now}), claimed_until - {now},
+    {SOURCE_UNPAGED}
+ FROM jobqueue_coordinator
+ WHERE LENGTH(:after) = 0
+    AND (flags & {QUEUE_HAS_RUNNABLE} OR wake_at BETWEEN 1 AND {now} + :ahead));
+
+-- name: listed_work_get
+-- Like work_page_get, but without the coordinators' timers.
+-- params: queue_list
+SELECT UNHEX(listed.hex_name), 0, 0, {SOURCE_UNPAGED} FROM {listed_queues}
+WHERE {listed_has_jobs({STATE_READY})} OR {listed_has_jobs({STATE_RESCUED})}
+UNION ALL
+SELECT UNHEX(listed.hex_name), 0, c.claimed_until - {now}, {SOURCE_UNPAGED} FROM {coordinators}
+WHERE {listed_has_journal};
+
+-- ---- reserving with separate statements ---------------------------------------------------------
+
 -- name: running_list_set
 -- Records the jobs that the worker has started. They count as crashed if its lease expires.
 -- params: worker, running
@@ -124,49 +185,6 @@ FOR UPDATE SKIP LOCKED
 -- Large bodies are left out, because some of these jobs may not be reserved after all.
 SELECT {job_columns(OCTET_LENGTH(body) <= 8192)}
 FROM {first_jobs_locked({state}, :queue, :limit)}
-
--- fragment: listed_has_jobs(state)
-(SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
- WHERE state_or_worker = {state} AND queue = UNHEX(listed.hex_name) LIMIT 1) IS NOT NULL
-
--- name: queues_with_jobs_get
--- Returns indexes into the list.
--- params: queue_list, any_rescued
-SELECT listed.number - 1 FROM {listed_queues}
-WHERE {listed_has_jobs({STATE_READY})} OR :any_rescued AND {listed_has_jobs({STATE_RESCUED})}
-ORDER BY listed.number;
-
--- constant: WORK_PAGE_ROWS = 32
-
--- fragment: queues_of_first_jobs(state, source)
-(SELECT queue, 0, 0, {source} FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
- WHERE state_or_worker = {state} AND queue > :after ORDER BY queue LIMIT {WORK_PAGE_ROWS})
-
--- fragment: due_coordinators
-SELECT queue, IF(flags & {QUEUE_HAS_RUNNABLE}, 0, wake_at - {now}), claimed_until - {now}, 3
-FROM jobqueue_coordinator
-WHERE LENGTH(:after) = 0 AND (flags & {QUEUE_HAS_RUNNABLE} OR wake_at BETWEEN 1 AND {now} + :ahead)
-
--- name: work_page_get
--- Returns the arguments of jobq__watch_report, and the number of the row's source (watch.c).
--- params: after, ahead
-{queues_of_first_jobs({STATE_READY}, 0)}
-UNION ALL {queues_of_first_jobs({STATE_RESCUED}, 1)}
-UNION ALL (
-    SELECT queue, 0,
-        (SELECT claimed_until - {now} FROM jobqueue_coordinator c WHERE c.queue = entry.queue), 2
-    FROM jobqueue_journal entry FORCE INDEX (jobqueue_journal_queue)
-    WHERE queue > :after ORDER BY queue LIMIT {WORK_PAGE_ROWS})
-UNION ALL ({due_coordinators});
-
--- name: listed_work_get
--- Like work_page_get, but without the coordinators' timers.
--- params: queue_list
-SELECT UNHEX(listed.hex_name), 0, 0, 3 FROM {listed_queues}
-WHERE {listed_has_jobs({STATE_READY})} OR {listed_has_jobs({STATE_RESCUED})}
-UNION ALL
-SELECT UNHEX(listed.hex_name), 0, c.claimed_until - {now}, 3 FROM {coordinators}
-WHERE {listed_has_journal};
 
 -- name: ready_lock
 -- params: queue, limit
@@ -198,6 +216,8 @@ WHERE {condition}
 -- params: worker, nonce_base, first, last, count
 {mark_reserved(seq BETWEEN :first AND :last)} ORDER BY seq LIMIT :count;
 
+-- ---- the fast path: the whole exchange in one statement (MariaDB only) --------------------------
+
 -- The fast path commits only if its result is FAST_PATH_OK. MISMATCH means that a settlement
 -- could not be applied, and DECLINED that the case needs separate statements.
 -- constant: FAST_PATH_OK = 0
@@ -209,33 +229,12 @@ v_now, v_worker, v_lease_valid, v_any_rescued, v_next_delayed, v_next_done_expir
 v_next_dead_expiry, v_next_lease_expiry, v_control_version, v_any_ready
 
 -- fragment: can_settle
+-- The job is reserved by this worker, and no other job waits for its unique key.
 has_successor = 0 AND state_or_worker = v_worker AND state_or_worker >= {FIRST_WORKER}
 
--- fragment: settle_locked_job
--- Starts or deletes the job v_seq, and tells the coordinator as journal_settlement() in settle.c
--- does.
-IF ELT(v_index, :ops) = {OP_STARTED} THEN
-    SET v_new_admission = IF(v_admission, v_admission | {ADMISSION_STARTED}, 0), v_journaled = 0;
-    UPDATE jobqueue_job SET admission = v_new_admission WHERE seq = v_seq;
-ELSE
-    SET v_new_admission = 0;
-    DELETE FROM jobqueue_job WHERE seq = v_seq;
-    IF v_has_attachments THEN
-        DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY) WHERE job = v_seq;
-    END IF;
-END IF;
-IF v_journaled OR v_new_admission <> v_admission THEN
-    INSERT INTO jobqueue_journal
-    SET queue = v_queue, kind = {JOURNAL_CHANGE}, group_name = v_group,
-        old_admission = v_admission, new_admission = v_new_admission,
-        event = IF(v_journaled, {JOB_EVENT_DONE}, 0), job_id = IF(v_journaled, v_id, NULL),
-        header = IF(v_journaled, v_header, NULL),
-        data = IF(v_journaled, ELT(v_index, :results), NULL);
-END IF;
-
 -- fragment: settle_each
--- Applies the v_unsettled remaining settlements one by one. A job that has a successor (a job that
--- waits for its unique key) is left to the slow path.
+-- Applies the remaining settlements one by one, and counts v_unsettled down. Each records the start
+-- of a job or deletes a completed job, and writes the same journal entry as settle.c would.
 BEGIN
     DECLARE v_index, v_admission, v_new_admission, v_journaled, v_has_attachments INT DEFAULT 0;
     DECLARE v_seq, v_nonce BIGINT;
@@ -251,33 +250,68 @@ BEGIN
         WHERE seq = v_seq AND nonce = v_nonce AND {can_settle} FOR UPDATE;
         IF v_queue IS NOT NULL THEN
             SET v_unsettled = v_unsettled - 1;
-            {settle_locked_job};
+            IF ELT(v_index, :ops) = {OP_STARTED} THEN
+                SET v_new_admission = IF(v_admission, v_admission | {ADMISSION_STARTED}, 0),
+                    v_journaled = 0;
+                UPDATE jobqueue_job SET admission = v_new_admission WHERE seq = v_seq;
+            ELSE
+                SET v_new_admission = 0;
+                DELETE FROM jobqueue_job WHERE seq = v_seq;
+                IF v_has_attachments THEN
+                    DELETE a FROM jobqueue_attachment a FORCE INDEX (PRIMARY) WHERE job = v_seq;
+                END IF;
+            END IF;
+            IF v_journaled OR v_new_admission <> v_admission THEN
+                INSERT INTO jobqueue_journal
+                SET queue = v_queue, kind = {JOURNAL_CHANGE}, group_name = v_group,
+                    old_admission = v_admission, new_admission = v_new_admission,
+                    event = IF(v_journaled, {JOB_EVENT_DONE}, 0),
+                    job_id = IF(v_journaled, v_id, NULL),
+                    header = IF(v_journaled, v_header, NULL),
+                    data = IF(v_journaled, ELT(v_index, :results), NULL);
+            END IF;
         END IF;
     END WHILE;
 END;
 
--- fragment: before_settling(must_write)
--- The first part of the fast path. `must_write` is the condition for starting a transaction.
+-- name: fast_exchange
+-- Returns one result set of reserved jobs per queue, and then the status, with a row for each queue
+-- in :queue_list if that is given. :seqs, :nonces, :ops and :results describe :count settlements.
+-- :all_plain says that there are some, and that all are completions that need no journal entry.
+-- params: server_start, worker_id, queues, queue_indexes, max_jobs, max_bytes, nonce_base, running
+-- params: queue_list, seqs, nonces, count, all_plain, ops, results
 BEGIN NOT ATOMIC
     DECLARE {status_variables} BIGINT;
     DECLARE v_result, v_in_transaction, v_wanted, v_unsettled INT DEFAULT 0;
+
+    -- 1. Read the status.
     SELECT {status_columns}, {any_ready} INTO {status_variables} FROM {this_worker};
     SET v_wanted = :max_jobs, @jobqueue_seqs = '', @jobqueue_bytes = 0;
 
     IF v_control_version = {CONTROL_READ_ONLY}
         OR v_wanted > 0 AND (v_any_rescued OR v_lease_valid = 0) THEN
         SET v_result = {FAST_PATH_DECLINED};
-    ELSEIF {must_write} THEN
+    ELSEIF :count > 0 OR :running IS NOT NULL OR (v_wanted > 0 AND v_any_ready) THEN
         START TRANSACTION;
         SET v_in_transaction = 1;
+
+        -- 2. Record which jobs the worker has started.
         IF :running IS NOT NULL THEN
             UPDATE jobqueue_worker SET running = :running WHERE worker = v_worker AND rescued = 0;
             IF ROW_COUNT() <> 1 THEN SET v_result = {FAST_PATH_DECLINED}; END IF;
         END IF;
 
--- fragment: after_settling
--- The rest of the fast path. Returns one result set of reserved jobs per queue, and then the
--- status, with a row for each queue in :queue_list if that is given.
+        -- 3. Settle the finished jobs, with one DELETE if possible.
+        SET v_unsettled = :count;
+        IF :all_plain THEN
+            DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
+            WHERE seq IN (:seqs) AND nonce IN (:nonces) AND has_attachments = 0 AND {can_settle};
+            SET v_unsettled = v_unsettled - ROW_COUNT();
+        END IF;
+        IF v_unsettled > 0 THEN {settle_each}; END IF;
+        IF v_unsettled > 0 THEN SET v_result = {FAST_PATH_MISMATCH}; END IF;
+
+        -- 4. Reserve jobs. The section in brackets is repeated for each queue.
         IF v_result = {FAST_PATH_OK} AND v_any_ready THEN
             [IF v_wanted > 0 THEN
                 -- Two columns follow those of the job:
@@ -307,6 +341,7 @@ BEGIN NOT ATOMIC
         END IF;
     END IF;
 
+    -- 5. Return the status, and end the transaction.
     IF :queue_list IS NULL THEN
         SELECT v_result, {status_variables};
     ELSE
@@ -315,24 +350,4 @@ BEGIN NOT ATOMIC
     IF v_in_transaction AND v_result = {FAST_PATH_OK} THEN COMMIT;
     ELSEIF v_in_transaction THEN ROLLBACK;
     END IF;
-END
-
--- name: fast_reserve
--- params: server_start, worker_id, queues, queue_indexes, max_jobs, max_bytes, nonce_base, running
--- params: queue_list
-{before_settling(:running IS NOT NULL OR v_wanted > 0 AND v_any_ready)}; {after_settling};
-
--- name: fast_settle_and_reserve
--- :all_plain says that all settlements are completions that do not use the journal.
--- params: server_start, worker_id, queues, queue_indexes, max_jobs, max_bytes, nonce_base, running
--- params: queue_list, seqs, nonces, count, all_plain, ops, results
-{before_settling(TRUE)};
-    SET v_unsettled = :count;
-    IF :all_plain THEN
-        DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
-        WHERE seq IN (:seqs) AND nonce IN (:nonces) AND has_attachments = 0 AND {can_settle};
-        SET v_unsettled = v_unsettled - ROW_COUNT();
-    END IF;
-    IF v_unsettled > 0 THEN {settle_each}; END IF;
-    IF v_unsettled > 0 THEN SET v_result = {FAST_PATH_MISMATCH}; END IF;
-{after_settling};
+END;

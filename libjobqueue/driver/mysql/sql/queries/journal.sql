@@ -1,8 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- The journal, which tells a queue's coordinator what has happened to its jobs (journal.c). An
--- arrival is an entry that reports jobs that became blocked. ../schema.sql describes the columns,
--- and common.sql defines the other names in braces.
+-- Writes and reads the journal (journal.c). The journal is the table of job events for the
+-- coordinator, the code that applies limits and advances flows. A job that has a group is blocked
+-- until the coordinator admits it, that is, makes it ready. An arrival is an entry that says how
+-- many jobs of a group have become blocked.
+--
+-- common.sql explains the notation, and ../schema.sql the columns.
 
 -- name: journal_add
 -- The journal is never written with INSERT ... SELECT, because MariaDB would then lock the table's
@@ -30,8 +33,9 @@ SELECT {journal_columns} FROM jobqueue_job FORCE INDEX (jobqueue_job_id)
 WHERE id IN (:ids) AND state_or_worker = {STATE_BLOCKED};
 
 -- name: overtaking_jobs_get
--- Returns those of the new blocked jobs that sort before a job of their group whose available_at is
--- in the future, and that time. The subquery reads one index entry.
+-- After the server's clock has stepped back, a newly blocked job could sort before older jobs of
+-- its group. This returns such jobs, each with the latest available_at of its group, which the
+-- caller then gives it. The subquery reads one index entry.
 -- params: ids
 SELECT j.seq, (
     SELECT b.available_at FROM jobqueue_job b FORCE INDEX (jobqueue_job_state)
@@ -49,18 +53,22 @@ ORDER BY latest;
 -- params: seqs, available_at
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET available_at = :available_at WHERE seq IN (:seqs);
 
--- fragment: entries(group)
+-- fragment: entry_details
 -- Large data is left out, because the entry may not fit into the caller's limit.
-SELECT seq, kind, {group} AS entry_group, old_admission, new_admission, event, reason, job_count,
-    mark, job_id, header, IF(OCTET_LENGTH(data) <= {MAX_INLINE_BYTES}, data, NULL) AS small_data,
-    OCTET_LENGTH(data) AS data_size
-FROM jobqueue_journal FORCE INDEX (jobqueue_journal_queue) WHERE queue = :queue
+old_admission, new_admission, event, reason, job_count, mark, job_id, header,
+IF(OCTET_LENGTH(data) <= {MAX_INLINE_BYTES}, data, NULL) AS small_data,
+OCTET_LENGTH(data) AS data_size
 
 -- name: journal_get
+-- Returns the oldest entries other than arrivals, and then the arrivals in the order of groups.
 -- params: queue, max_entries, max_arrivals, after_group
-({entries(group_name)} AND arrival_group = X'' ORDER BY seq LIMIT :max_entries)
+(SELECT seq, kind, group_name AS entry_group, {entry_details}
+ FROM jobqueue_journal FORCE INDEX (jobqueue_journal_queue)
+ WHERE queue = :queue AND arrival_group = X'' ORDER BY seq LIMIT :max_entries)
 UNION ALL
-({entries(arrival_group)} AND arrival_group > :after_group
+(SELECT seq, kind, arrival_group AS entry_group, {entry_details}
+ FROM jobqueue_journal FORCE INDEX (jobqueue_journal_queue)
+ WHERE queue = :queue AND arrival_group > :after_group
  ORDER BY arrival_group, seq LIMIT :max_arrivals);
 
 -- name: journal_data_get

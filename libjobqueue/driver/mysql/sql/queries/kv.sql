@@ -1,8 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- The claim, the keys and the admissions of a queue's coordinator (kv.c, kv_commit.c). The claim is
--- a lock that expires. To admit a blocked job is to make it ready. ../schema.sql describes the
--- columns, and common.sql defines the other names in braces.
+-- The storage of a queue's coordinator (kv.c, kv_commit.c). The coordinator is the code that
+-- applies limits, fires schedules and advances flows (doc/internals/coordination.md). Each time it
+-- runs, it:
+-- 1. takes the queue's claim, a lock that expires;
+-- 2. reads its state from the key-value table jobqueue_kv;
+-- 3. in one transaction, releases the claim, writes the changed keys, and admits (makes ready) the
+--    blocked jobs that the limits now allow.
+--
+-- common.sql explains the notation, and ../schema.sql the columns.
 
 -- name: claim_take
 -- The row lock makes this statement wait for a commit that is in progress.
@@ -26,9 +32,11 @@ SELECT {now}, {has_journal(:queue)};
 -- constant: PART_KEY = -1
 
 -- name: keys_get
+-- Reads three things in one round trip: the queue's status, the keys in :names, and ranges of keys.
 -- The ranges omit large values, because those may not fit into the caller's limit.
 -- params: queue, names, range_indexes, range_starts, range_ends, range_limits
-SELECT {PART_STATUS}, NULL, NULL, NULL, {now}, c.claim, c.wake_at, c.flags
+SELECT {PART_STATUS} AS part, NULL AS name, NULL AS value, NULL AS value_size,
+    {now}, c.claim, c.wake_at, c.flags
 FROM (SELECT 1 AS one) single_row LEFT JOIN jobqueue_coordinator c ON c.queue = :queue
 UNION ALL
 SELECT {PART_KEY}, name, value, NULL, NULL, NULL, NULL, NULL
@@ -62,8 +70,9 @@ SELECT 1 FROM jobqueue_kv WHERE queue = :queue AND name = :name AND value = :val
 DELETE kv FROM jobqueue_kv kv FORCE INDEX (PRIMARY) WHERE queue = :queue AND name IN (:names);
 
 -- name: first_blocked_get
--- Returns the first blocked jobs of each group. This query locks nothing, because SKIP LOCKED
--- could not tell a locked job, which must keep its turn, from one whose push is not committed yet.
+-- Returns the first blocked jobs of each group. This query locks nothing, because SKIP LOCKED could
+-- not tell a locked job, which must keep its turn, from one whose push is not committed yet. The
+-- empty first SELECT lets every repetition start with UNION ALL.
 -- params: queue, index, group, limit
 SELECT 0, 0 FROM DUAL WHERE FALSE
 [ UNION ALL (
@@ -79,6 +88,7 @@ WHERE seq IN (:seqs) AND state_or_worker = {STATE_BLOCKED} AND queue = :queue OR
 FOR UPDATE SKIP LOCKED;
 
 -- name: blocked_admit
+-- Clearing the lowest bit of the rank puts the jobs ahead of others of the same priority.
 -- params: seqs, flags
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = {STATE_READY}, block_key = X'', admission = :flags,

@@ -1,9 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Looking up and listing jobs (list.c).
+-- Looks up a job by id, and lists the jobs of one state a page at a time (list.c).
 --
--- A rescued job is one that became ready again because its worker's lease expired. A successor is a
--- job that waits for a reserved job to release its unique key. ../schema.sql describes the columns.
+-- Listings use keyset pagination. Each job has a sort key (rank, time, seq), where the rank encodes
+-- the priority, seq is the primary key, and unused parts are 0. The parameters :after_* are the key
+-- of the previous page's last job. A derived table `page` finds the next keys in an index, and only
+-- then are the jobs' rows read.
+--
+-- common.sql explains the notation and the states, and ../schema.sql the columns.
 
 -- fragment: job_columns(header, body, error, history, result, omitted_bytes)
 -- The columns that jobq__sql_read_job() reads. Jobs that are due and jobs whose lease has expired
@@ -20,7 +24,7 @@ CASE j.key_state WHEN {KEY_OWNER} THEN {UNIQUE_OWNER} WHEN {KEY_SUCCESSOR} THEN 
 END, j.block_key = j.group_name, j.has_attachments, j.awaited, j.seq, {omitted_bytes}
 
 -- fragment: columns_without_large
--- See JOBQ_LARGE_BYTES.
+-- Leaves out a large body or result, and reports the size of the omitted body.
 {job_columns(j.header, IF(LENGTH(j.body) > {LARGE_BYTES}, NULL, j.body), j.error, j.history,
     IF(j.state_or_worker = {STATE_DONE} AND LENGTH(j.result) > {LARGE_BYTES}, NULL, j.result),
     IF(LENGTH(j.body) > {LARGE_BYTES}, LENGTH(j.body), 0))}
@@ -61,15 +65,6 @@ SELECT {job_columns(NULL, NULL, NULL, NULL, NULL, 0)}, sort_rank, sort_time, sor
 STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = page.seq {join_live_worker}
 ORDER BY sort_rank, sort_time, sort_seq LIMIT :limit
 
--- fragment: sort_key(rank, time, seq)
-seq, {rank} AS sort_rank, {time} AS sort_time, {seq} AS sort_seq
-
--- fragment: by_state
-jobqueue_job FORCE INDEX (jobqueue_job_state)
-
--- fragment: by_worker
-jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
-
 -- fragment: is_after_cursor
 (available_at > :after_time OR (available_at = :after_time AND seq > :after_seq))
 
@@ -79,29 +74,38 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
 ORDER BY `rank`, available_at, seq LIMIT :limit
 
 -- name: page_from_ready
+-- Four kinds of job count as ready: ready jobs, those rescued from a dead worker, delayed jobs that
+-- are due, and reserved jobs whose lease has expired.
+--
 -- The condition `rank IN (1, 3, ...)` is true for every delayed job. The index is sorted by rank
 -- before available_at, and naming each rank lets the server seek to the due jobs instead of reading
 -- all delayed jobs.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
-    (SELECT {sort_key(`rank`, available_at, seq)} FROM {by_state}
+    (SELECT seq, `rank` AS sort_rank, available_at AS sort_time, seq AS sort_seq
+     FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
      WHERE {in_queue(:queue)} AND state_or_worker = {STATE_READY} AND {next_in_delivery_order})
     UNION ALL
-    (SELECT {sort_key(`rank`, available_at, seq)} FROM {by_state}
+    (SELECT seq, `rank` AS sort_rank, available_at AS sort_time, seq AS sort_seq
+     FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
      WHERE {in_queue(:queue)} AND state_or_worker = {STATE_RESCUED} AND {next_in_delivery_order})
     UNION ALL
-    (SELECT {sort_key(`rank`, available_at, seq)} FROM {by_state}
+    (SELECT seq, `rank` AS sort_rank, available_at AS sort_time, seq AS sort_seq
+     FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
      WHERE {in_queue(:queue)} AND state_or_worker = {STATE_DELAYED}
         AND `rank` IN (1, 3, 5, 7, 9, 11, 13, 15, 17, 19) AND available_at <= {now}
         AND {next_in_delivery_order})
     UNION ALL
-    (SELECT {sort_key(`rank`, available_at, seq)} FROM {by_worker}
+    (SELECT seq, `rank` AS sort_rank, available_at AS sort_time, seq AS sort_seq
+     FROM jobqueue_worker w
+     STRAIGHT_JOIN jobqueue_job FORCE INDEX (jobqueue_job_state) ON state_or_worker = w.worker
      WHERE {in_queue(:queue)} AND {lease_expiry(w)} <= {now} AND {next_in_delivery_order})
 ) page {join_page_jobs};
 
 -- fragment: delayed_of_rank(rank)
 -- jobqueue_job_state is in order of time only within a rank, so each rank is read separately.
-(SELECT {sort_key(0, available_at, seq)} FROM {by_state}
+(SELECT seq, 0 AS sort_rank, available_at AS sort_time, seq AS sort_seq
+ FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
  WHERE {in_queue(:queue)} AND `rank` = {rank} AND state_or_worker = {STATE_DELAYED}
     AND available_at > {now} AND {is_after_cursor}
  ORDER BY available_at, seq LIMIT :limit)
@@ -114,7 +118,8 @@ FROM (
     {delayed_of_rank(9)} UNION ALL {delayed_of_rank(11)} UNION ALL
     {delayed_of_rank(13)} UNION ALL {delayed_of_rank(15)} UNION ALL
     {delayed_of_rank(17)} UNION ALL {delayed_of_rank(19)} UNION ALL
-    (SELECT {sort_key(0, available_at, seq)} FROM {by_state}
+    (SELECT seq, 0 AS sort_rank, available_at AS sort_time, seq AS sort_seq
+     FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
      WHERE {in_queue(:queue)} AND state_or_worker = {STATE_SUCCESSOR} AND {is_after_cursor}
      ORDER BY available_at, seq LIMIT :limit)
 ) page {join_page_jobs};
@@ -125,8 +130,9 @@ CONCAT(:after_group, IF(:after_rank < {RANKS}, X'', X'00'))
 -- fragment: page_from_blocked(condition)
 -- The sort rank is the rank, plus RANKS unless the job goes ahead of the rest of its group.
 FROM (
-    SELECT {sort_key(`rank` + IF(RIGHT(block_key, 1) = X'00', {RANKS}, 0), available_at, seq)}
-    FROM {by_state}
+    SELECT seq, `rank` + IF(RIGHT(block_key, 1) = X'00', {RANKS}, 0) AS sort_rank,
+        available_at AS sort_time, seq AS sort_seq
+    FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
     WHERE state_or_worker = {STATE_BLOCKED} AND queue = :queue AND {condition}
         AND (block_key > {cursor_block_key} OR (block_key = {cursor_block_key}
             AND (`rank` > :after_rank % {RANKS}
@@ -149,7 +155,9 @@ ORDER BY j.group_name, sort_rank, sort_time, sort_seq
 -- name: page_from_reserved
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
-    SELECT {sort_key(0, 0, seq)} FROM {by_worker}
+    SELECT seq, 0 AS sort_rank, 0 AS sort_time, seq AS sort_seq
+    FROM jobqueue_worker w
+    STRAIGHT_JOIN jobqueue_job FORCE INDEX (jobqueue_job_state) ON state_or_worker = w.worker
     WHERE {lease_expiry(w)} > {now} AND queue = :queue AND seq > :after_seq
     ORDER BY seq LIMIT :limit
 ) page {join_page_jobs};
@@ -157,20 +165,23 @@ FROM (
 -- name: page_from_retrying
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
-    SELECT {sort_key(0, 0, seq)} FROM {retrying_jobs} AND seq > :after_seq ORDER BY seq LIMIT :limit
+    SELECT seq, 0 AS sort_rank, 0 AS sort_time, seq AS sort_seq
+    FROM {retrying_jobs} AND seq > :after_seq ORDER BY seq LIMIT :limit
 ) page {join_page_jobs};
 
 -- name: page_from_done
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 FROM (
-    SELECT {sort_key(`rank`, available_at, seq)} FROM {by_state}
+    SELECT seq, `rank` AS sort_rank, available_at AS sort_time, seq AS sort_seq
+    FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
     WHERE {in_queue(:queue)} AND state_or_worker = {STATE_DONE} AND {next_in_delivery_order}
 ) page {join_page_jobs};
 
 -- fragment: dead(index, condition, time)
 -- `time` is the column by which `index` sorts dead jobs. The sort key is negated to list the newest
 -- job first.
-(SELECT {sort_key(0, -died_at, -seq)} FROM jobqueue_job FORCE INDEX ({index})
+(SELECT seq, 0 AS sort_rank, -died_at AS sort_time, -seq AS sort_seq
+ FROM jobqueue_job FORCE INDEX ({index})
  WHERE {condition}
     AND :reason IN (0, reason, IF(reason = {REASON_CANCELLED}, 0, {REASON_ANY_FAILURE}))
     AND ({time} < -:after_time OR ({time} = -:after_time AND seq < -:after_seq))

@@ -81,6 +81,7 @@ INSERT IGNORE INTO jobqueue_expiry (keep_until, seq)
 SELECT keep_until, seq FROM jobqueue_job WHERE keep_until IS NOT NULL;
 
 -- fragment: database_id
+-- A checksum that tells whether the application's connection leads to the store's database.
 (1 + CRC32(CONCAT_WS(':', HEX(DATABASE()), HEX(@@hostname), @@port, @@server_id, HEX(@@datadir))))
 
 -- fragment: is_expected_database
@@ -100,7 +101,8 @@ CALL ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, {is_expected_data
 -- name: tx_done
 CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?);
 
--- The remaining statements are those of jobq_tx_dialect, which describes them.
+-- The remaining statements are those of jobq_tx_dialect, which describes them. Binary values arrive
+-- as text of the form \x0a1b, which UNHEX(SUBSTRING(?, 3)) decodes.
 
 -- name: tx_database_get
 SELECT {database_id} AS id, SUBSTRING_INDEX(MAX(table_comment), 'schema_version=', -1) AS version,

@@ -5,6 +5,8 @@
 -- to release its unique key. A rescued job is one that became ready again because its worker's
 -- lease expired. `key_state` says whether a job owns its unique key or waits for it; NULL means
 -- neither. A reserved job has its worker's key in state_or_worker.
+--
+-- common.sql explains the notation, and ../schema.sql the columns.
 
 -- name: complete_list
 -- A nonce is unique to a delivery, so matching separate lists of seqs and nonces is safe. Jobs that
@@ -55,6 +57,7 @@ FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) ORDER BY seq
 FOR UPDATE;
 
 -- fragment: end_delivery
+-- Stores each job's error and history, where NULL keeps the old value, and ends its reservation.
 error = IFNULL({of_this_job(:errors)}, error),
 history = IFNULL({of_this_job(:histories)}, history), nonce = 0
 
@@ -66,12 +69,17 @@ failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls
 snoozes = :snoozes, snoozed_since = :snoozed_since, snoozed_for = :snoozed_for,
 suspensions = :suspensions
 
+-- settle.c passes the same argument list to all queries named jobs_*, so their `params` lines
+-- include parameters that they do not use.
+
 -- name: jobs_start
+-- Records the start of jobs that count against a limit (admission is not 0).
 -- params: seqs
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET admission = IF(admission, admission | {ADMISSION_STARTED}, 0) WHERE seq IN (:seqs);
 
 -- name: jobs_block
+-- Returns unstarted jobs to wait for a limit, in :group if that is given.
 -- params: seqs, group
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET group_name = IFNULL(:group, group_name), admission = IF(:group IS NULL, admission, 0),
@@ -87,6 +95,7 @@ UPDATE jobqueue_job SET key_state = NULL, has_successor = 0 WHERE seq = :seq;
 UPDATE jobqueue_job SET result = :result WHERE seq = :seq;
 
 -- name: job_revise
+-- Stores the new payload and options that a framework gives to a retry.
 -- params: seq, header, body, rank, group
 UPDATE jobqueue_job
 SET header = :header, body = :body, `rank` = :rank, group_name = IFNULL(:group, group_name),
@@ -107,6 +116,7 @@ SET state_or_worker = {STATE_DONE}, due = {now} + :retention, due_state = {STATE
 WHERE seq IN (:seqs);
 
 -- name: jobs_retry
+-- Schedules the next run. A job of a strictly ordered group keeps its turn (ADMISSION_ORDERED).
 -- params: seqs, group, results, errors, histories, retention, drop_body, reason, delays
 -- params: failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions
 -- params: awaits
@@ -118,8 +128,7 @@ SET {set_counters}, {end_delivery}, rescued = 0, admission = admission & {ADMISS
     {match_new_state}
 WHERE seq IN (:seqs);
 
--- name: jobs_bury
--- Marks the jobs as dead.
+-- name: jobs_mark_dead
 -- params: seqs, group, results, errors, histories, retention, drop_body, reason, delays
 -- params: failures, crashes, releases, stalls, snoozes, snoozed_since, snoozed_for, suspensions
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)

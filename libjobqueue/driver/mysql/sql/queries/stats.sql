@@ -6,6 +6,8 @@
 -- job that waits for a reserved job to release its unique key. The column state_or_worker holds a
 -- job's state or, for a reserved job, the primary key of its worker's row (FIRST_WORKER or higher).
 -- A rank encodes the priority.
+--
+-- common.sql explains the notation, and ../schema.sql the columns.
 
 -- fragment: queue_jobs
 jobqueue_job FORCE INDEX (jobqueue_job_state) WHERE queue = :queue
@@ -17,24 +19,26 @@ jobqueue_worker w STRAIGHT_JOIN jobqueue_job j FORCE INDEX (jobqueue_job_state)
 -- name: counts
 -- Jobs that are due and jobs whose lease has expired count as ready.
 -- params: server_start, queue
-SELECT {now},
+SELECT {now} AS now_ms,
     (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker IN ({STATE_READY}, {STATE_RESCUED}))
         + (SELECT COUNT(*) FROM {queue_jobs}
            AND state_or_worker = {STATE_DELAYED} AND available_at <= {now})
-        + (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker >= {FIRST_WORKER}) - leased.total,
+        + (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker >= {FIRST_WORKER})
+        - leased.total AS ready_count,
     (SELECT COUNT(*) FROM {queue_jobs} AND (state_or_worker = {STATE_SUCCESSOR}
-        OR state_or_worker = {STATE_DELAYED} AND available_at > {now})),
-    leased.total,
-    (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker = {STATE_DEAD}),
-    NULL, -- filled in by oldest_ready
-    (SELECT capacity FROM jobqueue_capacity WHERE queue = :queue),
-    (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker = {STATE_BLOCKED}),
-    {count_cancelled(:queue)},
-    (SELECT COUNT(*) FROM {retrying_jobs})
+        OR (state_or_worker = {STATE_DELAYED} AND available_at > {now}))) AS delayed_count,
+    leased.total AS reserved_count,
+    (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker = {STATE_DEAD}) AS dead_count,
+    NULL AS oldest_ready_at, -- filled in by oldest_ready
+    (SELECT capacity FROM jobqueue_capacity WHERE queue = :queue) AS queue_capacity,
+    (SELECT COUNT(*) FROM {queue_jobs} AND state_or_worker = {STATE_BLOCKED}) AS blocked_count,
+    {count_cancelled(:queue)} AS cancelled_count,
+    (SELECT COUNT(*) FROM {retrying_jobs}) AS retrying_count
 FROM (SELECT COUNT(*) AS total FROM {reserved_jobs} WHERE {lease_expiry(w)} > {now}) leased;
 
 -- name: backlog_page
--- Returns the row for jobq__sql_read_backlog_page. A comparison of rows would not use the index.
+-- Counts up to :limit jobs after a position in the index, and returns the count and the last job's
+-- position. The comparison is written out, because (a, b) > (x, y) would not use the index.
 -- params: queue, state, limit, lane, rank, time, seq
 SELECT COUNT(*) OVER (), page.* FROM (
     SELECT block_key, `rank`, available_at, seq FROM {queue_jobs} AND state_or_worker = :state
@@ -44,6 +48,7 @@ SELECT COUNT(*) OVER (), page.* FROM (
 ) page ORDER BY block_key DESC, `rank` DESC, available_at DESC, seq DESC LIMIT 1;
 
 -- name: backlog_other
+-- Counts the unfinished jobs that backlog_page does not cover.
 -- params: queue
 SELECT COUNT(*), '', 0, 0, 0 FROM {queue_jobs}
     AND (state_or_worker IN ({STATE_RESCUED}, {STATE_SUCCESSOR})
@@ -61,6 +66,7 @@ SELECT MIN(available_at) AS ready_at FROM {queue_jobs} AND block_key = X'' AND `
 {oldest_of({STATE_DELAYED}, {odd})} AND available_at <= {now}
 
 -- name: oldest_ready
+-- Returns when the longest-waiting job became ready. Each of the ten priorities has two ranks.
 -- params: server_start, queue
 SELECT MIN(ready_at) FROM (
     {oldest_of_ranks(0, 1)} UNION ALL {oldest_of_ranks(2, 3)} UNION ALL

@@ -58,6 +58,7 @@ BEGIN
             p_history_entry);
     END IF;
 
+    -- Keep the job as done, or delete it.
     IF v_has_attachments AND (p_keep_ms <= 0 OR p_drop_body) THEN
         {delete_attachments};
         SET v_has_attachments = FALSE;
@@ -102,13 +103,13 @@ BEGIN
         WHERE queue = v_queue AND unique_key = v_key AND key_state = {KEY_SUCCESSOR};
     END IF;
 
-    -- Tell the coordinator. These inserts lock no row that another transaction needs.
+    -- Report the changes to the coordinator, which applies limits and advances flows. These inserts
+    -- lock no row that another transaction needs.
     IF v_admission <> 0 OR v_journaled THEN
         INSERT INTO jobqueue_journal
         SET queue = v_queue, kind = {JOURNAL_CHANGE}, group_name = v_group,
             old_admission = v_admission, event = IF(v_journaled, {JOB_EVENT_DONE}, 0),
-                job_id = v_id,
-            header = v_header, data = IF(v_journaled, p_result, NULL);
+            job_id = v_id, header = v_header, data = IF(v_journaled, p_result, NULL);
     END IF;
     IF v_successor_state = {STATE_BLOCKED} THEN
         INSERT INTO jobqueue_journal

@@ -122,6 +122,7 @@ store: BEGIN
             AND `rank` = p_rank AND available_at > v_now;
     END IF;
 
+    -- Insert the job, or overwrite the expired job that has its id.
     IF v_seq IS NULL THEN
         INSERT INTO jobqueue_job
         SET id = p_id, queue = p_queue, name = p_name, version = p_version, `rank` = p_rank,
@@ -150,6 +151,8 @@ store: BEGIN
     IF v_capacity > 0 THEN
         INSERT INTO jobqueue_size_delta (queue, added) VALUES (p_queue, 1);
     END IF;
+
+    -- Report the changes to the coordinator, which applies limits and advances flows.
     IF v_old_needs_entry THEN
         INSERT INTO jobqueue_journal
         SET queue = v_old_queue, kind = {JOURNAL_CHANGE}, group_name = v_old_group,
