@@ -32,7 +32,7 @@ int jobq__pgsql_list(void *store, jobq_list_params *params)
     if (rc < 0)
         return rc;
     if (!is_blocked)
-        jobq__pgsql_add_int(&args, params->retrying ? -1 : params->state);
+        jobq__pgsql_add_int(&args, params->retrying ? PG_LIST_RETRYING : params->state);
     jobq__pgsql_add_text(&args, params->queue);
     jobq__pgsql_add_int(&args, (int64_t)params->limit + 1 /* reveals a next page */);
     jobq__pgsql_add_int(&args, after.rank);

@@ -31,6 +31,43 @@ enum {
 /* The bits of an item in the parameter `flags` of a batch push. */
 enum { PG_ITEM_JOURNALED = 1, PG_ITEM_IGNORES_CAPACITY = 2, PG_ITEM_TRACKED = 4 };
 
+/* The integers that settle.c sends to the stored function settle_many() for each settlement. */
+enum {
+    PG_FIELD_SEQ,
+    PG_FIELD_NONCE,
+    PG_FIELD_OP,
+    PG_FIELD_REASON,
+    PG_FIELD_DELAY,
+    PG_FIELD_KEEP,
+    PG_FIELD_FAILURES,
+    PG_FIELD_CRASHES,
+    PG_FIELD_RELEASES,
+    PG_FIELD_STALLS,
+    PG_FIELD_SNOOZES,
+    PG_FIELD_SNOOZED_SINCE,
+    PG_FIELD_DROP_BODY,
+    PG_FIELD_SUSPENSIONS,
+    PG_FIELD_AWAITS,
+    PG_FIELD_SNOOZED_FOR,
+    PG_FIELD_RANK,
+    PG_FIELD_ENDS_SERIES,
+    PG_FIELD_COUNT
+};
+/* The integers and strings that it sends to push_failure_hooks() for each job. */
+enum { PG_HOOK_POSITION, PG_HOOK_VERSION, PG_HOOK_RANK, PG_HOOK_DUE, PG_HOOK_NUMBERS };
+enum {
+    PG_HOOK_ID,
+    PG_HOOK_QUEUE,
+    PG_HOOK_NAME,
+    PG_HOOK_KEY,
+    PG_HOOK_HEADER,
+    PG_HOOK_BODY,
+    PG_HOOK_STRINGS
+};
+
+/* Given to list_jobs() instead of a state, this selects the jobs that wait for a retry. */
+enum { PG_LIST_RETRYING = -1 };
+
 /* The columns that the stored function kv_read() returns. NUMBERS is an array of integers. */
 enum { PG_KV_PART, PG_KV_NUMBERS, PG_KV_NAME, PG_KV_DATA, PG_KV_ID, PG_KV_HEADER };
 /* The values of the column PART. */

@@ -19,9 +19,6 @@
 #include "driver/pgsql/pgsql.h"
 #include "util/alloc.h"
 
-/* The array elements per settlement in settle_many(), and per job in push_failure_hooks(). */
-enum { SETTLEMENT_NUMBERS = 18, HOOK_NUMBERS = 4, HOOK_STRINGS = 6 };
-
 /* ---- failure-hook jobs ----------------------------------------------------------------------- */
 
 /* `position` identifies the job's settlement among those in the full format, counting from 1. */
@@ -35,10 +32,12 @@ static void append_hook_numbers(pgsql_params *args, int64_t position, const jobq
 
 static void append_hook_strings(pgsql_params *args, const jobq_push *hook)
 {
-    const jobq_slice strings[HOOK_STRINGS] = {hook->id,     hook->queue,  hook->name,
-                                              hook->unique, hook->header, hook->body};
+    const jobq_slice strings[PG_HOOK_STRINGS] = {
+        [PG_HOOK_ID] = hook->id,      [PG_HOOK_QUEUE] = hook->queue,   [PG_HOOK_NAME] = hook->name,
+        [PG_HOOK_KEY] = hook->unique, [PG_HOOK_HEADER] = hook->header, [PG_HOOK_BODY] = hook->body,
+    };
 
-    for (size_t i = 0; i < HOOK_STRINGS; i++)
+    for (size_t i = 0; i < PG_HOOK_STRINGS; i++)
         jobq__pgsql_append_slice(args, strings[i]);
 }
 
@@ -48,11 +47,11 @@ void jobq__pgsql_add_failure_hooks(pgsql_params *args, const jobq_cancel_params 
 
     for (size_t i = 0; i < count; i++)
         hooks += jobs[i].failure_hook != NULL;
-    jobq__pgsql_add_array(args, PG_INT8, hooks * HOOK_NUMBERS);
+    jobq__pgsql_add_array(args, PG_INT8, hooks * PG_HOOK_NUMBERS);
     for (size_t i = 0; i < count; i++)
         if (jobs[i].failure_hook)
             append_hook_numbers(args, (int64_t)i + 1, jobs[i].failure_hook);
-    jobq__pgsql_add_array(args, PG_BYTEA, hooks * HOOK_STRINGS);
+    jobq__pgsql_add_array(args, PG_BYTEA, hooks * PG_HOOK_STRINGS);
     for (size_t i = 0; i < count; i++)
         if (jobs[i].failure_hook)
             append_hook_strings(args, jobs[i].failure_hook);
@@ -154,26 +153,28 @@ static bool ends_series(const settlement_list *list, size_t index)
 static void append_numbers(pgsql_params *args, const jobq_settlement *settlement, bool is_last)
 {
     const jobq_counters *counters = &settlement->counters;
-    const int64_t numbers[SETTLEMENT_NUMBERS] = {jobq__sql_token_seq(settlement->token),
-                                                 jobq__sql_token_nonce(settlement->token),
-                                                 settlement->op,
-                                                 settlement->reason,
-                                                 settlement->delay_ms,
-                                                 settlement->keep_ms,
-                                                 counters->failures,
-                                                 counters->crashes,
-                                                 counters->releases,
-                                                 counters->stalls,
-                                                 counters->snoozes,
-                                                 counters->snoozed_since_ms,
-                                                 settlement->keep_tombstone,
-                                                 counters->suspensions,
-                                                 settlement->awaits,
-                                                 counters->snoozed_for_ms,
-                                                 jobq__sql_rank(settlement->priority),
-                                                 is_last};
+    const int64_t numbers[PG_FIELD_COUNT] = {
+        [PG_FIELD_SEQ] = jobq__sql_token_seq(settlement->token),
+        [PG_FIELD_NONCE] = jobq__sql_token_nonce(settlement->token),
+        [PG_FIELD_OP] = settlement->op,
+        [PG_FIELD_REASON] = settlement->reason,
+        [PG_FIELD_DELAY] = settlement->delay_ms,
+        [PG_FIELD_KEEP] = settlement->keep_ms,
+        [PG_FIELD_FAILURES] = counters->failures,
+        [PG_FIELD_CRASHES] = counters->crashes,
+        [PG_FIELD_RELEASES] = counters->releases,
+        [PG_FIELD_STALLS] = counters->stalls,
+        [PG_FIELD_SNOOZES] = counters->snoozes,
+        [PG_FIELD_SNOOZED_SINCE] = counters->snoozed_since_ms,
+        [PG_FIELD_DROP_BODY] = settlement->keep_tombstone,
+        [PG_FIELD_SUSPENSIONS] = counters->suspensions,
+        [PG_FIELD_AWAITS] = settlement->awaits,
+        [PG_FIELD_SNOOZED_FOR] = counters->snoozed_for_ms,
+        [PG_FIELD_RANK] = jobq__sql_rank(settlement->priority),
+        [PG_FIELD_ENDS_SERIES] = is_last,
+    };
 
-    for (size_t i = 0; i < SETTLEMENT_NUMBERS; i++)
+    for (size_t i = 0; i < PG_FIELD_COUNT; i++)
         jobq__pgsql_append_int(args, numbers[i]);
 }
 
@@ -194,13 +195,13 @@ static void add_failure_hooks(pgsql_params *args, const settlement_list *list)
 
     for (size_t i = 0; i < list->count; i++)
         hook_count += list->items[i].failure_hook != NULL;
-    add_array_or_null(args, PG_INT8, hook_count * HOOK_NUMBERS);
+    add_array_or_null(args, PG_INT8, hook_count * PG_HOOK_NUMBERS);
     for (size_t i = 0; i < list->count; i++) {
         position += !is_short(list, i);
         if (list->items[i].failure_hook)
             append_hook_numbers(args, position, list->items[i].failure_hook);
     }
-    add_array_or_null(args, PG_BYTEA, hook_count * HOOK_STRINGS);
+    add_array_or_null(args, PG_BYTEA, hook_count * PG_HOOK_STRINGS);
     for (size_t i = 0; i < list->count; i++)
         if (list->items[i].failure_hook)
             append_hook_strings(args, list->items[i].failure_hook);
@@ -214,7 +215,7 @@ void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchan
     add_short_format(args, &list, jobq__sql_token_seq);
     add_short_format(args, &list, jobq__sql_token_nonce);
     add_short_results(args, &list);
-    add_array_or_null(args, PG_INT8, (list.count - list.short_count) * SETTLEMENT_NUMBERS);
+    add_array_or_null(args, PG_INT8, (list.count - list.short_count) * PG_FIELD_COUNT);
     for (size_t i = 0; i < list.count; i++)
         if (!is_short(&list, i))
             append_numbers(args, &list.items[i], ends_series(&list, i));

@@ -11,6 +11,9 @@
 --   * No table needs initial rows, so the store survives TRUNCATE and schema-only restores.
 --   * CHECK constraints reject only values that would make queries overflow, or keep the driver
 --     from finding a row again. The store layer sanitizes the others.
+--
+-- `@.job` is jobqueue_job in the store's schema. queries/common.sql explains the names in braces,
+-- and doc/reference/glossary.md the terms.
 
 -- Always empty. The versions are the columns' defaults, so that a schema-only dump has them.
 CREATE TABLE @.schema_version (

@@ -1,6 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The documented view of all jobs.
+--
+-- `@.job` is jobqueue_job in the store's schema. queries/common.sql explains the names in braces,
+-- and doc/reference/glossary.md the terms.
 
 -- Returns UTF-8 as text and anything else in hexadecimal.
 CREATE OR REPLACE FUNCTION @.as_text(bytes bytea) RETURNS text

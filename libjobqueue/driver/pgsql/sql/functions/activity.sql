@@ -1,28 +1,35 @@
 -- SPDX-License-Identifier: MIT
 --
--- The activity log (jobq_activity in driver/interface.h).
+-- Stores the activity log, in which workers record metrics and recent jobs for the dashboard. An
+-- entry (jobq_activity) is identified by its kind, queue, time and label. Each has a weight of at
+-- least 1, and the amount to read or keep is given as a total weight. activity.c calls these
+-- functions. The log is only informative, so its commits do not wait for the disk.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- `numbers` has eight values per entry: the kind, time, weight, four sums and the peak. The entries
--- are sorted, which prevents deadlocks between workers.
+-- Inserts entries, or merges them into existing ones. `numbers` has eight values per entry: the
+-- kind, time, weight, four sums and the peak. The entries are sorted, which prevents deadlocks
+-- between workers.
 CREATE OR REPLACE FUNCTION @.add_activity(
     queues text[], labels bytea[], all_data bytea[], numbers bigint[]
 ) RETURNS void LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
     SET LOCAL synchronous_commit = off;
     INSERT INTO @.activity AS a (kind, at, weight, sum1, sum2, sum3, sum4, peak, queue, label, data)
-    SELECT numbers[8 * u.i - 7], numbers[8 * u.i - 6], numbers[8 * u.i - 5], numbers[8 * u.i - 4],
-        numbers[8 * u.i - 3], numbers[8 * u.i - 2], numbers[8 * u.i - 1], numbers[8 * u.i],
-        u.queue, u.label, u.data
-    FROM unnest(queues, labels, all_data) WITH ORDINALITY u(queue, label, data, i)
+    SELECT numbers[base + 1] AS kind, numbers[base + 2] AS at, numbers[base + 3] AS weight,
+        numbers[base + 4] AS sum1, numbers[base + 5] AS sum2, numbers[base + 6] AS sum3,
+        numbers[base + 7] AS sum4, numbers[base + 8] AS peak, entry.queue, entry.label, entry.data
+    FROM (
+        SELECT u.*, (u.i - 1) * 8 AS base
+        FROM unnest(queues, labels, all_data) WITH ORDINALITY u(queue, label, data, i)) entry
     ON CONFLICT (kind, queue, at, label) DO UPDATE SET sum1 = a.sum1 + excluded.sum1,
         sum2 = a.sum2 + excluded.sum2, sum3 = a.sum3 + excluded.sum3,
         sum4 = a.sum4 + excluded.sum4, peak = greatest(a.peak, excluded.peak),
         data = excluded.data;
 END $$;
 
--- A NULL queue selects all queues.
+-- Returns the newest entries until their weights add up to max_weight. A NULL queue selects all
+-- queues.
 CREATE OR REPLACE FUNCTION @.get_activity(
     of_kind bigint, queue_name text, since bigint, max_weight bigint, before_ms bigint
 ) RETURNS SETOF @.activity LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
@@ -48,6 +55,8 @@ BEGIN
     CLOSE newest;
 END $$;
 
+-- Deletes up to max_expired entries of any queue that are older than `since`, and then all entries
+-- of queue_name except the newest, whose weights add up to max_weight.
 CREATE OR REPLACE FUNCTION @.trim_activity(
     of_kind bigint, queue_name text, since bigint, max_weight bigint, max_expired bigint
 ) RETURNS void LANGUAGE plpgsql {ENTRY_POINT} AS $$
@@ -60,12 +69,14 @@ BEGIN
         SELECT x.ctid FROM @.activity x WHERE x.ctid = ANY (ARRAY(
             SELECT w.id FROM (
                 SELECT e.ctid AS id,
-                    sum(e.weight) OVER (ORDER BY e.at DESC, e.label DESC) - e.weight AS newer
+                    sum(e.weight) OVER (ORDER BY e.at DESC, e.label DESC) - e.weight
+                        AS newer_weight
                 FROM @.activity e WHERE e.kind = of_kind AND e.queue = queue_name) w
-            WHERE w.newer >= max_weight))
+            WHERE w.newer_weight >= max_weight))
         FOR UPDATE SKIP LOCKED));
 END $$;
 
+-- Deletes the oldest entries up to either limit, and returns them without their data.
 CREATE OR REPLACE FUNCTION @.pop_activity(
     of_kind bigint, queue_name text, max_weight bigint, max_entries bigint
 ) RETURNS SETOF @.activity LANGUAGE plpgsql {ENTRY_POINT} AS $$

@@ -7,7 +7,10 @@
 -- waits and then sees the change, or fails with a serialization error. Locks are taken in the same
 -- order as elsewhere: the reservation, the job, and then its row in `delayed`.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
+-- Attachments hold the results of a job's steps and the signals sent to it. A job can await one key
+-- (job.awaited), and writing that key ends the job's delay.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Makes a job available if it is delayed. The caller has locked the job's row.
 CREATE OR REPLACE FUNCTION @.end_delay(job_seq bigint, due_at bigint, now_ms bigint) RETURNS void
@@ -30,9 +33,12 @@ BEGIN
     END IF;
 END $$;
 
--- Executes a jobq_attachments. worker_id is NULL for a call without a lease, and a NULL in
--- new_values deletes its key. The first row has the result, the time and the value of awaited_key.
--- With read_all, the attachments follow in key order.
+-- Writes and then reads a job's attachments. With a worker_id, the job must still be reserved by
+-- that worker, and it starts to await awaited_key unless that key exists. A NULL in new_values
+-- deletes its key. With only_new, nothing is written if one of the keys exists.
+--
+-- The first row has the result, the time and the value of awaited_key. With read_all, the
+-- attachments follow in key order.
 CREATE OR REPLACE FUNCTION @.attachments(
     queue_name text, job_id text, worker_id text, job_seq bigint, job_nonce bigint,
     keys bytea[], new_values bytea[], only_new boolean, awaited_key bytea, read_all boolean,
@@ -44,6 +50,7 @@ DECLARE
     is_change boolean := has_writes OR (worker_id IS NOT NULL AND awaited_key IS NOT NULL);
     job record;
 BEGIN
+    -- Find the job, and lock it if it will change.
     result := 0;
     IF worker_id IS NULL THEN
         job_seq := @.find_seq(job_id, queue_name);
@@ -62,6 +69,8 @@ BEGIN
         SET LOCAL synchronous_commit = off;
         SELECT j.queue INTO job FROM @.job j WHERE j.seq = job_seq;
     END IF;
+
+    -- Reject the call if the job is gone or a key is not new.
     IF NOT FOUND OR job.queue <> queue_name THEN
         result := CASE WHEN worker_id IS NULL THEN {ENOTFOUND} ELSE {ELEASE} END;
     ELSIF only_new THEN
@@ -90,6 +99,8 @@ BEGIN
             ON CONFLICT (queue, seq, key) DO UPDATE SET value = excluded.value;
         END IF;
     END LOOP;
+
+    -- Begin or end the job's wait for a key.
     IF awaited_key IS NOT NULL THEN
         SELECT a.value INTO item_value FROM @.attachment a
         WHERE (a.queue, a.seq, a.key) = (job.queue, job_seq, awaited_key);

@@ -8,7 +8,7 @@
 -- From then on, the sum of the rows is the queue's size. Before a push is rejected, the queue is
 -- counted again and the sum is corrected.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 CREATE OR REPLACE FUNCTION @.get_capacity(queue_name text) RETURNS bigint
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
@@ -80,6 +80,8 @@ END $$;
 CREATE OR REPLACE FUNCTION @.remaining_capacity(queue_name text, wanted bigint) RETURNS bigint
 LANGUAGE plpgsql AS $$
 DECLARE
+    max_deltas CONSTANT int := 100;
+    large_size CONSTANT int := 10000;
     capacity bigint;
     known record;
     actual record;
@@ -91,7 +93,7 @@ BEGIN
     SELECT sum(d.delta) AS size, bool_or(d.counted) AS counted, count(*) AS deltas,
         max(d.valid_until) AS valid_until
     INTO known FROM @.size_delta d WHERE d.queue = queue_name;
-    IF known.deltas >= 100 THEN
+    IF known.deltas >= max_deltas THEN
         PERFORM @.compact_size_deltas(queue_name);
     END IF;
     IF known.counted AND (known.size + wanted <= capacity OR known.valid_until > @.now_ms()) THEN
@@ -112,7 +114,7 @@ BEGIN
     -- as counting takes.
     INSERT INTO @.size_delta (queue, delta, counted, valid_until)
     SELECT queue_name, actual.size - actual.recorded, true,
-        CASE WHEN actual.size >= 10000 THEN @.now_ms() + least(actual.size / 300, 1000) END
-    WHERE actual.size <> actual.recorded OR actual.size >= 10000 OR known.counted IS NOT TRUE;
+        CASE WHEN actual.size >= large_size THEN @.now_ms() + least(actual.size / 300, 1000) END
+    WHERE actual.size <> actual.recorded OR actual.size >= large_size OR known.counted IS NOT TRUE;
     RETURN capacity - actual.size;
 END $$;

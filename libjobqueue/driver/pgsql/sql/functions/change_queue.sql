@@ -1,12 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Moving jobs to another queue (jobq_queue_change in driver/interface.h).
+-- Moves waiting or dead jobs from the queue `source` to the queue `target`. change_queue.c calls
+-- change_queue(), which checks each job and moves it with set_queue().
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead.
+-- A waiting job's entry is its row in one of the tables ready, rescued, delayed and blocked. A
+-- successor is a job that waits for another job to release its unique key.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
 
--- Changes the queue of a locked job, unless a worker has just reserved it, which needs no lock on
--- the job. Returns the job's result. `latest_at` is NULL to keep its available_at.
+-- Moves one locked job. Returns 0, or ENOTFOUND if a worker has just reserved it, which the lock
+-- does not prevent. The job's available_at is lowered to latest_at, unless that is NULL.
 CREATE OR REPLACE FUNCTION @.set_queue(
     job_seq bigint, job_state int, source text, target text, latest_at bigint, now_ms bigint
 ) RETURNS int LANGUAGE plpgsql AS $$
@@ -16,8 +20,13 @@ BEGIN
     IF job_state <> {DEAD} AND @.remove_entries(job_seq) = '{}' THEN
         RETURN {ENOTFOUND};
     END IF;
-    PERFORM @.notify_queue(source, now_ms, now_ms)
-    WHERE @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE});
+
+    -- If the job counted against a limit of the source, another job may now run there.
+    IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE}) THEN
+        PERFORM @.notify_queue(source, now_ms, now_ms);
+    END IF;
+
+    -- The job must pass the target's limits anew, which an admission of 0 and an odd rank express.
     -- Byte 1 is the internal group in which jobs without a group wait for a limit.
     UPDATE @.job j SET
         queue = target, group_name = nullif({group_without_suffix}, decode('01', 'hex')),
@@ -29,36 +38,43 @@ BEGIN
     IF job.has_attachments THEN
         UPDATE @.attachment a SET queue = target WHERE a.queue = source AND a.seq = job_seq;
     END IF;
-    PERFORM @.add_entry(
-        job_seq, target, job.rank, job.available_at, job.size, now_ms, job.group_name IS NOT NULL)
-    WHERE job_state <> {DEAD};
+    IF job_state <> {DEAD} THEN
+        PERFORM @.add_entry(job_seq, target, job.rank, job.available_at, job.size, now_ms,
+            needs_admission => job.group_name IS NOT NULL);
+    END IF;
     RETURN 0;
 END $$;
 
--- Returns one result per id.
+-- Returns one result per id:
+-- - 0: the job has moved, or with dry_run would have.
+-- - ENOTFOUND: the source has no such waiting job (or dead job, if `dead` is set).
+-- - EPENDING: the job is a successor or has one.
+-- - EEXISTS: its unique key is taken in the target.
+--
+-- `fences` are the jobs' delivery counts as the caller read them. A job with stored steps that has
+-- run since is not found. `times` are the values of latest_at for jobs that are subject to limits.
 CREATE OR REPLACE FUNCTION @.change_queue(
     source text, target text, dead boolean, dry_run boolean, ids text[], fences bigint[],
     times bigint[]
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
-    -- An application's transaction can lock a reserved job for long, so those are not waited for.
-    seqs bigint[] := ARRAY(SELECT (SELECT j.seq FROM @.job j WHERE j.id = u.id
-        AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = j.seq OFFSET 0) FOR UPDATE)
-        FROM unnest(ids) u(id));
+    seqs bigint[] := @.lock_unreserved_jobs(ids);
     now_ms bigint := @.now_ms();
     results int[] := array_fill({ENOTFOUND}, ARRAY[cardinality(ids)]);
     size_change bigint := 0;
     latest_at bigint;
     job record;
 BEGIN
-    FOR job IN SELECT u.i, j.seq, j.unique_key, j.admission, j.reason, {unreserved_state} AS state,
-        CASE WHEN dead OR j.unique_key IS NULL OR j.predecessor = {KEY_RELEASED} THEN 0
-            WHEN j.predecessor IS NOT NULL OR (SELECT s.predecessor = j.seq AND s.state = {LIVE}
-                FROM @.job s WHERE s.seq = j.successor) THEN {EPENDING}
-            WHEN EXISTS (
-                SELECT FROM @.job o WHERE o.queue = target AND o.unique_key = j.unique_key
-                    AND o.state = {LIVE} AND o.predecessor IS NULL OFFSET 0) THEN {EEXISTS}
-            ELSE 0 END AS result
+    FOR job IN
+        SELECT u.i, j.seq, j.unique_key, j.admission, j.reason, {unreserved_state} AS state,
+            CASE
+                WHEN dead OR j.unique_key IS NULL OR j.predecessor = {KEY_RELEASED} THEN 0
+                WHEN j.predecessor IS NOT NULL THEN {EPENDING}
+                WHEN (SELECT s.predecessor = j.seq AND s.state = {LIVE}
+                    FROM @.job s WHERE s.seq = j.successor) THEN {EPENDING}
+                WHEN @.key_has_owner(target, j.unique_key) THEN {EEXISTS}
+                ELSE 0
+            END AS result
         FROM unnest(seqs) WITH ORDINALITY u(seq, i),
             LATERAL (SELECT * FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
         WHERE j.queue = source AND j.state = CASE WHEN dead THEN {DEAD} ELSE {LIVE} END
@@ -66,8 +82,10 @@ BEGIN
     LOOP
         results[job.i] := job.result;
         CONTINUE WHEN job.result <> 0 OR dry_run;
+
         latest_at := CASE WHEN job.state = {BLOCKED} OR job.admission & {ADMISSION_ADMITTED} <> 0
             THEN times[job.i] END;
+        -- An EXCEPTION block costs a subtransaction, so only jobs with a unique key get one.
         IF job.unique_key IS NULL THEN
             results[job.i] := @.set_queue(job.seq, job.state, source, target, latest_at, now_ms);
         ELSE
@@ -78,10 +96,12 @@ BEGIN
                 results[job.i] := {EEXISTS}; -- a concurrent push took the key
             END;
         END IF;
+        -- Cancelled jobs occupy no capacity.
         IF results[job.i] = 0 AND job.reason <> {REASON_CANCELLED} THEN
             size_change := size_change + 1;
         END IF;
     END LOOP;
+
     PERFORM @.free_capacity(source, size_change), @.free_capacity(target, -size_change);
     IF size_change > 0 AND NOT dead THEN
         PERFORM @.merge_arrivals(target);

@@ -7,6 +7,9 @@
 --
 -- All functions run with the caller's privileges. A function that clients call is marked
 -- ENTRY_POINT, which sets the search path and the planner options. Helpers inherit these settings.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
 
 -- The view jobqueue_jobs inlines the next three functions under its reader's search path, so they
 -- qualify every name.
@@ -50,8 +53,8 @@ BEGIN
     END IF;
 END $$;
 
--- Makes a job delayed, blocked or ready. needs_admission is set if the job has a group and is not
--- admitted.
+-- Makes a job delayed, blocked or ready. needs_admission is set if the job has a group, and must
+-- therefore stay blocked until the group's limits let it run.
 CREATE OR REPLACE FUNCTION @.add_entry(
     job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size int, now_ms bigint,
     needs_admission boolean, successor boolean DEFAULT false
@@ -71,8 +74,9 @@ BEGIN
     END IF;
 END $$;
 
--- Returns the ranges of `ready` that follow a queue's low-water marks (scan_start.c), in delivery
--- order. mark_at is NULL to start at the beginning. The planner inlines this function.
+-- Returns, for each rank (priority) in delivery order, the position after which a scan of `ready`
+-- starts. The worker remembers these positions to skip deleted rows (scan_start.c). mark_at is NULL
+-- to start at the beginning. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.ready_ranges(mark_at bigint[], mark_seq bigint[])
 RETURNS TABLE (rank int, after_at bigint, after_seq bigint) LANGUAGE sql IMMUTABLE AS $$
     SELECT n - 1, coalesce(mark_at[n], -1), coalesce(mark_seq[n], -1)
@@ -119,6 +123,29 @@ BEGIN
         RETURNING seq)
     SELECT ARRAY(TABLE ready) || ARRAY(TABLE rescued) || ARRAY(TABLE delayed)
         || ARRAY(TABLE blocked) INTO removed;
+END $$;
+
+-- Locks jobs by id, and returns the seq of each, or NULL if it is missing or reserved. Reserved
+-- jobs are left out because an application's transaction can keep them locked for a long time.
+CREATE OR REPLACE FUNCTION @.lock_unreserved_jobs(ids text[]) RETURNS bigint[]
+LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN ARRAY(
+        SELECT (
+            SELECT j.seq FROM @.job j
+            WHERE j.id = u.id AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = j.seq OFFSET 0)
+            FOR UPDATE)
+        FROM unnest(ids) u(id));
+END $$;
+
+-- Returns whether a job of the queue owns the unique key, or NULL if the key is NULL.
+CREATE OR REPLACE FUNCTION @.key_has_owner(queue_name text, key bytea) RETURNS boolean
+LANGUAGE plpgsql STABLE STRICT AS $$
+BEGIN
+    RETURN EXISTS (
+        SELECT FROM @.job j
+        WHERE j.queue = queue_name AND j.unique_key = key
+            AND j.state = {LIVE} AND j.predecessor IS NULL);
 END $$;
 
 -- Makes workers scan these queues from the start instead of from their remembered position
@@ -176,7 +203,9 @@ BEGIN
         IF job.successor IS NOT NULL THEN
             successors := successors || job.successor;
         END IF;
-        PERFORM @.delete_attachments(job.queue, job.seq) WHERE job.has_attachments;
+        IF job.has_attachments THEN
+            PERFORM @.delete_attachments(job.queue, job.seq);
+        END IF;
     END LOOP;
     DELETE FROM @.job_detail d WHERE d.seq = ANY (seqs);
     IF successors IS NOT NULL THEN

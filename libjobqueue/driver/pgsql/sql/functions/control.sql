@@ -3,8 +3,11 @@
 -- Pausing, restarting, cancelling and clearing. The control version counts pauses, restarts and
 -- cancel requests, so that workers notice them. The generation counts only restarts.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead.
+-- A waiting job's entry is its row in one of the tables ready, rescued, delayed and blocked. A
+-- successor is a job that waits for another job to release its unique key.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
 
 CREATE OR REPLACE FUNCTION @.notify_control(is_restart boolean) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -59,7 +62,9 @@ BEGIN
         WHERE j.seq = ANY (seqs) RETURNING j.id)
     SELECT array_agg(u.id) INTO ids FROM updated u;
     PERFORM @.append_history(seqs, array_fill(history_entry, ARRAY[cardinality(seqs)]));
-    PERFORM @.free_capacity(queue_name, cardinality(seqs)) WHERE dead_reason = {REASON_CANCELLED};
+    IF dead_reason = {REASON_CANCELLED} THEN
+        PERFORM @.free_capacity(queue_name, cardinality(seqs));
+    END IF;
     PERFORM @.notify_jobs_ended(ids, now_ms);
 END $$;
 
@@ -82,8 +87,12 @@ BEGIN
         (SELECT j.id FROM @.job j WHERE j.seq = seqs[1]));
 END $$;
 
--- Executes an array of jobq_cancel_params, and returns one result per id. A request of 0 leaves
--- reserved jobs alone. The hook_ arrays describe the jobs that run the `failed` callbacks.
+-- Cancels jobs. A waiting job becomes dead, or is deleted if `deletes` is set. A reserved job can
+-- only be stopped by its worker, so it gets `request` (a CANCEL_* value, or 0 for none). Returns
+-- for each id 0 if the job was waiting, EEXISTS if it is reserved, or ENOTFOUND.
+--
+-- jobq_cancel_params describes the other flags. The hook_ arrays describe the jobs that run the
+-- `failed` callbacks.
 CREATE OR REPLACE FUNCTION @.cancel(
     ids text[], request bigint, dead_reason bigint, history_entry bytea, hook_numbers bigint[],
     hook_strings bytea[], keeps_ms bigint[], deletes boolean, skip_locked boolean,
@@ -109,6 +118,8 @@ BEGIN
     ELSE
         jobs := @.remove_waiting_entries(array_remove(seqs, NULL));
     END IF;
+
+    -- End the waiting jobs, one queue and retention period at a time.
     FOR part IN
         SELECT j.queue, CASE WHEN NOT deletes THEN u.keep_ms END AS keep_ms,
             array_agg(u.seq) AS seqs, array_agg(u.i::int) AS positions,
@@ -127,17 +138,24 @@ BEGIN
         END IF;
     END LOOP;
     -- This follows the loop, because a successor may be one of the cancelled jobs.
-    PERFORM @.promote_successors(jobs.removed, successors, @.now_ms()) WHERE successors IS NOT NULL;
+    IF successors IS NOT NULL THEN
+        PERFORM @.promote_successors(jobs.removed, successors, @.now_ms());
+    END IF;
     PERFORM @.push_failure_hooks(positions, hook_numbers, hook_strings);
+
+    -- Record or withdraw the request for the reserved jobs.
     IF withdraws THEN
         UPDATE @.job j SET cancel = NULL WHERE j.seq = ANY (jobs.reserved);
     ELSIF request > 0 AND jobs.reserved <> '{}' THEN
         UPDATE @.job j SET cancel = greatest(j.cancel, request) WHERE j.seq = ANY (jobs.reserved);
-        PERFORM @.notify_control(false);
+        PERFORM @.notify_control(is_restart => false);
     END IF;
+
     -- The client may be repeating a cancel that was committed but has not reached the synchronous
     -- standbys. Do not report a job as gone until it has reached them.
-    PERFORM @.await_standbys() WHERE array_position(seqs, NULL) IS NOT NULL;
+    IF array_position(seqs, NULL) IS NOT NULL THEN
+        PERFORM @.await_standbys();
+    END IF;
     RETURN QUERY SELECT CASE WHEN u.seq IS NULL THEN {ENOTFOUND}
         WHEN u.seq = ANY (jobs.reserved) THEN {EEXISTS} ELSE 0 END
     FROM unnest(seqs) u(seq);

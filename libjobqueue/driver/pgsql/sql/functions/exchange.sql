@@ -8,7 +8,10 @@
 -- due_mark is the time at which the scan of delayed jobs starts. A rank encodes the priority.
 -- new_nonce is a random number that identifies the new reservations.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
+-- The coordinator is the code that applies limits, fires schedules and advances flows
+-- (doc/internals/coordination.md). The status of a queue tells the worker when to run it.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- The commit is synchronous even if the call only reserves. Otherwise a server crash could undo the
 -- reservation of a running job, which would then be delivered again with the same fence (the
@@ -70,12 +73,14 @@ DECLARE
     round_at bigint;
     returned_count bigint;
 BEGIN
+    -- 1. Record which jobs the worker has started.
     IF cardinality(running_seqs) > 0 THEN
         UPDATE @.worker w SET running_seq = running_seqs, running_nonce = running_nonces
         WHERE w.key = worker_key AND NOT w.rescued;
         running_stored := FOUND;
     END IF;
 
+    -- 2. Settle the finished jobs.
     -- Unlike NOWAIT, a timeout covers every row that a settlement changes, and costs no extra
     -- statement. It is long enough for the commit of another worker or producer.
     IF skip_locked AND settlement_count > 0 THEN
@@ -101,6 +106,7 @@ BEGIN
         PERFORM @.await_standbys();
     END IF;
 
+    -- 3. Reserve jobs from each queue in turn, until the batch is full.
     -- One statement examines all queues, so that a queue without jobs costs only a few lookups.
     FOR status IN
         SELECT s.*, q.index,
@@ -118,7 +124,7 @@ BEGIN
     LOOP
         i := status.index;
         IF is_full THEN
-            statuses := statuses || ARRAY[-1, 0, 0]::bigint[];
+            statuses := statuses || ARRAY[-1, 0, 0]::bigint[]; -- not reported
         ELSE
             statuses := statuses || ARRAY[status.flags, status.due_at, status.claimed_until];
             round_at := least(round_at, status.round_at);
@@ -128,9 +134,11 @@ BEGIN
                 date_part('epoch', status.check_ended - status.check_started) * 1e6, 0)::bigint];
             CONTINUE;
         ELSIF is_full OR max_jobs = 0 THEN
-            scans := scans || ARRAY[-1, -1]::bigint[];
+            scans := scans || ARRAY[-1, -1]::bigint[]; -- not scanned
             CONTINUE;
         END IF;
+
+        -- Scan from the marks, and again from the start if that finds too few jobs.
         from_start := epochs[i] IS DISTINCT FROM status.epoch;
         LOOP
             scan_started := clock_timestamp();
@@ -152,6 +160,8 @@ BEGIN
         scans := scans || status.epoch
             || CASE WHEN from_start THEN @.microseconds_since(scan_started) ELSE -1 END;
     END LOOP;
+
+    -- 4. A worker that has reserved jobs needs a valid lease.
     IF reserved_seqs <> '{}' AND worker.key IS NULL THEN
         INSERT INTO @.worker (key, id, lease_expires_at, lease, started_at)
         VALUES (worker_key, worker_id, now_ms + lease_ms, lease_ms, now_ms);
@@ -160,6 +170,7 @@ BEGIN
         WHERE w.key = worker_key;
     END IF;
 
+    -- 5. Update the worker's registration for notifications.
     -- A listener is busy if this call reserved jobs. Pushes prefer to wake listeners that are not.
     IF deregister THEN
         DELETE FROM @.listener l WHERE l.key = listener_key;
@@ -172,10 +183,12 @@ BEGIN
         -- Wake another worker for the jobs that did not fit into this batch, and for the journal
         -- entries of the queues that were not reported.
         PERFORM @.notify_queue(queues[n], now_ms, now_ms) FROM generate_subscripts(queues, 1) n
-        WHERE is_full AND (@.has_ready(queues[n], NULL, NULL, NULL) OR (statuses[n * 3 - 2] < 0
+        WHERE is_full AND (@.has_ready(queues[n], NULL, NULL, NULL) OR (
+            statuses[n * 3 - 2] < 0 -- the flags, which are the first of the queue's three fields
             AND (SELECT s.round_at FROM @.queue_status(queues[n], now_ms) s) <= now_ms));
     END IF;
 
+    -- 6. Return the summary and the jobs.
     summary := ARRAY[
         now_ms,
         @.next_due(true, worker_id, due_mark, now_ms),

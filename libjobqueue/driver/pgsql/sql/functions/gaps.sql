@@ -8,8 +8,16 @@
 -- Gaps are changed only under the queue's lock (lock_coordinator() in kv.sql). An arrival is a
 -- journal entry that counts the jobs of a group that have become blocked. The claim is the lock
 -- that a run of the coordinator takes.
+--
+-- The coordinator is the code that applies limits, fires schedules and advances flows
+-- (doc/internals/coordination.md). It keeps its state in the table `kv`, and takes the jobs that
+-- wait for a limit from the front of the table `blocked`. For example, if a group's first 100,000
+-- rows are deleted, its gap ends at row 100,001, and the next scan seeks directly to that row.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
--- Returns whether scans took much longer than finding the first live row should.
+-- Returns whether scans took much longer than finding the first live row should. The allowance is
+-- 250 microseconds for the statement and 30 for each scan.
 CREATE OR REPLACE FUNCTION @.were_scans_slow(started timestamptz, scan_count int) RETURNS boolean
 LANGUAGE sql VOLATILE AS $$
     SELECT @.microseconds_since(started) > 250 + 30 * scan_count
@@ -44,6 +52,8 @@ BEGIN
             OR current_setting('transaction_isolation') <> 'read committed';
         CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended('@.kv ' || state.queue, 0));
         first_key := coalesce(@.first_key(state, range_starts[i], range_ends[i]), range_ends[i]);
+
+        -- Replace the range's gap or append one. If the list is full, replace the last gap.
         gap := coalesce(array_position(state.gap_starts, range_starts[i]),
             least(coalesce(cardinality(state.gap_starts), 0) + 1, max_gaps));
         state.gap_starts := state.gap_starts[:gap - 1] || range_starts[i]
@@ -52,6 +62,7 @@ BEGIN
     END LOOP;
 END $$;
 
+-- Returns the first key of a range, or NULL if it has none.
 CREATE OR REPLACE FUNCTION @.first_key(state @.coordinator, range_start bytea, range_end bytea)
 RETURNS bytea LANGUAGE plpgsql AS $$
 BEGIN
@@ -88,7 +99,7 @@ END $$;
 
 -- Returns the first max_rows (NULL for all) rows of `blocked` of a group, in order. A caller that
 -- cannot shrink the gap first passes the earliest available_at of the group's arrivals. The planner
--- inlines this function.
+-- inlines this function. The two halves of the UNION read the rows before and after the gap.
 CREATE OR REPLACE FUNCTION @.scan_blocked(
     queue_name text, job_group bytea, max_rows bigint, arrived_at bigint DEFAULT NULL
 ) RETURNS TABLE (row_id tid, place smallint, available_at bigint, seq bigint)

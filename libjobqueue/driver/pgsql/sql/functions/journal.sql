@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- The journal, which tells the coordinator what has happened to jobs
--- (doc/internals/coordination.md). An arrival is a journal entry that counts the jobs of a group
--- that have become blocked. A round is one run of the coordinator, and its claim is the lock that
--- it takes.
+-- The journal is the table of job events for the coordinator, the code that applies limits and
+-- advances flows. (doc/internals/coordination.md has the design.) A round is one run of the
+-- coordinator. A job that has a group is blocked until the coordinator admits it, that is, makes it
+-- ready. The job's admission flags then record that it counts against the limits. An arrival is an
+-- entry that says how many jobs of a group have become blocked.
 --
 -- Writers only insert, so they never wait for each other or for a round. Entries are read in the
 -- order of `seq`, and deleted once they are processed.
@@ -13,6 +14,8 @@
 -- later. Each round therefore stores a transaction id, the floor, and a list of older transactions
 -- that are pending: they are still open or have unprocessed entries. Reads look only at the entries
 -- of pending transactions and of those from the floor onwards.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- ---- writing ------------------------------------------------------------------------------------
 
@@ -125,6 +128,7 @@ LANGUAGE sql STABLE AS $$
         coalesce(c.flags, 0), queue_name, CASE WHEN c.is_local THEN c.pending_txids END,
         c.recount_groups, c.gap_starts, c.gap_ends
     FROM (SELECT) one_row LEFT JOIN (
+        -- xmin has only the low 32 bits of a transaction id.
         SELECT x.*, x.xmin::text::bigint = x.txid % 4294967296 AS is_local
         FROM @.coordinator x WHERE x.queue = queue_name ORDER BY x.version DESC LIMIT 1
     ) c ON true

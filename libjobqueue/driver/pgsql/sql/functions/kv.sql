@@ -1,16 +1,23 @@
 -- SPDX-License-Identifier: MIT
 --
--- The coordinator's reads and commits (doc/internals/coordination.md). A round is one run of the
--- coordinator, and its claim is a lock that expires. To admit a blocked job is to make it ready. A
--- shortfall reports that a group had too few jobs to admit, and an arrival that jobs became
--- blocked. journal.sql explains the floor, and gaps.sql the gaps.
+-- The storage of a queue's coordinator, called from kv.c. The coordinator is the code that applies
+-- limits, fires schedules and advances flows (doc/internals/coordination.md). One run of it, a
+-- round, makes two calls:
+-- 1. kv_read() takes the queue's claim, a lock that expires. It returns the coordinator's state
+--    from the key-value table `kv`, and new job events from the table `journal`.
+-- 2. kv_commit() stores the new state, deletes the processed events, pushes jobs, admits (makes
+--    ready) the blocked jobs that the limits now allow, and releases the claim.
+--
+-- Two kinds of event keep the coordinator's counts right: an arrival says that jobs of a group
+-- became blocked, and a shortfall that a group had too few jobs to admit. The floor (journal.sql)
+-- and the gaps (gaps.sql) only let scans skip deleted rows.
 --
 -- Only these functions take a queue's advisory lock or write its row of `coordinator`, and they do
 -- not wait for locked jobs. Pushes, settlements, cancel and clear therefore cannot deadlock with an
 -- admission, and an application's open transaction does not delay one.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead.
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
 
 -- ---- the claim ----------------------------------------------------------------------------------
 
@@ -68,7 +75,7 @@ END $$;
 
 -- ---- admission ----------------------------------------------------------------------------------
 
--- Applies jobq_admission records, given as one array per field.
+-- Makes the first counts[i] blocked jobs of group_names[i] ready, with the flags admissions[i].
 --
 -- A job's row may be locked by another transaction, such as one that replaces it. Waiting for that
 -- would stop all groups of the queue, so the job is left blocked. An ordered group admits no other
@@ -85,6 +92,7 @@ DECLARE
     batch record;
 BEGIN
     admitted_count := 0;
+    -- Take the jobs out of `blocked`, and collect them in one batch for each value of the flags.
     FOR batch IN
         WITH chosen AS MATERIALIZED (
             SELECT a.*, head.seqs, head.row_ids, a.wanted - head.job_count AS missing
@@ -123,6 +131,7 @@ BEGIN
         ) c LEFT JOIN unnest(c.seqs) u(seq) ON true
         GROUP BY c.flags
     LOOP
+        -- An even rank puts a job ahead of the others of its priority.
         WITH updated AS (
             UPDATE @.job j SET admission = batch.flags, rank = j.rank & ~1, available_at = now_ms
             WHERE j.seq = ANY (batch.seqs)
@@ -151,8 +160,8 @@ END $$;
 
 -- ---- kv_read and kv_commit ----------------------------------------------------------------------
 
--- Takes the parameters of a jobq_kv_read. `part` says what a row is, and kv.c describes its other
--- columns.
+-- Takes the parameters of a jobq_kv_read. `part` says what a row is, and PG_KV_* in pgsql.h
+-- describes its other columns.
 CREATE OR REPLACE FUNCTION @.kv_read(
     queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[],
     range_starts bytea[], range_ends bytea[], range_limits bigint[],
@@ -198,6 +207,7 @@ BEGIN
             WINDOW w AS (ORDER BY k.key ROWS UNBOUNDED PRECEDING)) r;
     END LOOP;
 
+    -- The journal: first the other events and then the arrivals, each up to max_bytes.
     RETURN QUERY SELECT CASE WHEN v.arrivals THEN {KV_ARRIVAL} ELSE {KV_ENTRY} END,
         ARRAY[e.txid, e.seq, e.kind, e.old_admission, e.new_admission, e.event, e.reason,
             e.job_count, e.mark],
@@ -279,6 +289,8 @@ BEGIN
     IF no_wait THEN
         SET LOCAL lock_timeout = '10ms';
     END IF;
+
+    -- 1. Check the commit's conditions.
     IF own_claim <> 0 AND own_claim <> state.claim THEN
         summary := ARRAY[{COMMIT_CLAIM_LOST}, @.now_ms()];
     ELSIF must_fit > 0 AND @.remaining_capacity(queue_name, must_fit) < must_fit THEN
@@ -296,6 +308,7 @@ BEGIN
         RETURN;
     END IF;
 
+    -- 2. Write the keys, the journal and the new jobs.
     IF keys <> '{}' AND state.gap_starts IS NOT NULL THEN
         state.gap_ends := @.shrink_key_gaps(state, keys, new_values);
     END IF;
@@ -310,6 +323,8 @@ BEGIN
             bodies, max_waits, group_names, push_flags, dedups_ms, check_keys_first => true) p;
     END IF;
     SET LOCAL lock_timeout TO DEFAULT;
+
+    -- 3. Move and admit blocked jobs.
     IF move_seqs IS NOT NULL THEN
         PERFORM @.move_jobs(queue_name, move_seqs, move_old_lanes, move_old_times, move_old_flags,
             move_lanes, move_times, move_flags, move_first);
@@ -325,6 +340,7 @@ BEGIN
         END IF;
     END IF;
 
+    -- 4. Release the claim.
     IF own_claim <> 0 THEN
         -- A commit that only releases the claim need not wait for the disk. It does wait for
         -- synchronous standbys: the client may be repeating a change that is committed here but has
@@ -346,6 +362,7 @@ BEGIN
         PERFORM @.save_coordinator(state);
     END IF;
 
+    -- 5. Wake a worker for each admitted job, and one more if a round is due sooner than before.
     now_ms := @.now_ms();
     SELECT * INTO status FROM @.queue_status(queue_name, now_ms);
     IF status.round_at <= now_ms OR messages <> '{}' OR state.recount_at IS NOT NULL

@@ -1,11 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Peeks at waiting jobs and moves them between lanes (doc/internals/coordination.md). A job's lane
--- is its group_name. `rank` encodes the priority, and is even if the job is admitted. gaps.sql
--- explains the gaps.
+-- Lets the coordinator look at waiting jobs (peek) and move them between lanes. The coordinator is
+-- the code that applies limits, fires schedules and advances flows (doc/internals/coordination.md).
 --
--- `OFFSET 0` keeps the planner from turning a subquery into a join, so it stays one index lookup
--- per row.
+-- A lane is the waiting line of those jobs of a group to which the same limits and pauses apply.
+-- Its name, stored in group_name, is the group's name with an optional suffix. Its jobs are blocked
+-- until the coordinator admits them, that is, makes them ready. `rank` encodes the priority, and is
+-- even if the job is admitted. An arrival is a journal entry about newly blocked jobs, and a gap is
+-- a run of deleted index entries that scans skip (gaps.sql).
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Returns no row if the job was deleted manually. The planner inlines this function.
 CREATE OR REPLACE FUNCTION @.peeked_job(job_seq bigint) RETURNS TABLE (
@@ -17,8 +21,9 @@ CREATE OR REPLACE FUNCTION @.peeked_job(job_seq bigint) RETURNS TABLE (
     FROM @.job j WHERE j.seq = job_seq OFFSET 0
 $$;
 
--- Takes the ranges of a jobq_peek, and returns the columns of jobq__sql_read_peeked_jobs(). The
--- function is STABLE so that it reads the gaps, the arrivals and the jobs from one snapshot.
+-- Returns the first limits[i] blocked jobs of each lanes[i]. Without a lane, it instead returns
+-- admitted jobs whose priority is less than below_priority, lowest first. The function is STABLE so
+-- that it reads the gaps, the arrivals and the jobs from one snapshot.
 CREATE OR REPLACE FUNCTION @.peek(
     queue_name text, lanes bytea[], limits bigint[], below_priority bigint, with_bodies boolean
 ) RETURNS TABLE (
@@ -40,6 +45,8 @@ BEGIN
         WHERE j.lane IS NOT NULL LIMIT limits[1];
         RETURN;
     END IF;
+
+    -- New jobs may lie inside a gap, so each scan starts no later than its lane's first arrival.
     IF EXISTS (SELECT FROM @.blocked_gap x WHERE x.queue = queue_name) THEN
         SELECT array_agg(a.group_name), array_agg(a.available_at), bool_or(a.is_incomplete)
         INTO arrival_lanes, arrival_times, ignores_gaps
@@ -48,7 +55,8 @@ BEGIN
     END IF;
     RETURN QUERY SELECT r.ordinal - 1, head.*
     FROM unnest(lanes, limits) WITH ORDINALITY r(lane, max_jobs, ordinal), LATERAL (
-        SELECT j.*, e.place < 0, (e.place + {RANKS}) % {RANKS}, e.available_at, e.seq,
+        SELECT j.*, e.place < 0 AS goes_first, (e.place + {RANKS}) % {RANKS} AS rank,
+            e.available_at, e.seq,
             CASE WHEN with_bodies THEN (SELECT x.body FROM @.job x WHERE x.seq = e.seq) END
         FROM @.scan_blocked(queue_name, r.lane, NULL, CASE WHEN ignores_gaps THEN 0
                 ELSE arrival_times[array_position(arrival_lanes, r.lane)] END) e,
@@ -56,8 +64,9 @@ BEGIN
         LIMIT r.max_jobs) head;
 END $$;
 
--- Applies jobq_move records, given as one array per field. The caller has the queue's lock, and
--- must shrink the gaps before it admits jobs.
+-- Blocks each job seqs[i] in lanes[i]. A job is skipped if it is locked, or no longer has the old_*
+-- values that peek() returned. The caller has the queue's lock, and must shrink the gaps before it
+-- admits jobs.
 CREATE OR REPLACE FUNCTION @.move_jobs(
     queue_name text, seqs bigint[], old_lanes bytea[], old_times bigint[], old_flags bigint[],
     lanes bytea[], times bigint[], flags bigint[], go_first bigint[]
@@ -68,6 +77,8 @@ DECLARE
 BEGIN
     -- Like admissions, moves leave deleted rows at the start of a lane.
     PERFORM @.find_blocked_gaps(queue_name, ARRAY(SELECT DISTINCT unnest(old_lanes)));
+
+    -- Take the jobs out of their old positions.
     -- As everywhere, the job's row is locked before its row in `ready` or `blocked`.
     WITH jobs AS MATERIALIZED (
         SELECT m.*, j.rank, m.flags & {ADMISSION_ADMITTED} <> 0 AS was_ready
@@ -95,6 +106,8 @@ BEGIN
     IF were_ready <> '{}' THEN
         PERFORM @.journal_changes(were_ready, {JOB_EVENT_NONE});
     END IF;
+
+    -- Insert them into their new lanes, and report the arrivals.
     WITH updated AS (
         UPDATE @.job j SET rank = j.rank | 1, (group_name, available_at, admission) = (
             SELECT lanes[i], times[i], flags[i] FROM array_position(seqs, j.seq) i)

@@ -4,7 +4,7 @@
 -- makes them ready again. A reservation is identified by the job's primary key (seq) and a random
 -- number (nonce).
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Returns NULLs for an unknown worker. If the lease has expired, this locks the worker's row.
 -- Maintenance may be about to rescue the worker's jobs, and it locks that row before the
@@ -55,6 +55,8 @@ BEGIN
     SELECT c.version INTO control_version FROM @.control c;
 END $$;
 
+-- Deletes a worker's record unless it still has jobs, and ends its notifications. register_watch()
+-- in notify.sql explains the complemented key.
 CREATE OR REPLACE FUNCTION @.deregister(worker_id text, listener_key bigint) RETURNS void
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
@@ -65,8 +67,7 @@ BEGIN
     DELETE FROM @.listener l WHERE l.key IN (listener_key, ~listener_key);
 END $$;
 
--- The fence is a delivery count that is never reset. Its stored value excludes the current
--- delivery.
+-- Lists the jobs that a worker has reserved.
 CREATE OR REPLACE FUNCTION @.worker_reservations(worker_id text)
 RETURNS TABLE (id text, queue text, seq bigint, nonce bigint, uses_journal boolean, cancel smallint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$

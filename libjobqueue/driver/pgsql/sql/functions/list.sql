@@ -5,8 +5,12 @@
 --
 -- The functions are STABLE, so all calls in one statement share its snapshot.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead.
+-- A listing takes two steps: list_jobs() or list_blocked() finds the sort keys of the next page in
+-- an index, and job_info() reads those jobs. A successor is a job that waits for another job to
+-- release its unique key.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
 
 -- queue_name is NULL for any queue.
 CREATE OR REPLACE FUNCTION @.find_seq(job_id text, queue_name text) RETURNS bigint
@@ -92,7 +96,7 @@ END $$;
 
 -- Returns one page of jobs whose sort key is greater than (after_rank, after_time, after_seq).
 -- Dead jobs are listed newest first, so their keys are negated. The filters apply only to dead
--- jobs, for which queue_name may also be NULL. A negative state selects the retrying jobs.
+-- jobs, for which queue_name may also be NULL. LIST_RETRYING selects the retrying jobs.
 CREATE OR REPLACE FUNCTION @.list_jobs(
     wanted_state bigint, queue_name text, max_jobs bigint,
     after_rank bigint, after_time bigint, after_seq bigint,
@@ -152,7 +156,7 @@ BEGIN
                 CASE WHEN after_time > now_ms THEN after_seq ELSE 0 END)
             ORDER BY e.queue, e.due, e.seq LIMIT max_jobs)
         ORDER BY 2, 3 LIMIT max_jobs;
-    ELSIF wanted_state < 0 THEN
+    ELSIF wanted_state = {LIST_RETRYING} THEN
         RETURN QUERY SELECT 0, 0::bigint, j.seq FROM @.job j
         WHERE (j.queue, j.seq) > (queue_name, after_seq) AND j.queue <= queue_name AND {is_retrying}
         ORDER BY j.queue, j.seq LIMIT max_jobs;
@@ -165,6 +169,7 @@ BEGIN
             AND j.queue <= queue_name
         ORDER BY j.queue, j.seq LIMIT max_jobs;
     ELSIF queue_name IS NULL THEN
+        -- The dead jobs of all queues.
         RETURN QUERY SELECT 0, -k.died_at, -k.seq FROM @.dead_reasons(reason_filter) code, LATERAL (
             -- Unlike `reason = code`, these conditions leave the reason in the sort order, which
             -- only the index job_dead has.
@@ -174,6 +179,7 @@ BEGIN
             ORDER BY j.reason DESC, j.died_at DESC, j.seq DESC LIMIT max_jobs) k
         ORDER BY 2, 3 LIMIT max_jobs;
     ELSE
+        -- The dead jobs of one queue.
         RETURN QUERY SELECT 0, -k.died_at, -k.seq FROM @.dead_reasons(reason_filter) code, LATERAL (
             SELECT j.died_at, j.seq FROM @.job j
             WHERE j.queue = queue_name AND j.died_at IS NOT NULL AND j.reason = code
@@ -192,6 +198,7 @@ CREATE OR REPLACE FUNCTION @.list_blocked(
 ) RETURNS TABLE (key_rank int, key_time bigint, key_seq bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 DECLARE
+    -- A name that sorts after only_group with any suffix, or else after every group.
     end_group bytea := coalesce(only_group || set_byte(' ', 0, {LANE_SEPARATOR} + 1),
         decode(repeat('ff', {LANE_MAX} + 1), 'hex'));
 BEGIN

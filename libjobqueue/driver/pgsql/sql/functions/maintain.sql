@@ -4,8 +4,8 @@
 -- lease has expired ready again (rescue), and deletes jobs whose retention has ended. Earlier calls
 -- have handled everything that was due up to the time `due_mark`.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead.
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
 
 -- Returns when a worker's jobs may be rescued. Workers could not renew while the server was down,
 -- so nothing is rescued for one lease period after the server starts.

@@ -5,8 +5,8 @@
 -- listener to fetch. A low-water mark is the index position at which a scan starts, so that it
 -- skips deleted rows (scan_start.c).
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead.
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
 
 -- Sends a notification, unless the server's notification queue is at least half full. With a full
 -- queue, NOTIFY would make the commit fail.
@@ -31,7 +31,9 @@ DECLARE
         SELECT l.key FROM @.listener l WHERE l.queue = queue_name AND l.expires_at > now_ms
         ORDER BY l.busy, random());
 BEGIN
-    IF 0 > ANY (listeners) THEN -- see register_watch()
+    -- A negative key belongs to a worker with many queues (register_watch()). Replace it by that
+    -- worker's own key, or drop it if the worker is not listening now.
+    IF 0 > ANY (listeners) THEN
         listeners := ARRAY(
             SELECT l.key FROM unnest(listeners) k, LATERAL (
                 SELECT * FROM @.listener x
@@ -40,6 +42,7 @@ BEGIN
                 OFFSET 0) l
             ORDER BY l.busy, random());
     END IF;
+
     IF listeners = '{}' AND NOT always THEN
         RETURN;
     ELSIF due_at > now_ms THEN
@@ -160,8 +163,9 @@ BEGIN
     ON CONFLICT DO NOTHING;
 END $$;
 
--- Returns the rows for jobq__sql_read_work. The recursive queries read one index entry for each
--- queue that has rows.
+-- Returns the queues that have ready jobs, unprocessed job events (the journal), or a timer within
+-- ahead_ms. claimed_for says how long another process has locked that work. The recursive queries
+-- read one index entry for each queue that has rows.
 CREATE OR REPLACE FUNCTION @.find_work(ahead_ms bigint)
 RETURNS TABLE (queue_name text, due_in bigint, claimed_for bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$

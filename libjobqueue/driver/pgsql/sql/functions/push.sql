@@ -3,8 +3,13 @@
 -- Inserting jobs. A rank encodes the priority. `result` is a PUSH_* code, and `owner_id` is the job
 -- that owns the unique key.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead.
+-- push.c calls push_plain() for one ordinary job, push_single() for any other single job, and
+-- push_items() for a batch. Applications call add_message() and push_message() in their own
+-- transactions. A journaled job is one whose end is reported to its flow, and is_tracked and
+-- dedup_ms are the push options `track` and `idempotent_for`.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
 
 -- `due` is 0 for now, a time, or a negated delay.
 CREATE OR REPLACE FUNCTION @.resolve_due(due bigint, now_ms bigint) RETURNS bigint
@@ -26,6 +31,7 @@ DECLARE
     new_seq bigint;
     existing record;
 BEGIN
+    -- The loop repeats if the conflicting job changes or disappears before it is looked up.
     FOR attempt IN 1 .. 10 LOOP
         IF remaining IS NULL OR remaining > 0 THEN
             INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name,
@@ -41,6 +47,7 @@ BEGIN
             END IF;
         END IF;
 
+        -- Nothing was inserted. The cause is the id, the unique key or the capacity.
         SELECT j.seq, j.keep_until INTO existing FROM @.job j WHERE j.id = job_id;
         IF existing.keep_until <= now_ms THEN
             -- An id is free once its retention has ended, even before maintenance has run.
@@ -70,6 +77,7 @@ BEGIN
         USING MESSAGE = format('jobqueue: cannot push job %s: too many conflicts', job_id);
 END $$;
 
+-- Pushes one job with push_one(), counts it against the queue's capacity, and wakes a worker.
 CREATE OR REPLACE FUNCTION @.push_single(
     job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
     key bytea, job_header bytea, job_body bytea, max_wait bigint,
@@ -170,6 +178,7 @@ DECLARE
     initially_remaining bigint[];
     limited_index int;
 BEGIN
+    -- Try to insert the whole batch with one statement.
     IF NOT one_by_one THEN
         -- Conflicts are rare, and ON CONFLICT would make the insert a quarter slower.
         BEGIN
@@ -212,6 +221,7 @@ BEGIN
         PERFORM @.block_jobs(grouped);
     END IF;
 
+    -- Capacities, replacements and conflicts need a decision for each job.
     IF one_by_one THEN
         remaining := ARRAY(
             SELECT @.remaining_capacity(q, cardinality(ids)) FROM unnest(limited_queues) q);
@@ -267,20 +277,22 @@ CREATE OR REPLACE FUNCTION @.push_failure_hooks(positions int[], numbers bigint[
 RETURNS void LANGUAGE plpgsql STRICT AS $$
 BEGIN
     PERFORM @.push_items(
-        versions => array_agg(numbers[i * 4 + 2]::int),
-        ranks => array_agg(numbers[i * 4 + 3]::smallint),
+        versions => array_agg(numbers[first_number + {HOOK_VERSION}]::int),
+        ranks => array_agg(numbers[first_number + {HOOK_RANK}]::smallint),
         delays => '{}',
-        times => CASE WHEN bool_and(numbers[i * 4 + 4] = 0) THEN '{}'
-            ELSE array_agg(@.resolve_due(numbers[i * 4 + 4], @.now_ms())) END,
-        ids => array_agg(convert_from(strings[i * 6 + 1], 'UTF8')),
-        queues => array_agg(convert_from(strings[i * 6 + 2], 'UTF8')),
-        names => array_agg(convert_from(strings[i * 6 + 3], 'UTF8')),
-        keys => array_agg(strings[i * 6 + 4]),
-        headers => array_agg(strings[i * 6 + 5]),
-        bodies => array_agg(strings[i * 6 + 6]),
+        times => CASE WHEN bool_and(numbers[first_number + {HOOK_DUE}] = 0) THEN '{}'
+            ELSE array_agg(@.resolve_due(numbers[first_number + {HOOK_DUE}], @.now_ms())) END,
+        ids => array_agg(convert_from(strings[first_string + {HOOK_ID}], 'UTF8')),
+        queues => array_agg(convert_from(strings[first_string + {HOOK_QUEUE}], 'UTF8')),
+        names => array_agg(convert_from(strings[first_string + {HOOK_NAME}], 'UTF8')),
+        keys => array_agg(strings[first_string + {HOOK_KEY}]),
+        headers => array_agg(strings[first_string + {HOOK_HEADER}]),
+        bodies => array_agg(strings[first_string + {HOOK_BODY}]),
         max_waits => NULL, group_names => NULL, flags => ARRAY[0::smallint], dedups_ms => '{}')
-    FROM generate_series(0, cardinality(numbers) / 4 - 1) i
-    WHERE numbers[i * 4 + 1] = ANY (positions)
+    FROM (
+        SELECT i * {HOOK_NUMBERS} + 1 AS first_number, i * {HOOK_STRINGS} + 1 AS first_string
+        FROM generate_series(0, cardinality(numbers) / {HOOK_NUMBERS} - 1) i) hook
+    WHERE numbers[first_number + {HOOK_POSITION}] = ANY (positions)
     HAVING count(*) > 0;
 END $$;
 

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- push(), the documented function for pushing in the application's own transaction.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Raises the error "NAME must be ALLOWED".
 CREATE OR REPLACE FUNCTION @.reject(name text, allowed text)
@@ -109,7 +111,9 @@ BEGIN
     id := coalesce(id, @.new_id());
     PERFORM @.check_label('queue', queue, 128);
     PERFORM @.check_label('name', name, 255);
-    PERFORM @.check_label('group_name', group_name, {GROUP_MAX}) WHERE group_name IS NOT NULL;
+    IF group_name IS NOT NULL THEN
+        PERFORM @.check_label('group_name', group_name, {GROUP_MAX});
+    END IF;
     PERFORM @.check_json(coalesce(payload, 'null'));
     IF queue ~ '^[ \u00a0\u2003\u3000]|[ \u00a0\u2003\u3000]$|,' THEN
         PERFORM @.reject('queue', 'free of commas and of leading or trailing spaces');

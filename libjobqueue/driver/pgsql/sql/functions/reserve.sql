@@ -4,6 +4,9 @@
 -- UPDATE SKIP LOCKED and moves them to `reserved`. exchange.sql calls it once per queue. Rescued
 -- jobs were recovered from workers whose lease expired. new_nonce is a random number that
 -- identifies the new reservations.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
 
 -- Reserves jobs of one queue in delivery order. The scan of each rank starts after the position
 -- (mark_at, mark_seq) that the worker remembers (scan_start.c), or at the beginning if mark_at is
@@ -48,6 +51,7 @@ BEGIN
     INTO seqs, bytes, rescued_count FROM chosen c;
 END $$;
 
+-- Returns whether a row of `ready` or `rescued` matches a job that is really waiting.
 CREATE OR REPLACE FUNCTION @.is_valid_entry(
     queue_name text, job_rank smallint, due_at bigint, job_seq bigint
 ) RETURNS boolean LANGUAGE plpgsql STABLE AS $$

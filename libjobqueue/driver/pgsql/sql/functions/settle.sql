@@ -9,7 +9,12 @@
 -- is a delivery count that is never reset. A successor is a job that waits for a reserved job to
 -- release its unique key.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
+-- exchange() calls complete_many() for jobs that only need deleting, and settle_many() for the
+-- rest. The journal is the table of job events for the coordinator, the code that applies limits
+-- and advances flows. A job's admission flags record that it counts against a limit, and `rank | 1`
+-- marks it as having to pass the limits again.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 -- Locks a reservation until the transaction ends. Returns false if the worker has lost it.
 CREATE OR REPLACE FUNCTION @.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint)
@@ -47,12 +52,13 @@ BEGIN
     WHEN {OP_FREE_KEY} THEN
         UPDATE @.job j SET predecessor = {KEY_RELEASED}
         WHERE j.seq = job_seq AND j.predecessor IS NULL RETURNING j.successor INTO successor_seq;
-        PERFORM @.promote_successors(ARRAY[job_seq], ARRAY[successor_seq], now_ms)
-        WHERE successor_seq IS NOT NULL;
+        IF successor_seq IS NOT NULL THEN
+            PERFORM @.promote_successors(ARRAY[job_seq], ARRAY[successor_seq], now_ms);
+        END IF;
 
     WHEN {OP_STARTED} THEN
         IF @.journal_changes(ARRAY[job_seq], {JOB_EVENT_NONE},
-            kept_flags => -1, added_flags => {ADMISSION_STARTED})
+            kept_flags => ~0, added_flags => {ADMISSION_STARTED})
         THEN
             UPDATE @.job j SET admission = j.admission | {ADMISSION_STARTED} WHERE j.seq = job_seq;
         END IF;
@@ -90,6 +96,7 @@ DECLARE
     -- A job is accepted but not changed if its row was deleted manually.
     changed record;
 BEGIN
+    -- A settlement is accepted only if the worker still has the reservation.
     WITH deleted AS (
         DELETE FROM @.reserved r
         WHERE r.seq = ANY (seqs) AND r.nonce = job_nonce AND r.worker + 0 = worker_key
@@ -98,6 +105,7 @@ BEGIN
     IF accepted IS NULL THEN
         RETURN NULL;
     ELSIF cardinality(accepted) < cardinality(seqs) THEN
+        -- Drop the rejected jobs from all arrays.
         accepted := ARRAY(SELECT a FROM unnest(accepted) a ORDER BY array_position(seqs, a));
         history_entries := @.items_of_jobs(history_entries, seqs, accepted);
         results := @.items_of_jobs(results, seqs, accepted);
@@ -151,8 +159,11 @@ BEGIN
         END IF;
 
     WHEN {OP_RETRY} THEN
+        -- A framework can give the retry a new payload, priority and group.
         IF new_body IS NOT NULL THEN
-            PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE}) WHERE new_group IS NOT NULL;
+            IF new_group IS NOT NULL THEN
+                PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE});
+            END IF;
             UPDATE @.job j SET
                 header = new_header, body = new_body, rank = new_rank,
                 admission = CASE WHEN new_group IS NULL THEN j.admission ELSE 0 END,
@@ -223,7 +234,9 @@ BEGIN
             job_count => CASE WHEN NOT changed.any_rescued THEN cardinality(seqs) END);
 
     WHEN {OP_BLOCK} THEN
-        PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE}) WHERE new_group IS NOT NULL;
+        IF new_group IS NOT NULL THEN
+            PERFORM @.journal_changes(seqs, {JOB_EVENT_NONE});
+        END IF;
         WITH updated AS (
             UPDATE @.job j SET
                 admission = CASE WHEN new_group IS NULL THEN j.admission ELSE 0 END,
@@ -235,6 +248,7 @@ BEGIN
         PERFORM @.block_jobs(seqs);
     END CASE;
 
+    -- Store the details: each job's history entry, error and result.
     IF adds_detail THEN
         PERFORM @.append_history(seqs, history_entries, errors, results);
         IF cardinality(changed.seqs) IS DISTINCT FROM cardinality(seqs) THEN
@@ -260,8 +274,7 @@ CREATE OR REPLACE FUNCTION @.settle_many(
     OUT seqs bigint[], OUT nonces bigint[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
-    field_count CONSTANT int := 18;
-    -- The fields of settlement i follow this position in `numbers`.
+    -- The fields of settlement i start at this index of `numbers`.
     base int;
     series_seqs bigint[];
     series_delays bigint[];
@@ -275,28 +288,35 @@ DECLARE
     requeued bigint[];
 BEGIN
     FOR i IN 1 .. cardinality(errors) LOOP
-        base := (i - 1) * field_count;
-        series_seqs := series_seqs || numbers[base + 1];
-        series_delays := series_delays || numbers[base + 5];
+        base := (i - 1) * {FIELD_COUNT} + 1;
+        series_seqs := series_seqs || numbers[base + {FIELD_SEQ}];
+        series_delays := series_delays || numbers[base + {FIELD_DELAY}];
         series_errors := series_errors || errors[i];
         series_entries := series_entries || history_entries[i];
         series_results := series_results || results[i];
-        CONTINUE WHEN numbers[base + 18] = 0;
+        CONTINUE WHEN numbers[base + {FIELD_ENDS_SERIES}] = 0;
 
-        job_nonce := numbers[base + 2];
-        op := numbers[base + 3];
+        job_nonce := numbers[base + {FIELD_NONCE}];
+        op := numbers[base + {FIELD_OP}];
         IF op IN ({OP_PROGRESS}, {OP_FREE_KEY}, {OP_STARTED}) THEN
             accepted := CASE WHEN @.update_reserved_job(
                 worker_key, now_ms, series_seqs[1], job_nonce, op, results[i]) THEN series_seqs END;
         ELSE
             accepted := @.settle_series(worker_key, now_ms, series_seqs, job_nonce, op,
-                dead_reason => numbers[base + 4], keep_ms => numbers[base + 6],
-                new_failures => numbers[base + 7], new_crashes => numbers[base + 8],
-                new_releases => numbers[base + 9], new_stalls => numbers[base + 10],
-                new_snoozes => numbers[base + 11], new_snoozed_since => numbers[base + 12],
-                drop_body => numbers[base + 13] <> 0, new_suspensions => numbers[base + 14],
-                awaits => numbers[base + 15] <> 0, new_snoozed_for => numbers[base + 16],
-                new_rank => numbers[base + 17], new_header => new_headers[i],
+                dead_reason => numbers[base + {FIELD_REASON}],
+                keep_ms => numbers[base + {FIELD_KEEP}],
+                new_failures => numbers[base + {FIELD_FAILURES}],
+                new_crashes => numbers[base + {FIELD_CRASHES}],
+                new_releases => numbers[base + {FIELD_RELEASES}],
+                new_stalls => numbers[base + {FIELD_STALLS}],
+                new_snoozes => numbers[base + {FIELD_SNOOZES}],
+                new_snoozed_since => numbers[base + {FIELD_SNOOZED_SINCE}],
+                drop_body => numbers[base + {FIELD_DROP_BODY}] <> 0,
+                new_suspensions => numbers[base + {FIELD_SUSPENSIONS}],
+                awaits => numbers[base + {FIELD_AWAITS}] <> 0,
+                new_snoozed_for => numbers[base + {FIELD_SNOOZED_FOR}],
+                new_rank => numbers[base + {FIELD_RANK}],
+                new_header => new_headers[i],
                 new_body => new_bodies[i],
                 new_group => group_names[i], delays_ms => series_delays, errors => series_errors,
                 history_entries => series_entries, results => series_results);

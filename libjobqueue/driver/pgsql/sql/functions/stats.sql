@@ -3,7 +3,7 @@
 -- Job counts and queue names. A job that is due or whose lease has expired counts as ready, even
 -- before maintenance has moved it.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints.
 
 CREATE OR REPLACE FUNCTION @.queue_counts(
     queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint,
@@ -36,7 +36,9 @@ BEGIN
     capacity := @.get_capacity(queue_name);
 END $$;
 
--- Returns the row for jobq__sql_read_backlog_page.
+-- Counts a large queue in pages, so that no statement takes long. Counts up to max_jobs jobs after
+-- the position after_* in the table that `part` names, and returns the position of the last one.
+-- The part 'other' has the remaining unfinished jobs, and is counted at once.
 CREATE OR REPLACE FUNCTION @.count_backlog(
     queue_name text, part text, max_jobs bigint,
     after_lane bytea, after_rank bigint, after_time bigint, after_seq bigint,

@@ -7,7 +7,8 @@
 -- acknowledging the owner therefore waits and then sees the successor, or fails with a
 -- serialization error. An owner with attachments is treated like a reserved one.
 --
--- A {LIVE} job is neither done nor dead.
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
 
 -- Overwrites a waiting job whose row in ready, rescued, delayed or blocked was removed, and returns
 -- its id. The job keeps its id, enqueue time, history and dedup_ms.
@@ -55,12 +56,15 @@ DECLARE
     target bigint;
     owner_due_at bigint;
     keeps_owner boolean := false;
+    was_waiting boolean := false;
 BEGIN
     SELECT j.seq, j.successor, j.available_at INTO key_owner FROM @.job j
     WHERE j.queue = job_queue AND j.unique_key = key AND j.state = {LIVE} AND j.predecessor IS NULL;
     IF NOT FOUND THEN
         RETURN;
     END IF;
+
+    -- Lock the target: the successor if there is one, or else the owner.
     -- Only the job that changes is locked. A worker does not wait for the owner's lock, so
     -- continuous pushes that took it would keep the owner from ever being acknowledged.
     SELECT j.seq INTO target FROM @.job j
@@ -89,7 +93,11 @@ BEGIN
         RETURN;
     END IF;
 
-    IF (CASE WHEN keeps_owner THEN false ELSE @.remove_entries(target) <> '{}' END) THEN
+    -- Overwrite the target if it is still waiting. Otherwise add a successor.
+    IF NOT keeps_owner THEN
+        was_waiting := @.remove_entries(target) <> '{}';
+    END IF;
+    IF was_waiting THEN
         result := {PUSH_REPLACED};
         owner_id := @.overwrite(target, job_name, job_version, job_rank, due_at,
             job_header, job_body, job_group, is_tracked, max_wait, now_ms);

@@ -1,9 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Retrying, deleting and ending the delay of jobs by id.
+-- An operator's actions on jobs that are given by id: retry a dead job, delete a job, or run a
+-- delayed job now. update.c calls update_jobs(), at the end of this file.
 --
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead.
+-- A waiting job's entry is its row in one of the tables ready, rescued, delayed and blocked. The
+-- journal is the table of job events for the coordinator, the code that applies limits and advances
+-- flows. Attachments are named values that are stored with a job, such as the results of its steps.
+--
+-- ../queries/common.sql explains `@.` (the schema), the names in braces and the planner hints. A
+-- {LIVE} job is neither done nor dead.
 
 -- Makes a dead job ready or blocked, with reset counters. `fresh` deletes its attachments.
 CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint, fresh boolean) RETURNS void
@@ -12,6 +17,7 @@ DECLARE
     job record;
 BEGIN
     PERFORM @.journal_changes(ARRAY[job_seq], {JOB_EVENT_RETRIED});
+    -- A cancelled job occupied no capacity, and does so again from now on.
     PERFORM @.free_capacity(j.queue, -1) FROM @.job j
     WHERE j.seq = job_seq AND j.reason = {REASON_CANCELLED};
     UPDATE @.job j SET
@@ -38,7 +44,9 @@ RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     now_ms bigint := @.now_ms();
 BEGIN
-    PERFORM @.notify_queue(queue_name, now_ms, now_ms) WHERE @.journal_changes(seqs, job_event);
+    IF @.journal_changes(seqs, job_event) THEN
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms);
+    END IF;
     PERFORM @.free_capacity(queue_name, CASE job_event
         WHEN {JOB_EVENT_NONE} THEN 0 WHEN {JOB_EVENT_CLEARED} THEN cardinality(seqs)
         ELSE (SELECT count(*) FROM @.job j
@@ -66,7 +74,7 @@ BEGIN
     END LOOP;
 END $$;
 
--- Applies a jobq_payload_edit, unless new_body is NULL.
+-- Replaces a job's payload and records that in its history, unless new_body is NULL.
 CREATE OR REPLACE FUNCTION @.edit_job(
     job_seq bigint, new_header bytea, new_body bytea, history_entry bytea
 ) RETURNS void LANGUAGE plpgsql AS $$
@@ -78,31 +86,34 @@ BEGIN
     END IF;
 END $$;
 
--- Executes a jobq_update_params, and returns one result per id.
+-- Applies an UPDATE_* action, and returns one result per id:
+-- - 0: the action was applied, or with dry_run would have been.
+-- - ENOTFOUND: the job's state is not in the bit mask `states`, or the job has run since the caller
+--   read its delivery count (`fences`).
+-- - EPENDING: only_plain is set, and the job is reported in the journal or has attachments.
+-- - ELIMIT: its retention has ended.
+-- - EEXISTS: another job owns its unique key.
+-- - EINVAL: it waits for an attachment, such as a signal.
 CREATE OR REPLACE FUNCTION @.update_jobs(
     ids text[], action bigint, states bigint, only_plain boolean, dry_run boolean, fresh boolean,
     fences bigint[], new_header bytea, new_body bytea, history_entry bytea
 ) RETURNS SETOF int LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
-    -- An application's transaction can lock a reserved job for long, so those are not waited for.
-    seqs bigint[] := ARRAY(SELECT (SELECT j.seq FROM @.job j WHERE j.id = u.id
-        AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = j.seq OFFSET 0) FOR UPDATE)
-        FROM unnest(ids) u(id));
+    seqs bigint[] := @.lock_unreserved_jobs(ids);
     now_ms bigint := @.now_ms();
     results int[] := array_fill({ENOTFOUND}, ARRAY[cardinality(ids)]);
     to_delete bigint[];
+    not_deleted bigint[];
     job record;
 BEGIN
-    FOR job IN SELECT u.i, j.seq, j.unique_key, j.available_at, CASE
+    FOR job IN
+        SELECT u.i, j.seq, j.unique_key, j.available_at, CASE
             WHEN only_plain AND (j.journaled OR j.has_attachments) THEN {EPENDING}
             WHEN action = {UPDATE_DELETE} THEN 0
             WHEN j.keep_until <= now_ms THEN {ELIMIT}
             WHEN j.state = {LIVE} AND @.is_successor(j.predecessor) THEN {EEXISTS}
             WHEN j.state = {LIVE} AND j.awaited IS NOT NULL THEN {EINVAL}
-            -- A job with a predecessor only waits for the unique key, and does not own it.
-            WHEN j.state = {DEAD} AND EXISTS (
-                SELECT FROM @.job o WHERE o.queue = j.queue AND o.unique_key = j.unique_key
-                    AND o.state = {LIVE} AND o.predecessor IS NULL OFFSET 0) THEN {EEXISTS}
+            WHEN j.state = {DEAD} AND @.key_has_owner(j.queue, j.unique_key) THEN {EEXISTS}
             ELSE 0 END AS result
         FROM unnest(seqs) WITH ORDINALITY u(seq, i),
             LATERAL (SELECT * FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
@@ -110,6 +121,7 @@ BEGIN
     LOOP
         results[job.i] := job.result;
         CONTINUE WHEN job.result <> 0 OR dry_run;
+
         IF action = {UPDATE_DELETE} THEN
             to_delete := to_delete || job.seq;
         ELSIF action = {UPDATE_RUN_NOW} THEN
@@ -124,6 +136,7 @@ BEGIN
             END IF;
             PERFORM @.end_delay(job.seq, job.available_at, now_ms);
         ELSIF job.unique_key IS NULL AND new_body IS NULL THEN
+            -- This retry cannot conflict, so it is spared the subtransaction of the next branch.
             PERFORM @.retry_dead(job.seq, now_ms, fresh);
         ELSE
             BEGIN
@@ -135,11 +148,15 @@ BEGIN
             END;
         END IF;
     END LOOP;
+
     -- The second call finds the due jobs that maintenance made ready during the first.
-    to_delete := @.delete_unreserved(@.delete_unreserved(to_delete));
-    RETURN QUERY SELECT CASE WHEN u.seq = ANY (to_delete) THEN {ENOTFOUND} ELSE u.result END
+    not_deleted := @.delete_unreserved(to_delete);
+    not_deleted := @.delete_unreserved(not_deleted);
+    RETURN QUERY SELECT CASE WHEN u.seq = ANY (not_deleted) THEN {ENOTFOUND} ELSE u.result END
     FROM unnest(seqs, results) u(seq, result);
     -- An id may be missing because an earlier call retried or deleted its job, and that commit may
     -- not have reached the synchronous standbys. Do not answer until it has reached them.
-    PERFORM @.await_standbys() WHERE NOT dry_run;
+    IF NOT dry_run THEN
+        PERFORM @.await_standbys();
+    END IF;
 END $$;

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Administrative calls of the stored functions in ../functions/, which describe their parameters.
+--
+-- `@.` stands for the store's schema. common.sql explains the notation.
 
 -- name: now
 SELECT @.now_ms();

@@ -1,11 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- tx_push and tx_done are the statements that the application executes in its own transaction.
--- Their casts are for clients that send every value as a string. Bytes are cast through text, so
--- that clients which ask the server for the parameter types, such as asyncpg, accept a string.
+-- The statements that the application executes on its own connection, to push or complete a job in
+-- its own transaction (tx_statement.c). The casts are for clients that send every value as a
+-- string. Bytes are cast through text, so that clients which ask the server for the parameter
+-- types, such as asyncpg, accept a string. common.sql explains the notation.
 
 -- fragment: database_id
--- The start time identifies the server. A restored copy would have the same system identifier.
+-- A number that tells whether the application is connected to the store's database. If it is not, a
+-- push returns no row. The start time identifies the server. A restored copy would have the same
+-- system identifier.
 ((extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint
     # ((SELECT oid::bigint FROM pg_database WHERE datname = current_database()) << 31))
 
@@ -19,6 +22,7 @@ SELECT id, result FROM @.push_message(
 WHERE coalesce(:database_id::bigint = {database_id}, true);
 
 -- name: tx_push_deferred
+-- Stores a message from which a worker creates the job after the commit.
 -- params: queue, id, data, database_id
 SELECT id, result FROM @.add_message(:queue::text, :id::text, :data::text::bytea)
 WHERE coalesce(:database_id::bigint = {database_id}, true);

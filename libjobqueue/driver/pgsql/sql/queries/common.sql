@@ -1,8 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Constants and fragments for the driver's other SQL files. libjobqueue/embed-sql.sh inserts them,
--- and the constants of the C headers, at build time. At run time, template.c replaces `@.` with the
--- store's schema and the prefix jobqueue_, and {SCHEMA} and {CHANNEL} with the store's names.
+-- Constants and fragments for the driver's other SQL files, which use this notation:
+--
+-- - `@.job` is the table or function jobqueue_job in the store's schema. template.c replaces it at
+--   run time, like {SCHEMA} and {CHANNEL}.
+-- - Any other name in braces is a constant or fragment from this file, or a constant of a C header
+--   without its prefix JOBQ_ or PG_. libjobqueue/embed-sql.sh replaces it at build time.
+-- - In this directory, "name: x" starts a query that C knows as SQL_X, and :x is a parameter.
+--
+-- Statistics of queue tables are unreliable, so the queries contain planner hints:
+--
+-- - `OFFSET 0` keeps a subquery from becoming a join, so it stays one index lookup per row.
+-- - `column + 0` rules out the indexes on that column.
+-- - `ctid = ANY (ARRAY(SELECT ctid ...))` changes exactly the rows that the subquery has found.
 
 -- job.state of a job that is neither done nor dead.
 -- constant: LIVE = 0
@@ -45,7 +55,8 @@ CASE WHEN j.state <> {LIVE} THEN j.state
 (failures > 0 OR crashes > 0 OR suspensions > 0) AND state = {LIVE} AND awaited IS NULL
 
 -- fragment: is_retrying
--- Whether the job j of the queue queue_name belongs to jobq_counts.retrying at the time now_ms.
+-- Whether the job j of the queue queue_name waits for another try at the time now_ms. Either an
+-- attempt has failed and no live worker has the job, or it is delayed after the error of a step.
 {may_be_retrying} AND CASE WHEN j.failures > 0 OR j.crashes > 0
     THEN j.seq NOT IN (
         SELECT r.seq FROM @.queue_reservations(queue_name) r WHERE r.lease_expires_at > now_ms)
@@ -53,8 +64,9 @@ CASE WHEN j.state <> {LIVE} THEN j.state
         AND (SELECT d.error IS NOT NULL FROM @.job_detail d WHERE d.seq = j.seq) END
 
 -- fragment: lane_separator
+-- The byte between a group's name and its suffix, as a bytea.
 set_byte(' ', 0, {LANE_SEPARATOR})
 
 -- fragment: group_without_suffix
--- The group with which the job j was pushed, given its lane.
+-- The group with which the job j was pushed, without the suffix that limits may have added.
 substr(j.group_name, 1, position({lane_separator} IN j.group_name || {lane_separator}) - 1)

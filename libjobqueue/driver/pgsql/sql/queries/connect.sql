@@ -2,6 +2,8 @@
 --
 -- Session setup and transactions. Behind a pooler the search path is unknown and may contain
 -- another role's objects, so these queries qualify every function and operator.
+--
+-- `@.` stands for the store's schema. common.sql explains the notation.
 
 -- name: init_session
 -- Sets a safe search path, unless the backend is not the expected one and thus belongs to a pooler.

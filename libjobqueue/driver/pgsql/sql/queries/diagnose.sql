@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Queries for `jobqueue doctor`.
+--
+-- `@.` stands for the store's schema. common.sql explains the notation.
 
 -- name: begin_diagnosis
 BEGIN;

@@ -2,6 +2,12 @@
 --
 -- Calls of the stored functions in ../functions/kv.sql and lanes.sql, which describe their
 -- parameters.
+--
+-- The coordinator is the code that applies limits, fires schedules and advances flows
+-- (doc/internals/coordination.md). It reads its key-value state with kv_read, looks at waiting jobs
+-- with peek, and stores its decisions with kv_commit.
+--
+-- `@.` stands for the store's schema. common.sql explains the notation.
 
 -- name: kv_read
 -- params: queue, claim, claim_ms, force, keys, range_starts, range_ends, range_limits

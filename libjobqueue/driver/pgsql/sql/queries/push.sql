@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Calls of the stored functions in ../functions/push.sql, which describes their parameters.
+--
+-- `@.` stands for the store's schema. common.sql explains the notation.
 
 -- name: push_plain
 -- params: id, queue, name, version, rank, due, header, body

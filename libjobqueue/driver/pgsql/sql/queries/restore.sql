@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Restoring jobs and journal entries from another store (jobq_restore in driver/interface.h).
--- ../schema.sql describes the columns.
+-- Inserts jobs and their unprocessed events (journal entries) exactly as another store has returned
+-- them, when a store is copied (restore.c). common.sql explains the notation, and ../schema.sql the
+-- columns.
 
 -- name: restore_jobs
 -- Each parameter but the queue is an array. A part is an attachment of the job at the position
@@ -38,18 +39,19 @@ WITH source AS (
         snoozed_for, fence, enqueued_at, deadline_base, suspensions, rank, version, available_at,
         reason, admission, nullif(cancel, 0), nullif(dedup_ms, 0), nullif(keep_until, 0),
         rescued = 1, journaled = 1, tracked = 1, has_attachments = 1,
-        num_nonnulls(error, result, history) > 0,
-        CASE WHEN state IN ({DONE}, {DEAD}) THEN state ELSE {LIVE} END,
-        CASE WHEN state = {DEAD} THEN died_at END,
+        num_nonnulls(error, result, history) > 0 AS has_detail,
+        CASE WHEN state IN ({DONE}, {DEAD}) THEN state ELSE {LIVE} END AS state,
+        CASE WHEN state = {DEAD} THEN died_at END AS died_at,
         CASE WHEN unique_role = {UNIQUE_NONE} AND unique_key IS NOT NULL THEN {KEY_RELEASED}
             WHEN unique_role = {UNIQUE_SUCCESSOR} THEN (
                 SELECT o.seq FROM @.job o WHERE o.queue = :queue AND o.unique_key = s.unique_key
-                    AND o.state = {LIVE} AND o.predecessor IS NULL) END
+                    AND o.state = {LIVE} AND o.predecessor IS NULL) END AS predecessor
     FROM source s LEFT JOIN histories USING (n) ORDER BY n
     RETURNING id AS job_id, seq, predecessor, has_detail, coalesce(length(body), 0) AS size
 ), jobs AS (
     SELECT * FROM inserted JOIN source USING (job_id) LEFT JOIN histories USING (n)
 ), owners AS (
+    -- Link the owner of a unique key to the job that waits for that key (its successor).
     UPDATE @.job o SET successor = j.seq, has_detail = true
     FROM jobs j WHERE j.unique_role = {UNIQUE_SUCCESSOR} AND o.seq = j.predecessor
 ), details AS (
@@ -59,6 +61,7 @@ WITH source AS (
     INSERT INTO @.attachment (seq, queue, key, value)
     SELECT seq, :queue, key, value FROM jobs JOIN parts USING (n) WHERE key IS NOT NULL
 ), ready AS (
+    -- From here on, each waiting job gets a row in the table of its state.
     INSERT INTO @.ready (queue, rank, available_at, seq, size)
     SELECT :queue, rank, available_at, seq, size FROM jobs WHERE state = {READY} AND rescued = 0
 ), rescued AS (

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Inspecting the schema and preparing a migration.
+--
+-- `@.` stands for the store's schema. common.sql explains the notation.
 
 -- name: get_schema_state
 -- Reads only the catalog, so it also works if the schema does not exist. It can run under any

@@ -2,6 +2,8 @@
 --
 -- A worker's calls of the stored functions in ../functions/, which describe their parameters. The
 -- main one is exchange(), which acknowledges finished jobs and reserves new ones.
+--
+-- `@.` stands for the store's schema. common.sql explains the notation.
 
 -- name: exchange
 -- params: worker_id, lease_ms, done_seqs, done_nonces, done_results
