@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The activity log (jobq_activity in driver/interface.h).
+ * Adds, reads, trims and pops (reads and deletes) the entries of the activity log, in which workers
+ * record metrics and recent jobs for the dashboard. An entry (jobq_activity) is identified by its
+ * kind, queue, time and label. Each has a weight of at least 1, and the amount to read or keep is
+ * given as a total weight. The queries are in sql/queries/activity.sql.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/activity.sql.inc"
 #include "util/clock.h"
 
+/* The parameters of one row of SQL_ACTIVITY_ADD. */
 enum { KIND, QUEUE, AT, LABEL, WEIGHT, SUMS, PEAK = SUMS + JOBQ_ACTIVITY_SUMS, DATA, ROW_SIZE };
 enum { COMPACT_INTERVAL_MS = 60000 };
 
@@ -72,8 +76,10 @@ int jobq__mysql_read_activity(void *handle, jobq_activity_range *range)
     return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, select_entries, range);
 }
 
+/* Deletes expired entries, and then the queue's oldest entries beyond range->weight. */
 static int delete_entries(mysql_store *store, void *context)
 {
+    enum { EXCESS_AT, EXCESS_LABEL };
     const jobq_activity_range *range = context;
     const mysql_arg kind = int_arg(range->kind), queue = bytes_arg(range->queue);
     jobq__sql_rows *row;
@@ -87,10 +93,11 @@ static int delete_entries(mysql_store *store, void *context)
                                 ARGS(kind, queue, int_arg(range->weight)), &row);
     if (rc <= 0)
         return rc;
-    if (!row->copy(row, 1, &store->scratch, &label))
+    if (!row->copy(row, EXCESS_LABEL, &store->scratch, &label))
         return jobq__error_nomem();
-    return jobq__mysql_run(store, SQL_EXCESS_ACTIVITY_DELETE,
-                           ARGS(kind, queue, int_arg(row->integer(row, 0)), bytes_arg(label)));
+    return jobq__mysql_run(
+        store, SQL_EXCESS_ACTIVITY_DELETE,
+        ARGS(kind, queue, int_arg(row->integer(row, EXCESS_AT)), bytes_arg(label)));
 }
 
 int jobq__mysql_trim_activity(void *handle, const jobq_activity_range *range)
@@ -112,7 +119,9 @@ static int pop_entries(mysql_store *store, void *context)
     rc = rc ? rc : jobq__sql_read_activity(rows, range);
     if (rc != 0 || !range->entries)
         return rc;
-    for (last = range->entries; last->next;)
+
+    last = range->entries;
+    while (last->next)
         last = last->next;
     return jobq__mysql_run(store, SQL_EXCESS_ACTIVITY_DELETE,
                            ARGS(kind, queue, int_arg(last->at_ms), bytes_arg(last->label)));

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Moves jobs to another queue.
+ * Moves waiting or dead jobs to another queue in one transaction (jobq_queue_change). It locks the
+ * jobs, asks the server which of them can move, updates those one by one, and counts them against
+ * the target's capacity.
+ *
+ * Both queues' limits must learn of the move, so it is also reported in their journals of job
+ * events (journal.c).
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/capacity.sql.inc"
@@ -19,12 +24,14 @@ static int change_job(mysql_store *store, const jobq_queue_change *change,
     mysql_journal_job job;
     int rc;
 
+    /* The fence counts deliveries. A job with steps that has run since it was read must stay. */
     if (has_attachments && row->integer(row, FENCE) > change->fences[i])
         return 0;
     change->results[i] = (int)row->integer(row, RESULT);
     if (change->results[i] != 0 || change->dry_run)
         return 0;
-    if ((rc = jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job)) < 0)
+    rc = jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job);
+    if (rc < 0)
         return rc;
     rc = jobq__mysql_run(store, SQL_JOB_QUEUE_SET,
                          ARGS(seq, target, int_arg(change->available_at_ms[i])));
@@ -35,9 +42,11 @@ static int change_job(mysql_store *store, const jobq_queue_change *change,
     }
     if (rc < 0)
         return rc;
-    jobq__mysql_journal_change(store, &job, (jobq_journal_entry){.new_admission = 0});
-    return has_attachments ? jobq__mysql_run(store, SQL_ATTACHMENTS_QUEUE_SET, ARGS(seq, target))
-                           : 0;
+
+    jobq__mysql_journal_end_admission(store, &job);
+    if (!has_attachments)
+        return 0;
+    return jobq__mysql_run(store, SQL_ATTACHMENTS_QUEUE_SET, ARGS(seq, target));
 }
 
 /* Adds the changed jobs to the target's size estimate (capacity.c) and journal. */
@@ -67,16 +76,20 @@ static int change_jobs(mysql_store *store, void *context)
     int64_t found[MYSQL_MAX_BATCH];
     mysql_arg seqs;
     jobq__sql_rows *rows;
-    int rc =
+    const int found_count =
         jobq__mysql_select_ints(store, SQL_UNRESERVED_JOBS_FIND, ARGS(ids), found, change->count);
+    int rc;
 
     for (size_t i = 0; i < change->count; i++)
         change->results[i] = JOBQ_ENOTFOUND;
-    if (rc <= 0)
-        return rc;
-    seqs = int_list_arg(found, (size_t)rc);
-    /* A separate statement, so that the next sees a successor that was added during the wait. */
-    if ((rc = jobq__mysql_select(store, SQL_JOBS_TO_CHANGE_LOCK, ARGS(seqs), &rows)) < 0)
+    if (found_count <= 0)
+        return found_count;
+
+    seqs = int_list_arg(found, (size_t)found_count);
+    /* Locking is a separate statement, so that the next one sees any job that began to wait for one
+     * of the unique keys while this one waited for a lock. */
+    rc = jobq__mysql_select(store, SQL_JOBS_TO_CHANGE_LOCK, ARGS(seqs), &rows);
+    if (rc < 0)
         return rc;
     rc = jobq__mysql_select(store, SQL_JOBS_TO_CHANGE_GET,
                             ARGS(ids, seqs, bytes_arg(change->source), bytes_arg(change->target),
@@ -85,8 +98,9 @@ static int change_jobs(mysql_store *store, void *context)
     while (rc == 0 && rows->next(rows)) {
         const size_t i = (size_t)rows->integer(rows, INDEX);
 
-        rc = i < change->count ? change_job(store, change, rows, i)
-                               : jobq__mysql_missing_result_error();
+        if (i >= change->count)
+            return jobq__mysql_missing_result_error();
+        rc = change_job(store, change, rows, i);
     }
     return rc < 0 ? rc : record_additions(store, change);
 }

@@ -36,9 +36,10 @@ void jobq__mysql_disconnect(mysql_store *store)
 /* A third of read_timeout, so that there is time to retry after a lock wait has timed out. */
 int jobq__mysql_lock_timeout_s(const mysql_store *store)
 {
+    enum { MIN_SECONDS = 1, MAX_SECONDS = 3600 };
     const int64_t seconds = store->config->read_timeout_ms / 3 / 1000;
 
-    return seconds < 1 ? 1 : seconds > 3600 ? 3600 : (int)seconds;
+    return (int)jobq__min(jobq__max(seconds, MIN_SECONDS), MAX_SECONDS);
 }
 
 static int configure_session(mysql_store *store)

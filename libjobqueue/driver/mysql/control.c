@@ -71,7 +71,8 @@ typedef struct {
     size_t waiting_count, hook_count, reserved_count;
 } locked_jobs;
 
-/* Also reports the coming change in the journal. */
+/* Adds the job in `row` to those that will be cancelled, and reports its end in the journal of job
+ * events (journal.c). */
 static int add_waiting_job(mysql_store *store, const jobq_cancel_params *params,
                            const jobq__sql_rows *row, locked_jobs *locked)
 {
@@ -94,7 +95,7 @@ static int add_waiting_job(mysql_store *store, const jobq_cancel_params *params,
     return 0;
 }
 
-/* Also sets the results. */
+/* Locks the jobs, sorts them into waiting and reserved ones, and sets the result of each. */
 static int lock_unfinished_jobs(mysql_store *store, const cancel_call *call, locked_jobs *locked)
 {
     jobq__sql_rows *rows;
@@ -160,10 +161,13 @@ static int mark_dead(mysql_store *store, const locked_jobs *locked, uint8_t reas
 static int cancel_waiting_jobs(mysql_store *store, const jobq_cancel_params *params,
                                const locked_jobs *locked)
 {
-    int rc = params->deletes
-                 ? jobq__mysql_run(store, SQL_JOBS_DELETE,
-                                   ARGS(int_list_arg(locked->seqs, locked->waiting_count)))
-                 : mark_dead(store, locked, params->reason);
+    int rc;
+
+    if (params->deletes)
+        rc = jobq__mysql_run(store, SQL_JOBS_DELETE,
+                             ARGS(int_list_arg(locked->seqs, locked->waiting_count)));
+    else
+        rc = mark_dead(store, locked, params->reason);
 
     for (size_t i = 0; i < locked->waiting_count && rc == 0; i++)
         if (locked->keys[i].p)
@@ -174,7 +178,7 @@ static int cancel_waiting_jobs(mysql_store *store, const jobq_cancel_params *par
 static int cancel(mysql_store *store, void *context)
 {
     const cancel_call *call = context;
-    const jobq_cancel_params *params = call->jobs;
+    const jobq_cancel_params *params = &call->jobs[0]; /* all jobs have the same options */
     locked_jobs *locked = jobq_batch_alloc(&store->scratch, sizeof(*locked));
     jobq_push *hooks = jobq_batch_alloc(&store->scratch, call->count * sizeof(*hooks));
     int rc;
@@ -187,6 +191,7 @@ static int cancel(mysql_store *store, void *context)
         rc = cancel_waiting_jobs(store, params, locked);
     if (rc < 0 || locked->reserved_count == 0 || params->only_waiting)
         return rc;
+
     if (params->withdraws)
         return jobq__mysql_run(store, SQL_RESERVED_JOBS_WITHDRAW_CANCEL,
                                ARGS(int_list_arg(locked->reserved_seqs, locked->reserved_count)));
@@ -194,9 +199,10 @@ static int cancel(mysql_store *store, void *context)
     rc = jobq__mysql_run(store, SQL_RESERVED_JOBS_REQUEST_CANCEL,
                          ARGS(int_list_arg(locked->reserved_seqs, locked->reserved_count),
                               int_arg(params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT)));
-    return rc ? rc
-              : jobq__mysql_run(store, SQL_CONTROL_VERSION_INCREMENT,
-                                ARGS(int_arg(/* is_restart */ false)));
+    if (rc != 0)
+        return rc;
+    return jobq__mysql_run(store, SQL_CONTROL_VERSION_INCREMENT,
+                           ARGS(int_arg(/* is_restart */ false)));
 }
 
 int jobq__mysql_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
@@ -209,7 +215,7 @@ int jobq__mysql_cancel(void *handle, jobq_cancel_params *jobs, size_t count)
 
 typedef struct {
     jobq_slice queue;
-    bool keeps_attached;
+    bool keeps_attached; /* skip the jobs that have stored steps or signals */
     size_t limit, count, key_count;
     int64_t seqs[MYSQL_MAX_BATCH];
     jobq_slice keys[MYSQL_MAX_BATCH]; /* the unique keys that have a successor */

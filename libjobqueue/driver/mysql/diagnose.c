@@ -20,26 +20,26 @@ typedef struct {
         read_only;
 } server_settings;
 
-static int read_settings(mysql_store *store, server_settings *s)
+static int read_settings(mysql_store *store, server_settings *settings)
 {
     const struct {
         const char *name;
         char *value;
-    } variables[] = {{"innodb_flush_log_at_trx_commit", s->flush_log},
-                     {"log_bin", s->log_bin},
-                     {"sync_binlog", s->sync_binlog},
-                     {"binlog_format", s->binlog_format},
-                     {"innodb_doublewrite", s->doublewrite},
-                     {"lock_wait_timeout", s->lock_wait},
-                     {"max_allowed_packet", s->max_packet},
-                     {"read_only", s->read_only}};
+    } variables[] = {{"innodb_flush_log_at_trx_commit", settings->flush_log},
+                     {"log_bin", settings->log_bin},
+                     {"sync_binlog", settings->sync_binlog},
+                     {"binlog_format", settings->binlog_format},
+                     {"innodb_doublewrite", settings->doublewrite},
+                     {"lock_wait_timeout", settings->lock_wait},
+                     {"max_allowed_packet", settings->max_packet},
+                     {"read_only", settings->read_only}};
     int rc = 0;
 
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(variables) && rc >= 0; i++) {
         jobq__sql_rows *row;
 
         /* The checks run a dozen queries. Each gets its own read_timeout, so that a slow network
- * does not make them fail. */
+         * does not make them fail. */
         jobq__mysql_restart_deadline(store);
         rc = jobq__mysql_select_row(store, SQL_SERVER_VARIABLE,
                                     ARGS(bytes_arg(jobq__slice_text(variables[i].name))), &row);
@@ -55,29 +55,30 @@ static bool is_on(const char *value)
     return strcmp(value, "ON") == 0 || strcmp(value, "1") == 0;
 }
 
-static int check_durability(const server_settings *s, jobq_diagnose_params *report)
+static int check_durability(const server_settings *settings, jobq_diagnose_params *report)
 {
-    const bool survives_crash = strcmp(s->flush_log, "2") == 0; /* written, but not synced */
+    const bool survives_crash = strcmp(settings->flush_log, "2") == 0; /* written, but not synced */
 
-    if (strcmp(s->flush_log, "1") != 0 && strcmp(s->flush_log, "3") != 0)
+    if (strcmp(settings->flush_log, "1") != 0 && strcmp(settings->flush_log, "3") != 0)
         return jobq__add_finding(report, survives_crash ? NOTE : PROBLEM, "durability",
                                  "set innodb_flush_log_at_trx_commit=1",
                                  "innodb_flush_log_at_trx_commit is %s: a %s can lose the last "
                                  "second of pushes and make completed jobs run again",
-                                 s->flush_log, survives_crash ? "power failure" : "server crash");
-    if (is_on(s->log_bin) && strcmp(s->sync_binlog, "1") != 0)
+                                 settings->flush_log,
+                                 survives_crash ? "power failure" : "server crash");
+    if (is_on(settings->log_bin) && strcmp(settings->sync_binlog, "1") != 0)
         return jobq__add_finding(report, NOTE, "durability", "set sync_binlog=1",
                                  "sync_binlog is %s and binary logging is on: after a power "
                                  "failure, replicas can miss the most recent pushes",
-                                 s->sync_binlog);
+                                 settings->sync_binlog);
     return jobq__add_finding(report, OK, "durability", NULL,
                              "commits are flushed to disk (innodb_flush_log_at_trx_commit=%s)",
-                             s->flush_log);
+                             settings->flush_log);
 }
 
-static int check_packet_size(const server_settings *s, jobq_diagnose_params *report)
+static int check_packet_size(const server_settings *settings, jobq_diagnose_params *report)
 {
-    const long long bytes = strtoll(s->max_packet, NULL, 10);
+    const long long bytes = strtoll(settings->max_packet, NULL, 10);
 
     if (jobq__mysql_max_job_bytes(bytes) < DEFAULT_MAX_PAYLOAD + 1024)
         return jobq__add_finding(report, PROBLEM, "max_allowed_packet",
@@ -91,28 +92,29 @@ static int check_packet_size(const server_settings *s, jobq_diagnose_params *rep
 
 static int check_settings(mysql_store *store, jobq_diagnose_params *report)
 {
-    server_settings s = {.flush_log = ""};
-    int rc = read_settings(store, &s);
+    server_settings settings = {.flush_log = ""};
+    int rc = read_settings(store, &settings);
 
-    rc = rc ? rc : check_durability(&s, report);
-    if (rc == 0 && (strcmp(s.doublewrite, "OFF") == 0 || strcmp(s.doublewrite, "0") == 0))
+    rc = rc ? rc : check_durability(&settings, report);
+    if (rc == 0 &&
+        (strcmp(settings.doublewrite, "OFF") == 0 || strcmp(settings.doublewrite, "0") == 0))
         rc = jobq__add_finding(
             report, NOTE, "doublewrite",
             "set innodb_doublewrite=ON, unless the file system writes pages atomically",
             "innodb_doublewrite is off: a power failure can corrupt a partly written page");
-    if (rc == 0 && is_on(s.log_bin) && strcmp(s.binlog_format, "STATEMENT") == 0)
+    if (rc == 0 && is_on(settings.log_bin) && strcmp(settings.binlog_format, "STATEMENT") == 0)
         rc = jobq__add_finding(report, PROBLEM, "binlog", "set binlog_format=MIXED or ROW",
                                "binlog_format is STATEMENT: the server rejects writes under READ "
                                "COMMITTED, so workers cannot reserve jobs");
     /* The driver sets its own row lock timeout. This variable applies to metadata locks. */
-    if (rc == 0 && strtoll(s.lock_wait, NULL, 10) < MIN_LOCK_WAIT_S)
+    if (rc == 0 && strtoll(settings.lock_wait, NULL, 10) < MIN_LOCK_WAIT_S)
         rc = jobq__add_finding(report, NOTE, "lock_wait_timeout",
                                "set lock_wait_timeout to 60 or more",
                                "lock_wait_timeout is %s: pushes and workers fail if a jobqueue "
                                "table is altered or locked for longer than that",
-                               s.lock_wait);
-    rc = rc ? rc : check_packet_size(&s, report);
-    if (rc == 0 && is_on(s.read_only))
+                               settings.lock_wait);
+    rc = rc ? rc : check_packet_size(&settings, report);
+    if (rc == 0 && is_on(settings.read_only))
         rc = jobq__add_finding(report, PROBLEM, "read_only",
                                "point the DSN at the primary, or set read_only=OFF",
                                "read_only is on: jobs cannot be pushed or processed");
@@ -132,8 +134,9 @@ static int check_schema(mysql_store *store, jobq_diagnose_params *report)
     }
     jobq__mysql_restart_deadline(store);
     rc = jobq__mysql_has_procedures(store);
-    return rc ? rc
-              : jobq__add_finding(report, NOTE, "routines", PROCEDURES_ADVICE, PROCEDURES_MISSING);
+    if (rc != 0)
+        return rc;
+    return jobq__add_finding(report, NOTE, "routines", PROCEDURES_ADVICE, PROCEDURES_MISSING);
 }
 
 static int run_checks(mysql_store *store, void *report)

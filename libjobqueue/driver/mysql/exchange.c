@@ -11,57 +11,61 @@
 #include "driver/mysql/exchange.h"
 
 typedef struct {
-    jobq_exchange *x;
-    jobq__sql_batch_end start; /* the end of x->out before this exchange */
+    jobq_exchange *exchange;
+    jobq__sql_batch_end start; /* the end of exchange->out before this exchange */
     bool one_by_one;           /* a multi-row statement missed a job, so settle each separately */
 } exchange_call;
 
-static bool wants_jobs(const jobq_exchange *x)
+static bool wants_jobs(const jobq_exchange *exchange)
 {
-    return x->want > 0 && x->queue_count > 0;
+    return exchange->want > 0 && exchange->queue_count > 0;
 }
 
-static bool must_not_wait(const jobq_exchange *x)
+static bool must_not_wait(const jobq_exchange *exchange)
 {
-    return x->skip_locked && x->settle_count > 0;
+    return exchange->skip_locked && exchange->settle_count > 0;
 }
 
 static bool has_reserved_jobs(const exchange_call *call)
 {
-    return jobq__sql_end_of_batch(call->x->out).count > call->start.count;
+    return jobq__sql_end_of_batch(call->exchange->out).count > call->start.count;
 }
 
 static int settle_and_reserve(mysql_store *store, const exchange_call *call, mysql_status *status)
 {
-    jobq_exchange *x = call->x;
+    jobq_exchange *exchange = call->exchange;
     int rc = jobq__mysql_begin(store);
 
-    for (size_t i = 0; i < x->settle_count; i++)
-        if (x->settle[i].op == JOBQ_OP_REQUEUE)
+    for (size_t i = 0; i < exchange->settle_count; i++)
+        if (exchange->settle[i].op == JOBQ_OP_REQUEUE)
             status->any_rescued = true; /* the requeued job may be a rescued one */
     /* Stores the list of jobs that the worker has started. This comes first so that the worker's
      * row is locked before its jobs, in the same order as maintenance locks them. */
-    if (rc == 0 && x->running_count)
-        rc = jobq__mysql_run(store, SQL_RUNNING_LIST_SET,
-                             ARGS(int_arg(status->worker), bytes_arg(jobq__running_bytes(x))));
-    x->running_stored = rc == 0 && x->running_count && store->matched_rows > 0;
-    store->no_wait = must_not_wait(x);
-    rc = rc ? rc : jobq__mysql_settle(store, x, status, call->one_by_one);
+    if (rc == 0 && exchange->running_count)
+        rc = jobq__mysql_run(
+            store, SQL_RUNNING_LIST_SET,
+            ARGS(int_arg(status->worker), bytes_arg(jobq__running_bytes(exchange))));
+    exchange->running_stored = rc == 0 && exchange->running_count && store->matched_rows > 0;
+
+    store->no_wait = must_not_wait(exchange);
+    rc = rc ? rc : jobq__mysql_settle(store, exchange, status, call->one_by_one);
     store->no_wait = false;
-    /* The status was read before the settlements. */
-    for (size_t i = 0; x->status && i < x->queue_count && rc == 0; i++)
-        if (jobq__mysql_journal_is_pending(store, x->queues[i]))
-            mark_due(&x->status[i], status->now_ms);
-    return rc == 0 && wants_jobs(x) ? jobq__mysql_reserve(store, x, status) : rc;
+
+    /* The settlements may have caused job events that limits or flows must process. The status was
+     * read before that, so it does not say so yet. */
+    for (size_t i = 0; exchange->status && i < exchange->queue_count && rc == 0; i++)
+        if (jobq__mysql_journal_is_pending(store, exchange->queues[i]))
+            mark_due(&exchange->status[i], status->now_ms);
+    return rc == 0 && wants_jobs(exchange) ? jobq__mysql_reserve(store, exchange, status) : rc;
 }
 
 static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *status)
 {
-    jobq_exchange *x = call->x;
-    const bool must_write = jobq__exchange_must_persist(x);
+    jobq_exchange *exchange = call->exchange;
+    const bool must_write = jobq__exchange_must_persist(exchange);
     /* With nothing to write, check for ready jobs before starting a transaction. */
-    const bool check_ready = !must_write && wants_jobs(x);
-    int rc = jobq__mysql_read_status(store, x, check_ready, status);
+    const bool check_ready = !must_write && wants_jobs(exchange);
+    int rc = jobq__mysql_read_status(store, exchange, check_ready, status);
 
     store->reserved_count = 0;
     if (rc == 0 && (must_write || status->any_ready))
@@ -72,7 +76,7 @@ static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *
         rc = settle_and_reserve(store, call, status);
     }
     if (check_ready && !status->any_ready)
-        x->exhausted = true;
+        exchange->exhausted = true;
     return rc;
 }
 
@@ -80,24 +84,26 @@ static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *
  * already committed. */
 static void reserve_more(mysql_store *store, const exchange_call *call, mysql_status *status)
 {
-    jobq_exchange more = *call->x;
+    jobq_exchange more = *call->exchange;
     const jobq__sql_batch_end before = jobq__sql_end_of_batch(more.out);
     const jobq_record *job = call->start.last ? call->start.last->next : more.out->first;
     struct jobq_error saved;
     int rc;
 
+    /* Subtract what the fast path has reserved from the limits. */
     for (; job; job = job->next)
         more.want_bytes -= more.want_bytes > job->body.n ? job->body.n : more.want_bytes;
-    if (call->x->want_bytes && !more.want_bytes)
+    if (call->exchange->want_bytes && !more.want_bytes)
         return;
     more.settle_count = 0;
     more.want -= store->reserved_count;
+
     jobq__error_save(&saved);
     rc = jobq__mysql_begin(store);
     rc = rc ? rc : jobq__mysql_reserve(store, &more, status);
     rc = rc ? rc : jobq__mysql_commit(store);
     if (rc == 0) {
-        call->x->exhausted = more.exhausted;
+        call->exchange->exhausted = more.exhausted;
         return;
     }
     jobq__mysql_roll_back(store);
@@ -110,97 +116,101 @@ static int run_fast_path(mysql_store *store, exchange_call *call, mysql_status *
 {
     int rc;
 
-    store->no_wait = must_not_wait(call->x);
-    rc = jobq__mysql_fast_exchange(store, call->x, status);
+    store->no_wait = must_not_wait(call->exchange);
+    rc = jobq__mysql_fast_exchange(store, call->exchange, status);
     store->no_wait = false;
-    if (rc > 0) {
+    if (rc == SQL_FAST_PATH_MISMATCH || rc == SQL_FAST_PATH_DECLINED) {
         call->one_by_one = rc == SQL_FAST_PATH_MISMATCH;
-        jobq__sql_truncate_batch(call->x->out, call->start);
+        jobq__sql_truncate_batch(call->exchange->out, call->start);
         return run_slow_path(store, call, status);
     }
     if (rc == 0 && store->reserved_count >= FAST_PATH_MAX_JOBS &&
-        call->x->want > store->reserved_count)
+        call->exchange->want > store->reserved_count)
         reserve_more(store, call, status);
     return rc;
 }
 
-/* Sets x->skipped_locked if jobs are ready, but none was reserved because other transactions had
- * locked them. */
+/* Sets exchange->skipped_locked if jobs are ready, but none was reserved because other transactions
+ * had locked them. */
 static int check_skipped_locked(mysql_store *store, const exchange_call *call,
                                 const mysql_status *status)
 {
-    jobq_exchange *x = call->x;
+    jobq_exchange *exchange = call->exchange;
     const bool is_empty = !has_reserved_jobs(call);
     const bool any_due = status->next_due && status->next_due <= status->now_ms;
     mysql_poll found = {.any_ready = status->any_ready};
     int rc = 0;
 
-    if (is_empty && x->want_skipped_locked && !status->ready_checked)
-        rc = jobq__mysql_poll_queues(store, x->queues, x->queue_count, &found);
+    if (is_empty && exchange->want_skipped_locked && !status->ready_checked)
+        rc = jobq__mysql_poll_queues(store, exchange->queues, exchange->queue_count, &found);
     if (rc < 0)
         return rc;
-    x->skipped_locked = is_empty && found.any_ready;
-    x->exhausted &= !x->skipped_locked;
-    store->contended = x->skipped_locked || (is_empty && any_due);
+    exchange->skipped_locked = is_empty && found.any_ready;
+    if (exchange->skipped_locked)
+        exchange->exhausted = false;
+    store->contended = exchange->skipped_locked || (is_empty && any_due);
     return 0;
 }
 
 /* The next due time includes the delays and retentions that this exchange has just stored. */
-static void report_status(jobq_exchange *x, const mysql_status *status)
+static void report_status(jobq_exchange *exchange, const mysql_status *status)
 {
-    x->now_ms = status->now_ms;
-    x->control_version = status->control_version;
-    x->next_due_ms = status->next_due;
+    exchange->now_ms = status->now_ms;
+    exchange->control_version = status->control_version;
+    exchange->next_due_ms = status->next_due;
     if (status->next_lease_expiry)
-        jobq__keep_earliest(&x->next_due_ms, status->next_lease_expiry);
-    for (size_t i = 0; i < x->settle_count; i++) {
-        const jobq_settlement *s = &x->settle[i];
+        jobq__keep_earliest(&exchange->next_due_ms, status->next_lease_expiry);
+    for (size_t i = 0; i < exchange->settle_count; i++) {
+        const jobq_settlement *settlement = &exchange->settle[i];
 
-        if (s->op == JOBQ_OP_RETRY && s->delay_ms > 0)
-            jobq__keep_earliest(&x->next_due_ms, status->now_ms + s->delay_ms);
-        if ((s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD) && s->keep_ms > 0)
-            jobq__keep_earliest(&x->next_due_ms, status->now_ms + s->keep_ms);
+        if (settlement->op == JOBQ_OP_RETRY && settlement->delay_ms > 0)
+            jobq__keep_earliest(&exchange->next_due_ms, status->now_ms + settlement->delay_ms);
+        if ((settlement->op == JOBQ_OP_DONE || settlement->op == JOBQ_OP_DEAD) &&
+            settlement->keep_ms > 0)
+            jobq__keep_earliest(&exchange->next_due_ms, status->now_ms + settlement->keep_ms);
     }
 }
 
-static int exchange(mysql_store *store, void *context)
+static int run_exchange(mysql_store *store, void *context)
 {
     exchange_call *call = context;
-    jobq_exchange *x = call->x;
+    jobq_exchange *exchange = call->exchange;
     mysql_status status = {0};
     int rc;
 
-    jobq__sql_truncate_batch(x->out, call->start);
-    if (!call->one_by_one && jobq__mysql_can_use_fast_path(store, x))
+    jobq__sql_truncate_batch(exchange->out, call->start);
+    if (!call->one_by_one && jobq__mysql_can_use_fast_path(store, exchange))
         rc = run_fast_path(store, call, &status);
     else
         rc = run_slow_path(store, call, &status);
-    x->found_lock = rc == JOBQ_EBUSY && must_not_wait(x) &&
-                    (jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT) ||
-                     jobq__mysql_last_error_is(MYSQL_LOCK_NOWAIT));
-    if (rc == 0 && wants_jobs(x))
+    exchange->found_lock = rc == JOBQ_EBUSY && must_not_wait(exchange) &&
+                           (jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT) ||
+                            jobq__mysql_last_error_is(MYSQL_LOCK_NOWAIT));
+    if (rc == 0 && wants_jobs(exchange))
         rc = check_skipped_locked(store, call, &status);
     if (rc == 0)
-        report_status(x, &status);
-    store->should_retry &= !x->settled && !x->found_lock; /* never store the outcomes twice */
+        report_status(exchange, &status);
+    if (exchange->settled || exchange->found_lock) /* never store the outcomes twice */
+        store->should_retry = false;
     return rc;
 }
 
-int jobq__mysql_exchange(void *handle, jobq_exchange *x)
+int jobq__mysql_exchange(void *handle, jobq_exchange *exchange)
 {
-    const int flags = MYSQL_NEEDS_SERVER_START | (x->settle_count ? MYSQL_REPORT_UNKNOWN : 0);
+    const int flags =
+        MYSQL_NEEDS_SERVER_START | (exchange->settle_count ? MYSQL_REPORT_UNKNOWN : 0);
     mysql_store *store = handle;
-    exchange_call call = {.x = x, .start = jobq__sql_end_of_batch(x->out)};
+    exchange_call call = {.exchange = exchange, .start = jobq__sql_end_of_batch(exchange->out)};
     int rc;
 
-    x->settled = false;
-    rc = jobq__mysql_run_operation(store, flags, exchange, &call);
-    x->settled |= rc == 0;
+    exchange->settled = false;
+    rc = jobq__mysql_run_operation(store, flags, run_exchange, &call);
+    exchange->settled |= rc == 0;
     if (rc < 0)
-        jobq__sql_truncate_batch(x->out, call.start);
+        jobq__sql_truncate_batch(exchange->out, call.start);
     /* After any activity or error, the next wait starts with the shortest polling interval. */
-    if (rc < 0 || x->settle_count || has_reserved_jobs(&call))
+    if (rc < 0 || exchange->settle_count || has_reserved_jobs(&call))
         store->poll_interval_ms = 0;
-    jobq__mysql_record_exchange(store, x, rc, /* active */ store->poll_interval_ms == 0);
+    jobq__mysql_record_exchange(store, exchange, rc, /* active */ store->poll_interval_ms == 0);
     return rc;
 }

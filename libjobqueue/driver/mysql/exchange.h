@@ -36,29 +36,30 @@ enum {
 /* The jobs that one exchange has reserved so far. A nonce is a random number that identifies one
  * reservation of a job. Rescued jobs are those recovered from a worker whose lease expired. */
 typedef struct {
-    jobq_exchange *x;
+    jobq_exchange *exchange;
     mysql_status *status;
     int64_t nonce_base; /* a job's nonce is this value plus its primary key (seq) */
     size_t count, bytes, rescued_count;
     bool more_ready; /* more jobs may be ready */
 } reservation;
 
-reservation jobq__mysql_new_reservation(jobq_exchange *x, mysql_status *status);
-/* Appends the job in the current row to x->out. `queue` must already be in that batch. */
-int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq_slice queue,
+reservation jobq__mysql_new_reservation(jobq_exchange *exchange, mysql_status *status);
+/* Appends the job in the current row to exchange->out. `queue` must already be in that batch. */
+int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *row, jobq_slice queue,
                                  bool was_rescued);
 /* Must be called in a transaction. */
-int jobq__mysql_reserve(mysql_store *store, jobq_exchange *x, mysql_status *status);
+int jobq__mysql_reserve(mysql_store *store, jobq_exchange *exchange, mysql_status *status);
 
 /* Must be called in a transaction. SETTLE_MISMATCH means that a multi-row statement matched fewer
  * jobs than expected. The caller must then roll back and retry with `one_by_one` set. */
 enum { SETTLE_MISMATCH = 1 };
-int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_status *status, bool one_by_one);
+int jobq__mysql_settle(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
+                       bool one_by_one);
 
 enum { FAST_PATH_MAX_JOBS = 64 }; /* applies to settled and to reserved jobs */
-bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *x);
+bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *exchange);
 /* Returns SQL_FAST_PATH_* or an error. Unless the result is SQL_FAST_PATH_OK nothing has changed,
  * and the caller must use the slow path. */
-int jobq__mysql_fast_exchange(mysql_store *store, jobq_exchange *x, mysql_status *status);
+int jobq__mysql_fast_exchange(mysql_store *store, jobq_exchange *exchange, mysql_status *status);
 
 #endif

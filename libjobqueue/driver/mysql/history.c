@@ -32,9 +32,12 @@ int jobq__mysql_append_history(mysql_store *store, jobq_slice *history, jobq_sli
     *history = jobq__slice(NULL, 0);
     if (!entry.p)
         return 0;
+
+    /* Drop the oldest entries until there is room for one more. */
     for (jobq_slice rest = kept; shift_entry(&rest, &skipped);)
         if (++count >= JOBQ__HISTORY_MAX)
             shift_entry(&kept, &skipped);
+
     copy = jobq_batch_alloc(&store->scratch, kept.n + PREFIX_BYTES + entry.n);
     if (!copy)
         return jobq__error_nomem();

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The journal, which tells a queue's coordinator what has happened to its jobs
- * (doc/internals/coordination.md). An arrival is an entry that reports blocked jobs: jobs that have
- * a group and wait to be admitted. A journaled job is one whose end must be reported.
+ * Writes and reads the journal, the table of job events for the coordinator, which applies limits
+ * and advances flows (doc/internals/coordination.md). The main kinds of entry are:
+ * - an arrival: some jobs of a group have become blocked, that is, they wait for a limit;
+ * - a change: a job's admission flags, which say how it counts against the limits, have changed, or
+ *   something has happened to a journaled job, such as a member of a flow.
  *
  * A transaction collects its entries in memory and inserts them just before it commits. That takes
  * one statement for any number of jobs. It also numbers the entries while the jobs are locked, so
@@ -72,6 +74,11 @@ void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
     jobq__mysql_journal_add(store, job->queue, change);
 }
 
+void jobq__mysql_journal_end_admission(mysql_store *store, mysql_journal_job *job)
+{
+    jobq__mysql_journal_change(store, job, (jobq_journal_entry){.new_admission = 0});
+}
+
 void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group,
                                  jobq_slice id)
 {
@@ -87,7 +94,7 @@ void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job)
 {
     if (!job->group.p)
         return;
-    jobq__mysql_journal_change(store, job, (jobq_journal_entry){.new_admission = 0});
+    jobq__mysql_journal_end_admission(store, job);
     jobq__mysql_journal_arrival(store, job->queue, job->group, job->id);
 }
 
@@ -97,6 +104,7 @@ static void journal_dead_deleted(mysql_store *store, mysql_journal_job *job)
                                (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD_DELETED});
 }
 
+/* Calls `report` for each job that the query returns. */
 static int journal_selected(mysql_store *store, const char *sql, mysql_arg list,
                             void (*report)(mysql_store *, mysql_journal_job *))
 {
@@ -143,6 +151,8 @@ bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue)
 
 /* ---- the order of blocked jobs --------------------------------------------------------------- */
 
+/* Gives each job that would overtake its group the latest available_at of that group. Jobs that get
+ * the same time share a statement. */
 static int move_behind_groups(mysql_store *store, const jobq_slice *ids, size_t id_count)
 {
     enum { SEQ, LATEST };
@@ -207,7 +217,7 @@ static int compare_pending(const void *a, const void *b)
     return order ? order : jobq__slice_compare(left->entry.group, right->entry.group);
 }
 
-/* Returns the new number of entries. */
+/* Combines the arrivals of each group into one entry. Returns the new number of entries. */
 static size_t merge_arrivals(pending_entry *pending, size_t count)
 {
     size_t last = 0;
@@ -224,15 +234,15 @@ static size_t merge_arrivals(pending_entry *pending, size_t count)
 
 static void set_entry_args(const pending_entry *pending, mysql_arg *args)
 {
-    const jobq_journal_entry *e = &pending->entry;
+    const jobq_journal_entry *entry = &pending->entry;
 
     memcpy(args,
-           ARGS(bytes_arg(pending->queue), int_arg(e->kind),
-                bytes_arg(is_arrival(e) ? e->group : jobq__slice("", 0)),
-                bytes_arg(is_arrival(e) ? jobq__slice(NULL, 0) : e->group),
-                int_arg(e->old_admission), int_arg(e->new_admission), int_arg(e->event),
-                int_arg(e->reason), int_arg(e->count), int_arg(e->mark), bytes_arg(e->id),
-                bytes_arg(e->header), bytes_arg(e->data)),
+           ARGS(bytes_arg(pending->queue), int_arg(entry->kind),
+                bytes_arg(is_arrival(entry) ? entry->group : jobq__slice("", 0)),
+                bytes_arg(is_arrival(entry) ? jobq__slice(NULL, 0) : entry->group),
+                int_arg(entry->old_admission), int_arg(entry->new_admission), int_arg(entry->event),
+                int_arg(entry->reason), int_arg(entry->count), int_arg(entry->mark),
+                bytes_arg(entry->id), bytes_arg(entry->header), bytes_arg(entry->data)),
            ENTRY_ARG_COUNT * sizeof(*args));
 }
 
@@ -260,16 +270,17 @@ int jobq__mysql_flush_journal(mysql_store *store)
     return jobq__mysql_insert_rows(store, SQL_JOURNAL_ADD, args, ENTRY_ARG_COUNT, count);
 }
 
-int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *c)
+int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *commit)
 {
-    const size_t total = c->entry_count + c->arrival_count;
+    const size_t total = commit->entry_count + commit->arrival_count;
     int64_t seqs[MYSQL_MAX_BATCH];
     size_t count = 0;
     int rc = 0;
 
     for (size_t i = 0; i < total && rc == 0; i++) {
-        seqs[count++] = i < c->entry_count ? c->entries[i].position[0]
-                                           : c->arrivals[i - c->entry_count].position[0];
+        seqs[count++] = i < commit->entry_count
+                            ? commit->entries[i].position[0]
+                            : commit->arrivals[i - commit->entry_count].position[0];
         if (count == MYSQL_MAX_BATCH || i + 1 == total) {
             rc = jobq__mysql_run(store, SQL_JOURNAL_DELETE, ARGS(int_list_arg(seqs, count)));
             count = 0;
@@ -291,7 +302,8 @@ int jobq__mysql_repeat_read(mysql_store *store)
 }
 
 /* Fetches the data that SQL_JOURNAL_GET left out of these entries. */
-static int read_large_data(mysql_store *store, jobq_kv_read *r, const int64_t *seqs, size_t count)
+static int read_large_data(mysql_store *store, jobq_kv_read *request, const int64_t *seqs,
+                           size_t count)
 {
     enum { SEQ, DATA };
     jobq__sql_rows *rows;
@@ -301,14 +313,15 @@ static int read_large_data(mysql_store *store, jobq_kv_read *r, const int64_t *s
     if (rc < 0)
         return rc;
     for (; rows->next(rows); count--)
-        for (size_t i = 0; i < r->entry_count; i++)
-            if (r->entries[i].position[0] == rows->integer(rows, SEQ) &&
-                !rows->copy(rows, DATA, r->out, &r->entries[i].data))
+        for (size_t i = 0; i < request->entry_count; i++)
+            if (request->entries[i].position[0] == rows->integer(rows, SEQ) &&
+                !rows->copy(rows, DATA, request->out, &request->entries[i].data))
                 return jobq__error_nomem();
+    /* A missing row means that another process has deleted the entry since the first query. */
     return count > 0 ? jobq__mysql_repeat_read(store) : 0;
 }
 
-static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *r)
+static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *request)
 {
     int64_t large[JOBQ_KV_MAX_ITEMS];
     size_t large_count = 0, bytes = 0;
@@ -318,39 +331,43 @@ static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *
         const size_t data_size = (size_t)rows->integer(rows, ENTRY_DATA_SIZE);
 
         if (rows->integer(rows, ENTRY_KIND) == JOBQ_JOURNAL_ARRIVAL) {
-            if (r->arrival_count < r->max_arrivals)
-                rc = jobq__sql_read_entry(rows, r->out, &r->arrivals[r->arrival_count++]);
-        } else if (r->entry_count < r->max_entries && (bytes == 0 || bytes < r->max_bytes)) {
-            jobq_journal_entry *entry = &r->entries[r->entry_count++];
+            if (request->arrival_count < request->max_arrivals)
+                rc = jobq__sql_read_entry(rows, request->out,
+                                          &request->arrivals[request->arrival_count++]);
+        } else if (request->entry_count < request->max_entries &&
+                   (bytes == 0 || bytes < request->max_bytes)) {
+            jobq_journal_entry *entry = &request->entries[request->entry_count++];
 
-            rc = jobq__sql_read_entry(rows, r->out, entry);
+            rc = jobq__sql_read_entry(rows, request->out, entry);
             bytes += entry->header.n + data_size;
             if (data_size > entry->data.n)
                 large[large_count++] = entry->position[0];
         }
         if (rc == 0 && large_count == JOBQ_KV_MAX_ITEMS) {
-            rc = read_large_data(store, r, large, large_count);
+            rc = read_large_data(store, request, large, large_count);
             large_count = 0;
         }
     }
-    return rc == 0 && large_count ? read_large_data(store, r, large, large_count) : rc;
+    return rc == 0 && large_count ? read_large_data(store, request, large, large_count) : rc;
 }
 
-int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *r)
+int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *request)
 {
-    const jobq_slice after = r->arrivals_after.p ? r->arrivals_after : jobq__slice("", 0);
+    const jobq_slice after =
+        request->arrivals_after.p ? request->arrivals_after : jobq__slice("", 0);
     jobq__sql_rows *rows;
     int rc;
 
-    if (r->max_entries == 0 && r->max_arrivals == 0)
+    if (request->max_entries == 0 && request->max_arrivals == 0)
         return 0;
-    r->entries = jobq_batch_alloc(r->out, (r->max_entries + r->max_arrivals) * sizeof(*r->entries));
-    if (!r->entries)
+    request->entries = jobq_batch_alloc(
+        request->out, (request->max_entries + request->max_arrivals) * sizeof(*request->entries));
+    if (!request->entries)
         return jobq__error_nomem();
-    r->arrivals = r->entries + r->max_entries;
+    request->arrivals = request->entries + request->max_entries;
     rc = jobq__mysql_select(store, SQL_JOURNAL_GET,
-                            ARGS(bytes_arg(r->queue), int_arg((int64_t)r->max_entries),
-                                 int_arg((int64_t)r->max_arrivals), bytes_arg(after)),
+                            ARGS(bytes_arg(request->queue), int_arg((int64_t)request->max_entries),
+                                 int_arg((int64_t)request->max_arrivals), bytes_arg(after)),
                             &rows);
-    return rc ? rc : read_entries(store, rows, r);
+    return rc ? rc : read_entries(store, rows, request);
 }

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * kv_commit: stores the outcome of a round of the coordinator in one transaction
- * (doc/internals/coordination.md). The transaction begins by releasing the queue's claim, a lock
- * that expires. That checks the claim's token, and the row lock makes the next round wait for the
- * commit.
+ * Stores the outcome of one run (a round) of a queue's coordinator. The coordinator is the code
+ * that applies limits, fires schedules and advances flows (doc/internals/coordination.md). One
+ * transaction:
+ * 1. releases the queue's claim, the expiring lock that kv.c took. That fails if another process
+ *    has taken over, and the row lock makes the next round wait for the commit;
+ * 2. pushes the jobs that the round has created;
+ * 3. writes the coordinator's keys, and deletes the journal entries (job events) that it processed;
+ * 4. admits (makes ready) the first blocked jobs of the groups whose limits allow it.
  *
  * All rows are locked by their primary key. A commit therefore never waits for the jobs and journal
  * entries that an open transaction of the application has inserted.
@@ -32,55 +36,55 @@ static int check_size(const mysql_store *store, const char *what, jobq_slice val
                                   (long long)store->max_packet);
 }
 
-static int set_keys(mysql_store *store, const jobq_kv_commit *c)
+static int set_keys(mysql_store *store, const jobq_kv_commit *commit)
 {
     enum { ROW_SIZE = 3 };
     mysql_arg *args =
-        jobq_batch_alloc(&store->scratch, (c->write_count + 1) * ROW_SIZE * sizeof(*args));
+        jobq_batch_alloc(&store->scratch, (commit->write_count + 1) * ROW_SIZE * sizeof(*args));
     size_t count = 0;
     int rc = 0;
 
     if (!args)
         return jobq__error_nomem();
-    for (size_t i = 0; i < c->write_count && rc == 0; i++) {
-        const jobq_kv *write = &c->writes[i];
+    for (size_t i = 0; i < commit->write_count && rc == 0; i++) {
+        const jobq_kv *write = &commit->writes[i];
 
         if (write->value.p)
             memcpy(args + count++ * ROW_SIZE,
-                   ARGS(bytes_arg(c->queue), bytes_arg(write->key), bytes_arg(write->value)),
+                   ARGS(bytes_arg(commit->queue), bytes_arg(write->key), bytes_arg(write->value)),
                    ROW_SIZE * sizeof(*args));
         rc = check_size(store, "value", write->value);
     }
     return rc ? rc : jobq__mysql_insert_rows(store, SQL_KEYS_SET, args, ROW_SIZE, count);
 }
 
-static int delete_keys(mysql_store *store, const jobq_kv_commit *c)
+static int delete_keys(mysql_store *store, const jobq_kv_commit *commit)
 {
     jobq_slice names[MYSQL_KEYS_PER_QUERY];
     size_t count = 0;
     int rc = 0;
 
-    for (size_t i = 0; i < c->write_count && rc == 0; i++) {
-        if (!c->writes[i].value.p)
-            names[count++] = c->writes[i].key;
-        if (count == MYSQL_KEYS_PER_QUERY || (count > 0 && i + 1 == c->write_count)) {
+    for (size_t i = 0; i < commit->write_count && rc == 0; i++) {
+        if (!commit->writes[i].value.p)
+            names[count++] = commit->writes[i].key;
+        if (count == MYSQL_KEYS_PER_QUERY || (count > 0 && i + 1 == commit->write_count)) {
             rc = jobq__mysql_run(store, SQL_KEYS_DELETE,
-                                 ARGS(bytes_arg(c->queue), bytes_list_arg(names, count)));
+                                 ARGS(bytes_arg(commit->queue), bytes_list_arg(names, count)));
             count = 0;
         }
     }
     return rc;
 }
 
-static int add_messages(mysql_store *store, const jobq_kv_commit *c)
+static int add_messages(mysql_store *store, const jobq_kv_commit *commit)
 {
     int rc = 0;
 
-    for (size_t i = 0; i < c->message_count && rc == 0; i++) {
-        rc = check_size(store, "message", c->messages[i]);
+    for (size_t i = 0; i < commit->message_count && rc == 0; i++) {
+        rc = check_size(store, "message", commit->messages[i]);
         jobq__mysql_journal_add(
-            store, c->queue,
-            (jobq_journal_entry){.kind = JOBQ_JOURNAL_MESSAGE, .data = c->messages[i]});
+            store, commit->queue,
+            (jobq_journal_entry){.kind = JOBQ_JOURNAL_MESSAGE, .data = commit->messages[i]});
     }
     return rc;
 }
@@ -89,16 +93,17 @@ static int add_messages(mysql_store *store, const jobq_kv_commit *c)
 
 typedef struct {
     int64_t admitted;
-    bool is_held_up; /* another transaction has locked or removed the group's next job */
+    bool is_contended; /* another transaction has locked or removed the group's next job */
 } group_progress;
 
 typedef struct {
-    const jobq_kv_commit *c;
+    const jobq_kv_commit *commit;
     group_progress *groups; /* one for each admission */
     /* The candidates: the first blocked jobs of each group, in order. */
     int64_t seqs[JOBQ_KV_MAX_ITEMS];
-    size_t owners[JOBQ_KV_MAX_ITEMS]; /* indexes of admissions */
+    size_t group_indexes[JOBQ_KV_MAX_ITEMS]; /* into `groups` and the commit's admissions */
     size_t count;
+    bool is_contended; /* some group is */
 } admission_call;
 
 static int compare_integers(const void *a, const void *b)
@@ -111,8 +116,9 @@ static int compare_integers(const void *a, const void *b)
 /* Adds the candidates of `count` admissions. The query is padded with groups of limit 0. */
 static int find_candidates(mysql_store *store, admission_call *call, size_t first, size_t count)
 {
-    enum { ROW_SIZE = 4, OWNER = 0, SEQ = 1 };
-    const jobq_kv_commit *c = call->c;
+    enum { ROW_SIZE = 4 };
+    enum { GROUP_INDEX, SEQ };
+    const jobq_kv_commit *commit = call->commit;
     mysql_arg args[GROUPS_PER_QUERY * ROW_SIZE];
     const mysql_call query = {.sql = SQL_FIRST_BLOCKED_GET,
                               .args = args,
@@ -122,55 +128,62 @@ static int find_candidates(mysql_store *store, admission_call *call, size_t firs
     int rc;
 
     for (size_t i = 0; i < query.repeat; i++) {
-        const size_t owner = first + (i < count ? i : 0);
-        const int64_t limit = c->admissions[owner].count;
+        const size_t group_index = first + (i < count ? i : 0);
+        const int64_t limit = commit->admissions[group_index].count;
 
         memcpy(args + i * ROW_SIZE,
-               ARGS(bytes_arg(c->queue), int_arg((int64_t)owner),
-                    bytes_arg(c->admissions[owner].group), int_arg(i < count ? limit : 0)),
+               ARGS(bytes_arg(commit->queue), int_arg((int64_t)group_index),
+                    bytes_arg(commit->admissions[group_index].group),
+                    int_arg(i < count ? limit : 0)),
                ROW_SIZE * sizeof(*args));
     }
-    rc = jobq__mysql_first_result(store, &query, &rows);
-    while (rc > 0 && call->count < JOBQ_KV_MAX_ITEMS && rows->next(rows)) {
-        call->owners[call->count] = (size_t)rows->integer(rows, OWNER);
+    rc = jobq__mysql_select_call(store, &query, &rows);
+    while (rc == 0 && call->count < JOBQ_KV_MAX_ITEMS && rows->next(rows)) {
+        call->group_indexes[call->count] = (size_t)rows->integer(rows, GROUP_INDEX);
         call->seqs[call->count++] = rows->integer(rows, SEQ);
     }
-    return rc < 0 ? rc : 0;
+    return rc;
 }
 
 /* Locks the candidates. One that is locked elsewhere or no longer blocked is dropped, along with
- * the later candidates of its group, so that no job is overtaken. Returns 1 if any was dropped. */
+ * the later candidates of its group, so that no job is overtaken. */
 static int lock_candidates(mysql_store *store, admission_call *call)
 {
     int64_t locked[JOBQ_KV_MAX_ITEMS];
     const size_t total = call->count;
     const int locked_count = jobq__mysql_select_ints(
-        store, SQL_BLOCKED_LOCK, ARGS(int_list_arg(call->seqs, total), bytes_arg(call->c->queue)),
-        locked, total);
+        store, SQL_BLOCKED_LOCK,
+        ARGS(int_list_arg(call->seqs, total), bytes_arg(call->commit->queue)), locked, total);
 
-    if (locked_count < 0 || (size_t)locked_count == total)
-        return locked_count < 0 ? locked_count : 0;
+    if (locked_count < 0)
+        return locked_count;
+    if ((size_t)locked_count == total)
+        return 0;
+
+    call->is_contended = true;
     call->count = 0;
     for (size_t i = 0; i < total; i++) {
-        group_progress *group = &call->groups[call->owners[i]];
+        group_progress *group = &call->groups[call->group_indexes[i]];
 
-        group->is_held_up |= !bsearch(&call->seqs[i], locked, (size_t)locked_count, sizeof(*locked),
-                                      compare_integers);
-        if (!group->is_held_up) {
+        if (!bsearch(&call->seqs[i], locked, (size_t)locked_count, sizeof(*locked),
+                     compare_integers))
+            group->is_contended = true;
+        if (!group->is_contended) {
             call->seqs[call->count] = call->seqs[i];
-            call->owners[call->count++] = call->owners[i];
+            call->group_indexes[call->count++] = call->group_indexes[i];
         }
     }
-    return 1;
+    return 0;
 }
 
-/* Returns 1 if a group is held up by a job that could not be locked. */
+/* Finds and locks the jobs to admit. */
 static int choose_jobs(mysql_store *store, admission_call *call)
 {
-    const size_t total = call->c->admission_count;
+    const size_t total = call->commit->admission_count;
     int rc = 0;
 
     call->count = 0;
+    call->is_contended = false;
     memset(call->groups, 0, total * sizeof(*call->groups));
     for (size_t first = 0; first < total && rc == 0; first += GROUPS_PER_QUERY)
         rc = find_candidates(store, call, first,
@@ -178,7 +191,7 @@ static int choose_jobs(mysql_store *store, admission_call *call)
     return rc == 0 && call->count > 0 ? lock_candidates(store, call) : rc;
 }
 
-/* Uses one statement for each value of the flags. */
+/* Makes the candidates ready, with one statement for all jobs that get the same flags. */
 static int admit_candidates(mysql_store *store, admission_call *call)
 {
     bool is_done[UINT8_MAX + 1] = {false};
@@ -186,15 +199,15 @@ static int admit_candidates(mysql_store *store, admission_call *call)
     int rc = 0;
 
     for (size_t first = 0; first < call->count && rc == 0; first++) {
-        const uint8_t flags = call->c->admissions[call->owners[first]].flags;
+        const uint8_t flags = call->commit->admissions[call->group_indexes[first]].flags;
         size_t count = 0;
 
-        call->groups[call->owners[first]].admitted++;
+        call->groups[call->group_indexes[first]].admitted++;
         if (is_done[flags])
             continue;
         is_done[flags] = true;
         for (size_t i = first; i < call->count; i++)
-            if (call->c->admissions[call->owners[i]].flags == flags)
+            if (call->commit->admissions[call->group_indexes[i]].flags == flags)
                 seqs[count++] = call->seqs[i];
         rc = jobq__mysql_run(store, SQL_BLOCKED_ADMIT,
                              ARGS(int_list_arg(seqs, count), int_arg(flags)));
@@ -202,8 +215,9 @@ static int admit_candidates(mysql_store *store, admission_call *call)
     return rc;
 }
 
-/* A shortfall tells the coordinator that the group has no more jobs. The jobs of a group that is
- * held up therefore arrive again, and a later round tries to admit them. */
+/* Reports that fewer jobs were admitted than requested, from which the coordinator concludes that
+ * the group is empty. If a lock was the cause, the group's jobs are therefore reported as newly
+ * blocked (an arrival), so that a later round tries again. */
 static int report_shortfall(mysql_store *store, jobq_slice queue, const jobq_admission *admission,
                             const group_progress *group)
 {
@@ -216,7 +230,7 @@ static int report_shortfall(mysql_store *store, jobq_slice queue, const jobq_adm
                                                  .old_admission = admission->flags,
                                                  .count = admission->count - group->admitted,
                                                  .mark = admission->mark});
-    if (group->is_held_up)
+    if (group->is_contended)
         rc = jobq__mysql_select_ints(store, SQL_BLOCKED_COUNT,
                                      ARGS(bytes_arg(queue), bytes_arg(admission->group)),
                                      &arrival.count, 1);
@@ -228,153 +242,156 @@ static int report_shortfall(mysql_store *store, jobq_slice queue, const jobq_adm
 /* Waiting for a blocked job that another client has locked would stop the whole queue. The commit
  * therefore tries again for 31 ms, which is enough for the driver's own transactions, and then
  * leaves that group for later. */
-static int admit(mysql_store *store, const jobq_kv_commit *c)
+static int admit(mysql_store *store, const jobq_kv_commit *commit)
 {
-    admission_call call = {
-        .c = c,
-        .groups = jobq_batch_alloc(&store->scratch, c->admission_count * sizeof(group_progress))};
+    admission_call call = {.commit = commit,
+                           .groups = jobq_batch_alloc(&store->scratch, commit->admission_count *
+                                                                           sizeof(group_progress))};
     int rc;
 
     if (!call.groups)
         return jobq__error_nomem();
     rc = choose_jobs(store, &call);
-    for (long pause_ms = 1; rc > 0 && pause_ms <= MAX_PAUSE_MS; pause_ms *= 2) {
+    for (long pause_ms = 1; rc == 0 && call.is_contended && pause_ms <= MAX_PAUSE_MS;
+         pause_ms *= 2) {
         nanosleep(&(struct timespec){0, pause_ms * 1000000}, NULL);
         rc = choose_jobs(store, &call);
     }
     rc = rc < 0 ? rc : admit_candidates(store, &call);
-    for (size_t i = 0; i < c->admission_count && rc == 0; i++)
-        if (call.groups[i].admitted < c->admissions[i].count)
-            rc = report_shortfall(store, c->queue, &c->admissions[i], &call.groups[i]);
+    for (size_t i = 0; i < commit->admission_count && rc == 0; i++)
+        if (call.groups[i].admitted < commit->admissions[i].count)
+            rc = report_shortfall(store, commit->queue, &commit->admissions[i], &call.groups[i]);
     return rc;
 }
 
 /* ---- the commit ------------------------------------------------------------------------------ */
 
 typedef struct {
-    jobq_kv_commit *c;
+    jobq_kv_commit *commit;
     mysql_push_batch pushes;
 } commit_call;
 
-static bool has_changes(const jobq_kv_commit *c)
+static bool has_changes(const jobq_kv_commit *commit)
 {
-    return c->write_count + c->entry_count + c->arrival_count + c->message_count + c->push_count +
-               c->move_count + c->admission_count >
-           0;
+    return commit->write_count || commit->entry_count || commit->arrival_count ||
+           commit->message_count || commit->push_count || commit->move_count ||
+           commit->admission_count;
 }
 
 /* Starts the transaction, unless the release is all there is to do. */
-static int release_claim(mysql_store *store, jobq_kv_commit *c)
+static int release_claim(mysql_store *store, jobq_kv_commit *commit)
 {
-    int rc = has_changes(c) ? jobq__mysql_begin_short(store) : 0;
+    int rc = has_changes(commit) ? jobq__mysql_begin_short(store) : 0;
 
     if (rc < 0)
         return rc;
     store->in_doubt = !store->in_transaction;
-    rc = jobq__mysql_run(
-        store, SQL_CLAIM_RELEASE,
-        ARGS(bytes_arg(c->queue), int_arg(c->claim), int_arg(c->wake_at_ms), int_arg(c->flags)));
+    rc = jobq__mysql_run(store, SQL_CLAIM_RELEASE,
+                         ARGS(bytes_arg(commit->queue), int_arg(commit->claim),
+                              int_arg(commit->wake_at_ms), int_arg(commit->flags)));
     store->in_doubt = false;
     if (rc == 0 && store->matched_rows == 0)
-        c->result = JOBQ_COMMIT_CLAIM_LOST;
+        commit->result = JOBQ_COMMIT_CLAIM_LOST;
     return rc;
 }
 
 /* A commit that only changes keys is removing outbox messages that it has delivered. Later rounds
  * would try to remove them too, so a frozen process must not keep them locked. */
-static int begin_without_claim(mysql_store *store, const jobq_kv_commit *c)
+static int begin_without_claim(mysql_store *store, const jobq_kv_commit *commit)
 {
-    const bool only_changes_keys = c->push_count == 0 && c->message_count == 0;
+    const bool only_changes_keys = commit->push_count == 0 && commit->message_count == 0;
 
     return only_changes_keys ? jobq__mysql_begin_short(store) : jobq__mysql_begin(store);
 }
 
-static int check_expected_key(mysql_store *store, jobq_kv_commit *c)
+/* An application's transaction can write a key without the claim. The commit is rejected if that
+ * key no longer has the value that the round read. */
+static int check_expected_key(mysql_store *store, jobq_kv_commit *commit)
 {
-    const mysql_arg queue = bytes_arg(c->queue), name = bytes_arg(c->expected.key),
-                    value = bytes_arg(c->expected.value);
+    const mysql_arg queue = bytes_arg(commit->queue), name = bytes_arg(commit->expected.key),
+                    value = bytes_arg(commit->expected.value);
     int rc = jobq__mysql_run(store, SQL_KEY_LOCK, ARGS(queue, name, value));
 
     if (rc < 0)
         return rc;
     rc = jobq__mysql_select_row(store, SQL_KEY_HAS_VALUE, ARGS(queue, name, value), NULL);
     if (rc == 0)
-        c->result = JOBQ_COMMIT_CLAIM_LOST;
+        commit->result = JOBQ_COMMIT_CLAIM_LOST;
     return rc < 0 ? rc : 0;
 }
 
 static int push_jobs(mysql_store *store, commit_call *call)
 {
-    jobq_kv_commit *c = call->c;
+    jobq_kv_commit *commit = call->commit;
     const int rc = jobq__mysql_push_batch(store, &call->pushes);
 
-    for (size_t i = 0; i < c->push_count && c->must_fit && rc == 0; i++)
-        if (c->pushes[i].result == JOBQ_EFULL)
-            c->result = JOBQ_EFULL;
+    for (size_t i = 0; i < commit->push_count && commit->must_fit && rc == 0; i++)
+        if (commit->pushes[i].result == JOBQ_EFULL)
+            commit->result = JOBQ_EFULL;
     return rc;
 }
 
-static int read_status(mysql_store *store, jobq_kv_commit *c)
+static int read_status(mysql_store *store, jobq_kv_commit *commit)
 {
     enum { NOW, HAS_JOURNAL };
     jobq__sql_rows *row;
     const int rc =
-        jobq__mysql_select_row(store, SQL_COMMIT_STATUS, ARGS(bytes_arg(c->queue)), &row);
+        jobq__mysql_select_row(store, SQL_COMMIT_STATUS, ARGS(bytes_arg(commit->queue)), &row);
 
     if (rc <= 0)
         return rc ? rc : jobq__mysql_missing_result_error();
-    c->now_ms = row->integer(row, NOW);
-    if (!c->claim || c->result != 0)
+    commit->now_ms = row->integer(row, NOW);
+    if (!commit->claim || commit->result != 0)
         return 0;
-    c->status =
-        (jobq_queue_status){.reported = true, .flags = c->flags, .due_at_ms = c->wake_at_ms};
-    if (row->integer(row, HAS_JOURNAL) || jobq__mysql_journal_is_pending(store, c->queue))
-        mark_due(&c->status, c->now_ms);
+    commit->status = (jobq_queue_status){
+        .reported = true, .flags = commit->flags, .due_at_ms = commit->wake_at_ms};
+    if (row->integer(row, HAS_JOURNAL) || jobq__mysql_journal_is_pending(store, commit->queue))
+        mark_due(&commit->status, commit->now_ms);
     return 0;
 }
 
-static int apply_changes(mysql_store *store, const jobq_kv_commit *c)
+static int apply_changes(mysql_store *store, const jobq_kv_commit *commit)
 {
-    int rc = set_keys(store, c);
+    int rc = set_keys(store, commit);
 
-    rc = rc ? rc : delete_keys(store, c);
-    rc = rc ? rc : jobq__mysql_delete_entries(store, c);
-    rc = rc ? rc : add_messages(store, c);
-    rc = rc ? rc : jobq__mysql_move_jobs(store, c->queue, c->moves, c->move_count);
-    return rc == 0 && c->admission_count ? admit(store, c) : rc;
+    rc = rc ? rc : delete_keys(store, commit);
+    rc = rc ? rc : jobq__mysql_delete_entries(store, commit);
+    rc = rc ? rc : add_messages(store, commit);
+    rc = rc ? rc : jobq__mysql_move_jobs(store, commit->queue, commit->moves, commit->move_count);
+    return rc == 0 && commit->admission_count ? admit(store, commit) : rc;
 }
 
-static int commit(mysql_store *store, void *context)
+static int run_commit(mysql_store *store, void *context)
 {
     commit_call *call = context;
-    jobq_kv_commit *c = call->c;
+    jobq_kv_commit *commit = call->commit;
     int rc;
 
-    c->result = 0;
-    rc = c->claim ? release_claim(store, c) : begin_without_claim(store, c);
-    store->no_wait = c->no_wait;
-    if (rc == 0 && c->result == 0 && c->expected.key.p)
-        rc = check_expected_key(store, c);
-    if (rc == 0 && c->result == 0)
+    commit->result = 0;
+    rc = commit->claim ? release_claim(store, commit) : begin_without_claim(store, commit);
+    store->no_wait = commit->no_wait;
+    if (rc == 0 && commit->result == 0 && commit->expected.key.p)
+        rc = check_expected_key(store, commit);
+    if (rc == 0 && commit->result == 0)
         rc = push_jobs(store, call);
     store->no_wait = false;
-    if (rc == 0 && c->result == 0)
-        rc = apply_changes(store, c);
-    if (c->result != 0)
+    if (rc == 0 && commit->result == 0)
+        rc = apply_changes(store, commit);
+    if (commit->result != 0)
         jobq__mysql_roll_back(store);
-    return rc ? rc : read_status(store, c);
+    return rc ? rc : read_status(store, commit);
 }
 
-int jobq__mysql_kv_commit(void *handle, jobq_kv_commit *c)
+int jobq__mysql_kv_commit(void *handle, jobq_kv_commit *commit)
 {
     mysql_store *store = handle;
-    commit_call call = {c,
-                        {.items = c->pushes,
-                         .count = c->push_count,
-                         .fail_if_oversized = c->must_fit,
-                         .check_keys_first = true}};
-    const int flags = MYSQL_REPORT_UNKNOWN | (c->no_wait ? MYSQL_FEW_RETRIES : 0);
-    const int rc = jobq__mysql_run_operation(store, flags, commit, &call);
+    commit_call call = {.commit = commit,
+                        .pushes = {.items = commit->pushes,
+                                   .count = commit->push_count,
+                                   .fail_if_oversized = commit->must_fit,
+                                   .check_keys_first = true}};
+    const int flags = MYSQL_REPORT_UNKNOWN | (commit->no_wait ? MYSQL_FEW_RETRIES : 0);
+    const int rc = jobq__mysql_run_operation(store, flags, run_commit, &call);
 
     jobq__mysql_end_push(store, &call.pushes, rc);
     store->found_empty.at_us = 0; /* the next wait must poll, because the queue has changed */

@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Peeks at waiting jobs and moves them between lanes (doc/internals/coordination.md).
+ * Lets the coordinator look at waiting jobs without locking them (peek), and move them between
+ * lanes. The coordinator is the code that applies limits, fires schedules and advances flows
+ * (doc/internals/coordination.md).
+ *
+ * A lane is the waiting line of those jobs of a group to which the same limits and pauses apply.
+ * Its name, stored in group_name, is the group's name with an optional suffix. Its jobs are blocked
+ * until the coordinator admits them, that is, makes them ready. A move is skipped if the job is
+ * locked or has changed since the peek.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/lanes.sql.inc"
@@ -12,10 +19,10 @@ enum { LANES_PER_QUERY = 64, MOVES_PER_QUERY = 256 };
 static int read_jobs(mysql_store *store, const mysql_call *query, jobq_peek *peek)
 {
     jobq__sql_rows *rows = NULL;
-    const int rc = jobq__mysql_first_result(store, query, &rows);
+    const int rc = jobq__mysql_select_call(store, query, &rows);
 
-    if (rc <= 0)
-        return rc ? rc : jobq__mysql_missing_result_error();
+    if (rc < 0)
+        return rc;
     return jobq__sql_read_peeked_jobs(rows, peek);
 }
 
@@ -41,6 +48,7 @@ static int peek_blocked(mysql_store *store, jobq_peek *peek, size_t first)
     return read_jobs(store, &query, peek);
 }
 
+/* Reads admitted jobs that no worker has reserved yet, lowest priority first. */
 static int peek_admitted(mysql_store *store, jobq_peek *peek)
 {
     const jobq_peek_range *range = &peek->ranges[0];
@@ -52,7 +60,7 @@ static int peek_admitted(mysql_store *store, jobq_peek *peek)
                               .repeat = count};
 
     for (size_t priority = 0; priority < count; priority++)
-        ranks[priority] = jobq__sql_rank((int)priority) & ~1;
+        ranks[priority] = jobq__sql_rank((int)priority) & ~1; /* admitted jobs have the even rank */
     return read_jobs(store, &query, peek);
 }
 
@@ -83,6 +91,7 @@ typedef struct {
     size_t count;
 } move_lists;
 
+/* Adds a job to the pending UPDATE, and reports its move in the journal of job events. */
 static void add_move(mysql_store *store, move_lists *lists, const jobq_move *move,
                      mysql_journal_job *job)
 {
@@ -94,8 +103,9 @@ static void add_move(mysql_store *store, move_lists *lists, const jobq_move *mov
     lists->flags[i] = move->admission;
     lists->go_first[i] = move->goes_first;
     if (job->admission & JOBQ_ADMISSION_ADMITTED)
-        jobq__mysql_journal_change(store, job, (jobq_journal_entry){.new_admission = 0});
-    /* jobq__mysql_journal_arrival could change the job's position. */
+        jobq__mysql_journal_end_admission(store, job);
+    /* Report the job's arrival in its new lane. jobq__mysql_journal_arrival is not used, because it
+     * may raise available_at, and a move must keep the given time. */
     jobq__mysql_journal_add(
         store, job->queue,
         (jobq_journal_entry){.kind = JOBQ_JOURNAL_ARRIVAL, .group = move->lane, .count = 1});

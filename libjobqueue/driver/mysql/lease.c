@@ -12,16 +12,17 @@ typedef struct {
     int64_t was_rescued;
 } renew_call;
 
-static int write_worker(mysql_store *store, const char *sql, const jobq_renewal *r)
+static int write_worker(mysql_store *store, const char *sql, const jobq_renewal *renewal)
 {
-    const jobq_slice running = {r->running_count ? r->running : NULL,
-                                r->running_count * sizeof(*r->running)};
+    const jobq_slice running = {renewal->running_count ? renewal->running : NULL,
+                                renewal->running_count * sizeof(*renewal->running)};
 
     return jobq__mysql_run(store, sql,
-                           ARGS(bytes_arg(r->worker), int_arg(r->lease_ms), bytes_arg(running),
-                                bytes_arg(r->host), int_arg(r->pid), bytes_arg(r->queues),
-                                bytes_arg(r->handlers), int_arg(r->processes), bytes_arg(r->label),
-                                bytes_arg(r->status), bytes_arg(r->schedules)));
+                           ARGS(bytes_arg(renewal->worker), int_arg(renewal->lease_ms),
+                                bytes_arg(running), bytes_arg(renewal->host), int_arg(renewal->pid),
+                                bytes_arg(renewal->queues), bytes_arg(renewal->handlers),
+                                int_arg(renewal->processes), bytes_arg(renewal->label),
+                                bytes_arg(renewal->status), bytes_arg(renewal->schedules)));
 }
 
 /* Runs in the transaction that reserves jobs for the worker. */
@@ -47,11 +48,14 @@ int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_m
 static int renew_in_transaction(mysql_store *store, renew_call *call)
 {
     const mysql_arg *id = ARGS(bytes_arg(call->renewal->worker));
-    int rc = jobq__mysql_begin(store);
+    int rc = jobq__mysql_begin(store), found;
 
-    rc = rc ? rc : jobq__mysql_select_ints(store, SQL_WORKER_LOCK, id, &call->was_rescued, 1);
-    if (rc >= 0)
-        rc = write_worker(store, rc > 0 ? SQL_WORKER_RENEW : SQL_WORKER_ADD, call->renewal);
+    if (rc < 0)
+        return rc;
+    found = jobq__mysql_select_ints(store, SQL_WORKER_LOCK, id, &call->was_rescued, 1);
+    if (found < 0)
+        return found;
+    rc = write_worker(store, found ? SQL_WORKER_RENEW : SQL_WORKER_ADD, call->renewal);
     return rc ? rc : jobq__mysql_commit(store);
 }
 

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Finds and lists jobs without reserving them.
+ *
+ * The query of a listing has two parts (sql/queries/list.sql): a SELECT clause for the form, that
+ * is, how much of each job is read, and a FROM clause for the jobs to list. Prepared statements are
+ * cached by the address of their SQL, so every combination is a constant in page_queries.
  */
 #include <jobqueue/inspect.h>
 
@@ -12,6 +16,7 @@ enum { WHOLE_JOBS, KEYS_ONLY, WITHOUT_LARGE, LISTING_FORMS };
     SQL_PAGE_SELECT " " from, SQL_PAGE_SELECT_WITHOUT_PAYLOAD " " from, \
         SQL_PAGE_SELECT_WITHOUT_LARGE " " from
 
+/* There is one listing for each state, and these. */
 enum { DEAD_IN_ALL_QUEUES = JOBQ_STATES, BLOCKED_IN_GROUP, RETRYING };
 
 static const char *const page_queries[][LISTING_FORMS] = {
@@ -59,13 +64,18 @@ static int choose_listing(const jobq_list_params *params)
     return params->state == JOBQ_BLOCKED && params->group.p ? BLOCKED_IN_GROUP : params->state;
 }
 
+static int choose_form(const jobq_list_params *params)
+{
+    if (params->keys_only)
+        return KEYS_ONLY;
+    return params->omits_large ? WITHOUT_LARGE : WHOLE_JOBS;
+}
+
 static int list(mysql_store *store, void *context)
 {
     jobq_list_params *params = context;
     const int listing = choose_listing(params);
-    const int form = params->keys_only     ? KEYS_ONLY
-                     : params->omits_large ? WITHOUT_LARGE
-                                           : WHOLE_JOBS;
+    const int form = choose_form(params);
     jobq__sql_sort_key after;
     jobq__sql_rows *rows;
     int rc = jobq__sql_begin_page(params, &after);

@@ -22,18 +22,30 @@ typedef struct {
 } maintenance_step;
 
 static const maintenance_step promote_due = {
-    SQL_DUE_JOBS_LOCK, {SQL_DUE_JOBS_PROMOTE}, true, jobq__mysql_journal_promotions};
-static const maintenance_step purge_done = {SQL_EXPIRED_DONE_LOCK, {SQL_JOBS_DELETE}, true, NULL};
-static const maintenance_step purge_dead = {SQL_EXPIRIES_LOCK,
-                                            {SQL_EXPIRED_DEAD_DELETE, SQL_EXPIRIES_DELETE},
-                                            true,
-                                            jobq__mysql_journal_expiries};
+    .lock = SQL_DUE_JOBS_LOCK,
+    .changes = {SQL_DUE_JOBS_PROMOTE},
+    .changes_jobs = true,
+    .journal = jobq__mysql_journal_promotions,
+};
+static const maintenance_step purge_done = {
+    .lock = SQL_EXPIRED_DONE_LOCK,
+    .changes = {SQL_JOBS_DELETE},
+    .changes_jobs = true,
+};
+static const maintenance_step purge_dead = {
+    .lock = SQL_EXPIRIES_LOCK,
+    .changes = {SQL_EXPIRED_DEAD_DELETE, SQL_EXPIRIES_DELETE},
+    .changes_jobs = true,
+    .journal = jobq__mysql_journal_expiries,
+};
 static const maintenance_step purge_workers = {
-    SQL_OLD_WORKERS_LOCK, {SQL_OLD_WORKERS_DELETE}, false, NULL};
+    .lock = SQL_OLD_WORKERS_LOCK,
+    .changes = {SQL_OLD_WORKERS_DELETE},
+};
 
-static size_t remaining_limit(const jobq_maintenance *m)
+static size_t remaining_limit(const jobq_maintenance *params)
 {
-    return (m->limit < MYSQL_MAX_BATCH ? m->limit : MYSQL_MAX_BATCH) - m->handled;
+    return (params->limit < MYSQL_MAX_BATCH ? params->limit : MYSQL_MAX_BATCH) - params->handled;
 }
 
 /* Returns the number of rows. */
@@ -57,16 +69,19 @@ static int lock_rows(mysql_store *store, const maintenance_step *step, int64_t n
     return rc ? rc : (int)count;
 }
 
-static int run_step(mysql_store *store, jobq_maintenance *m, const maintenance_step *step)
+static int run_step(mysql_store *store, jobq_maintenance *params, const maintenance_step *step)
 {
-    const size_t limit = remaining_limit(m);
-    const mysql_arg now = int_arg(m->now_ms);
+    const size_t limit = remaining_limit(params);
+    const mysql_arg now = int_arg(params->now_ms);
     int64_t keys[MYSQL_MAX_BATCH];
-    int rc = limit ? jobq__mysql_begin(store) : 0, count;
+    int rc, count;
 
-    if (rc < 0 || limit == 0)
+    if (limit == 0)
+        return 0;
+    rc = jobq__mysql_begin(store);
+    if (rc < 0)
         return rc;
-    count = lock_rows(store, step, m->now_ms, limit, keys);
+    count = lock_rows(store, step, params->now_ms, limit, keys);
     if (count < 0)
         return count;
     for (int i = 0; i < 2 && step->changes[i] && count > 0 && rc == 0; i++)
@@ -74,7 +89,7 @@ static int run_step(mysql_store *store, jobq_maintenance *m, const maintenance_s
                              ARGS(int_list_arg(keys, (size_t)count), now, int_arg(count)));
     rc = rc ? rc : jobq__mysql_commit(store);
     if (rc == 0 && step->changes_jobs)
-        m->handled += (size_t)count;
+        params->handled += (size_t)count;
     return rc;
 }
 
@@ -87,7 +102,7 @@ typedef struct {
 } expired_worker;
 
 /* Returns 1 if the worker was locked and is still expired, 0 if not, or an error. */
-static int lock_worker(mysql_store *store, const jobq_maintenance *m, expired_worker *worker)
+static int lock_worker(mysql_store *store, const jobq_maintenance *params, expired_worker *worker)
 {
     enum { RUNNING, ID };
     jobq__sql_rows *row;
@@ -103,12 +118,12 @@ static int lock_worker(mysql_store *store, const jobq_maintenance *m, expired_wo
         !row->copy(row, ID, &store->scratch, &id))
         return jobq__error_nomem();
     /* The history entry is the caller's template with the length-prefixed worker id inserted. */
-    if (!m->crash_entry_head.p)
+    if (!params->crash_entry_head.p)
         return 1;
-    jobq__buf_add(&entry, m->crash_entry_head.p, m->crash_entry_head.n);
+    jobq__buf_add(&entry, params->crash_entry_head.p, params->crash_entry_head.n);
     jobq__buf_addc(&entry, (char)id.n);
     jobq__buf_add(&entry, id.p, id.n);
-    jobq__buf_add(&entry, m->crash_entry_tail.p, m->crash_entry_tail.n);
+    jobq__buf_add(&entry, params->crash_entry_tail.p, params->crash_entry_tail.n);
     if (!entry.failed)
         worker->crash_entry = jobq_batch_copy(&store->scratch, entry.p, entry.n);
     jobq__buf_free(&entry);
@@ -128,10 +143,11 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
 /* A job that the worker had reported as running counts as a crash. Any other job counts as a stall,
  * which uses up no attempt. However, stalls_per_crash consecutive stalls count as one crash.
  * Returns the number of jobs. */
-static int rescue_jobs(mysql_store *store, const jobq_maintenance *m, const expired_worker *worker)
+static int rescue_jobs(mysql_store *store, const jobq_maintenance *params,
+                       const expired_worker *worker)
 {
     enum { SEQ, NONCE, STALLS, HISTORY };
-    const mysql_arg key = int_arg(worker->key), limit = int_arg((int64_t)remaining_limit(m));
+    const mysql_arg key = int_arg(worker->key), limit = int_arg((int64_t)remaining_limit(params));
     int64_t stalled[MYSQL_MAX_BATCH];
     size_t stalled_count = 0;
     jobq__sql_rows *rows;
@@ -140,10 +156,11 @@ static int rescue_jobs(mysql_store *store, const jobq_maintenance *m, const expi
     for (; rc == 0 && count < MYSQL_MAX_BATCH && rows->next(rows); count++) {
         const int64_t seq = rows->integer(rows, SEQ);
         const int64_t stalls = saturating_increment(rows->integer(rows, STALLS));
+        const bool stalled_too_often =
+            params->stalls_per_crash > 0 && stalls >= params->stalls_per_crash;
         jobq_slice history;
 
-        if (!was_running(worker, seq, rows->integer(rows, NONCE)) &&
-            (m->stalls_per_crash <= 0 || stalls < m->stalls_per_crash)) {
+        if (!was_running(worker, seq, rows->integer(rows, NONCE)) && !stalled_too_often) {
             stalled[stalled_count++] = seq;
             continue;
         }
@@ -160,39 +177,47 @@ static int rescue_jobs(mysql_store *store, const jobq_maintenance *m, const expi
     return rc ? rc : count;
 }
 
-static int rescue_worker(mysql_store *store, jobq_maintenance *m, int64_t key)
+static int rescue_worker(mysql_store *store, jobq_maintenance *params, int64_t key)
 {
     expired_worker worker = {.key = key};
-    int rc = jobq__mysql_begin(store), count;
+    int rc = jobq__mysql_begin(store), locked, count;
 
-    rc = rc ? rc : lock_worker(store, m, &worker);
-    count = rc > 0 ? rescue_jobs(store, m, &worker) : rc;
-    rc = count < 0 ? count : jobq__mysql_commit(store);
+    if (rc < 0)
+        return rc;
+    locked = lock_worker(store, params, &worker);
+    if (locked < 0)
+        return locked;
+    count = locked ? rescue_jobs(store, params, &worker) : 0;
+    if (count < 0)
+        return count;
+
+    rc = jobq__mysql_commit(store);
     if (rc == 0)
-        m->handled += (size_t)count;
+        params->handled += (size_t)count;
     return rc;
 }
 
-static int rescue_expired_workers(mysql_store *store, jobq_maintenance *m)
+static int rescue_expired_workers(mysql_store *store, jobq_maintenance *params)
 {
     int64_t key = 0;
     int rc = 0;
 
-    while (rc == 0 && remaining_limit(m) > 0) {
+    while (rc == 0 && remaining_limit(params) > 0) {
         rc = jobq__mysql_select_ints(store, SQL_EXPIRED_WORKER_NEXT,
                                      ARGS(int_arg(store->server_start_ms), int_arg(key)), &key, 1);
         if (rc <= 0)
             break;
-        rc = rescue_worker(store, m, key);
+        rc = rescue_worker(store, params, key);
     }
     if (rc == 0)
-        rc = jobq__mysql_select_row(store, SQL_OLD_WORKER_EXISTS, ARGS(int_arg(m->now_ms)), NULL);
-    return rc > 0 ? run_step(store, m, &purge_workers) : rc;
+        rc = jobq__mysql_select_row(store, SQL_OLD_WORKER_EXISTS, ARGS(int_arg(params->now_ms)),
+                                    NULL);
+    return rc > 0 ? run_step(store, params, &purge_workers) : rc;
 }
 
 /* ---- running the steps ----------------------------------------------------------------------- */
 
-static int read_next_due(mysql_store *store, jobq_maintenance *m)
+static int read_next_due(mysql_store *store, jobq_maintenance *params)
 {
     mysql_status status;
     /* An empty worker id excludes no worker from the lease expiry times. */
@@ -201,41 +226,41 @@ static int read_next_due(mysql_store *store, jobq_maintenance *m)
 
     if (rc < 0)
         return rc;
-    m->now_ms = status.now_ms;
-    m->next_due_ms = status.next_due;
-    if (m->allow_rescue && status.next_lease_expiry)
-        jobq__keep_earliest(&m->next_due_ms, status.next_lease_expiry);
+    params->now_ms = status.now_ms;
+    params->next_due_ms = status.next_due;
+    if (params->allow_rescue && status.next_lease_expiry)
+        jobq__keep_earliest(&params->next_due_ms, status.next_lease_expiry);
     return 0;
 }
 
-static bool is_due(const jobq_maintenance *m)
+static bool is_due(const jobq_maintenance *params)
 {
-    return m->next_due_ms && m->next_due_ms <= m->now_ms;
+    return params->next_due_ms && params->next_due_ms <= params->now_ms;
 }
 
 static int maintain(mysql_store *store, void *context)
 {
-    jobq_maintenance *m = context;
-    int rc = read_next_due(store, m);
+    jobq_maintenance *params = context;
+    int rc = read_next_due(store, params);
 
-    m->more = false;
-    if (rc < 0 || !is_due(m))
+    params->more = false;
+    if (rc < 0 || !is_due(params))
         return rc;
-    rc = run_step(store, m, &promote_due);
-    if (rc == 0 && m->allow_rescue)
-        rc = rescue_expired_workers(store, m);
-    rc = rc ? rc : run_step(store, m, &purge_done);
-    rc = rc ? rc : run_step(store, m, &purge_dead);
-    m->more = remaining_limit(m) == 0;
-    rc = rc ? rc : read_next_due(store, m);
-    if (rc == 0 && m->handled == 0 && is_due(m))
-        m->next_due_ms = m->now_ms + RETRY_DELAY_MS;
+    rc = run_step(store, params, &promote_due);
+    if (rc == 0 && params->allow_rescue)
+        rc = rescue_expired_workers(store, params);
+    rc = rc ? rc : run_step(store, params, &purge_done);
+    rc = rc ? rc : run_step(store, params, &purge_dead);
+    params->more = remaining_limit(params) == 0;
+    rc = rc ? rc : read_next_due(store, params);
+    if (rc == 0 && params->handled == 0 && is_due(params))
+        params->next_due_ms = params->now_ms + RETRY_DELAY_MS;
     return rc;
 }
 
 static int rescue_ownerless_jobs(mysql_store *store, void *context)
 {
-    jobq_maintenance *m = context;
+    jobq_maintenance *params = context;
     int64_t seqs[MAX_OWNERLESS_JOBS];
     const int count = jobq__mysql_select_ints(
         store, SQL_OWNERLESS_JOBS_GET, ARGS(int_arg(MAX_OWNERLESS_JOBS)), seqs, MAX_OWNERLESS_JOBS);
@@ -245,25 +270,25 @@ static int rescue_ownerless_jobs(mysql_store *store, void *context)
         return count;
     rc = jobq__mysql_run(store, SQL_OWNERLESS_JOBS_RESCUE, ARGS(int_list_arg(seqs, (size_t)count)));
     if (rc == 0)
-        m->handled += (size_t)count;
+        params->handled += (size_t)count;
     return rc;
 }
 
-int jobq__mysql_maintain(void *handle, jobq_maintenance *m)
+int jobq__mysql_maintain(void *handle, jobq_maintenance *params)
 {
     mysql_store *store = handle;
     int rc;
 
-    m->handled = 0;
-    rc = jobq__mysql_run_operation(store, MYSQL_NEEDS_SERVER_START, maintain, m);
+    params->handled = 0;
+    rc = jobq__mysql_run_operation(store, MYSQL_NEEDS_SERVER_START, maintain, params);
     if (rc < 0 || jobq__clock_mono_us() - store->last_repair_us <= REPAIR_EVERY_US)
         return rc;
     /* Ownerless jobs, and jobs that wait for a unique key that nobody owns, have no due time to
      * trigger maintenance. They are therefore looked for periodically. Errors are ignored because
      * the repair is repeated. */
     jobq__mysql_repair_successors(store);
-    if (m->allow_rescue)
-        jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, rescue_ownerless_jobs, m);
+    if (params->allow_rescue)
+        jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, rescue_ownerless_jobs, params);
     jobq__error_clear();
     store->last_repair_us = jobq__clock_mono_us();
     return 0;

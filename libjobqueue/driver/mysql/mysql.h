@@ -9,6 +9,10 @@
  * worker's lease expired. A successor is a job that waits for a reserved job to release its unique
  * key. The control version is a counter of pauses, restarts and cancel requests. A blocked job
  * waits for the coordinator, which reads the journal (doc/internals/coordination.md).
+ *
+ * The coordinator is the code that applies limits, fires schedules and advances flows
+ * (doc/internals/coordination.md). Attachments are named values that are stored with a job, such as
+ * the results of its steps.
  */
 #ifndef JOBQ_DRIVER_MYSQL_H
 #define JOBQ_DRIVER_MYSQL_H
@@ -244,9 +248,12 @@ void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_
  * coordinator does not need to know about the change. Updates job->admission. */
 void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
                                 jobq_journal_entry change);
+/* Reports that the job no longer counts against the limits of its group. */
+void jobq__mysql_journal_end_admission(mysql_store *store, mysql_journal_job *job);
+/* Reports that a job has become blocked. */
 void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group,
                                  jobq_slice id);
-/* Reports that the fragment make_available was applied to the job and did not delay it. */
+/* Reports that a job is due. If it has a group, it loses its admission and becomes blocked. */
 void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job);
 /* Reports the arrival of those jobs that are blocked now. This costs a query, and is for changes
  * whose outcome depends on the server's clock. */
@@ -258,8 +265,8 @@ int jobq__mysql_journal_expiries(mysql_store *store, const int64_t *seqs, size_t
 
 bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue);
 int jobq__mysql_flush_journal(mysql_store *store);
-int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *r);
-int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *c);
+int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *request);
+int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *commit);
 /* Fails an operation in such a way that it is repeated, because data that it was reading has been
  * deleted. */
 int jobq__mysql_repeat_read(mysql_store *store);
@@ -278,19 +285,20 @@ typedef struct {
     int64_t next_lease_expiry; /* earliest lease expiry of another worker; 0 = none */
     int64_t control_version;
 } mysql_status;
-/* Uses the exchange's worker and queues, and also fills in x->status. */
-int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *x, bool check_ready,
+/* Uses the exchange's worker and queues, and also fills in exchange->status. */
+int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *exchange, bool check_ready,
                             mysql_status *out);
-/* Reads the status and x->status from a result that is at its first row. The status starts at the
- * column `first`. */
-void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *x,
+/* Reads the status and exchange->status from a result that is at its first row. The status starts
+ * at the column `first`. */
+void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *exchange,
                                   bool ready_checked, mysql_status *out);
 /* Formats the names as a JSON array of hexadecimal strings. An empty list gets one empty name, so
  * that a join with it still has a row. */
 int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
                                   jobq_slice *list_out);
-/* Sets the parameter :queue_list, to NULL if the exchange does not ask for x->status. */
-int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *x, jobq_slice *list_out);
+/* Sets the parameter :queue_list, to NULL if the exchange does not ask for exchange->status. */
+int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *exchange,
+                                  jobq_slice *list_out);
 
 typedef struct {
     bool any_ready, any_needs_round;
@@ -320,7 +328,8 @@ int jobq__mysql_read_history(const jobq__sql_rows *rows, int column, jobq_batch 
 
 /* Records the result of an exchange, so that a wait immediately after it can skip its first
  * poll. */
-void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int rc, bool active);
+void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *exchange, int rc,
+                                 bool active);
 
 /* ---- the operations of jobq_driver (driver.c) ------------------------------------------------ */
 

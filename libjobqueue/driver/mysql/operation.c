@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Transactions, and the retry loop around every operation of the driver.
+ *
+ * A short transaction is one that the server rolls back if the client is silent for
+ * SHORT_TRANSACTION_IDLE_S, so that a frozen process cannot keep its locks. A commit is in doubt
+ * while its reply is outstanding. mysql.h documents the functions.
  */
 #include <stdio.h>
 #include <time.h>
@@ -109,7 +113,9 @@ static void end_attempt(mysql_store *store)
  * finish before the deadline. */
 static bool back_off(const mysql_store *store, int retries)
 {
-    const int64_t sleep_us = (int64_t)(jobq__rng_unit() * 1000 * (retries < 6 ? 1 << retries : 64));
+    enum { MAX_SLEEP_MS = 64 };
+    const int64_t max_sleep_us = jobq__min(INT64_C(1) << retries, MAX_SLEEP_MS) * 1000;
+    const int64_t sleep_us = (int64_t)(jobq__rng_unit() * (double)max_sleep_us);
     int64_t needed_us = sleep_us;
 
     /* The retry may have to wait for the same lock again: allow for that timeout plus 10%. */

@@ -33,9 +33,10 @@ static int64_t job_bytes(const jobq_push *item)
 /* Leaves headroom below max_allowed_packet for the error and history that a job may get later. */
 int64_t jobq__mysql_max_job_bytes(int64_t max_packet)
 {
-    return max_packet - (max_packet / 4 < MAX_HEADROOM_BYTES ? max_packet / 4 : MAX_HEADROOM_BYTES);
+    return max_packet - jobq__min(max_packet / 4, MAX_HEADROOM_BYTES);
 }
 
+/* Returns the free capacity of the queue, or NULL if it is unlimited. */
 static mysql_quota *find_quota(const mysql_push_batch *batch, jobq_slice queue)
 {
     for (size_t i = 0; i < batch->quota_count; i++)
@@ -53,9 +54,10 @@ static bool needs_single_push(const mysql_push_batch *batch, size_t index)
 {
     const jobq_push *item = &batch->items[index];
     const mysql_quota *quota = find_quota(batch, item->queue);
+    const bool may_not_fit =
+        quota && !item->ignore_capacity && quota->remaining < (int64_t)(batch->count - index);
 
-    return is_replacing(item) || (batch->check_keys_first && item->unique.p) ||
-           (quota && !item->ignore_capacity && quota->remaining < (int64_t)(batch->count - index));
+    return is_replacing(item) || (batch->check_keys_first && item->unique.p) || may_not_fit;
 }
 
 /* The number of items in the INSERT that starts at `first`. */
@@ -125,8 +127,8 @@ static const char *choose_insert(const jobq_push *items, size_t count, bool vali
     return validate ? SQL_INSERT_PLAIN_JOBS : SQL_INSERT_PLAIN_JOB_UNVALIDATED;
 }
 
-/* Reports the inserted jobs that are blocked. Only the server knows whether an absolute due time
- * has passed. */
+/* A job that has a group and is due must wait for the group's limits, which learn of it from the
+ * journal (journal.c). Only the server knows whether an absolute due time has passed. */
 static int journal_arrivals(mysql_store *store, const jobq_push *items, size_t count)
 {
     jobq_slice timed_ids[MYSQL_MAX_BATCH];
@@ -260,12 +262,20 @@ static int push_replacing(mysql_store *store, jobq_push *item, bool has_capacity
     int rc = JOBQ_EEXISTS;
 
     for (int attempt = 0; attempt < MAX_CONFLICT_ATTEMPTS && rc == JOBQ_EEXISTS; attempt++) {
-        rc = attempt == 0 && item->fresh_id ? 0 : jobq__mysql_check_duplicate_id(store, item);
-        rc = rc ? rc : jobq__mysql_replace(store, item, has_capacity);
-        if (rc != 0)
-            return rc;
-        item->result = JOBQ_EFULL;
-        rc = has_capacity ? insert(store, item, 1) : 0;
+        const bool id_may_exist = attempt > 0 || !item->fresh_id;
+        int has_result = id_may_exist ? jobq__mysql_check_duplicate_id(store, item) : 0;
+
+        if (has_result == 0)
+            has_result = jobq__mysql_replace(store, item, has_capacity);
+        if (has_result != 0)
+            return has_result < 0 ? has_result : 0;
+
+        /* The key is free, so this is an ordinary push. */
+        if (!has_capacity) {
+            item->result = JOBQ_EFULL;
+            return 0;
+        }
+        rc = insert(store, item, 1);
     }
     return rc;
 }
@@ -290,18 +300,24 @@ static int push_with_checks(mysql_store *store, const mysql_push_batch *batch, j
 
 /* ---- the batch ------------------------------------------------------------------------------- */
 
-/* Counts the item against its queue's capacity if it added a job. A push with on_duplicate=replace
+/* Returns whether the item has increased the number of jobs. A push with on_duplicate=replace
  * usually overwrites a waiting job, which adds nothing. If the job that owns the unique key is
  * reserved, the item is stored as a new job that waits for the key. That case is recognized by
  * key_owner being the item's own id. */
+static bool has_added_job(const jobq_push *item)
+{
+    if (item->result == JOBQ_PUSH_REPLACED)
+        return jobq__slice_equal(item->id, jobq__slice_text(item->key_owner));
+    return item->result == JOBQ_PUSH_STORED;
+}
+
 static void count_against_quota(const mysql_push_batch *batch, const jobq_push *item)
 {
     mysql_quota *quota = find_quota(batch, item->queue);
 
-    if (quota && (item->result == JOBQ_PUSH_STORED ||
-                  (item->result == JOBQ_PUSH_REPLACED &&
-                   jobq__slice_equal(item->id, jobq__slice_text(item->key_owner))))) {
-        quota->remaining -= quota->remaining < INT64_MAX; /* INT64_MAX means unlimited */
+    if (quota && has_added_job(item)) {
+        if (quota->remaining < INT64_MAX) /* INT64_MAX means unlimited */
+            quota->remaining--;
         quota->added++;
     }
 }

@@ -8,6 +8,8 @@
  * `seq` is a job's primary key, and `rank` encodes its priority. A random nonce identifies each
  * reservation.
  */
+#include <jobqueue/sys/array.h>
+
 #include "driver/mysql/exchange.h"
 #include "util/rng.h"
 
@@ -19,7 +21,7 @@ typedef struct {
     bool has_row;
 } job_scan;
 
-/* The jobs chosen for reservation. Each array has x->want elements. */
+/* The jobs chosen for reservation. Each array has exchange->want elements. */
 typedef struct {
     int64_t *seqs;
     jobq_record **large; /* the jobs whose body has not been fetched yet */
@@ -29,17 +31,17 @@ typedef struct {
 /* ---- reading a job --------------------------------------------------------------------------- */
 
 /* The base is positive and has 62 bits, so adding a seq to it cannot overflow. */
-reservation jobq__mysql_new_reservation(jobq_exchange *x, mysql_status *status)
+reservation jobq__mysql_new_reservation(jobq_exchange *exchange, mysql_status *status)
 {
     return (reservation){
-        .x = x, .status = status, .nonce_base = (int64_t)(jobq__rng_u64() >> 2) + 1};
+        .exchange = exchange, .status = status, .nonce_base = (int64_t)(jobq__rng_u64() >> 2) + 1};
 }
 
-int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq_slice queue,
+int jobq__mysql_add_reserved_job(reservation *reserved, const jobq__sql_rows *row, jobq_slice queue,
                                  bool was_rescued)
 {
     const int64_t seq = row->integer(row, JOB_SEQ);
-    jobq_batch *out = r->x->out;
+    jobq_batch *out = reserved->exchange->out;
     jobq_record *job = jobq_batch_add(out);
 
     if (!job || !row->copy(row, JOB_ID, out, &job->id) ||
@@ -66,10 +68,10 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
      * delivery number that is never reset). */
     job->counters.deliveries = saturating_increment(job->counters.deliveries);
     job->fence = saturating_increment(job->fence);
-    job->token = jobq__sql_token(seq, r->nonce_base + seq, job->group.p || job->journaled);
-    r->count++;
-    r->bytes += (size_t)row->integer(row, JOB_BODY_SIZE);
-    r->rescued_count += was_rescued;
+    job->token = jobq__sql_token(seq, reserved->nonce_base + seq, job->group.p || job->journaled);
+    reserved->count++;
+    reserved->bytes += (size_t)row->integer(row, JOB_BODY_SIZE);
+    reserved->rescued_count += was_rescued;
     return 0;
 }
 
@@ -89,78 +91,83 @@ static bool sorts_before(const jobq__sql_rows *a, const jobq__sql_rows *b)
 {
     static const int columns[] = {JOB_RANK, JOB_AVAILABLE_AT, JOB_SEQ};
 
-    for (int i = 0; i < 3; i++)
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(columns); i++)
         if (a->integer(a, columns[i]) != b->integer(b, columns[i]))
             return a->integer(a, columns[i]) < b->integer(b, columns[i]);
     return true;
 }
 
-static bool wants_more(const reservation *r)
+static bool wants_more(const reservation *reserved)
 {
-    const jobq_exchange *x = r->x;
+    const jobq_exchange *exchange = reserved->exchange;
 
-    return r->count < x->want && (r->count == 0 || x->want_bytes == 0 || r->bytes < x->want_bytes);
+    return reserved->count < exchange->want && (reserved->count == 0 || exchange->want_bytes == 0 ||
+                                                reserved->bytes < exchange->want_bytes);
 }
 
 /* Merges the two scans in delivery order. */
-static int merge_scans(reservation *r, chosen_jobs *chosen, jobq_slice queue, job_scan *ready,
-                       job_scan *rescued)
+static int merge_scans(reservation *reserved, chosen_jobs *chosen, jobq_slice queue,
+                       job_scan *ready, job_scan *rescued)
 {
-    while ((ready->has_row || rescued->has_row) && wants_more(r)) {
+    while ((ready->has_row || rescued->has_row) && wants_more(reserved)) {
         const bool is_rescued =
             rescued->has_row && (!ready->has_row || sorts_before(rescued->rows, ready->rows));
         job_scan *scan = is_rescued ? rescued : ready;
-        const int rc = jobq__mysql_add_reserved_job(r, scan->rows, queue, is_rescued);
-        jobq_record *job = r->x->out->last;
+        const int rc = jobq__mysql_add_reserved_job(reserved, scan->rows, queue, is_rescued);
+        jobq_record *job = reserved->exchange->out->last;
 
         if (rc < 0)
             return rc;
-        chosen->seqs[r->count - 1] = jobq__sql_token_seq(job->token);
+        chosen->seqs[reserved->count - 1] = jobq__sql_token_seq(job->token);
         if (!job->body.p && !jobq__mysql_is_null(scan->rows, JOB_BODY_SIZE))
             chosen->large[chosen->large_count++] = job;
         scan->has_row = scan->rows->next(scan->rows);
     }
-    r->more_ready |= ready->has_row || rescued->has_row;
+    reserved->more_ready |= ready->has_row || rescued->has_row;
     return 0;
 }
 
-static int choose_from_queue(mysql_store *store, reservation *r, chosen_jobs *chosen,
+static int choose_from_queue(mysql_store *store, reservation *reserved, chosen_jobs *chosen,
                              jobq_slice name)
 {
-    const jobq_exchange *x = r->x;
-    const jobq_slice queue = jobq_batch_copy(x->out, name.p, name.n);
+    const jobq_exchange *exchange = reserved->exchange;
+    const jobq_slice queue = jobq_batch_copy(exchange->out, name.p, name.n);
     job_scan ready = {0}, rescued = {0};
     int rc = queue.p ? 0 : jobq__error_nomem();
 
-    if (rc == 0 && r->status->any_rescued && r->rescued_count < x->want_rescued) {
-        const size_t allowed = x->want_rescued - r->rescued_count, wanted = x->want - r->count;
+    if (rc == 0 && reserved->status->any_rescued &&
+        reserved->rescued_count < exchange->want_rescued) {
+        const size_t allowed = exchange->want_rescued - reserved->rescued_count,
+                     wanted = exchange->want - reserved->count;
         const size_t limit = allowed < wanted ? allowed : wanted;
 
         rc = open_scan(store, &rescued, SQL_RESCUED_LOCK, queue, limit);
     }
-    rc = rc ? rc : open_scan(store, &ready, SQL_READY_LOCK, queue, x->want - r->count);
-    return rc ? rc : merge_scans(r, chosen, queue, &ready, &rescued);
+    rc =
+        rc ? rc : open_scan(store, &ready, SQL_READY_LOCK, queue, exchange->want - reserved->count);
+    return rc ? rc : merge_scans(reserved, chosen, queue, &ready, &rescued);
 }
 
 /* With more than two queues, one query first finds those that have jobs. */
-static int choose_jobs(mysql_store *store, reservation *r, chosen_jobs *chosen)
+static int choose_jobs(mysql_store *store, reservation *reserved, chosen_jobs *chosen)
 {
-    const jobq_exchange *x = r->x;
+    const jobq_exchange *exchange = reserved->exchange;
     jobq__sql_rows *rows = NULL;
     jobq_slice list;
     int rc = 0;
 
-    if (x->queue_count <= 2) {
-        for (size_t i = 0; i < x->queue_count && rc == 0 && wants_more(r); i++)
-            rc = choose_from_queue(store, r, chosen, x->queues[i]);
+    if (exchange->queue_count <= 2) {
+        for (size_t i = 0; i < exchange->queue_count && rc == 0 && wants_more(reserved); i++)
+            rc = choose_from_queue(store, reserved, chosen, exchange->queues[i]);
         return rc;
     }
-    rc = jobq__mysql_format_queue_list(store, x->queues, x->queue_count, &list);
+    rc = jobq__mysql_format_queue_list(store, exchange->queues, exchange->queue_count, &list);
     if (rc == 0)
         rc = jobq__mysql_select(store, SQL_QUEUES_WITH_JOBS_GET,
-                                ARGS(bytes_arg(list), int_arg(r->status->any_rescued)), &rows);
-    while (rc == 0 && wants_more(r) && rows->next(rows))
-        rc = choose_from_queue(store, r, chosen, x->queues[rows->integer(rows, 0)]);
+                                ARGS(bytes_arg(list), int_arg(reserved->status->any_rescued)),
+                                &rows);
+    while (rc == 0 && wants_more(reserved) && rows->next(rows))
+        rc = choose_from_queue(store, reserved, chosen, exchange->queues[rows->integer(rows, 0)]);
     return rc;
 }
 
@@ -184,49 +191,56 @@ static int fetch_bodies(mysql_store *store, jobq_record **jobs, size_t count, jo
     return rc;
 }
 
-static int mark_reserved(mysql_store *store, const reservation *r, const int64_t *seqs)
+static int mark_reserved(mysql_store *store, const reservation *reserved, const int64_t *seqs)
 {
-    int rc = jobq__mysql_ensure_worker(store, r->x->worker, r->x->lease_ms, r->status);
-    const mysql_arg worker = int_arg(r->status->worker), nonce_base = int_arg(r->nonce_base);
+    int rc = jobq__mysql_ensure_worker(store, reserved->exchange->worker,
+                                       reserved->exchange->lease_ms, reserved->status);
+    const mysql_arg worker = int_arg(reserved->status->worker),
+                    nonce_base = int_arg(reserved->nonce_base);
     int64_t first = seqs[0], last = seqs[0];
 
     if (rc < 0)
         return rc;
-    for (size_t i = 1; i < r->count; i++) {
-        first = seqs[i] < first ? seqs[i] : first;
-        last = seqs[i] > last ? seqs[i] : last;
+    for (size_t i = 1; i < reserved->count; i++) {
+        first = jobq__min(first, seqs[i]);
+        last = jobq__max(last, seqs[i]);
     }
-    if (last - first + 1 == (int64_t)r->count)
-        rc = jobq__mysql_run(
-            store, SQL_RESERVE_RANGE,
-            ARGS(worker, nonce_base, int_arg(first), int_arg(last), int_arg((int64_t)r->count)));
+    /* Consecutive jobs can be updated as a range, which is cheaper than a list. */
+    if (last - first + 1 == (int64_t)reserved->count)
+        rc = jobq__mysql_run(store, SQL_RESERVE_RANGE,
+                             ARGS(worker, nonce_base, int_arg(first), int_arg(last),
+                                  int_arg((int64_t)reserved->count)));
     else
         rc = jobq__mysql_run(store, SQL_RESERVE_LIST,
-                             ARGS(worker, nonce_base, int_list_arg(seqs, r->count)));
-    if (rc < 0 || store->matched_rows == r->count)
+                             ARGS(worker, nonce_base, int_list_arg(seqs, reserved->count)));
+    if (rc < 0 || store->matched_rows == reserved->count)
         return rc;
     store->should_retry = store->matched_rows == 0; /* the worker's record was deleted */
     return jobq__error_set_driver(JOBQ_EPROTO, JOBQ__RETRYABLE, "mysql", 0,
-                                  "mysql: locked %zu jobs, but could reserve only %zu", r->count,
-                                  store->matched_rows);
+                                  "mysql: locked %zu jobs, but could reserve only %zu",
+                                  reserved->count, store->matched_rows);
 }
 
-int jobq__mysql_reserve(mysql_store *store, jobq_exchange *x, mysql_status *status)
+int jobq__mysql_reserve(mysql_store *store, jobq_exchange *exchange, mysql_status *status)
 {
-    reservation r = jobq__mysql_new_reservation(x, status);
-    chosen_jobs chosen = {jobq_batch_alloc(&store->scratch, x->want * sizeof(int64_t)),
-                          jobq_batch_alloc(&store->scratch, x->want * sizeof(jobq_record *)), 0};
+    reservation reserved = jobq__mysql_new_reservation(exchange, status);
+    chosen_jobs chosen = {jobq_batch_alloc(&store->scratch, exchange->want * sizeof(int64_t)),
+                          jobq_batch_alloc(&store->scratch, exchange->want * sizeof(jobq_record *)),
+                          0};
     int rc;
 
     if (!chosen.seqs || !chosen.large)
         return jobq__error_nomem();
-    rc = choose_jobs(store, &r, &chosen);
+    rc = choose_jobs(store, &reserved, &chosen);
     for (size_t i = 0; i < chosen.large_count && rc == 0; i += BODIES_PER_QUERY)
-        rc = fetch_bodies(store, chosen.large + i, chosen.large_count - i, x->out);
-    if (rc == 0 && r.count)
-        rc = mark_reserved(store, &r, chosen.seqs);
-    x->exhausted = !r.more_ready && wants_more(&r) &&
-                   !(status->any_rescued && r.rescued_count >= x->want_rescued);
-    store->reserved_count = r.count;
+        rc = fetch_bodies(store, chosen.large + i, chosen.large_count - i, exchange->out);
+    if (rc == 0 && reserved.count)
+        rc = mark_reserved(store, &reserved, chosen.seqs);
+
+    /* The queues are known to be empty only if no limit has cut the scans short. */
+    exchange->exhausted =
+        !reserved.more_ready && wants_more(&reserved) &&
+        !(status->any_rescued && reserved.rescued_count >= exchange->want_rescued);
+    store->reserved_count = reserved.count;
     return rc;
 }

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Restores jobs and journal entries from another store (jobq_restore in driver/interface.h).
+ * Inserts jobs exactly as another store has returned them, when a store is copied (jobq_restore).
+ * One transaction stores the jobs, their attachments (such as the results of steps) and the queue's
+ * journal (job events that are not processed yet).
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/attachments.sql.inc"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/restore.sql.inc"
 
+/* The parameters of SQL_JOBS_RESTORE are those of jobq__sql_job_values, followed by these. */
 enum { QUEUE = JOBQ__SQL_JOB_VALUES, HISTORY, ROW_SIZE };
 
 static int set_job_args(mysql_store *store, const jobq_record *job, mysql_arg *row)
@@ -53,9 +56,12 @@ static int restore_jobs(mysql_store *store, const jobq_record *jobs, size_t coun
         rc = set_job_args(store, &jobs[i], args + i * ROW_SIZE);
     }
     rc = rc ? rc : jobq__mysql_insert_rows(store, SQL_JOBS_RESTORE, args, ROW_SIZE, count);
-    if (rc == 0)
-        rc = jobq__mysql_select_ints(store, SQL_RESTORED_SEQS_GET, ARGS(bytes_list_arg(ids, count)),
-                                     seqs, count);
+    if (rc < 0)
+        return rc;
+
+    /* Attachments and expiry times refer to the primary keys that the jobs have just received. */
+    rc = jobq__mysql_select_ints(store, SQL_RESTORED_SEQS_GET, ARGS(bytes_list_arg(ids, count)),
+                                 seqs, count);
     for (size_t i = 0; i < count && rc >= 0; i++)
         if (jobs[i].has_attachments)
             rc = restore_attachments(store, &jobs[i], seqs[i]);

@@ -262,10 +262,12 @@ static int migrate(mysql_store *store, void *unused)
     const int state = get_state(store);
 
     (void)unused;
+    if (state < 0)
+        return state;
     /* Automatic migration (config->migrate) stops here if the schema is usable. An explicit
      * migration continues, in order to recreate missing tables, routines and the view. */
-    if (state < 0 || (state != JOBQ__SCHEMA_OUTDATED && store->config->migrate))
-        return state < 0 ? state : 0;
+    if (state != JOBQ__SCHEMA_OUTDATED && store->config->migrate)
+        return 0;
     return change_schema(store, migrate_all);
 }
 

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * The server's version, start time and clock, and the cleanup of abandoned sessions.
+ *
+ * The start time matters because workers cannot renew their leases while the server is down, so
+ * they get a grace period after it. A session is abandoned when its connection is dropped during a
+ * statement. It must be killed, or that statement could take effect later.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,8 +23,9 @@ int jobq__mysql_check_server_version(const char *version)
     char *end;
     const long major = strtol(has_prefix ? version + 6 : version, &end, 10);
     const long minor = *end == '.' ? strtol(end + 1, NULL, 10) : -1;
+    const bool is_supported = is_mariadb ? major > 10 || (major == 10 && minor >= 6) : major >= 8;
 
-    if (minor >= 0 && (is_mariadb ? major > 10 || (major == 10 && minor >= 6) : major >= 8))
+    if (minor >= 0 && is_supported)
         return 0;
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
                                   "mysql: server version %s does not support SKIP LOCKED; MariaDB "

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies settlements, the outcomes that a worker reports for its reserved jobs. Plain completions
- * and requeues use one statement each. Consecutive jobs that were reserved together are deleted as
- * a range, which is cheaper. Every change checks the worker and the lease token, which identifies
- * one reservation by the job's primary key (seq) and a random number (nonce).
+ * Applies settlements, the outcomes that a worker reports for its reserved jobs, in the transaction
+ * of exchange.c. Every change checks the worker and the lease token, which identifies one
+ * reservation by the job's primary key (seq) and a random number (nonce). There are two passes:
  *
- * These statements skip jobs that have attachments or a successor (see `delivery`).
- * If they match fewer rows than expected, the batch is rolled back and repeated one job
- * at a time, with the rows locked and each token checked. All other settlements always lock their
- * rows first. Adjacent ones of a kind then share a statement.
+ * 1. settle_in_bulk() deletes plainly completed jobs with one statement, and requeues unstarted
+ *    jobs with another, without reading them first.
+ * 2. settle_one_by_one() locks and reads the other jobs, and checks each token. Adjacent
+ *    settlements of the same kind still share one statement.
+ *
+ * The first pass skips a job whose reservation is lost, that has attachments (stored steps), or
+ * whose unique key another job waits for. It then returns SETTLE_MISMATCH, and the caller rolls
+ * back and sends all jobs through the second pass.
  */
 #include <stdlib.h>
 
@@ -30,9 +33,9 @@ typedef struct {
     mysql_journal_job journal;
 } delivery;
 
-/* The working state of one batch. Each array has x->settle_count elements. */
+/* The working state of one batch. Each array has exchange->settle_count elements. */
 typedef struct {
-    jobq_exchange *x;
+    jobq_exchange *exchange;
     int64_t worker;
     delivery *deliveries; /* sorted by seq */
     size_t count;
@@ -60,11 +63,13 @@ static int compare_seqs(const void *a, const void *b)
 /* ---- bulk settlement ------------------------------------------------------------------------- */
 
 /* A plain settlement needs no data of its own, so one statement can apply it to many jobs. */
-static bool is_plain(const jobq_settlement *s)
+static bool is_plain(const jobq_settlement *settlement)
 {
-    return s->keep_ms <= 0 && !s->failure_hook &&
-           ((s->op == JOBQ_OP_DONE && !jobq__sql_token_uses_journal(s->token)) ||
-            (s->op == JOBQ_OP_REQUEUE && !s->error.p && !s->history.p));
+    if (settlement->keep_ms > 0 || settlement->failure_hook)
+        return false;
+    if (settlement->op == JOBQ_OP_DONE)
+        return !jobq__sql_token_uses_journal(settlement->token);
+    return settlement->op == JOBQ_OP_REQUEUE && !settlement->error.p && !settlement->history.p;
 }
 
 /* Returns the end of the consecutive range that starts at `first`. A repeated seq starts a new
@@ -79,6 +84,8 @@ static size_t range_end(const settle_batch *batch, size_t first)
     return end;
 }
 
+/* Jobs that were reserved together are often consecutive, and deleting a range is cheaper than
+ * deleting a list. */
 static bool has_few_ranges(const settle_batch *batch)
 {
     size_t ranges = 0;
@@ -112,14 +119,15 @@ static int settle_in_bulk(mysql_store *store, settle_batch *batch, int op)
     int rc;
 
     batch->count = 0;
-    for (size_t i = 0; i < batch->x->settle_count; i++) {
-        jobq_settlement *s = &batch->x->settle[i];
+    for (size_t i = 0; i < batch->exchange->settle_count; i++) {
+        jobq_settlement *settlement = &batch->exchange->settle[i];
 
-        if (s->op != op || !is_plain(s))
+        if (settlement->op != op || !is_plain(settlement))
             continue;
-        s->result = 0;
-        batch->deliveries[batch->count++] = (delivery){.seq = jobq__sql_token_seq(s->token),
-                                                       .nonce = jobq__sql_token_nonce(s->token)};
+        settlement->result = 0;
+        batch->deliveries[batch->count++] =
+            (delivery){.seq = jobq__sql_token_seq(settlement->token),
+                       .nonce = jobq__sql_token_nonce(settlement->token)};
     }
     if (batch->count == 0)
         return 0;
@@ -160,9 +168,9 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
     int rc;
 
     batch->count = 0;
-    for (size_t i = 0; i < batch->x->settle_count; i++)
-        if (all || !is_plain(&batch->x->settle[i]))
-            batch->seqs[count++] = jobq__sql_token_seq(batch->x->settle[i].token);
+    for (size_t i = 0; i < batch->exchange->settle_count; i++)
+        if (all || !is_plain(&batch->exchange->settle[i]))
+            batch->seqs[count++] = jobq__sql_token_seq(batch->exchange->settle[i].token);
     if (count == 0)
         return 0;
     rc = jobq__mysql_select(store, SQL_SETTLED_JOBS_LOCK, ARGS(int_list_arg(batch->seqs, count)),
@@ -186,21 +194,23 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
 
 /* There is no delay if the awaited attachment was written before the settlement. A job with a
  * cancel request has none either, so that it is cancelled promptly. */
-static int64_t retry_delay(const jobq_settlement *s, const delivery *job)
+static int64_t retry_delay(const jobq_settlement *settlement, const delivery *job)
 {
-    return (s->awaits && !job->is_awaiting) || job->is_cancelled || s->delay_ms < 0 ? 0
-                                                                                    : s->delay_ms;
+    const bool wait_has_ended = settlement->awaits && !job->is_awaiting;
+
+    return wait_has_ended || job->is_cancelled ? 0 : jobq__max(settlement->delay_ms, 0);
 }
 
 /* Whether the settlement's statement stores values that differ from job to job. */
-static bool has_data(const jobq_settlement *s)
+static bool has_data(const jobq_settlement *settlement)
 {
-    return s->op == JOBQ_OP_DONE ? s->keep_ms > 0
-                                 : s->op != JOBQ_OP_STARTED && s->op != JOBQ_OP_BLOCK;
+    if (settlement->op == JOBQ_OP_DONE)
+        return settlement->keep_ms > 0;
+    return settlement->op != JOBQ_OP_STARTED && settlement->op != JOBQ_OP_BLOCK;
 }
 
-/* The statement cache, too, identifies a statement by its address. */
-static const char *shared_statement(const jobq_settlement *s)
+/* Returns the SQL for a settlement. Equal statements have the same address. */
+static const char *shared_statement(const jobq_settlement *settlement)
 {
     static const char delete_sql[] = SQL_JOBS_DELETE;
     static const char *const queries[] = {
@@ -209,36 +219,39 @@ static const char *shared_statement(const jobq_settlement *s)
         [JOBQ_OP_STARTED] = SQL_JOBS_START,   [JOBQ_OP_BLOCK] = SQL_JOBS_BLOCK,
     };
 
-    return s->op == JOBQ_OP_DONE && s->keep_ms <= 0 ? delete_sql : queries[s->op];
+    return settlement->op == JOBQ_OP_DONE && settlement->keep_ms <= 0 ? delete_sql
+                                                                      : queries[settlement->op];
 }
 
 /* Each of the queries uses a prefix of the same argument list. With keep_tombstone, the done job is
  * kept without its body, to detect a repeated push of its id. */
 static int execute_shared(mysql_store *store, const settle_batch *batch)
 {
-    const jobq_settlement *s = batch->shared.last;
-    const jobq_counters *c = &s->counters;
-    const size_t count = batch->shared.count, data_count = has_data(s) ? count : 0;
+    const jobq_settlement *settlement = batch->shared.last;
+    const jobq_counters *counters = &settlement->counters;
+    const size_t count = batch->shared.count, data_count = has_data(settlement) ? count : 0;
     const mysql_call call = {
-        .sql = shared_statement(s),
-        .args = ARGS(int_list_arg(batch->seqs, count), bytes_arg(s->group),
-                     bytes_list_arg(batch->shared.results, data_count),
-                     bytes_list_arg(batch->shared.errors, data_count),
-                     bytes_list_arg(batch->shared.histories, data_count), int_arg(s->keep_ms),
-                     int_arg(s->keep_tombstone), int_arg(s->reason),
-                     int_list_arg(batch->shared.delays, data_count), int_arg(c->failures),
-                     int_arg(c->crashes), int_arg(c->releases), int_arg(c->stalls),
-                     int_arg(c->snoozes), int_arg(c->snoozed_since_ms), int_arg(c->snoozed_for_ms),
-                     int_arg(c->suspensions), int_arg(s->awaits)),
+        .sql = shared_statement(settlement),
+        .args =
+            ARGS(int_list_arg(batch->seqs, count), bytes_arg(settlement->group),
+                 bytes_list_arg(batch->shared.results, data_count),
+                 bytes_list_arg(batch->shared.errors, data_count),
+                 bytes_list_arg(batch->shared.histories, data_count), int_arg(settlement->keep_ms),
+                 int_arg(settlement->keep_tombstone), int_arg(settlement->reason),
+                 int_list_arg(batch->shared.delays, data_count), int_arg(counters->failures),
+                 int_arg(counters->crashes), int_arg(counters->releases), int_arg(counters->stalls),
+                 int_arg(counters->snoozes), int_arg(counters->snoozed_since_ms),
+                 int_arg(counters->snoozed_for_ms), int_arg(counters->suspensions),
+                 int_arg(settlement->awaits)),
         .repeat = data_count ? jobq__mysql_padded_length(count) : 0};
     const int rc = jobq__mysql_run_call(store, &call);
 
-    if (rc == 0 && s->op == JOBQ_OP_DEAD && s->keep_ms > 0)
+    if (rc == 0 && settlement->op == JOBQ_OP_DEAD && settlement->keep_ms > 0)
         return jobq__mysql_run(store, SQL_EXPIRY_ADD, call.args);
     return rc;
 }
 
-static int run_shared_statement(mysql_store *store, settle_batch *batch)
+static int flush_shared_statement(mysql_store *store, settle_batch *batch)
 {
     const int rc = batch->shared.count ? execute_shared(store, batch) : 0;
 
@@ -261,29 +274,29 @@ static bool can_share(const jobq_settlement *a, const jobq_settlement *b)
 /* Adds the settlement to the shared statement. A settlement of another kind ends that statement,
  * which keeps the changes of one job in order. A job with much data gets a statement of its own,
  * so that no statement exceeds max_allowed_packet. */
-static int share(mysql_store *store, settle_batch *batch, const jobq_settlement *s,
-                 const delivery *job)
+static int add_to_shared_statement(mysql_store *store, settle_batch *batch,
+                                   const jobq_settlement *settlement, const delivery *job)
 {
     jobq_slice history = job->history;
-    int rc = jobq__mysql_append_history(store, &history, s->history);
-    const bool is_large = (int64_t)(s->stored_result.n + s->error.n + history.n) >
+    int rc = jobq__mysql_append_history(store, &history, settlement->history);
+    const bool is_large = (int64_t)(settlement->stored_result.n + settlement->error.n + history.n) >
                           jobq__mysql_max_statement_bytes(store) / 2 / MAX_JOBS_WITH_DATA;
     size_t index;
 
-    if (rc == 0 && batch->shared.count && (is_large || !can_share(batch->shared.last, s)))
-        rc = run_shared_statement(store, batch);
+    if (rc == 0 && batch->shared.count && (is_large || !can_share(batch->shared.last, settlement)))
+        rc = flush_shared_statement(store, batch);
     if (rc < 0)
         return rc;
     index = batch->shared.count++;
-    batch->shared.last = s;
+    batch->shared.last = settlement;
     batch->seqs[index] = job->seq;
-    if (!has_data(s))
+    if (!has_data(settlement))
         return 0;
-    batch->shared.results[index] = s->stored_result;
-    batch->shared.errors[index] = s->error;
+    batch->shared.results[index] = settlement->stored_result;
+    batch->shared.errors[index] = settlement->error;
     batch->shared.histories[index] = history;
-    batch->shared.delays[index] = retry_delay(s, job);
-    return is_large || index + 1 == MAX_JOBS_WITH_DATA ? run_shared_statement(store, batch) : 0;
+    batch->shared.delays[index] = retry_delay(settlement, job);
+    return is_large || index + 1 == MAX_JOBS_WITH_DATA ? flush_shared_statement(store, batch) : 0;
 }
 
 static int fail_too_large(const char *what, size_t bytes, int64_t max_bytes)
@@ -294,77 +307,90 @@ static int fail_too_large(const char *what, size_t bytes, int64_t max_bytes)
                                   what, bytes, (long long)max_bytes);
 }
 
-static int revise(mysql_store *store, const jobq_settlement *s, const delivery *job)
+/* Stores the new payload and options that a framework gives to a retry. */
+static int revise(mysql_store *store, const jobq_settlement *settlement, const delivery *job)
 {
     const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet);
 
-    if ((int64_t)(s->header.n + s->body.n) > max_bytes)
-        return fail_too_large("payload", s->header.n + s->body.n, max_bytes);
-    return jobq__mysql_run(store, SQL_JOB_REVISE,
-                           ARGS(int_arg(job->seq), bytes_arg(s->header), bytes_arg(s->body),
-                                int_arg(jobq__sql_rank(s->priority)), bytes_arg(s->group)));
+    if ((int64_t)(settlement->header.n + settlement->body.n) > max_bytes)
+        return fail_too_large("payload", settlement->header.n + settlement->body.n, max_bytes);
+    return jobq__mysql_run(
+        store, SQL_JOB_REVISE,
+        ARGS(int_arg(job->seq), bytes_arg(settlement->header), bytes_arg(settlement->body),
+             int_arg(jobq__sql_rank(settlement->priority)), bytes_arg(settlement->group)));
 }
 
-static int apply(mysql_store *store, settle_batch *batch, const jobq_settlement *s,
+static int apply(mysql_store *store, settle_batch *batch, const jobq_settlement *settlement,
                  const delivery *job)
 {
+    const bool keeps_only_id =
+        settlement->op == JOBQ_OP_DONE && settlement->keep_ms > 0 && settlement->keep_tombstone;
     int rc;
 
-    if (s->op == JOBQ_OP_FREE_KEY || s->op == JOBQ_OP_PROGRESS) {
-        rc = run_shared_statement(store, batch);
-        return rc ? rc
-                  : jobq__mysql_run(store,
-                                    s->op == JOBQ_OP_FREE_KEY ? SQL_JOB_RELEASE_KEY
-                                                              : SQL_JOB_SET_PROGRESS,
-                                    ARGS(int_arg(job->seq), bytes_arg(s->stored_result)));
+    if (settlement->op == JOBQ_OP_FREE_KEY || settlement->op == JOBQ_OP_PROGRESS) {
+        const char *sql =
+            settlement->op == JOBQ_OP_FREE_KEY ? SQL_JOB_RELEASE_KEY : SQL_JOB_SET_PROGRESS;
+
+        rc = flush_shared_statement(store, batch);
+        if (rc < 0)
+            return rc;
+        return jobq__mysql_run(store, sql,
+                               ARGS(int_arg(job->seq), bytes_arg(settlement->stored_result)));
     }
-    rc = s->body.p ? revise(store, s, job) : 0;
-    rc = rc ? rc : share(store, batch, s, job);
-    if (rc == 0 && s->op == JOBQ_OP_DONE && s->keep_ms > 0 && s->keep_tombstone &&
-        job->has_attachments)
+    rc = settlement->body.p ? revise(store, settlement, job) : 0;
+    rc = rc ? rc : add_to_shared_statement(store, batch, settlement, job);
+    if (rc == 0 && keeps_only_id && job->has_attachments)
         rc = jobq__mysql_delete_attachments(store, job->seq);
     return rc;
 }
 
-/* Reports what the queries in settle.sql do to the job. */
-static void journal_settlement(mysql_store *store, const jobq_settlement *s, delivery *settled)
+/* Tells the limits and flows, through the journal (journal.c), what the queries in settle.sql do to
+ * the job. Its admission flags say how it counts against the limits of its group. */
+static void journal_settlement(mysql_store *store, const jobq_settlement *settlement,
+                               delivery *settled)
 {
     mysql_journal_job *job = &settled->journal;
     jobq_journal_entry change = {.new_admission = job->admission};
+    const bool changes_group =
+        (settlement->op == JOBQ_OP_BLOCK || settlement->body.p) && settlement->group.p;
 
-    if ((s->op == JOBQ_OP_BLOCK || s->body.p) && s->group.p) {
-        jobq__mysql_journal_change(store, job, (jobq_journal_entry){.new_admission = 0});
-        job->group = s->group;
+    if (changes_group) {
+        jobq__mysql_journal_end_admission(store, job);
+        job->group = settlement->group;
         change.new_admission = 0;
     }
-    if (s->op == JOBQ_OP_BLOCK || (s->op == JOBQ_OP_RETRY && retry_delay(s, settled) == 0)) {
+    if (settlement->op == JOBQ_OP_BLOCK ||
+        (settlement->op == JOBQ_OP_RETRY && retry_delay(settlement, settled) == 0)) {
         jobq__mysql_journal_available(store, job);
         return;
     }
-    if (s->op == JOBQ_OP_DONE)
-        change = (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DONE, .data = s->stored_result};
-    else if (s->op == JOBQ_OP_DEAD)
+    if (settlement->op == JOBQ_OP_DONE)
+        change =
+            (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DONE, .data = settlement->stored_result};
+    else if (settlement->op == JOBQ_OP_DEAD)
         change = (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD,
                                       .reason = settled->is_cancelled ? JOBQ_REASON_CANCELLED
-                                                                      : s->reason};
-    else if (s->op == JOBQ_OP_RETRY)
+                                                                      : settlement->reason};
+    else if (settlement->op == JOBQ_OP_RETRY)
         change.new_admission &= JOBQ_ADMISSION_ORDERED;
-    else if (s->op == JOBQ_OP_STARTED && job->admission)
+    else if (settlement->op == JOBQ_OP_STARTED && job->admission)
         change.new_admission |= JOBQ_ADMISSION_STARTED;
     jobq__mysql_journal_change(store, job, change);
 }
 
-static int release_key(mysql_store *store, settle_batch *batch, const jobq_settlement *s,
+/* Passes the job's unique key to its successor, if the settlement releases the key. */
+static int release_key(mysql_store *store, settle_batch *batch, const jobq_settlement *settlement,
                        delivery *job, int64_t *next_due)
 {
     const jobq_slice key = job->key;
     const bool no_wait = store->no_wait;
     int rc;
 
-    if (!key.p || (s->op != JOBQ_OP_DONE && s->op != JOBQ_OP_DEAD && s->op != JOBQ_OP_FREE_KEY))
+    if (!key.p || (settlement->op != JOBQ_OP_DONE && settlement->op != JOBQ_OP_DEAD &&
+                   settlement->op != JOBQ_OP_FREE_KEY))
         return 0;
     job->key.p = NULL;
-    rc = run_shared_statement(store, batch); /* the owner must be gone first */
+    rc = flush_shared_statement(store, batch); /* the owner must be gone first */
     /* Only the library's own short transactions lock a successor. Continuous replacing pushes
      * never leave it unlocked, so the settlement must wait for its turn. */
     store->no_wait = false;
@@ -373,30 +399,31 @@ static int release_key(mysql_store *store, settle_batch *batch, const jobq_settl
     return rc;
 }
 
-static int settle_one(mysql_store *store, settle_batch *batch, jobq_settlement *s,
+static int settle_one(mysql_store *store, settle_batch *batch, jobq_settlement *settlement,
                       int64_t *next_due)
 {
-    delivery *job = bsearch(&(delivery){.seq = jobq__sql_token_seq(s->token)}, batch->deliveries,
-                            batch->count, sizeof(delivery), compare_seqs);
+    delivery *job = bsearch(&(delivery){.seq = jobq__sql_token_seq(settlement->token)},
+                            batch->deliveries, batch->count, sizeof(delivery), compare_seqs);
     int64_t max_bytes;
     int rc;
 
-    s->result = JOBQ_ELEASE;
+    settlement->result = JOBQ_ELEASE;
     if (!job || job->worker != batch->worker || job->nonce == 0 ||
-        job->nonce != jobq__sql_token_nonce(s->token))
+        job->nonce != jobq__sql_token_nonce(settlement->token))
         return 0;
     /* A journal entry holds both the result and the header. */
     max_bytes = jobq__mysql_max_job_bytes(store->max_packet) - (int64_t)job->journal.header.n;
-    if ((int64_t)s->stored_result.n > max_bytes)
-        return fail_too_large("result", s->stored_result.n, max_bytes);
-    s->result = 0;
-    journal_settlement(store, s, job);
-    rc = apply(store, batch, s, job);
-    rc = rc ? rc : release_key(store, batch, s, job, next_due);
-    if (s->op != JOBQ_OP_FREE_KEY && s->op != JOBQ_OP_PROGRESS && s->op != JOBQ_OP_STARTED)
+    if ((int64_t)settlement->stored_result.n > max_bytes)
+        return fail_too_large("result", settlement->stored_result.n, max_bytes);
+    settlement->result = 0;
+    journal_settlement(store, settlement, job);
+    rc = apply(store, batch, settlement, job);
+    rc = rc ? rc : release_key(store, batch, settlement, job, next_due);
+    if (settlement->op != JOBQ_OP_FREE_KEY && settlement->op != JOBQ_OP_PROGRESS &&
+        settlement->op != JOBQ_OP_STARTED)
         job->nonce = 0;
-    if (s->failure_hook)
-        batch->hooks[batch->hook_count++] = *s->failure_hook;
+    if (settlement->failure_hook)
+        batch->hooks[batch->hook_count++] = *settlement->failure_hook;
     return rc;
 }
 
@@ -412,33 +439,34 @@ static int settle_one_by_one(mysql_store *store, settle_batch *batch, bool all, 
     bool any_rejected = false, any_in_bulk = false;
     int rc = lock_jobs(store, batch, all);
 
-    for (size_t i = 0; i < batch->x->settle_count && rc == 0; i++) {
-        jobq_settlement *s = &batch->x->settle[i];
+    for (size_t i = 0; i < batch->exchange->settle_count && rc == 0; i++) {
+        jobq_settlement *settlement = &batch->exchange->settle[i];
 
-        if (!all && is_plain(s)) {
+        if (!all && is_plain(settlement)) {
             any_in_bulk = true;
             continue;
         }
-        rc = settle_one(store, batch, s, next_due);
-        any_rejected |= s->result != 0;
+        rc = settle_one(store, batch, settlement, next_due);
+        any_rejected |= settlement->result != 0;
     }
-    rc = rc ? rc : run_shared_statement(store, batch);
+    rc = rc ? rc : flush_shared_statement(store, batch);
     rc = rc ? rc : jobq__mysql_push_failure_hooks(store, batch->hooks, batch->hook_count);
     return rc == 0 && any_rejected && any_in_bulk ? SETTLE_MISMATCH : rc;
 }
 
-int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_status *status, bool one_by_one)
+int jobq__mysql_settle(mysql_store *store, jobq_exchange *exchange, mysql_status *status,
+                       bool one_by_one)
 {
-    settle_batch batch = {.x = x,
+    settle_batch batch = {.exchange = exchange,
                           .worker = status->worker ? status->worker : -1 /* matches no job */};
     int rc = 0;
 
-    if (x->settle_count == 0)
+    if (exchange->settle_count == 0)
         return 0;
-    batch.deliveries = jobq_batch_alloc(&store->scratch, x->settle_count * sizeof(delivery));
-    batch.seqs = jobq_batch_alloc(&store->scratch, x->settle_count * sizeof(int64_t));
-    batch.nonces = jobq_batch_alloc(&store->scratch, x->settle_count * sizeof(int64_t));
-    batch.hooks = jobq_batch_alloc(&store->scratch, x->settle_count * sizeof(jobq_push));
+    batch.deliveries = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(delivery));
+    batch.seqs = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(int64_t));
+    batch.nonces = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(int64_t));
+    batch.hooks = jobq_batch_alloc(&store->scratch, exchange->settle_count * sizeof(jobq_push));
     if (!batch.deliveries || !batch.seqs || !batch.nonces || !batch.hooks)
         return jobq__error_nomem();
     if (!one_by_one) {

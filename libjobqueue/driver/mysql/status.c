@@ -9,6 +9,7 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/exchange.sql.inc"
 
+/* For example, the queues a and bc become ["61","6263"]. */
 int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
                                   jobq_slice *list_out)
 {
@@ -32,41 +33,53 @@ int jobq__mysql_format_queue_list(mysql_store *store, const jobq_slice *queues, 
     return list_out->p ? 0 : jobq__error_nomem();
 }
 
-static bool wants_queue_status(const jobq_exchange *x)
+static bool wants_queue_status(const jobq_exchange *exchange)
 {
-    return x->status && x->queue_count > 0;
+    return exchange->status && exchange->queue_count > 0;
 }
 
-int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *x, jobq_slice *list_out)
+int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *exchange,
+                                  jobq_slice *list_out)
 {
     *list_out = jobq__slice(NULL, 0);
-    return wants_queue_status(x)
-               ? jobq__mysql_format_queue_list(store, x->queues, x->queue_count, list_out)
-               : 0;
+    if (!wants_queue_status(exchange))
+        return 0;
+    return jobq__mysql_format_queue_list(store, exchange->queues, exchange->queue_count, list_out);
 }
 
-static void read_queue_status(const jobq__sql_rows *row, int first, const jobq_exchange *x,
+static void read_queue_status(const jobq__sql_rows *row, int first, const jobq_exchange *exchange,
                               int64_t now_ms)
 {
     enum { NUMBER, FLAGS, WAKE_AT, CLAIMED_UNTIL, HAS_JOURNAL };
     const size_t index = (size_t)row->integer(row, first + NUMBER) - 1;
 
-    if (index >= x->queue_count)
+    if (index >= exchange->queue_count)
         return;
-    x->status[index] =
+    exchange->status[index] =
         (jobq_queue_status){.reported = true,
                             .flags = (uint8_t)row->integer(row, first + FLAGS),
                             .due_at_ms = row->integer(row, first + WAKE_AT),
                             .claimed_until_ms = row->integer(row, first + CLAIMED_UNTIL)};
     if (row->integer(row, first + HAS_JOURNAL))
-        mark_due(&x->status[index], now_ms);
+        mark_due(&exchange->status[index], now_ms);
 }
 
-void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *x,
+void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *exchange,
                                   bool ready_checked, mysql_status *out)
 {
-    enum { NOW, WORKER, LEASE_VALID, ANY_RESCUED, NEXT_DELAYED, NEXT_DONE, NEXT_DEAD };
-    enum { NEXT_LEASE_EXPIRY = NEXT_DEAD + 1, CONTROL_VERSION, ANY_READY, QUEUE_STATUS };
+    enum {
+        NOW,
+        WORKER,
+        LEASE_VALID,
+        ANY_RESCUED,
+        NEXT_DELAYED,
+        NEXT_DONE,
+        NEXT_DEAD,
+        NEXT_LEASE_EXPIRY,
+        CONTROL_VERSION,
+        ANY_READY,
+        QUEUE_STATUS
+    };
 
     *out = (mysql_status){.now_ms = rows->integer(rows, first + NOW),
                           .worker = rows->integer(rows, first + WORKER),
@@ -79,30 +92,35 @@ void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_ex
     for (int column = first + NEXT_DELAYED; column <= first + NEXT_DEAD; column++)
         if (!jobq__mysql_is_null(rows, column))
             jobq__keep_earliest(&out->next_due, rows->integer(rows, column));
-    for (bool has_row = wants_queue_status(x); has_row; has_row = rows->next(rows))
-        read_queue_status(rows, first + QUEUE_STATUS, x, out->now_ms);
+    for (bool has_row = wants_queue_status(exchange); has_row; has_row = rows->next(rows))
+        read_queue_status(rows, first + QUEUE_STATUS, exchange, out->now_ms);
 }
 
-int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *x, bool check_ready,
+static const char *choose_status_query(const jobq_exchange *exchange, bool check_ready)
+{
+    if (wants_queue_status(exchange))
+        return check_ready ? SQL_STATUS_WITH_QUEUES_AND_COORDINATORS : SQL_STATUS_AND_COORDINATORS;
+    return check_ready ? SQL_STATUS_WITH_QUEUES : SQL_STATUS;
+}
+
+int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *exchange, bool check_ready,
                             mysql_status *out)
 {
-    static const char *const queries[2][2] = {
-        {SQL_STATUS, SQL_STATUS_WITH_QUEUES},
-        {SQL_STATUS_AND_COORDINATORS, SQL_STATUS_WITH_QUEUES_AND_COORDINATORS}};
-    const mysql_arg queues = bytes_list_arg(x->queues, check_ready ? x->queue_count : 0);
+    const mysql_arg queues =
+        bytes_list_arg(exchange->queues, check_ready ? exchange->queue_count : 0);
     jobq__sql_rows *rows = NULL;
     jobq_slice list;
-    int rc = jobq__mysql_status_queue_list(store, x, &list);
+    int rc = jobq__mysql_status_queue_list(store, exchange, &list);
 
     if (rc < 0)
         return rc;
     rc = jobq__mysql_select_row(
-        store, queries[wants_queue_status(x)][check_ready],
-        ARGS(int_arg(store->server_start_ms), bytes_arg(x->worker), queues, bytes_arg(list)),
+        store, choose_status_query(exchange, check_ready),
+        ARGS(int_arg(store->server_start_ms), bytes_arg(exchange->worker), queues, bytes_arg(list)),
         &rows);
     if (rc <= 0)
         return rc ? rc : jobq__mysql_missing_result_error();
-    jobq__mysql_read_status_rows(rows, 0, x, check_ready, out);
+    jobq__mysql_read_status_rows(rows, 0, exchange, check_ready, out);
     return out->control_version == SQL_CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : 0;
 }
 
@@ -121,7 +139,7 @@ int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t
                                 ARGS(bytes_list_arg(queues, queue_count), bytes_arg(list)), &row);
     if (rc <= 0)
         return rc ? rc : jobq__mysql_missing_result_error();
-    due_in_ms = row->integer(row, DUE_IN) > 0 ? row->integer(row, DUE_IN) : 0;
+    due_in_ms = jobq__max(row->integer(row, DUE_IN), 0);
     *out = (mysql_poll){.any_ready = row->integer(row, ANY_READY),
                         .any_needs_round = row->integer(row, ANY_NEEDS_ROUND),
                         .due_in_ms = jobq__mysql_is_null(row, DUE_IN) ? -1 : due_in_ms,

@@ -19,18 +19,23 @@
 static int find_routines(mysql_store *store, void *unused)
 {
     int64_t function_usable = 0;
-    int rc = jobq__mysql_has_procedures(store);
+    int found = jobq__mysql_has_procedures(store), rc;
 
     (void)unused;
-    if (rc == 0 && store->config->migrate) {
+    store->has_routines = false;
+    if (!found && store->config->migrate) {
         rc = jobq__mysql_create_routines(store);
-        rc = rc ? rc : jobq__mysql_has_procedures(store);
+        if (rc < 0)
+            return rc;
+        found = jobq__mysql_has_procedures(store);
     }
-    if (rc == 0)
+    if (found < 0)
+        return found;
+    if (!found)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
                                       "mysql: " PROCEDURES_MISSING ": " PROCEDURES_ADVICE);
-    if (rc > 0)
-        rc = jobq__mysql_query_ints(store, SQL_PUSH_FUNCTION_IS_USABLE, &function_usable, 1);
+
+    rc = jobq__mysql_query_ints(store, SQL_PUSH_FUNCTION_IS_USABLE, &function_usable, 1);
     store->use_push_function = function_usable > 0;
     store->has_routines = rc == 0;
     return rc;
@@ -107,12 +112,13 @@ static int build_done(const mysql_store *store, jobq_tx_params *params)
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
 {
     mysql_store *store = handle;
-    const int rc = store->has_routines || params->database
-                       ? 0
-                       : jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, find_routines, NULL);
 
-    if (rc < 0)
-        return rc;
+    if (!store->has_routines && !params->database) {
+        const int rc = jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, find_routines, NULL);
+
+        if (rc < 0)
+            return rc;
+    }
     if (params->sql)
         return build_statement(store, params, params->sql, NULL, 0);
     return params->push ? build_push(store, params) : build_done(store, params);
@@ -120,12 +126,14 @@ int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
 
 static int read_database(mysql_store *store, void *database)
 {
-    int64_t row[3] = {0};
+    enum { ID, VERSION, NAME, COLUMNS };
+    int64_t row[COLUMNS] = {0};
     int rc = find_routines(store, NULL);
 
-    rc = rc ? rc : jobq__mysql_query_ints(store, SQL_TX_DATABASE_GET, row, 3);
+    rc = rc ? rc : jobq__mysql_query_ints(store, SQL_TX_DATABASE_GET, row, COLUMNS);
     if (rc == 0)
-        *(jobq_database *)database = (jobq_database){row[0], row[1], store->use_push_function};
+        *(jobq_database *)database = (jobq_database){
+            .id = row[ID], .version = row[VERSION], .has_push_function = store->use_push_function};
     return rc;
 }
 

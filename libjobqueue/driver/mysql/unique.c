@@ -4,6 +4,9 @@
  * If it is reserved or has attachments, the new job becomes its successor and receives the key when
  * the owner releases it. The owner's has_successor column tells the transaction that acknowledges
  * it to pass the key on. The owner's row is always locked before the successor's.
+ *
+ * Attachments hold a job's steps and signals. Changes to a job that has a group must also be
+ * written to the journal (journal.c), from which the group's limits learn of them.
  */
 #include <time.h>
 
@@ -57,9 +60,7 @@ static int request_retry(mysql_store *store)
  * workers a chance, and grows with the time that the job has been ready. */
 static void yield_to_workers(const mysql_store *store, const keyed_job *job)
 {
-    const int64_t max_ms = job->ready_for_ms / YIELD_DIVISOR < MAX_YIELD_MS
-                               ? job->ready_for_ms / YIELD_DIVISOR
-                               : MAX_YIELD_MS;
+    const int64_t max_ms = jobq__min(job->ready_for_ms / YIELD_DIVISOR, MAX_YIELD_MS);
 
     if (max_ms > 1 && !store->in_transaction)
         nanosleep(&(struct timespec){0, (long)(jobq__rng_unit() * (double)max_ms * 1e6)}, NULL);
@@ -74,16 +75,16 @@ static int update_with_journal(mysql_store *store, int64_t seq, const char *sql,
     jobq__sql_rows *row = NULL;
     int rc = jobq__mysql_begin(store);
 
-    rc = rc ? rc
-            : jobq__mysql_select_row(store, SQL_JOURNAL_JOBS_LOCK, ARGS(int_list_arg(&seq, 1)),
-                                     &row);
+    if (rc == 0)
+        rc =
+            jobq__mysql_select_row(store, SQL_JOURNAL_JOBS_LOCK, ARGS(int_list_arg(&seq, 1)), &row);
     if (rc <= 0)
         return rc;
     rc = jobq__mysql_read_journal_job(store, row, 0, &job);
     rc = rc ? rc : jobq__mysql_run(store, sql, args);
     if (rc < 0 || store->matched_rows == 0)
         return rc;
-    jobq__mysql_journal_change(store, &job, (jobq_journal_entry){.new_admission = 0});
+    jobq__mysql_journal_end_admission(store, &job);
     rc = jobq__mysql_journal_if_blocked(store, &job.id, 1);
     return rc < 0 ? rc : 1;
 }
@@ -139,9 +140,9 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
         return 1;
     /* The lock keeps the owner from being acknowledged until its successor is stored. */
     rc = jobq__mysql_begin(store);
-    rc = rc ? rc
-            : jobq__mysql_select_ints(store, SQL_KEY_OWNER_LOCK,
-                                      ARGS(*owner, bytes_arg(item->queue)), &has_started, 1);
+    if (rc == 0)
+        rc = jobq__mysql_select_ints(store, SQL_KEY_OWNER_LOCK,
+                                     ARGS(*owner, bytes_arg(item->queue)), &has_started, 1);
     if (rc < 0 || !has_started)
         return rc < 0 ? rc : 0;
     jobq__mysql_job_args(store, item, args);
@@ -179,7 +180,8 @@ int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity)
     return rc ? rc : request_retry(store);
 }
 
-/* A successor without a group needs one statement. That statement skips any other. */
+/* Makes a successor the owner of its key. The first UPDATE matches only a job without a group. A
+ * job with one also needs a journal entry, and therefore a transaction. */
 static int promote_successor(mysql_store *store, int64_t seq, jobq_slice id)
 {
     int rc = jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE,
@@ -188,9 +190,9 @@ static int promote_successor(mysql_store *store, int64_t seq, jobq_slice id)
     if (rc < 0 || store->matched_rows > 0)
         return rc;
     rc = jobq__mysql_begin(store);
-    rc = rc ? rc
-            : jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE,
-                              ARGS(int_arg(seq), int_arg(/* uses_journal */ true)));
+    if (rc == 0)
+        rc = jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE,
+                             ARGS(int_arg(seq), int_arg(/* uses_journal */ true)));
     return rc < 0 || store->matched_rows == 0 ? rc : jobq__mysql_journal_if_blocked(store, &id, 1);
 }
 

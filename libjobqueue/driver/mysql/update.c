@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries, deletes or ends the delay of jobs by id.
+ * An operator's actions on jobs that are given by id (jobq_update_params): retry a dead job, delete
+ * a job, or run a delayed job now. One query locks the jobs and says for each whether the action is
+ * possible. Retries are then applied one by one, and the other actions to all jobs at once. The
+ * changes are reported in the journal (journal.c), from which limits and flows learn of them.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/attachments.sql.inc"
@@ -19,6 +22,7 @@ typedef struct {
     bool has_expiries;
 } job_set;
 
+/* Returns the group with which a job was pushed, without the suffix that limits may have added. */
 static jobq_slice remove_suffix(jobq_slice lane)
 {
     const char *separator = lane.p ? memchr(lane.p, JOBQ_LANE_SEPARATOR, lane.n) : NULL;
@@ -26,7 +30,8 @@ static jobq_slice remove_suffix(jobq_slice lane)
     return separator ? jobq__slice(lane.p, (size_t)(separator - (const char *)lane.p)) : lane;
 }
 
-/* Each job needs its own statement, which may fail because of its unique key. */
+/* Each job needs its own statement, which may fail because of its unique key. With `fresh`, the job
+ * also loses its attachments, so that its steps run again. */
 static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, int *result_out)
 {
     const int64_t seq = row->integer(row, SEQ), keep_until = row->integer(row, KEEP_UNTIL);
@@ -51,7 +56,7 @@ static int retry_job(mysql_store *store, const jobq__sql_rows *row, bool fresh, 
     return rc;
 }
 
-/* Also reports the coming change in the journal. */
+/* Adds the job in `row` to the set, and reports the coming change in the journal. */
 static int add_to_set(mysql_store *store, const jobq__sql_rows *row, int action, job_set *set)
 {
     const int64_t state = row->integer(row, STATE);
@@ -87,6 +92,7 @@ static int update_set(mysql_store *store, int action, const job_set *set)
     return rc;
 }
 
+/* Cancelled jobs count against their queue's capacity again when they are retried. */
 static int use_capacity(mysql_store *store, const jobq_update_params *params, mysql_arg seqs)
 {
     if (params->action != JOBQ_UPDATE_RETRY || params->dry_run)
@@ -94,6 +100,7 @@ static int use_capacity(mysql_store *store, const jobq_update_params *params, my
     return jobq__mysql_run(store, SQL_CANCELLED_JOBS_USE_CAPACITY, ARGS(seqs));
 }
 
+/* The fence counts deliveries. A job that has run since the caller read it is not found. */
 static int read_result(const jobq_update_params *params, const jobq__sql_rows *row, size_t i)
 {
     if (params->fences && row->integer(row, FENCE) > params->fences[i])
@@ -108,15 +115,18 @@ static int update_jobs(mysql_store *store, void *context)
     job_set set = {0};
     mysql_arg seqs;
     jobq__sql_rows *rows;
-    int rc = jobq__mysql_select_ints(store, SQL_UNRESERVED_JOBS_FIND, ARGS(ids), set.seqs,
-                                     params->count);
+    const int found_count = jobq__mysql_select_ints(store, SQL_UNRESERVED_JOBS_FIND, ARGS(ids),
+                                                    set.seqs, params->count);
+    int rc;
 
     for (size_t i = 0; i < params->count; i++)
         params->results[i] = JOBQ_ENOTFOUND;
-    if (rc <= 0)
-        return rc;
-    seqs = int_list_arg(set.seqs, (size_t)rc);
-    if ((rc = use_capacity(store, params, seqs)) < 0)
+    if (found_count <= 0)
+        return found_count;
+
+    seqs = int_list_arg(set.seqs, (size_t)found_count);
+    rc = use_capacity(store, params, seqs);
+    if (rc < 0)
         return rc;
     rc = jobq__mysql_select(
         store, params->dry_run ? SQL_JOBS_TO_UPDATE_GET : SQL_JOBS_TO_UPDATE_GET " FOR UPDATE",
@@ -129,35 +139,39 @@ static int update_jobs(mysql_store *store, void *context)
         if (i >= params->count)
             return jobq__mysql_missing_result_error();
         params->results[i] = read_result(params, rows, i);
-        if (params->results[i] == 0 && !params->dry_run)
-            rc = params->action == JOBQ_UPDATE_RETRY
-                     ? retry_job(store, rows, params->fresh, &params->results[i])
-                     : add_to_set(store, rows, params->action, &set);
+        if (params->results[i] != 0 || params->dry_run)
+            continue;
+        if (params->action == JOBQ_UPDATE_RETRY)
+            rc = retry_job(store, rows, params->fresh, &params->results[i]);
+        else
+            rc = add_to_set(store, rows, params->action, &set);
     }
     return rc < 0 || set.count == 0 ? rc : update_set(store, params->action, &set);
 }
 
-/* The edit comes second, because only the retry finds out whether the unique key is free. */
+/* An action on a single job can also edit its payload. The edit comes second, because only the
+ * retry finds out whether the unique key is free. */
 static int update_and_edit(mysql_store *store, void *context)
 {
+    enum { EDITED_SEQ, EDITED_HISTORY };
     const jobq_update_params *params = context;
     const jobq_payload_edit *edit = &params->edit;
     jobq__sql_rows *row;
     jobq_slice history;
     int rc = update_jobs(store, context);
 
-    if (rc < 0 || !edit->body.p || params->dry_run || *params->results != 0)
+    if (rc < 0 || !edit->body.p || params->dry_run || params->results[0] != 0)
         return rc;
-    rc = jobq__mysql_select(store, SQL_JOB_HISTORY_GET, ARGS(bytes_arg(*params->ids)), &row);
+    rc = jobq__mysql_select(store, SQL_JOB_HISTORY_GET, ARGS(bytes_arg(params->ids[0])), &row);
     if (rc < 0)
         return rc;
     if (!row->next(row))
         return jobq__mysql_missing_result_error();
-    if (!row->copy(row, 1, &store->scratch, &history) ||
+    if (!row->copy(row, EDITED_HISTORY, &store->scratch, &history) ||
         jobq__mysql_append_history(store, &history, edit->history) < 0)
         return jobq__error_nomem();
     return jobq__mysql_run(store, SQL_JOB_EDIT,
-                           ARGS(int_arg(row->integer(row, 0)), bytes_arg(edit->header),
+                           ARGS(int_arg(row->integer(row, EDITED_SEQ)), bytes_arg(edit->header),
                                 bytes_arg(edit->body), bytes_arg(history)));
 }
 

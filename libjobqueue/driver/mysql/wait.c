@@ -5,6 +5,10 @@
  * backs off. The backoff also applies when ready jobs are locked by another connection.
  *
  * The control version is a counter of pauses, restarts and cancel requests; a change ends the wait.
+ *
+ * A wait usually follows an exchange, the call that acknowledges and reserves jobs. If that found
+ * the queues empty, the first poll is skipped. A worker with many queues passes a watch (watch.c)
+ * instead of their names.
  */
 #include <poll.h>
 
@@ -22,14 +26,14 @@ enum {
 };
 
 typedef struct {
-    const jobq_wait *w;
+    const jobq_wait *wait;
     int64_t due_in_ms; /* of the next delayed job, -1 = none */
     int result;        /* JOBQ_WAIT_TIMEOUT if there is no reason to end the wait */
 } poll_state;
 
-static bool has_queues(const jobq_wait *w)
+static bool has_queues(const jobq_wait *wait)
 {
-    return w->queue_count > 0 || w->watch;
+    return wait->queue_count > 0 || wait->watch;
 }
 
 static int poll_watch(mysql_store *store, jobq_watch *watch, mysql_poll *found)
@@ -48,74 +52,90 @@ static int poll_watch(mysql_store *store, jobq_watch *watch, mysql_poll *found)
 static int poll_once(mysql_store *store, void *context)
 {
     poll_state *state = context;
-    const jobq_wait *w = state->w;
+    const jobq_wait *wait = state->wait;
     mysql_poll found = {0};
-    int rc = w->watch ? poll_watch(store, w->watch, &found)
-                      : jobq__mysql_poll_queues(store, w->queues, w->queue_count, &found);
+    int rc = wait->watch ? poll_watch(store, wait->watch, &found)
+                         : jobq__mysql_poll_queues(store, wait->queues, wait->queue_count, &found);
     bool has_jobs = found.any_ready || found.any_needs_round;
 
-    if (rc == 0 && !has_jobs && w->job.p) {
-        rc = jobq__mysql_select_row(store, SQL_JOB_IS_UNFINISHED, ARGS(bytes_arg(w->job)), NULL);
-        has_jobs = rc == 0;
+    if (rc == 0 && !has_jobs && wait->job.p) {
+        rc = jobq__mysql_select_row(store, SQL_JOB_IS_UNFINISHED, ARGS(bytes_arg(wait->job)), NULL);
+        has_jobs = rc == 0; /* no row: the awaited job has finished */
     }
     if (rc < 0)
         return rc;
-    state->due_in_ms = has_queues(w) ? found.due_in_ms : -1;
+    state->due_in_ms = has_queues(wait) ? found.due_in_ms : -1;
     if (has_jobs || state->due_in_ms == 0)
         state->result = JOBQ_WAIT_JOBS;
-    else if (w->control_version && found.control_version != *w->control_version)
+    else if (wait->control_version && found.control_version != *wait->control_version)
         state->result = JOBQ_WAIT_CONTROL;
     return 0;
 }
 
 /* ---- reusing the result of the last exchange ------------------------------------------------- */
 
-static bool reported_pending_round(const jobq_exchange *x)
+/* Whether a queue has limits, schedules or flows that a worker must process now. */
+static bool reported_pending_round(const jobq_exchange *exchange)
 {
-    for (size_t i = 0; x->status && i < x->queue_count; i++)
-        if (x->status[i].flags & JOBQ_QUEUE_HAS_RUNNABLE ||
-            (x->status[i].due_at_ms && x->status[i].due_at_ms <= x->now_ms))
+    for (size_t i = 0; exchange->status && i < exchange->queue_count; i++)
+        if (exchange->status[i].flags & JOBQ_QUEUE_HAS_RUNNABLE ||
+            (exchange->status[i].due_at_ms && exchange->status[i].due_at_ms <= exchange->now_ms))
             return true;
     return false;
 }
 
-void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int rc, bool active)
+static bool found_no_more_work(const jobq_exchange *exchange)
+{
+    const bool asked_for_jobs = exchange->want > 0 && exchange->queue_count > 0;
+    const bool maintenance_is_due =
+        exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
+
+    return asked_for_jobs && exchange->exhausted && !exchange->skipped_locked &&
+           !maintenance_is_due && !reported_pending_round(exchange);
+}
+
+void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *exchange, int rc,
+                                 bool active)
 {
     const int64_t now_us = jobq__clock_mono_us();
 
     if (rc == 0 && active)
         store->last_active_us = now_us;
-    else if (rc == 0 && x->queue_count > 0 && jobq__queue_is_internal(x->queues[0]))
+    else if (rc == 0 && exchange->queue_count > 0 && jobq__queue_is_internal(exchange->queues[0]))
         return; /* an exchange on internal queues does not invalidate the result */
     store->found_empty.at_us = 0;
-    if (rc < 0 || !x->exhausted || x->skipped_locked || x->want == 0 || x->queue_count == 0 ||
-        (x->next_due_ms && x->next_due_ms <= x->now_ms) || reported_pending_round(x))
+    if (rc < 0 || !found_no_more_work(exchange))
         return;
     store->found_empty.at_us = now_us;
-    store->found_empty.queues_hash =
-        (uint64_t)jobq__sql_hash_queues(x->queues, x->queue_count, /* include_internal */ false);
-    store->found_empty.due_in_ms = x->next_due_ms ? x->next_due_ms - x->now_ms : -1;
-    store->found_empty.control_version = x->control_version;
+    store->found_empty.queues_hash = (uint64_t)jobq__sql_hash_queues(
+        exchange->queues, exchange->queue_count, /* include_internal */ false);
+    store->found_empty.due_in_ms =
+        exchange->next_due_ms ? exchange->next_due_ms - exchange->now_ms : -1;
+    store->found_empty.control_version = exchange->control_version;
 }
 
-static bool is_known_empty(const mysql_store *store, const jobq_wait *w)
+static bool is_known_empty(const mysql_store *store, const jobq_wait *wait)
 {
     const int64_t age_us = jobq__clock_mono_us() - store->found_empty.at_us;
 
-    return !w->job.p && store->found_empty.at_us != 0 && age_us <= EMPTY_RESULT_VALID_US &&
-           (w->watch || store->found_empty.queues_hash ==
-                            (uint64_t)jobq__sql_hash_queues(w->queues, w->queue_count,
-                                                            /* include_internal */ false)) &&
-           (!w->control_version || *w->control_version == store->found_empty.control_version);
+    if (wait->job.p || store->found_empty.at_us == 0 || age_us > EMPTY_RESULT_VALID_US)
+        return false;
+    if (wait->control_version && *wait->control_version != store->found_empty.control_version)
+        return false;
+    if (wait->watch)
+        return true;
+    return store->found_empty.queues_hash ==
+           (uint64_t)jobq__sql_hash_queues(wait->queues, wait->queue_count,
+                                           /* include_internal */ false);
 }
 
 /* ---- the wait -------------------------------------------------------------------------------- */
 
 static int64_t next_poll_us(mysql_store *store, const poll_state *state, int64_t deadline_us)
 {
-    const jobq_wait *w = state->w;
+    const jobq_wait *wait = state->wait;
     const int64_t max_ms =
-        w->control_version && w->poll_ms > CONTROL_POLL_MS ? CONTROL_POLL_MS : w->poll_ms;
+        wait->control_version && wait->poll_ms > CONTROL_POLL_MS ? CONTROL_POLL_MS : wait->poll_ms;
     int64_t sleep_ms = jobq__poll_backoff(&store->poll_interval_ms, max_ms), next_us;
 
     if (state->due_in_ms > 0 && state->due_in_ms < sleep_ms)
@@ -131,7 +151,7 @@ static int64_t next_poll_us(mysql_store *store, const poll_state *state, int64_t
 static int sleep_until_poll(mysql_store *store, const poll_state *state, int64_t deadline_us,
                             bool known_empty)
 {
-    struct pollfd wakeup = {.fd = state->w->wake_fd, .events = POLLIN};
+    struct pollfd wakeup = {.fd = state->wait->wake_fd, .events = POLLIN};
     const int64_t next_us = next_poll_us(store, state, deadline_us);
     const int rc = jobq__os_poll_us(&wakeup, 1, next_us - jobq__clock_mono_us());
     int64_t now_us;
@@ -141,23 +161,26 @@ static int sleep_until_poll(mysql_store *store, const poll_state *state, int64_t
     now_us = jobq__clock_mono_us();
     if (now_us >= deadline_us)
         return JOBQ_WAIT_TIMEOUT;
-    return known_empty && now_us - store->last_active_us < RECENT_ACTIVITY_US ? JOBQ_WAIT_JOBS
-                                                                              : POLL_AGAIN;
+    if (known_empty && now_us - store->last_active_us < RECENT_ACTIVITY_US)
+        return JOBQ_WAIT_JOBS;
+    return POLL_AGAIN;
 }
 
-int jobq__mysql_wait(void *handle, const jobq_wait *w)
+int jobq__mysql_wait(void *handle, const jobq_wait *wait)
 {
     mysql_store *store = handle;
     const int64_t timeout_ms =
-        w->timeout_ms < 0 || w->timeout_ms > MAX_WAIT_MS ? MAX_WAIT_MS : w->timeout_ms;
+        wait->timeout_ms < 0 || wait->timeout_ms > MAX_WAIT_MS ? MAX_WAIT_MS : wait->timeout_ms;
     const int64_t deadline_us = jobq__clock_mono_us() + timeout_ms * 1000;
     /* The last exchange reserved nothing although jobs were ready or due. A poll would report them
      * again at once, so the wait sleeps first. */
-    const bool contended = store->contended && has_queues(w);
-    bool known_empty = !contended && is_known_empty(store, w);
+    const bool contended = store->contended && has_queues(wait);
+    bool known_empty = !contended && is_known_empty(store, wait);
+    bool skip_poll = contended || known_empty;
 
-    for (bool skip_poll = contended || known_empty;; skip_poll = known_empty = false) {
-        poll_state state = {.w = w, .due_in_ms = known_empty ? store->found_empty.due_in_ms : -1};
+    for (;;) {
+        poll_state state = {.wait = wait,
+                            .due_in_ms = known_empty ? store->found_empty.due_in_ms : -1};
         int rc =
             skip_poll ? 0 : jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, poll_once, &state);
 
@@ -171,5 +194,6 @@ int jobq__mysql_wait(void *handle, const jobq_wait *w)
         rc = sleep_until_poll(store, &state, deadline_us, known_empty);
         if (rc != POLL_AGAIN)
             return rc;
+        skip_poll = known_empty = false;
     }
 }

@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the queues that have work. A page holds the first index entries of the ready jobs, the
- * rescued jobs and the journal. The next page skips the rest of the queue in which this one ended.
- * The server can skip like that for DISTINCT, but with stale statistics it reads every entry.
+ * Finds which of a worker's many queues have work (jobq_watch), without one lookup for each idle
+ * queue.
+ *
+ * Work has three sources, each an index sorted by queue: ready jobs, jobs rescued from dead
+ * workers, and unprocessed job events (the journal). A page holds the first few entries of each.
+ * The next page skips the rest of the queue in which this one ended, so a queue with a million jobs
+ * costs one page. SELECT DISTINCT can skip like that too, but with stale statistics it reads every
+ * entry.
  */
 #include "driver/watch.h"
 
@@ -10,7 +15,7 @@
 #include "driver/mysql/sql/queries/exchange.sql.inc"
 
 enum {
-    PAGED_SOURCES = 3,   /* sources with a higher number are always complete */
+    PAGED_SOURCES = SQL_SOURCE_UNPAGED, /* sources with a higher number are always complete */
     QUEUES_PER_PAGE = 32 /* looking up this many queues by name costs about as much as a page */
 };
 
@@ -29,10 +34,14 @@ static int read_page(mysql_store *store, jobq__sql_rows *rows, jobq_watch *watch
             return jobq__error_nomem();
         jobq__watch_report(watch, queue, rows->integer(rows, DUE_IN),
                            rows->integer(rows, CLAIMED_FOR));
-        if (source < PAGED_SOURCES &&
-            (counts[source]++ == 0 || jobq__slice_compare(queue, last[source]) > 0))
+        if (source >= PAGED_SOURCES)
+            continue;
+        if (counts[source] == 0 || jobq__slice_compare(queue, last[source]) > 0)
             last[source] = queue;
+        counts[source]++;
     }
+
+    /* A source that filled its page may have more. Continue where the first of those ended. */
     *after_out = jobq__slice(NULL, 0);
     for (size_t i = 0; i < PAGED_SOURCES; i++)
         if (counts[i] == SQL_WORK_PAGE_ROWS &&

@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * The activity log (jobq_activity in driver/interface.h).
+ * Adds, reads, trims and pops (reads and deletes) the entries of the activity log, in which workers
+ * record metrics and recent jobs for the dashboard. An entry (jobq_activity) is identified by its
+ * kind, queue, time and label. Each has a weight of at least 1, and the amount to read or keep is
+ * given as a total weight. Each operation calls a stored function in sql/functions/activity.sql.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
+
+enum { NUMBERS_PER_ENTRY = JOBQ_ACTIVITY_SUMS + 4 }; /* also the kind, time, weight and peak */
 
 int jobq__pgsql_add_activity(void *store, const jobq_activity *entries, size_t count)
 {
@@ -18,7 +23,7 @@ int jobq__pgsql_add_activity(void *store, const jobq_activity *entries, size_t c
     jobq__pgsql_add_array(&args, PG_BYTEA, count);
     for (size_t i = 0; i < count; i++)
         jobq__pgsql_append_slice(&args, entries[i].data);
-    jobq__pgsql_add_array(&args, PG_INT8, count * (JOBQ_ACTIVITY_SUMS + 4));
+    jobq__pgsql_add_array(&args, PG_INT8, count * NUMBERS_PER_ENTRY);
     for (size_t i = 0; i < count; i++) {
         jobq__pgsql_append_int(&args, entries[i].kind);
         jobq__pgsql_append_int(&args, entries[i].at_ms);

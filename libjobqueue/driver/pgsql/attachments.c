@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Changes and reads a job's attachments (sql/functions/attachments.sql).
+ *
+ * Attachments are named values that are stored with a job, such as the results of its steps.
+ * jobq_attachments describes the parameters.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
@@ -17,10 +20,15 @@ static int read_result(const PGresult *res, jobq_attachments *params)
                                       "postgresql: the function attachments() returned no rows");
     params->result = (int)jobq__pgsql_integer(res, 0, COLUMN_RESULT);
     params->now_ms = jobq__pgsql_integer(res, 0, COLUMN_NOW);
-    params->items =
-        count ? jobq_batch_alloc(params->out, (size_t)count * sizeof(*params->items)) : NULL;
-    if ((count && !params->items) ||
-        !jobq__pgsql_copy(res, 0, COLUMN_VALUE, params->out, &params->awaited_value))
+    params->items = NULL;
+    params->item_count = 0;
+    if (!jobq__pgsql_copy(res, 0, COLUMN_VALUE, params->out, &params->awaited_value))
+        return jobq__error_nomem();
+    if (count == 0)
+        return 0;
+
+    params->items = jobq_batch_alloc(params->out, (size_t)count * sizeof(*params->items));
+    if (!params->items)
         return jobq__error_nomem();
     for (int i = 0; i < count; i++)
         if (!jobq__pgsql_copy(res, i + 1, COLUMN_KEY, params->out, &params->items[i].key) ||

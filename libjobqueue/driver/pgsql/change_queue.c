@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Moves jobs to another queue (sql/functions/change_queue.sql).
+ * Moves jobs to another queue. The stored function in sql/functions/change_queue.sql does the work,
+ * describes the parameters, and returns one result per job.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"

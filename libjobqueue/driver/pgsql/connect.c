@@ -100,7 +100,8 @@ static int connect_store(pgsql_store *store, bool may_create)
     jobq__pgsql_restart_deadline(store);
     if (rc == 0)
         rc = configure(store, may_create);
-    store->broken |= rc < 0;
+    if (rc < 0)
+        store->broken = true;
     return rc < 0 ? jobq__pgsql_leave(store, rc) : 0;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pausing, restarting, cancelling and clearing (sql/functions/control.sql).
+ * Pauses queues, restarts workers, cancels jobs and clears queues. Each operation calls a stored
+ * function in sql/functions/control.sql.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
@@ -21,6 +22,7 @@ int jobq__pgsql_control(void *store, jobq_control *control)
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_control(&rows.base, control));
 }
 
+/* Each job has its own id, failure hook and retention. The other options are those of the first. */
 int jobq__pgsql_cancel(void *store, jobq_cancel_params *jobs, size_t count)
 {
     const int request = jobs->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;

@@ -170,6 +170,7 @@ int jobq__pgsql_diagnose(void *handle, jobq_diagnose_params *report)
     rc = rc ? rc : check_server(store, report);
     rc = rc ? rc : jobq__pgsql_diagnose_version(store, report);
     rc = rc < 0 ? rc : jobq__pgsql_command(store, SQL_COMMIT);
-    store->broken |= rc < 0; /* disconnecting rolls back */
+    if (rc < 0)
+        store->broken = true; /* disconnecting rolls back */
     return jobq__pgsql_leave(store, rc);
 }

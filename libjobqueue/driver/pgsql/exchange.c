@@ -73,10 +73,12 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     jobq__pgsql_add_wakeups(store, &args, exchange->queues, exchange->want > 0 ? queue_count : 0);
     jobq__pgsql_add_running(&args, exchange->running, exchange->running_count);
     jobq__pgsql_add_bool(&args, exchange->skip_locked);
+
     rc = jobq__pgsql_run(store, SQL_EXCHANGE, &args,
                          exchange->settle_count > 0 ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &res);
     if (rc < 0)
         return rc;
+
     exchange->settled = true;
     if (deregister)
         store->listener_expires_us = 0;
@@ -86,9 +88,11 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     if (rc < 0 || reserved_any || exchange->want == 0 || queue_count == 0 ||
         !exchange->want_skipped_locked)
         return rc;
+
     /* Nothing was reserved, but another transaction may have locked ready jobs. */
     rc = jobq__pgsql_is_any_ready(store, exchange->queues, queue_count, &exchange->skipped_locked);
-    exchange->exhausted &= !exchange->skipped_locked;
+    if (exchange->skipped_locked)
+        exchange->exhausted = false;
     return rc;
 }
 
@@ -112,6 +116,8 @@ int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
                                       NULL, 0);
         rc = rc ? rc : try_exchange(store, exchange);
     }
+
+    /* Tell the caller if the outcomes were not stored because another transaction had a lock. */
     exchange->found_lock = rc == JOBQ_EBUSY && exchange->skip_locked && !exchange->settled &&
                            exchange->settle_count > 0 &&
                            jobq__pgsql_last_error_is(lock_not_available);

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts journal entries, which tell the coordinator what has happened to jobs, and the status of
- * a queue, which tells a worker when to run the coordinator (sql/functions/journal.sql). An arrival
- * is an entry that counts the jobs of a group that have become blocked.
+ * Decodes journal entries for kv.c, and encodes those that are to be deleted. The journal is the
+ * table of job events for the coordinator, the code that applies limits and advances flows. Its
+ * arrivals, which count the jobs that have begun to wait for a limit, are passed in a list of their
+ * own. This file also decodes the status of a queue, which tells a worker when to run the
+ * coordinator. The SQL is in sql/functions/journal.sql.
  */
 #include "driver/pgsql/pgsql.h"
 

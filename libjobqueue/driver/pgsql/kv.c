@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The coordinator's reads and commits, each of which is one call of a stored function
- * (sql/functions/kv.sql). doc/internals/coordination.md explains keys, the journal, the claim and
- * admissions.
+ * The storage operations of a queue's coordinator. The coordinator is the code that applies limits,
+ * fires schedules and advances flows (doc/internals/coordination.md). Each operation encodes its
+ * parameters, calls one stored function (sql/functions/kv.sql, lanes.sql) and decodes the rows:
+ * - kv_read takes the queue's claim, a lock that expires, and reads the coordinator's keys and its
+ *   journal of job events.
+ * - peek reads waiting jobs.
+ * - kv_commit writes the keys, pushes jobs, moves jobs between waiting lines (lanes), admits those
+ *   that may now run, and releases the claim.
+ *
+ * A list of structs is sent as one array per field.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/kv.sql.inc"
@@ -81,8 +88,10 @@ static int read_range_item(const PGresult *res, int row, jobq_kv_read *read)
     }
     if (!range->items)
         range->items = jobq_batch_alloc(read->out, rows_left(res, row) * sizeof(*range->items));
-    item = range->items ? &range->items[range->count++] : NULL;
-    if (!item || !jobq__pgsql_copy(res, row, PG_KV_NAME, read->out, &item->key) ||
+    if (!range->items)
+        return jobq__error_nomem();
+    item = &range->items[range->count++];
+    if (!jobq__pgsql_copy(res, row, PG_KV_NAME, read->out, &item->key) ||
         !jobq__pgsql_copy(res, row, PG_KV_DATA, read->out, &item->value))
         return jobq__error_nomem();
     return 0;
@@ -93,8 +102,9 @@ static int append_entry(const PGresult *res, int row, jobq_batch *out, jobq_jour
 {
     if (!*list)
         *list = jobq_batch_alloc(out, rows_left(res, row) * sizeof(**list));
-    if (!*list || !jobq__pgsql_read_entry(res, row, out, &(*list)[(*count)++]))
+    if (!*list || !jobq__pgsql_read_entry(res, row, out, *list + *count))
         return jobq__error_nomem();
+    *count += 1;
     return 0;
 }
 

@@ -320,7 +320,7 @@ void jobq__pgsql_add_wakeups(pgsql_store *store, pgsql_params *args, const jobq_
 
 /* ---- scan_start.c ---------------------------------------------------------------------------- */
 
-/* Adds the parameters epochs, may_rescan, marks_at and marks_seq. */
+/* Adds the parameters epochs, scan_modes, marks_at and marks_seq. */
 void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
                            size_t count);
 /* Finds or creates a queue's marks. Returns NULL if the name is too long. */

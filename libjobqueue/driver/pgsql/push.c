@@ -14,7 +14,9 @@ enum { COLUMN_RESULT, COLUMN_OWNER_ID, COLUMN_ITEM };
 /* 0 is now, a positive value is a time, and a negative one is a delay. */
 int64_t jobq__pgsql_encode_due(const jobq_push *item)
 {
-    return item->at_ms > 0 ? item->at_ms : item->delay_ms > 0 ? -item->delay_ms : 0;
+    if (item->at_ms > 0)
+        return item->at_ms;
+    return item->delay_ms > 0 ? -item->delay_ms : 0;
 }
 
 /* Returns -1 unless the push replaces a job with the same unique key. Otherwise returns how long
@@ -74,12 +76,13 @@ static int push_checked(pgsql_store *store, jobq_push *item)
 /* Uses the fast path in the common case: a plain job with a generated id, and no pooler. */
 static int push_single(pgsql_store *store, jobq_push *item)
 {
+    const bool uses_features =
+        item->unique.p || item->group.p || item->journaled || item->tracked || item->dedup_ms;
     pgsql_params args = {0};
     int64_t result;
     int rc;
 
-    if (!item->fresh_id || item->unique.p || item->group.p || item->journaled || item->tracked ||
-        item->dedup_ms || store->pooled)
+    if (!item->fresh_id || uses_features || store->pooled)
         return push_checked(store, item);
     add_leading_params(&args, item);
     jobq__pgsql_add_bytes(&args, item->header);
@@ -118,7 +121,7 @@ static void add_compact_field(pgsql_params *args, Oid type, const jobq_push *ite
     for (size_t i = 1; i < count && !differs; i++) {
         const jobq_slice first = field_at(items, offset), value = field_at(&items[i], offset);
 
-        differs = !value.p != !first.p || !jobq__slice_equal(value, first);
+        differs = (value.p == NULL) != (first.p == NULL) || !jobq__slice_equal(value, first);
     }
     add_field(args, type, items, differs || count == 0 ? count : 1, offset);
 }
@@ -126,11 +129,13 @@ static void add_compact_field(pgsql_params *args, Oid type, const jobq_push *ite
 /* A rank encodes the priority. Each array has a single element if all items have the same value. */
 static void add_versions_and_ranks(pgsql_params *args, const jobq_push *items, size_t count)
 {
-    size_t version_count = count > 0, rank_count = count > 0;
+    size_t version_count = count > 0 ? 1 : 0, rank_count = count > 0 ? 1 : 0;
 
     for (size_t i = 1; i < count; i++) {
-        version_count = items[i].version != items[0].version ? count : version_count;
-        rank_count = items[i].priority != items[0].priority ? count : rank_count;
+        if (items[i].version != items[0].version)
+            version_count = count;
+        if (items[i].priority != items[0].priority)
+            rank_count = count;
     }
     jobq__pgsql_add_array(args, PG_INT4, version_count);
     for (size_t i = 0; i < version_count; i++)
@@ -146,8 +151,10 @@ static void add_delays_and_times(pgsql_params *args, const jobq_push *items, siz
     size_t delay_count = 0, time_count = 0;
 
     for (size_t i = 0; i < count; i++) {
-        delay_count = items[i].delay_ms > 0 ? count : delay_count;
-        time_count = items[i].at_ms > 0 ? count : time_count;
+        if (items[i].delay_ms > 0)
+            delay_count = count;
+        if (items[i].at_ms > 0)
+            time_count = count;
     }
     jobq__pgsql_add_array(args, PG_INT8, delay_count);
     for (size_t i = 0; i < delay_count; i++)
@@ -172,7 +179,7 @@ static void add_max_waits(pgsql_params *args, const jobq_push *items, size_t cou
         if (max_wait_of(&items[i]) >= 0)
             jobq__pgsql_append_int(args, max_wait_of(&items[i]));
         else
-            jobq__pgsql_append_slice(args, jobq__slice(NULL, 0));
+            jobq__pgsql_append_slice(args, jobq__slice(NULL, 0)); /* a NULL element */
 }
 
 static int flags_of(const jobq_push *item)
@@ -184,10 +191,11 @@ static int flags_of(const jobq_push *item)
 /* The array has a single element if all items have the same flags. */
 static void add_flags(pgsql_params *args, const jobq_push *items, size_t count)
 {
-    size_t flag_count = count > 0;
+    size_t flag_count = count > 0 ? 1 : 0;
 
     for (size_t i = 1; i < count; i++)
-        flag_count = flags_of(&items[i]) != flags_of(items) ? count : flag_count;
+        if (flags_of(&items[i]) != flags_of(items))
+            flag_count = count;
     jobq__pgsql_add_array(args, PG_INT2, flag_count);
     for (size_t i = 0; i < flag_count; i++)
         jobq__pgsql_append_int(args, flags_of(&items[i]));
@@ -199,7 +207,8 @@ static void add_dedup_windows(pgsql_params *args, const jobq_push *items, size_t
     size_t window_count = 0;
 
     for (size_t i = 0; i < count; i++)
-        window_count = items[i].dedup_ms ? count : window_count;
+        if (items[i].dedup_ms)
+            window_count = count;
     jobq__pgsql_add_array(args, PG_INT8, window_count);
     for (size_t i = 0; i < window_count; i++)
         jobq__pgsql_append_int(args, items[i].dedup_ms);

@@ -2,8 +2,8 @@
  *
  * Reads the jobs that an exchange (the call that acknowledges finished jobs and reserves new ones)
  * has reserved, and advances the low-water marks of their queues. A low-water mark is the index
- * position at which a scan starts, so that it skips deleted rows (scan_start.c). Each rank has its
- * own mark. The query that reserves the jobs is in sql/functions/reserve.sql.
+ * position at which a scan starts, so that it skips deleted rows (scan_start.c). Each rank, which
+ * encodes a priority, has its own mark. sql/functions/reserve.sql reserves the jobs.
  */
 #include "driver/pgsql/pgsql.h"
 
@@ -50,6 +50,7 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
     job->journaled = jobq__pgsql_integer(res, row, COLUMN_JOURNALED);
     job->tracked = jobq__pgsql_integer(res, row, COLUMN_TRACKED);
     job->dedup_ms = jobq__pgsql_integer(res, row, COLUMN_DEDUP_MS);
+    /* The fence counts deliveries. Before its first one, a job cannot have stored any steps. */
     job->has_attachments = job->fence > 1 && jobq__pgsql_integer(res, row, COLUMN_HAS_ATTACHMENTS);
     job->token =
         jobq__sql_token(jobq__pgsql_integer(res, row, COLUMN_SEQ), nonce, /* uses_journal */ false);
@@ -61,15 +62,19 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
            jobq__pgsql_copy(res, row, COLUMN_BODY, out, &job->body);
 }
 
-/* Reads the jobs of one queue, starting at the current row. *last_mark is set if there are any. */
+static bool is_at_job_of_queue(const pgsql_rows *rows, size_t index)
+{
+    return rows->row < PQntuples(rows->res) &&
+           jobq__pgsql_integer(rows->res, rows->row, COLUMN_QUEUE_INDEX) == (int64_t)index + 1;
+}
+
+/* Reads the jobs of one queue, starting at the current row. *last_rank is set if there are any. */
 static int read_queue(pgsql_rows *rows, const jobq_exchange *exchange, size_t index, int64_t nonce,
-                      pgsql_marks *marks, int *last_mark)
+                      pgsql_marks *marks, int *last_rank)
 {
     jobq_slice queue = {0};
 
-    for (; rows->row < PQntuples(rows->res) &&
-           jobq__pgsql_integer(rows->res, rows->row, COLUMN_QUEUE_INDEX) == (int64_t)index + 1;
-         rows->row++) {
+    for (; is_at_job_of_queue(rows, index); rows->row++) {
         const int64_t rank = jobq__pgsql_integer(rows->res, rows->row, COLUMN_RANK);
         jobq_record *job = jobq_batch_add(exchange->out);
 
@@ -79,9 +84,11 @@ static int read_queue(pgsql_rows *rows, const jobq_exchange *exchange, size_t in
         if (!job || !queue.p || !read_job(rows, nonce, exchange->out, job))
             return jobq__error_nomem();
         job->queue = queue;
-        *last_mark = rank >= 0 && rank < JOBQ__RANKS ? (int)rank : JOBQ__RANKS - 1; /* or corrupt */
+
+        /* A corrupt rank must not be used as an index. */
+        *last_rank = rank >= 0 && rank < JOBQ__RANKS ? (int)rank : JOBQ__RANKS - 1;
         if (marks && !job->was_rescued)
-            jobq__pgsql_advance_mark(marks, *last_mark, job->available_at_ms,
+            jobq__pgsql_advance_mark(marks, *last_rank, job->available_at_ms,
                                      jobq__sql_token_seq(job->token), exchange->now_ms);
     }
     return 0;
@@ -116,17 +123,19 @@ int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *su
         const int64_t epoch = jobq__pgsql_array_int(summary); /* scan_start.c; -1: not scanned */
         const int64_t full_scan_cost_us = jobq__pgsql_array_int(summary); /* -1: a partial scan */
         pgsql_marks *marks = NULL;
-        int last_mark = -1;
+        int last_rank = -1;
 
         if (exchange->want > 0 && queue_count <= PG_CACHED_QUEUES)
             marks = jobq__pgsql_get_marks(store, exchange->queues[i]);
         if (marks && epoch >= 0)
             jobq__pgsql_record_scan(marks, epoch, full_scan_cost_us);
-        rc = read_queue(&rows, exchange, i, nonce, marks, &last_mark);
-        if (marks)
-            marks->may_have_jobs = last_mark >= 0 || epoch < 0;
-        if (marks && full_scan_cost_us >= 0 && may_have_stopped && last_mark >= 0)
-            jobq__pgsql_reset_marks_after(marks, last_mark);
+        rc = read_queue(&rows, exchange, i, nonce, marks, &last_rank);
+        if (!marks)
+            continue;
+
+        marks->may_have_jobs = last_rank >= 0 || epoch < 0;
+        if (full_scan_cost_us >= 0 && may_have_stopped && last_rank >= 0)
+            jobq__pgsql_reset_marks_after(marks, last_rank);
     }
     return rc;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Restores jobs and journal entries from another store (jobq_restore in driver/interface.h).
+ * Inserts jobs and their unprocessed events (journal entries) exactly as another store has returned
+ * them, when a store is copied (jobq_restore). The values are collected row by row and sent as one
+ * array per column, which sql/queries/restore.sql turns back into rows.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/restore.sql.inc"
@@ -36,6 +38,8 @@ static int insert(pgsql_store *store, const char *sql, pgsql_params *args, jobq_
     return rc ? rc : jobq__pgsql_free_rows(&rows, 0);
 }
 
+/* A job can have any number of history entries and attachments, so these are sent as a second table
+ * of parts: the job's position counting from 1, the attachment's key or NULL, and the value. */
 static int restore_jobs(pgsql_store *store, const jobq_restore *params)
 {
     enum { JOB, KEY, VALUE, PART_VALUES };

@@ -42,6 +42,8 @@ pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue)
             return &store->queue_marks[i];
     if (queue.n > sizeof(marks->name))
         return NULL;
+
+    /* Once the cache is full, this replaces its oldest entry. */
     marks = &store->queue_marks[store->queue_marks_count++ % PG_CACHED_QUEUES];
     memset(marks, 0, sizeof(*marks));
     memcpy(marks->name, queue.p, queue.n);
@@ -88,6 +90,8 @@ void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_sl
 
     if (count > PG_CACHED_QUEUES) /* without marks, every queue is scanned from the start */
         count = 0;
+
+    /* An epoch of -1 is never current, so it makes the server ignore the marks. */
     jobq__pgsql_add_array(args, PG_INT8, count);
     for (size_t i = 0; i < count; i++) {
         const pgsql_marks *marks = jobq__pgsql_get_marks(store, queues[i]);
@@ -136,7 +140,7 @@ int64_t jobq__pgsql_due_mark(pgsql_store *store)
     const int64_t now_us = jobq__clock_mono_us();
     const int64_t min_interval_us = store->due_scan_cost_us * RESCAN_COST_FACTOR;
 
-    if (now_us - store->due_scan_us >= (min_interval_us > RESCAN_US ? min_interval_us : RESCAN_US))
+    if (now_us - store->due_scan_us >= jobq__max(min_interval_us, RESCAN_US))
         store->due_mark = -1;
     return store->due_mark;
 }

@@ -112,7 +112,8 @@ static int upgrade(pgsql_store *store, int64_t version)
     pgsql_params args = {0};
     int rc;
 
-    store->deadline_us += version > 0 ? (int64_t)UPGRADE_TIMEOUT_MS * 1000 : 0;
+    if (version > 0)
+        store->deadline_us += (int64_t)UPGRADE_TIMEOUT_MS * 1000;
     add_function_names(&args);
     rc = jobq__pgsql_run_integers(store, SQL_SAVE_GRANTEES, &args, PG_SAFE_TO_RETRY, NULL, 0);
     rc = rc ? rc : jobq__pgsql_command(store, SQL_LIMIT_LOCK_WAIT);
@@ -128,8 +129,10 @@ static int migrate_locked(pgsql_store *store)
     const int age = read_state(store, &state);
     int rc;
 
-    if (age < 0 || age == JOBQ__SCHEMA_NEWER) /* its functions must not be replaced by ours */
-        return age < 0 ? age : 0;
+    if (age < 0)
+        return age;
+    if (age == JOBQ__SCHEMA_NEWER) /* its functions must not be replaced by ours */
+        return 0;
     rc = state.schema_exists ? 0 : jobq__pgsql_command(store, SQL_CREATE_SCHEMA);
     rc = rc ? rc : list_missing_routines(store, &missing);
     if (rc == 0 && (age == JOBQ__SCHEMA_OUTDATED || PQntuples(missing) > 0))
@@ -153,7 +156,8 @@ int jobq__pgsql_migrate(pgsql_store *store)
     rc = rc ? rc : migrate_locked(store);
     store->migrating = false;
     rc = rc ? rc : jobq__pgsql_command(store, SQL_COMMIT);
-    store->broken |= rc < 0; /* disconnecting rolls back */
+    if (rc < 0)
+        store->broken = true; /* disconnecting rolls back */
     return rc;
 }
 

@@ -69,8 +69,8 @@ static bool only_deletes(const jobq_settlement *settlement)
     return settlement->op == JOBQ_OP_DONE && settlement->keep_ms <= 0 && !settlement->failure_hook;
 }
 
-/* If a job would appear in both formats, the order of its settlements matters, so the whole batch
- * uses the full format. */
+/* Returns how many settlements use the short format. If a job would appear in both formats, the
+ * order of its settlements matters, so the whole batch uses the full format. */
 static size_t count_short(const jobq_settlement *items, size_t count)
 {
     size_t short_count = 0;
@@ -78,7 +78,9 @@ static size_t count_short(const jobq_settlement *items, size_t count)
     for (size_t i = 0; i < count; i++)
         short_count += only_deletes(&items[i]);
     for (size_t i = 0; i < count && short_count > 0; i++) {
-        for (size_t k = 0; k < count && !only_deletes(&items[i]); k++)
+        if (only_deletes(&items[i]))
+            continue;
+        for (size_t k = 0; k < count; k++)
             if (only_deletes(&items[k]) &&
                 jobq__sql_token_seq(items[i].token) == jobq__sql_token_seq(items[k].token))
                 return 0;
@@ -128,17 +130,28 @@ static bool may_share_series(const jobq_settlement *settlement)
            op == JOBQ_OP_DEAD || op == JOBQ_OP_REQUEUE || op == JOBQ_OP_BLOCK;
 }
 
+static bool have_same_options(const jobq_settlement *a, const jobq_settlement *b)
+{
+    return a->reason == b->reason && a->keep_ms == b->keep_ms &&
+           a->keep_tombstone == b->keep_tombstone && a->awaits == b->awaits &&
+           jobq__sql_has_details(a) == jobq__sql_has_details(b);
+}
+
 static bool are_same_series(const jobq_settlement *a, const jobq_settlement *b)
 {
     const bool has_counters = a->op == JOBQ_OP_RETRY || a->op == JOBQ_OP_DEAD;
 
-    return a->op == b->op && may_share_series(a) && may_share_series(b) &&
-           jobq__sql_token_nonce(a->token) == jobq__sql_token_nonce(b->token) &&
-           jobq__slice_equal(a->queue, b->queue) && a->reason == b->reason &&
-           a->keep_ms == b->keep_ms && a->keep_tombstone == b->keep_tombstone &&
-           a->awaits == b->awaits && jobq__sql_has_details(a) == jobq__sql_has_details(b) &&
-           (a->op != JOBQ_OP_BLOCK || jobq__slice_equal(a->group, b->group)) &&
-           (!has_counters || jobq__sql_same_counters(&a->counters, &b->counters));
+    if (a->op != b->op || !may_share_series(a) || !may_share_series(b))
+        return false;
+    /* The jobs must have been reserved together, from one queue. */
+    if (jobq__sql_token_nonce(a->token) != jobq__sql_token_nonce(b->token) ||
+        !jobq__slice_equal(a->queue, b->queue))
+        return false;
+    if (a->op == JOBQ_OP_BLOCK && !jobq__slice_equal(a->group, b->group))
+        return false;
+    if (has_counters && !jobq__sql_same_counters(&a->counters, &b->counters))
+        return false;
+    return have_same_options(a, b);
 }
 
 static bool ends_series(const settlement_list *list, size_t index)
@@ -249,9 +262,12 @@ static bool match_token(jobq_lease_token token, accepted_token *accepted, size_t
     const accepted_token key = {.seq = jobq__sql_token_seq(token)};
     accepted_token *found = bsearch(&key, accepted, count, sizeof(*accepted), compare_seq);
 
-    while (found && found > accepted && found[-1].seq == key.seq)
+    if (!found)
+        return false;
+    /* bsearch may return any of the job's tokens, so go back to the first. */
+    while (found > accepted && found[-1].seq == key.seq)
         found--;
-    for (; found && found < accepted + count && found->seq == key.seq; found++)
+    for (; found < accepted + count && found->seq == key.seq; found++)
         if (!found->matched && found->nonce == jobq__sql_token_nonce(token)) {
             found->matched = true;
             return true;

@@ -96,12 +96,13 @@ int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params)
 
 static int identify(void *store, jobq_database *database)
 {
-    int64_t row[2];
+    enum { ID, VERSION, COLUMNS };
+    int64_t row[COLUMNS];
     const int rc =
-        jobq__pgsql_call_integers(store, SQL_TX_DATABASE_GET, NULL, PG_SAFE_TO_RETRY, row, 2);
+        jobq__pgsql_call_integers(store, SQL_TX_DATABASE_GET, NULL, PG_SAFE_TO_RETRY, row, COLUMNS);
 
     if (rc == 0)
-        *database = (jobq_database){.id = row[0], .version = row[1]};
+        *database = (jobq_database){.id = row[ID], .version = row[VERSION]};
     return rc;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries, deletes or ends the delay of jobs by id (sql/functions/update.sql).
+ * Retries, deletes or ends the delay of jobs by id. The stored function update_jobs() in
+ * sql/functions/update.sql does the work, describes the parameters, and returns one result per job.
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
@@ -17,6 +18,7 @@ int jobq__pgsql_update_jobs(void *store, jobq_update_params *params)
     jobq__pgsql_add_bool(&args, params->only_plain);
     jobq__pgsql_add_bool(&args, params->dry_run);
     jobq__pgsql_add_bool(&args, params->fresh);
+    /* A job is skipped if its delivery count (fence) is above this value. */
     jobq__pgsql_add_array(&args, PG_INT8, params->count);
     for (size_t i = 0; i < params->count; i++)
         jobq__pgsql_append_int(&args, params->fences ? params->fences[i] : INT64_MAX);

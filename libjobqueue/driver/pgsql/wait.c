@@ -11,6 +11,11 @@
  * A client that waits for the end of one job registers under JOB_PREFIX and the job's id.
  * Behind a pooler there are no notifications, and the worker polls at growing intervals. Marks are
  * the positions at which index scans start (scan_start.c).
+ *
+ * wait_loop() alternates between a check, which queries the store, and a sleep until a notification
+ * or timer. A worker with many queues passes a watch (jobq_watch), whose queues are registered once
+ * for many waits. A round is a run of the code that applies limits and advances flows, and it needs
+ * a worker just as a job does.
  */
 #include <jobqueue/sys/array.h>
 #include <poll.h>
@@ -123,7 +128,7 @@ int jobq__pgsql_watch(void *store, jobq_watch *watch)
     return rc ? rc : jobq__pgsql_leave(store, find_work(store, watch));
 }
 
-/* Returns 1 if there is a watch and it has work now. */
+/* Updates the output of the watch, if there is one. */
 static int check_watch(pgsql_store *store, jobq_watch *watch)
 {
     int rc;
@@ -131,8 +136,7 @@ static int check_watch(pgsql_store *store, jobq_watch *watch)
     if (!watch)
         return 0;
     rc = must_register_watch(store, watch) ? register_watch(store, watch) : 0;
-    rc = rc ? rc : find_work(store, watch);
-    return rc ? rc : watch->is_due;
+    return rc ? rc : find_work(store, watch);
 }
 
 static void set_timer(wait_state *state, int64_t due_us)
@@ -191,14 +195,12 @@ enum {
     POLL_COLUMNS
 };
 
-/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if
- * nothing was found, or an error. */
-static int check_store(pgsql_store *store, wait_state *state)
+/* Calls the stored function poll(), which also registers this connection if that is necessary. */
+static int call_poll(pgsql_store *store, const wait_state *state, int64_t due_mark,
+                     int64_t row[POLL_COLUMNS])
 {
     const bool registering = must_register(store, state);
-    const int64_t due_mark = jobq__pgsql_due_mark(store);
     pgsql_params args = {0};
-    int64_t row[POLL_COLUMNS], due_ms;
     int rc;
 
     jobq__pgsql_restart_deadline(store);
@@ -216,9 +218,22 @@ static int check_store(pgsql_store *store, wait_state *state)
         return rc;
     if (registering)
         record_registration(store, state);
-    if ((rc = check_watch(store, state->params->watch)) < 0)
+    return 0;
+}
+
+/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if
+ * nothing was found, or an error. */
+static int check_store(pgsql_store *store, wait_state *state)
+{
+    const int64_t due_mark = jobq__pgsql_due_mark(store);
+    int64_t row[POLL_COLUMNS], due_ms;
+    int rc = call_poll(store, state, due_mark, row);
+
+    rc = rc ? rc : check_watch(store, state->params->watch);
+    if (rc < 0)
         return rc;
-    row[POLL_READY] |= rc;
+    if (state->params->watch && state->params->watch->is_due)
+        row[POLL_READY] = true;
 
     due_ms = state->params->queue_count > 0 ? row[POLL_NEXT_DELAYED] : 0;
     /* A worker is also needed when one of the queues needs a round of the coordinator. */
@@ -339,10 +354,9 @@ enum { FD_WAKE, FD_SERVER, FD_COUNT };
 static int poll_once(const pgsql_store *store, const wait_state *state, struct pollfd fds[FD_COUNT])
 {
     int64_t now_us = jobq__clock_mono_us(), wakeup_us = jobq__pgsql_wakeup_next_us(store);
-    int64_t until = state->next_check_us < state->due_us ? state->next_check_us : state->due_us;
+    int64_t until = jobq__min(state->next_check_us, state->due_us);
 
-    until = state->end_us < until ? state->end_us : until;
-    until = wakeup_us < until ? wakeup_us : until;
+    until = jobq__min(until, jobq__min(state->end_us, wakeup_us));
     fds[FD_WAKE] = (struct pollfd){.fd = state->params->wake_fd, .events = POLLIN};
     fds[FD_SERVER] =
         (struct pollfd){.fd = store->listening ? PQsocket(store->conn) : -1, .events = POLLIN};
@@ -380,7 +394,8 @@ static int sleep_once(pgsql_store *store, const wait_state *state)
     return now_us >= state->end_us ? SLEEP_TIMEOUT : SLEEP_AGAIN;
 }
 
-/* With a watch, the caller fetches from all ordinary queues that have work, if from any. */
+/* Whether the last exchange covered the queues of this wait. With a watch, an exchange on any
+ * ordinary queue counts, because the caller then includes all that have work. */
 static bool were_queues_fetched(const pgsql_store *store, const jobq_wait *params)
 {
     if (params->watch)
@@ -393,13 +408,19 @@ static bool were_queues_fetched(const pgsql_store *store, const jobq_wait *param
  * would have sent a notification. */
 static bool can_skip_first_check(pgsql_store *store, wait_state *state)
 {
-    int64_t now_us = jobq__clock_mono_us();
+    const int64_t now_us = jobq__clock_mono_us();
+    const bool is_registered = store->listening && !must_register(store, state) &&
+                               !must_register_watch(store, state->params->watch);
+    const bool registered_recently = now_us - store->registered_us < 2 * recheck_us[RECHECKS - 1];
+    const bool is_still_empty = store->empty_us != 0 &&
+                                now_us - store->empty_us <= EMPTY_VALID_US &&
+                                now_us < store->empty_due_us;
 
-    if (state->job[0] || must_register(store, state) || !store->listening || store->empty_us == 0 ||
-        has_control_changed(store, state->params) || !were_queues_fetched(store, state->params) ||
-        must_register_watch(store, state->params->watch) ||
-        now_us - store->registered_us < 2 * recheck_us[RECHECKS - 1] ||
-        now_us - store->empty_us > EMPTY_VALID_US || now_us >= store->empty_due_us)
+    if (state->job[0] || has_control_changed(store, state->params))
+        return false;
+    if (!is_registered || registered_recently)
+        return false;
+    if (!is_still_empty || !were_queues_fetched(store, state->params))
         return false;
     set_timer(state, store->empty_due_us);
     return true;
@@ -478,8 +499,7 @@ static int run_wait(pgsql_store *store, const jobq_wait *params)
         jobq__sql_hash_queues(params->queues, params->queue_count, /* include_internal */ true) ^
         (int64_t)jobq__hash64(0, state.job, strlen(state.job));
     if (params->timeout_ms >= 0)
-        state.end_us = jobq__clock_mono_us() +
-                       (params->timeout_ms < MAX_WAIT_MS ? params->timeout_ms : MAX_WAIT_MS) * 1000;
+        state.end_us = jobq__clock_mono_us() + jobq__min(params->timeout_ms, MAX_WAIT_MS) * 1000;
     rc = start_listening(store);
     if (rc == 0) {
         notifications seen = drain_notifications(store, &state);

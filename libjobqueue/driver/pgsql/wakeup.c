@@ -22,7 +22,8 @@ enum { FIELD_LISTENER_COUNT = 2, FIELD_QUEUE = 3 };
 static const char *find_field(const char *payload, int index)
 {
     for (; index > 0 && *payload; payload++)
-        index -= *payload == ' ';
+        if (*payload == ' ')
+            index--;
     return payload;
 }
 
@@ -51,7 +52,8 @@ bool jobq__pgsql_wakeup_start(pgsql_store *store, const char *payload)
 
 static void remove_at(pgsql_store *store, size_t index)
 {
-    if (index < --store->wakeup_count)
+    store->wakeup_count--;
+    if (index < store->wakeup_count)
         store->wakeups[index] = store->wakeups[store->wakeup_count];
 }
 

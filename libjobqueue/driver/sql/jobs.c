@@ -12,6 +12,7 @@
 #include "driver/sql/sql.h"
 #include "util/error.h"
 
+/* The columns of a job in a lookup or listing. */
 enum {
     JOB_QUEUE,
     JOB_STATE,
@@ -45,7 +46,9 @@ enum {
     JOB_AWAITED,
     JOB_SEQ,
     JOB_OMITTED_BYTES,
-    JOB_SORT_KEY
+    JOB_SORT_RANK,
+    JOB_SORT_TIME,
+    JOB_SORT_SEQ
 };
 
 void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job)
@@ -122,6 +125,7 @@ int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out)
     const int rc = jobq__cursor_read_with_group(list, &cursor, &lane);
 
     list->next = list->last = jobq__slice(NULL, 0);
+    /* A listing of one group starts at that group, unless the cursor is already there. */
     if (list->state == JOBQ_BLOCKED && list->group.p && jobq__slice_compare(lane, list->group) < 0)
         *after_out = (jobq__sql_sort_key){lowest, lowest, lowest, list->group};
     else if (cursor.set)
@@ -136,14 +140,15 @@ int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list)
     int rc;
 
     for (size_t count = 0; (rc = rows->next(rows)) > 0; count++) {
-        int64_t sort_key[3];
+        const int64_t sort_key[] = {rows->integer(rows, JOB_SORT_RANK),
+                                    rows->integer(rows, JOB_SORT_TIME),
+                                    rows->integer(rows, JOB_SORT_SEQ)};
 
         if (count == list->limit) {
             list->next = list->last;
             return 0;
         }
-        for (int i = 0; i < 3; i++)
-            sort_key[i] = rows->integer(rows, JOB_SORT_KEY + i);
+
         rc = add_job(rows, list->out);
         rc = rc ? rc : jobq__cursor_set(sort_key, list);
         if (rc < 0)
@@ -174,7 +179,8 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
 static int add_peeked_job(const jobq__sql_rows *row, jobq_batch *out, jobq__buf *jobs)
 {
     enum {
-        ID = 1,
+        RANGE,
+        ID,
         NAME,
         HEADER,
         LANE,
@@ -244,17 +250,22 @@ int jobq__sql_read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journa
 
 void *jobq__sql_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc)
 {
-    void *copy = array->n && *rc >= 0 ? jobq_batch_alloc(out, array->n) : NULL;
+    void *copy = NULL;
 
-    if (copy)
-        memcpy(copy, array->p, array->n);
-    if (*rc >= 0 && (array->failed || (array->n && !copy)))
+    if (*rc >= 0 && array->failed)
         *rc = jobq__error_nomem();
+    if (*rc >= 0 && array->n > 0) {
+        copy = jobq_batch_alloc(out, array->n);
+        if (copy)
+            memcpy(copy, array->p, array->n);
+        else
+            *rc = jobq__error_nomem();
+    }
     jobq__buf_free(array);
     return copy;
 }
 
-int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *a)
+int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params)
 {
     enum { KEY, VALUE };
     jobq__buf items = {0};
@@ -262,14 +273,14 @@ int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *a)
 
     do {
         jobq_kv item = {0};
-        const bool copied = rows->copy(rows, KEY, a->out, &item.key) &&
-                            rows->copy(rows, VALUE, a->out, &item.value);
+        const bool copied = rows->copy(rows, KEY, params->out, &item.key) &&
+                            rows->copy(rows, VALUE, params->out, &item.value);
 
         jobq__buf_add(&items, &item, sizeof(item));
         rc = copied ? rows->next(rows) : jobq__error_nomem();
     } while (rc > 0);
-    a->item_count = items.n / sizeof(jobq_kv);
-    a->items = jobq__sql_move_to_batch(&items, a->out, &rc);
+    params->item_count = items.n / sizeof(jobq_kv);
+    params->items = jobq__sql_move_to_batch(&items, params->out, &rc);
     return rc;
 }
 
@@ -284,13 +295,17 @@ void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end)
         return;
     batch->last = end.last;
     batch->count = end.count;
-    *(end.last ? &end.last->next : &batch->first) = NULL;
+    if (end.last)
+        end.last->next = NULL;
+    else
+        batch->first = NULL;
 }
 
 void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_VALUES])
 {
     const jobq_counters *c = &job->counters;
-    const int rank = jobq__sql_rank(job->priority) - (job->admission & JOBQ_ADMISSION_ADMITTED);
+    const bool is_admitted = job->admission & JOBQ_ADMISSION_ADMITTED;
+    const int rank = jobq__sql_rank(job->priority) - (is_admitted ? 1 : 0);
     const jobq_slice strings[] = {job->id, job->name, job->unique, job->group};
     const jobq_slice blobs[] = {job->header, job->body, job->awaited, job->error,
                                 job->stored_result};
@@ -322,15 +337,16 @@ void jobq__sql_job_values(const jobq_record *job, jobq_param out[JOBQ__SQL_JOB_V
         *out++ = jobq__sql_integer(others[i]);
 }
 
-void jobq__sql_entry_values(const jobq_journal_entry *e, jobq_param out[JOBQ__SQL_ENTRY_VALUES])
+void jobq__sql_entry_values(const jobq_journal_entry *entry, jobq_param out[JOBQ__SQL_ENTRY_VALUES])
 {
-    const int64_t numbers[] = {e->kind,   e->old_admission, e->new_admission, e->event,
-                               e->reason, e->count,         e->mark};
+    const int64_t numbers[] = {entry->kind,  entry->old_admission, entry->new_admission,
+                               entry->event, entry->reason,        entry->count,
+                               entry->mark};
 
-    *out++ = jobq__sql_string(e->group);
-    *out++ = jobq__sql_string(e->id);
-    *out++ = jobq__sql_blob(e->header);
-    *out++ = jobq__sql_blob(e->data);
+    *out++ = jobq__sql_string(entry->group);
+    *out++ = jobq__sql_string(entry->id);
+    *out++ = jobq__sql_blob(entry->header);
+    *out++ = jobq__sql_blob(entry->data);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
         *out++ = jobq__sql_integer(numbers[i]);
 }

@@ -8,6 +8,9 @@
  * Each reader lists the columns that it expects, in order. NULL is read as 0 or as an absent slice.
  * Times are milliseconds since 1970 on the store's clock. Unless stated otherwise, a function
  * returns 0, or sets the last error and returns its code. The driver frees the result.
+ *
+ * doc/reference/glossary.md defines the terms, and jobq_record in driver/interface.h the fields of
+ * a job that the columns are named after.
  */
 #ifndef JOBQ_DRIVER_SQL_H
 #define JOBQ_DRIVER_SQL_H
@@ -18,8 +21,8 @@
 /* ---- ranks ----------------------------------------------------------------------------------- */
 
 /* Jobs are delivered in ascending order of rank. Each priority has two ranks: the even one for jobs
- * that the coordinator has admitted, and the odd one for all others. An admission stores `rank &
- * ~1`, and `rank | 1` undoes that when the job has to wait again. */
+ * that have waited for a limit and been admitted, and the odd one for all others. An admission
+ * stores `rank & ~1`, and `rank | 1` undoes that when the job has to wait again. */
 enum { JOBQ__RANKS = 20 };
 
 /* Returns the rank of a job that is not admitted. */
@@ -38,6 +41,8 @@ static inline uint8_t jobq__sql_priority(int64_t rank)
 /* A lease token identifies one reservation of a job. `seq` is the job's primary key. `nonce` is a
  * random number chosen for each reservation. `uses_journal` says that the job has a group or is
  * journaled. Only the MySQL driver sets it, to choose a statement before it has read the job. */
+enum { JOBQ__TOKEN_SEQ, JOBQ__TOKEN_USES_JOURNAL, JOBQ__TOKEN_NONCE };
+
 static inline jobq_lease_token jobq__sql_token(int64_t seq, int64_t nonce, bool uses_journal)
 {
     return (jobq_lease_token){{(uint64_t)seq, uses_journal, (uint64_t)nonce}};
@@ -45,17 +50,17 @@ static inline jobq_lease_token jobq__sql_token(int64_t seq, int64_t nonce, bool 
 
 static inline int64_t jobq__sql_token_seq(jobq_lease_token token)
 {
-    return (int64_t)token.word[0];
+    return (int64_t)token.word[JOBQ__TOKEN_SEQ];
 }
 
 static inline int64_t jobq__sql_token_nonce(jobq_lease_token token)
 {
-    return (int64_t)token.word[2];
+    return (int64_t)token.word[JOBQ__TOKEN_NONCE];
 }
 
 static inline bool jobq__sql_token_uses_journal(jobq_lease_token token)
 {
-    return token.word[1];
+    return token.word[JOBQ__TOKEN_USES_JOURNAL];
 }
 
 /* ---- query results --------------------------------------------------------------------------- */
@@ -117,8 +122,8 @@ int jobq__sql_read_peeked_jobs(jobq__sql_rows *rows, jobq_peek *peek);
  * new_admission, event, reason, job_count, mark, id, header, data. */
 int jobq__sql_read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journal_entry *entry);
 
-/* Reads the current row and all later ones into a->items. Columns: key, value. */
-int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *a);
+/* Reads the current row and all later ones into params->items. Columns: key, value. */
+int jobq__sql_read_attachments(jobq__sql_rows *rows, jobq_attachments *params);
 
 /* Copies an array into the batch and frees it. Returns NULL if it is empty. Sets *rc if out of
  * memory, and copies nothing if *rc is already an error. */

@@ -22,25 +22,25 @@ typedef union {
     int64_t integer;
 } bulk_value;
 
-int jobq__mysql_bind_bulk(mysql_statement *s, const mysql_call *call)
+int jobq__mysql_bind_bulk(mysql_statement *statement, const mysql_call *call)
 {
     const unsigned int row_count = (unsigned int)call->repeat;
-    const size_t cells = s->param_count * row_count;
+    const size_t cells = statement->param_count * row_count;
     bulk_value *value;
     unsigned long *length;
     char *indicator;
 
     /* One buffer holds three arrays: the values, their lengths and their NULL indicators. */
-    jobq__buf_reset(&s->bulk_arrays);
-    if (!jobq__buf_reserve(&s->bulk_arrays,
+    jobq__buf_reset(&statement->bulk_arrays);
+    if (!jobq__buf_reserve(&statement->bulk_arrays,
                            cells * (sizeof(*value) + sizeof(*length) + sizeof(*indicator))))
         return jobq__error_nomem();
-    value = (void *)s->bulk_arrays.p;
+    value = (void *)statement->bulk_arrays.p;
     length = (void *)(value + cells);
     indicator = (void *)(length + cells);
-    for (size_t param = 0; param < s->param_count; param++) {
-        const mysql_arg *first = &call->args[s->placeholders[param].arg];
-        MYSQL_BIND *bind = &s->param_binds[param];
+    for (size_t param = 0; param < statement->param_count; param++) {
+        const mysql_arg *first = &call->args[statement->placeholders[param].arg];
+        MYSQL_BIND *bind = &statement->param_binds[param];
         const bool is_int = first->type == ARG_INT;
 
         bind->buffer_type = is_int ? MYSQL_TYPE_LONGLONG : MYSQL_TYPE_BLOB;
@@ -59,5 +59,7 @@ int jobq__mysql_bind_bulk(mysql_statement *s, const mysql_call *call)
             *indicator++ = is_int || arg->data ? STMT_INDICATOR_NONE : STMT_INDICATOR_NULL;
         }
     }
-    return mysql_stmt_attr_set(s->stmt, STMT_ATTR_ARRAY_SIZE, &row_count) ? jobq__error_nomem() : 0;
+    return mysql_stmt_attr_set(statement->stmt, STMT_ATTR_ARRAY_SIZE, &row_count)
+               ? jobq__error_nomem()
+               : 0;
 }

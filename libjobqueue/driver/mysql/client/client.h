@@ -129,6 +129,8 @@ bool jobq__mysql_supports_bulk(MYSQL *db);
  * its query runs again or the current attempt of the operation ends. */
 int jobq__mysql_select(mysql_store *store, const char *sql, const mysql_arg *args,
                        jobq__sql_rows **rows_out);
+/* The same for a query that has a [repeated section]. */
+int jobq__mysql_select_call(mysql_store *store, const mysql_call *call, jobq__sql_rows **rows_out);
 /* Also moves to the first row. Returns 1, or 0 if there is none. `row_out` may be NULL. */
 int jobq__mysql_select_row(mysql_store *store, const char *sql, const mysql_arg *args,
                            jobq__sql_rows **row_out);

@@ -116,9 +116,11 @@ static const error_mapping *find_mapping(unsigned int mysql_code)
     return NULL;
 }
 
-static bool is_temporary(int code)
+static int error_flags(int code)
 {
-    return code == JOBQ_ECONNECT || code == JOBQ_EBUSY || code == JOBQ_EIO;
+    if (code == JOBQ_ECONNECT || code == JOBQ_EBUSY || code == JOBQ_EIO)
+        return JOBQ__RETRYABLE;
+    return code == JOBQ_ECONF ? JOBQ__FATAL : 0;
 }
 
 /* Certificate and setup errors are not worth retrying. */
@@ -184,9 +186,8 @@ static bool apply_effects(mysql_store *store, int effects)
 int jobq__mysql_fail(mysql_store *store, unsigned int mysql_code, const char *message)
 {
     const error_mapping *known = find_mapping(mysql_code);
-    error_mapping m = known ? *known : (error_mapping){.code = JOBQ_EIO};
-    const bool may_be_committed = apply_effects(store, m.effects);
-    int flags;
+    error_mapping mapping = known ? *known : (error_mapping){.code = JOBQ_EIO};
+    const bool may_be_committed = apply_effects(store, mapping.effects);
 
     store->has_snapshot_isolation |= mysql_code == ROW_CHANGED;
     if (store->timed_out)
@@ -194,10 +195,10 @@ int jobq__mysql_fail(mysql_store *store, unsigned int mysql_code, const char *me
     if (may_be_committed && store->report_unknown)
         return unknown_outcome_error(mysql_code, message);
     if (mysql_code == TLS_ERROR && is_permanent_tls_error(message))
-        m.code = JOBQ_ECONF;
-    flags = m.code == JOBQ_ECONF ? JOBQ__FATAL : is_temporary(m.code) ? JOBQ__RETRYABLE : 0;
-    return jobq__error_set_driver(m.code, flags, "mysql", mysql_code, "mysql: %s%s%s (%u)", message,
-                                  m.hint ? ": " : "", m.hint ? m.hint : "", mysql_code);
+        mapping.code = JOBQ_ECONF;
+    return jobq__error_set_driver(mapping.code, error_flags(mapping.code), "mysql", mysql_code,
+                                  "mysql: %s%s%s (%u)", message, mapping.hint ? ": " : "",
+                                  mapping.hint ? mapping.hint : "", mysql_code);
 }
 
 int jobq__mysql_fail_statement(mysql_store *store, MYSQL_STMT *stmt)

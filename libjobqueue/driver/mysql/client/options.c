@@ -52,7 +52,8 @@ int jobq__mysql_parse_options(mysql_store *store)
     if (rc == 0 && !store->tls && implies_tls(config))
         rc = config_error("tls=off cannot be combined with ca, cert, key or verify=true");
     store->database = config->path.n ? config->path.p : "";
-    store->database += store->database[0] == '/'; /* mysql:///name?socket=... */
+    if (store->database[0] == '/') /* mysql:///name?socket=... */
+        store->database++;
     if (rc == 0 && !store->database[0])
         rc = config_error("the DSN has no database name");
     if (rc == 0 && config->host.p && memchr(config->host.p, ',', config->host.n))

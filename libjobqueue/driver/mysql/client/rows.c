@@ -24,15 +24,15 @@ bool jobq__mysql_is_null(const jobq__sql_rows *rows, int column)
 
 static int64_t read_integer(const jobq__sql_rows *rows, int column)
 {
-    const mysql_statement *s = statement_of(rows);
+    const mysql_statement *statement = statement_of(rows);
     int64_t value = 0;
 
-    if (s->columns[column].is_null)
+    if (statement->columns[column].is_null)
         return 0;
-    if (s->column_binds[column].buffer)
-        return s->columns[column].integer;
+    if (statement->column_binds[column].buffer)
+        return statement->columns[column].integer;
     /* Let the client library convert the string. */
-    mysql_stmt_fetch_column(s->stmt,
+    mysql_stmt_fetch_column(statement->stmt,
                             &(MYSQL_BIND){.buffer_type = MYSQL_TYPE_LONGLONG, .buffer = &value},
                             (unsigned int)column, 0);
     return value;
@@ -40,13 +40,14 @@ static int64_t read_integer(const jobq__sql_rows *rows, int column)
 
 size_t jobq__mysql_read_string(const jobq__sql_rows *rows, int column, char *buffer, size_t size)
 {
-    const mysql_statement *s = statement_of(rows);
-    const size_t available = s->columns[column].is_null ? 0 : s->columns[column].length;
+    const mysql_statement *statement = statement_of(rows);
+    const size_t available =
+        statement->columns[column].is_null ? 0 : statement->columns[column].length;
     const size_t length = available < size ? available : size - 1;
     MYSQL_BIND bind = {.buffer_type = MYSQL_TYPE_BLOB, .buffer = buffer, .buffer_length = length};
 
     if (length)
-        mysql_stmt_fetch_column(s->stmt, &bind, (unsigned int)column, 0);
+        mysql_stmt_fetch_column(statement->stmt, &bind, (unsigned int)column, 0);
     buffer[length] = '\0';
     return length;
 }
@@ -80,67 +81,71 @@ static bool is_integer(const MYSQL_FIELD *field)
 
 /* Integers are fetched with the row. Other columns are fetched on demand, once their length is
  * known. */
-int jobq__mysql_bind_columns(mysql_statement *s)
+int jobq__mysql_bind_columns(mysql_statement *statement)
 {
-    const MYSQL_FIELD *fields = mariadb_stmt_fetch_fields(s->stmt);
+    const MYSQL_FIELD *fields = mariadb_stmt_fetch_fields(statement->stmt);
 
-    s->rows = (jobq__sql_rows){next_row, read_integer, copy_bytes, jobq__mysql_read_history};
-    s->column_count = mysql_stmt_field_count(s->stmt);
-    if (s->column_count == 0)
+    statement->rows =
+        (jobq__sql_rows){next_row, read_integer, copy_bytes, jobq__mysql_read_history};
+    statement->column_count = mysql_stmt_field_count(statement->stmt);
+    if (statement->column_count == 0)
         return 0;
-    if (s->column_count > s->columns_allocated) {
-        jobq__free(s->columns);
-        jobq__free(s->column_binds);
-        s->columns = jobq__zalloc(s->column_count * sizeof(*s->columns));
-        s->column_binds = jobq__zalloc(s->column_count * sizeof(*s->column_binds));
-        s->columns_allocated = s->columns && s->column_binds ? s->column_count : 0;
+    if (statement->column_count > statement->columns_allocated) {
+        jobq__free(statement->columns);
+        jobq__free(statement->column_binds);
+        statement->columns = jobq__zalloc(statement->column_count * sizeof(*statement->columns));
+        statement->column_binds =
+            jobq__zalloc(statement->column_count * sizeof(*statement->column_binds));
+        statement->columns_allocated =
+            statement->columns && statement->column_binds ? statement->column_count : 0;
     }
-    if (!fields || !s->columns_allocated)
+    if (!fields || !statement->columns_allocated)
         return jobq__error_nomem();
-    for (unsigned int i = 0; i < s->column_count; i++)
-        s->column_binds[i] = (MYSQL_BIND){
+    for (unsigned int i = 0; i < statement->column_count; i++)
+        statement->column_binds[i] = (MYSQL_BIND){
             .buffer_type = is_integer(&fields[i]) ? MYSQL_TYPE_LONGLONG : MYSQL_TYPE_BLOB,
-            .buffer = is_integer(&fields[i]) ? &s->columns[i].integer : NULL,
-            .is_null = &s->columns[i].is_null,
-            .length = &s->columns[i].length};
-    return mysql_stmt_bind_result(s->stmt, s->column_binds) ? jobq__error_nomem() : 0;
+            .buffer = is_integer(&fields[i]) ? &statement->columns[i].integer : NULL,
+            .is_null = &statement->columns[i].is_null,
+            .length = &statement->columns[i].length};
+    return mysql_stmt_bind_result(statement->stmt, statement->column_binds) ? jobq__error_nomem()
+                                                                            : 0;
 }
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-void jobq__mysql_free_result(mysql_statement *s)
+void jobq__mysql_free_result(mysql_statement *statement)
 {
-    if (s->has_result)
-        mysql_stmt_free_result(s->stmt);
-    s->has_result = false;
+    if (statement->has_result)
+        mysql_stmt_free_result(statement->stmt);
+    statement->has_result = false;
 }
 
 void jobq__mysql_free_results(mysql_store *store)
 {
-    for (mysql_statement *s = store->statements; s; s = s->next)
-        jobq__mysql_free_result(s);
+    for (mysql_statement *statement = store->statements; statement; statement = statement->next)
+        jobq__mysql_free_result(statement);
 }
 
 /* Sets has_result only on success, so that a partly read result is never freed. If it were freed,
  * libmariadb would wait for the rest of it the next time the statement is executed. */
-static int store_result(mysql_store *store, mysql_statement *s)
+static int store_result(mysql_store *store, mysql_statement *statement)
 {
-    const int rc = jobq__mysql_wire_store_result(store, s->stmt);
+    const int rc = jobq__mysql_wire_store_result(store, statement->stmt);
 
-    s->has_result = rc == 0;
+    statement->has_result = rc == 0;
     return rc;
 }
 
 int jobq__mysql_select(mysql_store *store, const char *sql, const mysql_arg *args,
                        jobq__sql_rows **rows_out)
 {
-    mysql_statement *s = NULL;
-    const int rc = jobq__mysql_execute(store, &(mysql_call){.sql = sql, .args = args}, &s);
+    mysql_statement *statement = NULL;
+    const int rc = jobq__mysql_execute(store, &(mysql_call){.sql = sql, .args = args}, &statement);
 
-    if (!s)
+    if (!statement)
         return rc;
-    *rows_out = &s->rows;
-    return store_result(store, s);
+    *rows_out = &statement->rows;
+    return store_result(store, statement);
 }
 
 int jobq__mysql_select_row(mysql_store *store, const char *sql, const mysql_arg *args,
@@ -169,35 +174,49 @@ int jobq__mysql_select_ints(mysql_store *store, const char *sql, const mysql_arg
 }
 
 /* Buffers the current result. Returns 1, 0 if it is not a result set, or an error. */
-static int buffer_result(mysql_store *store, mysql_statement *s)
+static int buffer_result(mysql_store *store, mysql_statement *statement)
 {
-    int rc = jobq__mysql_bind_columns(s);
+    int rc = jobq__mysql_bind_columns(statement);
 
-    if (rc < 0 || s->column_count == 0)
+    if (rc < 0 || statement->column_count == 0)
         return rc;
-    rc = store_result(store, s);
+    rc = store_result(store, statement);
     return rc < 0 ? rc : 1;
 }
 
 int jobq__mysql_first_result(mysql_store *store, const mysql_call *call, jobq__sql_rows **rows_out)
 {
-    mysql_statement *s = NULL;
-    const int rc = jobq__mysql_execute(store, call, &s);
+    mysql_statement *statement = NULL;
+    const int rc = jobq__mysql_execute(store, call, &statement);
 
-    if (!s)
+    if (!statement)
         return rc;
-    *rows_out = &s->rows;
-    return buffer_result(store, s);
+    *rows_out = &statement->rows;
+    return buffer_result(store, statement);
+}
+
+int jobq__mysql_select_call(mysql_store *store, const mysql_call *call, jobq__sql_rows **rows_out)
+{
+    const int found = jobq__mysql_first_result(store, call, rows_out);
+
+    if (found < 0)
+        return found;
+    return found ? 0 : jobq__mysql_missing_result_error();
 }
 
 int jobq__mysql_next_result(mysql_store *store, jobq__sql_rows *rows)
 {
-    mysql_statement *s = (mysql_statement *)rows;
-    int rc;
+    mysql_statement *statement = (mysql_statement *)rows;
 
-    jobq__mysql_free_result(s);
-    while ((rc = jobq__mysql_wire_next_result(store, s->stmt)) > 0)
-        if ((rc = buffer_result(store, s)) != 0)
-            break;
-    return rc;
+    jobq__mysql_free_result(statement);
+    for (;;) {
+        const int has_next = jobq__mysql_wire_next_result(store, statement->stmt);
+        int is_result_set;
+
+        if (has_next <= 0)
+            return has_next;
+        is_result_set = buffer_result(store, statement);
+        if (is_result_set != 0)
+            return is_result_set;
+    }
 }

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Prepares, caches and executes statements. Values are always bound as parameters.
+ *
+ * Before a query is prepared, its lists and [repeated sections] are expanded (mysql_call in
+ * client.h). For example, `IN (?1)` with a list of four becomes `IN (?,?,?,?)`, and `VALUES [(?1,
+ * ?2),]` with two rows becomes `VALUES (?, ?),(?, ?)`.
  */
 #include <stdlib.h>
 
@@ -42,36 +46,41 @@ static size_t padded_list_length(const mysql_call *call)
     return jobq__mysql_padded_length(longest);
 }
 
-/* `copy` is the index of the section being repeated, or -1 outside of it. */
-static void expand_argument(expansion *e, size_t arg, int copy)
+enum { OUTSIDE_SECTION = -1 };
+
+/* `copy` says which repetition of a section is being expanded, or is OUTSIDE_SECTION. */
+static void expand_argument(expansion *expanded, size_t arg, int copy)
 {
-    const size_t first = copy < 0 ? 0 : (size_t)copy;
-    const size_t count = copy < 0 && is_list(&e->call->args[arg]) ? e->statement->list_length : 1;
+    const bool is_whole_list = copy == OUTSIDE_SECTION && is_list(&expanded->call->args[arg]);
+    const size_t first = copy == OUTSIDE_SECTION ? 0 : (size_t)copy;
+    const size_t count = is_whole_list ? expanded->statement->list_length : 1;
 
     for (size_t i = 0; i < count; i++) {
-        const mysql_placeholder placeholder = {first * e->call->row_size + arg, first + i};
+        const mysql_placeholder placeholder = {.arg = first * expanded->call->row_size + arg,
+                                               .list_index = first + i};
 
-        jobq__buf_add(&e->placeholders, &placeholder, sizeof(placeholder));
-        jobq__buf_adds(&e->sql, i ? ",?" : "?");
+        jobq__buf_add(&expanded->placeholders, &placeholder, sizeof(placeholder));
+        jobq__buf_adds(&expanded->sql, i ? ",?" : "?");
     }
 }
 
 /* Converts ?1, ?2, ... to plain placeholders, repeats [sections], and copies 'strings' as is. */
-static void expand(expansion *e, const char *p, const char *end, int copy)
+static void expand(expansion *expanded, const char *p, const char *end, int copy)
 {
     for (char *next; p < end; p = next) {
         if (*p == '?') {
-            expand_argument(e, strtoul(p + 1, &next, 10) - 1, copy);
+            expand_argument(expanded, strtoul(p + 1, &next, 10) - 1, copy);
         } else if (*p == '[') {
-            const int copies = (int)e->statement->repeat;
+            const int copies = (int)expanded->statement->repeat;
             char *const close = strchr(p, ']');
+            const char *end_without_comma = close[-1] == ',' ? close - 1 : close;
 
             for (int i = 0; i < copies; i++)
-                expand(e, p + 1, i == copies - 1 && close[-1] == ',' ? close - 1 : close, i);
+                expand(expanded, p + 1, i == copies - 1 ? end_without_comma : close, i);
             next = close + 1;
         } else {
             next = (*p == '\'' ? strchr(p + 1, '\'') : (char *)p) + 1;
-            jobq__buf_add(&e->sql, p, (size_t)(next - p));
+            jobq__buf_add(&expanded->sql, p, (size_t)(next - p));
         }
     }
 }
@@ -81,30 +90,30 @@ static void expand(expansion *e, const char *p, const char *end, int copy)
 void jobq__mysql_free_statements(mysql_store *store)
 {
     while (store->statements) {
-        mysql_statement *s = store->statements;
+        mysql_statement *statement = store->statements;
 
-        store->statements = s->next;
-        if (s->stmt)
-            mysql_stmt_close(s->stmt);
-        jobq__buf_free(&s->bulk_arrays);
-        jobq__free(s->placeholders);
-        jobq__free(s->param_binds);
-        jobq__free(s->columns);
-        jobq__free(s->column_binds);
-        jobq__free(s);
+        store->statements = statement->next;
+        if (statement->stmt)
+            mysql_stmt_close(statement->stmt);
+        jobq__buf_free(&statement->bulk_arrays);
+        jobq__free(statement->placeholders);
+        jobq__free(statement->param_binds);
+        jobq__free(statement->columns);
+        jobq__free(statement->column_binds);
+        jobq__free(statement);
     }
 }
 
 /* The new entry matches no query until its `sql` is set. It is freed with the connection. */
 static mysql_statement *add_to_cache(mysql_store *store)
 {
-    mysql_statement *s = jobq__zalloc(sizeof(*s));
+    mysql_statement *statement = jobq__zalloc(sizeof(*statement));
 
-    if (s) {
-        s->next = store->statements;
-        store->statements = s;
+    if (statement) {
+        statement->next = store->statements;
+        store->statements = statement;
     }
-    return s;
+    return statement;
 }
 
 /* MySQL's minimum lock timeout is a second, so only its locking reads can fail at once. */
@@ -115,49 +124,51 @@ static bool accepts_nowait(const char *sql)
     return clause && strcmp(clause, "FOR UPDATE") == 0;
 }
 
-static int prepare(mysql_store *store, mysql_statement *s, const mysql_call *call)
+static int prepare(mysql_store *store, mysql_statement *statement, const mysql_call *call)
 {
-    expansion e = {.call = call, .statement = s};
+    expansion expanded = {.call = call, .statement = statement};
     int rc;
 
-    if (s->no_wait && store->supports_compound)
-        jobq__buf_adds(&e.sql, "SET STATEMENT innodb_lock_wait_timeout = 0 FOR ");
-    expand(&e, call->sql, call->sql + strlen(call->sql), /* copy */ -1);
-    if (s->no_wait && !store->supports_compound && accepts_nowait(call->sql))
-        jobq__buf_adds(&e.sql, " NOWAIT");
-    s->placeholders = (void *)e.placeholders.p;
-    s->param_count = e.placeholders.n / sizeof(*s->placeholders);
-    s->param_binds = jobq__zalloc((s->param_count + 1) * sizeof(*s->param_binds));
-    s->stmt = mysql_stmt_init(store->db);
-    if (e.sql.failed || e.placeholders.failed || !s->param_binds || !s->stmt)
+    if (statement->no_wait && store->supports_compound)
+        jobq__buf_adds(&expanded.sql, "SET STATEMENT innodb_lock_wait_timeout = 0 FOR ");
+    expand(&expanded, call->sql, call->sql + strlen(call->sql), OUTSIDE_SECTION);
+    if (statement->no_wait && !store->supports_compound && accepts_nowait(call->sql))
+        jobq__buf_adds(&expanded.sql, " NOWAIT");
+    statement->placeholders = (void *)expanded.placeholders.p;
+    statement->param_count = expanded.placeholders.n / sizeof(*statement->placeholders);
+    statement->param_binds =
+        jobq__zalloc((statement->param_count + 1) * sizeof(*statement->param_binds));
+    statement->stmt = mysql_stmt_init(store->db);
+    if (expanded.sql.failed || expanded.placeholders.failed || !statement->param_binds ||
+        !statement->stmt)
         rc = jobq__error_nomem();
     else
-        rc = jobq__mysql_wire_prepare(store, s->stmt, e.sql.p, e.sql.n);
-    jobq__buf_free(&e.sql);
-    return rc ? rc : jobq__mysql_bind_columns(s);
+        rc = jobq__mysql_wire_prepare(store, statement->stmt, expanded.sql.p, expanded.sql.n);
+    jobq__buf_free(&expanded.sql);
+    return rc ? rc : jobq__mysql_bind_columns(statement);
 }
 
 static mysql_statement *find_or_prepare(mysql_store *store, const mysql_call *call)
 {
     const size_t length = padded_list_length(call), repeat = call->bulk ? 1 : call->repeat;
-    mysql_statement *s;
+    mysql_statement *statement;
 
-    for (s = store->statements; s; s = s->next)
-        if (s->sql == call->sql && s->list_length == length && s->repeat == repeat &&
-            s->no_wait == store->no_wait)
-            return s;
-    s = add_to_cache(store);
-    if (!s) {
+    for (statement = store->statements; statement; statement = statement->next)
+        if (statement->sql == call->sql && statement->list_length == length &&
+            statement->repeat == repeat && statement->no_wait == store->no_wait)
+            return statement;
+    statement = add_to_cache(store);
+    if (!statement) {
         jobq__error_nomem();
         return NULL;
     }
-    s->list_length = length;
-    s->repeat = repeat;
-    s->no_wait = store->no_wait;
-    if (prepare(store, s, call) < 0)
+    statement->list_length = length;
+    statement->repeat = repeat;
+    statement->no_wait = store->no_wait;
+    if (prepare(store, statement, call) < 0)
         return NULL;
-    s->sql = call->sql;
-    return s;
+    statement->sql = call->sql;
+    return statement;
 }
 
 /* ---- execution ------------------------------------------------------------------------------- */
@@ -183,49 +194,50 @@ static void bind_arg(MYSQL_BIND *bind, const mysql_arg *arg, size_t list_index)
     }
 }
 
-static int bind_args(mysql_statement *s, const mysql_call *call)
+static int bind_args(mysql_statement *statement, const mysql_call *call)
 {
     const unsigned int no_rows = 0;
 
-    memset(s->param_binds, 0, s->param_count * sizeof(*s->param_binds));
+    memset(statement->param_binds, 0, statement->param_count * sizeof(*statement->param_binds));
     if (call->bulk && call->repeat > 1) {
-        s->was_bulk = true;
-        return jobq__mysql_bind_bulk(s, call);
+        statement->was_bulk = true;
+        return jobq__mysql_bind_bulk(statement, call);
     }
-    if (s->was_bulk)
-        mysql_stmt_attr_set(s->stmt, STMT_ATTR_ARRAY_SIZE, &no_rows);
-    s->was_bulk = false;
-    for (size_t i = 0; i < s->param_count; i++)
-        bind_arg(&s->param_binds[i], &call->args[s->placeholders[i].arg],
-                 s->placeholders[i].list_index);
+    if (statement->was_bulk)
+        mysql_stmt_attr_set(statement->stmt, STMT_ATTR_ARRAY_SIZE, &no_rows);
+    statement->was_bulk = false;
+    for (size_t i = 0; i < statement->param_count; i++)
+        bind_arg(&statement->param_binds[i], &call->args[statement->placeholders[i].arg],
+                 statement->placeholders[i].list_index);
     return 0;
 }
 
 /* Sets *out only on success. */
 int jobq__mysql_execute(mysql_store *store, const mysql_call *call, mysql_statement **out)
 {
-    mysql_statement *s = find_or_prepare(store, call);
+    mysql_statement *statement = find_or_prepare(store, call);
     int rc;
 
-    if (!s)
+    if (!statement)
         return jobq__error_code();
-    jobq__mysql_free_result(s);
-    rc = bind_args(s, call);
-    if (rc == 0 && s->param_count && mysql_stmt_bind_param(s->stmt, s->param_binds))
-        rc = jobq__mysql_fail_statement(store, s->stmt);
-    rc = rc ? rc : jobq__mysql_wire_execute(store, s->stmt);
+    jobq__mysql_free_result(statement);
+    rc = bind_args(statement, call);
+    if (rc == 0 && statement->param_count &&
+        mysql_stmt_bind_param(statement->stmt, statement->param_binds))
+        rc = jobq__mysql_fail_statement(store, statement->stmt);
+    rc = rc ? rc : jobq__mysql_wire_execute(store, statement->stmt);
     if (rc == 0)
-        *out = s;
+        *out = statement;
     return rc;
 }
 
 int jobq__mysql_run_call(mysql_store *store, const mysql_call *call)
 {
-    mysql_statement *s = NULL;
-    const int rc = jobq__mysql_execute(store, call, &s);
+    mysql_statement *statement = NULL;
+    const int rc = jobq__mysql_execute(store, call, &statement);
 
-    store->matched_rows = s ? (size_t)mysql_stmt_affected_rows(s->stmt) : 0;
-    store->insert_id = s ? (int64_t)mysql_stmt_insert_id(s->stmt) : 0;
+    store->matched_rows = statement ? (size_t)mysql_stmt_affected_rows(statement->stmt) : 0;
+    store->insert_id = statement ? (int64_t)mysql_stmt_insert_id(statement->stmt) : 0;
     return rc;
 }
 
@@ -244,7 +256,9 @@ size_t jobq__mysql_rows_per_insert(const mysql_store *store, size_t count)
 
     if (count >= max_rows)
         return max_rows;
-    return store->supports_bulk ? count : jobq__mysql_padded_length(count + 1) / 4;
+    if (store->supports_bulk)
+        return count;
+    return jobq__mysql_padded_length(count + 1) / 4; /* rounds down to a power of four */
 }
 
 int64_t jobq__mysql_max_statement_bytes(const mysql_store *store)

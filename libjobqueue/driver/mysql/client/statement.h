@@ -38,9 +38,9 @@ struct mysql_statement {
 };
 
 int jobq__mysql_execute(mysql_store *store, const mysql_call *call, mysql_statement **out);
-int jobq__mysql_bind_bulk(mysql_statement *s, const mysql_call *call);
+int jobq__mysql_bind_bulk(mysql_statement *statement, const mysql_call *call);
 /* Binds the columns of the current result, if it has any. */
-int jobq__mysql_bind_columns(mysql_statement *s);
-void jobq__mysql_free_result(mysql_statement *s);
+int jobq__mysql_bind_columns(mysql_statement *statement);
+void jobq__mysql_free_result(mysql_statement *statement);
 
 #endif

@@ -21,6 +21,20 @@ static int poll_events(int status)
            (status & MYSQL_WAIT_EXCEPT ? POLLPRI : 0);
 }
 
+/* An error or hangup counts as the requested event, so that the client library discovers it. */
+static int occurred_events(short revents, int requested)
+{
+    int occurred = 0;
+
+    if (revents & (POLLIN | POLLERR | POLLHUP))
+        occurred |= requested & MYSQL_WAIT_READ;
+    if (revents & (POLLOUT | POLLERR | POLLHUP))
+        occurred |= requested & MYSQL_WAIT_WRITE;
+    if (revents & POLLPRI)
+        occurred |= MYSQL_WAIT_EXCEPT;
+    return occurred;
+}
+
 /* Waits for the events that the client library requested, and returns those that occurred. */
 static int wait_for_socket(mysql_store *store, MYSQL *db, int status)
 {
@@ -34,13 +48,9 @@ static int wait_for_socket(mysql_store *store, MYSQL *db, int status)
             store->timed_out = true;
             return MYSQL_WAIT_TIMEOUT;
         }
-        n = poll(&fd, 1,
-                 (int)((remaining_us < MAX_POLL_US ? remaining_us : MAX_POLL_US) / 1000) +
-                     1 /* round up */);
+        n = poll(&fd, 1, (int)(jobq__min(remaining_us, MAX_POLL_US) / 1000) + 1 /* round up */);
         if (n > 0)
-            return (fd.revents & (POLLIN | POLLERR | POLLHUP) ? status & MYSQL_WAIT_READ : 0) |
-                   (fd.revents & (POLLOUT | POLLERR | POLLHUP) ? status & MYSQL_WAIT_WRITE : 0) |
-                   (fd.revents & POLLPRI ? MYSQL_WAIT_EXCEPT : 0);
+            return occurred_events(fd.revents, status);
         if (n < 0 && errno != EINTR)
             return MYSQL_WAIT_TIMEOUT;
     }
@@ -62,6 +72,7 @@ static bool greeting_lacks_tls(mysql_store *store, MYSQL *db)
     struct pollfd fd = {.fd = mysql_get_socket(db), .events = POLLIN};
     unsigned char greeting[256] = {0};
     size_t offset;
+    uint16_t capabilities;
     ssize_t n;
 
     wait_for_socket(store, db, MYSQL_WAIT_READ);
@@ -70,8 +81,10 @@ static bool greeting_lacks_tls(mysql_store *store, MYSQL *db)
     n = recv(fd.fd, greeting, sizeof(greeting) - 1, MSG_PEEK | MSG_DONTWAIT);
     offset =
         HEADER_BYTES + 1 + strlen((const char *)greeting + HEADER_BYTES + 1) + BYTES_AFTER_VERSION;
-    return n >= (ssize_t)offset + 2 && greeting[HEADER_BYTES] == PROTOCOL_10 &&
-           !((greeting[offset] | greeting[offset + 1] << 8) & CLIENT_SSL);
+    if (n < (ssize_t)(offset + sizeof(capabilities)) || greeting[HEADER_BYTES] != PROTOCOL_10)
+        return false;
+    capabilities = (uint16_t)(greeting[offset] | greeting[offset + 1] << 8);
+    return !(capabilities & CLIENT_SSL);
 }
 
 /* Unless it verifies certificates, libmariadb falls back to clear text when the server offers no

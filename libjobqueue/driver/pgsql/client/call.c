@@ -100,7 +100,10 @@ static int read_results(pgsql_store *store, PGresult **res_out)
     PGresult *kept = NULL, *res;
     int rc = flush(store);
 
-    while (rc == 0 && (rc = next_result(store, &res)) == 0 && res) {
+    while (rc == 0) {
+        rc = next_result(store, &res);
+        if (rc != 0 || !res)
+            break;
         if (kept && !is_success(kept)) {
             PQclear(res); /* keep the first error, which is the cause */
             continue;
@@ -115,6 +118,7 @@ static int read_results(pgsql_store *store, PGresult **res_out)
             break;
         }
     }
+
     if (rc < 0 || !is_reliable(store, kept)) {
         PQclear(kept);
         return rc ? rc : JOBQ_EIO;
@@ -147,21 +151,26 @@ static int set_values(pgsql_params *args)
         return jobq__error_nomem();
     for (int i = 0; i < args->count; i++) {
         /* libpq treats a NULL pointer as SQL NULL, so an empty value needs a valid pointer. */
-        args->values[i] = args->lengths[i] < 0    ? NULL
-                          : args->lengths[i] == 0 ? ""
-                                                  : args->bytes.p + args->offsets[i];
+        if (args->lengths[i] < 0)
+            args->values[i] = NULL;
+        else if (args->lengths[i] == 0)
+            args->values[i] = "";
+        else
+            args->values[i] = args->bytes.p + args->offsets[i];
         args->formats[i] = BINARY_FORMAT;
     }
     return 0;
 }
 
+/* Returns the cache entry of a query, and creates it at first use. NULL: out of memory. */
 static pgsql_statement *find_statement(pgsql_store *store, const char *sql)
 {
     pgsql_statement *statement = store->statements;
 
     while (statement->sql && statement->sql != sql)
         statement++;
-    store->statement_count += !statement->sql;
+    if (!statement->sql)
+        store->statement_count++;
     statement->sql = sql;
     if (!statement->expanded)
         statement->expanded = jobq__pgsql_expand(store, sql);

@@ -176,7 +176,9 @@ static const char *host_list(const jobq_driver_config *config)
 {
     const char *option = jobq__dsn_option(config, "host");
 
-    return option ? option : config->host.n ? config->host.p : "";
+    if (option)
+        return option;
+    return config->host.n ? config->host.p : "";
 }
 
 static size_t count_hosts(const jobq_driver_config *config)
@@ -199,17 +201,21 @@ static jobq_slice list_item(const char *list, size_t index)
 }
 
 /* Parses one item of a host list: "h", "h:1" or "[::1]:1". */
-static void parse_endpoint(const char *p, size_t n, endpoint *out)
+static void parse_endpoint(const char *item, size_t length, endpoint *out)
 {
-    const char *bracket = n && p[0] == '[' ? memchr(p, ']', n) : NULL;
-    const char *colon =
-        memchr(bracket ? bracket : p, ':', n - (size_t)((bracket ? bracket : p) - p));
-    size_t host_length = bracket ? (size_t)(bracket - p) - 1 : colon ? (size_t)(colon - p) : n;
+    const char *end = item + length;
+    const char *bracket = length && item[0] == '[' ? memchr(item, ']', length) : NULL;
+    const char *search_from = bracket ? bracket : item;
+    const char *colon = memchr(search_from, ':', (size_t)(end - search_from));
+    const char *host = item, *host_end = colon ? colon : end;
 
-    snprintf(out->host, sizeof(out->host), "%.*s", (int)host_length, bracket ? p + 1 : p);
+    if (bracket) {
+        host = item + 1;
+        host_end = bracket;
+    }
+    snprintf(out->host, sizeof(out->host), "%.*s", (int)(host_end - host), host);
     if (colon)
-        snprintf(out->port, sizeof(out->port), "%.*s", (int)(n - (size_t)(colon - p) - 1),
-                 colon + 1);
+        snprintf(out->port, sizeof(out->port), "%.*s", (int)(end - colon - 1), colon + 1);
 }
 
 static void get_endpoint(const jobq_driver_config *config, size_t index, endpoint *out)
@@ -367,8 +373,12 @@ static int take_turns(pgsql_store *store, attempt_list *attempts)
         rc = take_turn(store, attempts, i % n, jobq__min(turn_ms, remaining_ms));
         if (rc == 0)
             break;
-        refusals = attempts->conns[i % n] ? 0 : refusals + 1;
-        remaining_ms -= attempts->conns[i % n] ? turn_ms : 0;
+        if (attempts->conns[i % n]) { /* the host has not answered yet */
+            refusals = 0;
+            remaining_ms -= turn_ms;
+        } else {
+            refusals++;
+        }
     }
     for (size_t i = 0; i < n; i++)
         PQfinish(attempts->conns[i]);

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Encodes parameters in binary format. The text format would silently truncate a value at a NUL.
+ *
+ * Integers are big-endian. An array has a header, and each element is preceded by its length, which
+ * is -1 for NULL.
  */
 #include "driver/pgsql/pgsql.h"
 #include "util/platform.h"
@@ -40,7 +43,7 @@ void jobq__pgsql_add_bool(pgsql_params *args, bool value)
 void jobq__pgsql_add_int(pgsql_params *args, int64_t value)
 {
     begin_param(args, PG_INT8);
-    write_integer(args, value, 8);
+    write_integer(args, value, sizeof(int64_t));
 }
 
 void jobq__pgsql_add_optional_int(pgsql_params *args, bool present, int64_t value)
@@ -90,28 +93,34 @@ static Oid array_type(Oid element_type)
 void jobq__pgsql_add_array(pgsql_params *args, Oid element_type, size_t count)
 {
     begin_param(args, array_type(element_type));
-    write_integer(args, count ? 1 : 0, 4); /* dimensions */
-    write_integer(args, 1, 4);             /* may contain NULLs */
-    write_integer(args, element_type, 4);
+    write_integer(args, count ? 1 : 0, sizeof(int32_t)); /* dimensions */
+    write_integer(args, 1, sizeof(int32_t));             /* may contain NULLs */
+    write_integer(args, element_type, sizeof(int32_t));
     if (count) {
-        write_integer(args, (int64_t)count, 4);
-        write_integer(args, 1, 4); /* lower bound */
+        write_integer(args, (int64_t)count, sizeof(int32_t));
+        write_integer(args, 1, sizeof(int32_t)); /* lower bound */
     }
 }
 
 void jobq__pgsql_append_slice(pgsql_params *args, jobq_slice value)
 {
-    write_integer(args, value.p ? (int64_t)value.n : -1, 4);
+    write_integer(args, value.p ? (int64_t)value.n : -1, sizeof(int32_t));
     if (value.p)
         write_bytes(args, value.p, value.n);
 }
 
+static size_t element_size(Oid integer_array_type)
+{
+    if (integer_array_type == PG_INT2_ARRAY)
+        return sizeof(int16_t);
+    return integer_array_type == PG_INT4_ARRAY ? sizeof(int32_t) : sizeof(int64_t);
+}
+
 void jobq__pgsql_append_int(pgsql_params *args, int64_t value)
 {
-    const Oid type = args->types[args->count - 1];
-    const size_t size = type == PG_INT2_ARRAY ? 2 : type == PG_INT4_ARRAY ? 4 : 8;
+    const size_t size = element_size(args->types[args->count - 1]);
 
-    write_integer(args, (int64_t)size, 4);
+    write_integer(args, (int64_t)size, sizeof(int32_t));
     write_integer(args, value, size);
 }
 

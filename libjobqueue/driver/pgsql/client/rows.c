@@ -6,6 +6,8 @@
 
 /* Five 32-bit fields precede the elements of a one-dimensional array. The fourth is their count. */
 enum { ARRAY_HEADER_SIZE = 20, ARRAY_COUNT_OFFSET = 12 };
+/* The size of that count, and of the length that precedes each element. */
+enum { LENGTH_SIZE = 4 };
 
 int64_t jobq__pgsql_integer(const PGresult *res, int row, int column)
 {
@@ -30,7 +32,7 @@ pgsql_array jobq__pgsql_array(const PGresult *res, int row, int column)
     if (size < ARRAY_HEADER_SIZE) /* NULL or empty */
         return (pgsql_array){0};
     return (pgsql_array){bytes + ARRAY_HEADER_SIZE, size - ARRAY_HEADER_SIZE,
-                         (size_t)jobq__read_int_be(bytes + ARRAY_COUNT_OFFSET, 4)};
+                         (size_t)jobq__read_int_be(bytes + ARRAY_COUNT_OFFSET, LENGTH_SIZE)};
 }
 
 /* Returns false at the end. A NULL element becomes an absent slice. */
@@ -38,11 +40,11 @@ static bool next_element(pgsql_array *array, jobq_slice *element_out)
 {
     int64_t size;
 
-    if (array->count == 0 || array->bytes_left < 4)
+    if (array->count == 0 || array->bytes_left < LENGTH_SIZE)
         return false;
-    size = jobq__read_int_be(array->next, 4);
-    array->next += 4;
-    array->bytes_left -= 4;
+    size = jobq__read_int_be(array->next, LENGTH_SIZE);
+    array->next += LENGTH_SIZE;
+    array->bytes_left -= LENGTH_SIZE;
     array->count--;
     if (size > (int64_t)array->bytes_left)
         return false;
