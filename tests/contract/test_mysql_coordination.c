@@ -451,9 +451,9 @@ static void test_attachment_calls_take_one_statement(void **state)
         assert_int_equal(calls[i].result, 0);
         assert_int_equal(count_statements(client) - before - 1, 1);
     }
-    mysql_close(client);
     assert_int_equal(count_exchange(&(jobq_exchange){.settle = &done, .settle_count = 1}), 1);
     assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_attachment"), 0);
+    mysql_close(client); /* not earlier: the server counts this as a statement, at a later time */
 }
 
 int main(void)
