@@ -90,11 +90,12 @@ static void print_stores(void)
         {"memory", "memory:", "stored in this process; for tests"},
     };
 
-    puts("\n## Selecting a store\n\n"
-         "A DSN (connection string) selects the store. `jobqueue version` and `php --ri jobqueue` "
-         "list the drivers in your build.\n"
-         "Percent-encode special characters: the password `a@b` is written `a%40b`.\n\n"
-         "| Store | DSN | Notes |\n|---|---|---|");
+    puts(
+        "\n## Selecting a store\n\n"
+        "A DSN (connection string) selects the store. `jobqueue --version` and `php --ri jobqueue` "
+        "list the drivers in your build.\n"
+        "Percent-encode special characters: the password `a@b` is written `a%40b`.\n\n"
+        "| Store | DSN | Notes |\n|---|---|---|");
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         printf("| %s | `%s` | %s |\n", rows[i][0], rows[i][1], rows[i][2]);
     puts("\n"

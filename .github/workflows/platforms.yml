@@ -56,7 +56,7 @@ jobs:
           docker run --detach --name worker --env JOBQUEUE_DSN=sqlite:/tmp/queue.db worker
           jobqueue() { docker exec worker ${{ matrix.command }} "$@"; }
           test "$(docker exec worker id -u)" != 0
-          for driver in sqlite redis postgresql mysql; do jobqueue version | grep "$driver"; done
+          for driver in sqlite redis postgresql mysql; do jobqueue --version | grep "$driver"; done
           id=$(jobqueue push thumbnail.make '{"file": "cat.jpg", "width": 320}' --track)
           jobqueue wait "$id" --timeout=30
           docker stop worker

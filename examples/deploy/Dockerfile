@@ -25,6 +25,6 @@ WORKDIR /srv/app
 
 # The worker runs as PID 1. It handles SIGTERM and reaps processes orphaned by its jobs.
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=30s --timeout=10s CMD ["jobqueue", "ping", "--quiet"]
+HEALTHCHECK --interval=30s --timeout=10s CMD ["jobqueue", "workers", "--quiet"]
 ENTRYPOINT ["jobqueue"]
 CMD ["work", "--queue=high,default", "--processes=4", "--timeout=60", "--timeout-grace=5", "--drain=60", "--output=json", "--ready-file=/run/jobqueue/ready", "--exec=/srv/app/handle-job"]

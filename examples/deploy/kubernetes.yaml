@@ -36,7 +36,7 @@ spec:
                 secretKeyRef: {name: jobqueue, key: dsn}
           # If the store is unreachable, the rollout stops before the old workers are removed.
           startupProbe:
-            exec: {command: [jobqueue, ping, --quiet]}
+            exec: {command: [jobqueue, workers, --quiet]}
             timeoutSeconds: 10
             failureThreshold: 30
           # The pod is not ready while the worker is shutting down, is paused, or cannot read from the store.

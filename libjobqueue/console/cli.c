@@ -67,7 +67,7 @@ static int handle_missing_store(jobq__cli *cli)
 static jobq_name_lookup describe_name(const jobq__cli *cli)
 {
     const jobq__cli_args *parsed = &cli->parsed;
-    const bool is_action = cli->command->options & JOBQ__OPTS_DRY_RUN;
+    const bool is_action = cli->command->run != jobq__cmd_jobs;
     jobq_name_lookup lookup = {.name = parsed->selector.name, .use = JOBQ_NAME_FOR_NEW_RULE};
 
     if (parsed->filter.name)
@@ -169,6 +169,20 @@ int jobq__cli_split_arguments(jobq__cli *cli, jobq__arg_list *out)
 
     for (size_t i = 0; i < cli->parsed.args.count && code == 0; i++)
         code = jobq__arg_list_split(cli, out, cli->parsed.args.items[i], cli->command->name);
+    return code;
+}
+
+int jobq__cli_list_queues(jobq__cli *cli, jobq__arg_list *out)
+{
+    char **names;
+    size_t count;
+    int code = 0;
+
+    if (jobq_queue_names(cli->queue, &names, &count) < 0)
+        return jobq__cli_fail(cli);
+    for (size_t i = 0; i < count && code == 0; i++)
+        code = jobq__arg_list_add(cli, out, jobq__cli_format(cli, "%s", names[i]));
+    jobq_names_free(names, count);
     return code;
 }
 

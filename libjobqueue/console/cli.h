@@ -35,30 +35,55 @@ typedef struct {
     size_t count;
 } jobq__arg_list;
 
-/* The options from options.c, named as on the command line. `args` are the positional arguments,
- * and `source` is the value of --exec, --bootstrap or --app. */
+/* The parsed command line. Most members have the name of their option, which options.c describes.
+ * An option that was not given leaves its member zero, unless noted. */
 typedef struct {
-    const char *dsn, *name, *group, *after, *source, *completion, *signal_key, *step;
-    jobq__arg_list queues, contexts, assignments, args;
-    int64_t limit, max_age_ms; /* the duration is -1 if not given */
-    int64_t watch_ms;          /* 0: not given */
-    int64_t ttl_ms;            /* 0: none */
-    int64_t minutes;           /* 0: not given */
-    int64_t wait_ms;           /* -1: not given */
-    const char *to;
+    jobq__arg_list args; /* the positional arguments after the command */
+
+    /* All commands */
+    const char *dsn;
+    bool json, quiet, no_color, help;
+
+    /* Selecting and listing jobs */
     jobq_filter filter;
     bool has_filter;  /* an option other than --state has set a member of `filter` */
     bool has_min_age; /* --older-than or --hours was given, perhaps as 0 */
-    bool json, quiet, no_color, help, all, dry_run, man, raw, hard, force, reload;
-    bool breakdown, remove, fresh, without_undo;
-    jobq_selector selector;
-    bool exact_name;
+    bool all, exact_name, breakdown, raw;
+    const char *after;
+    int64_t limit;   /* the page size, which has a default */
+    int64_t wait_ms; /* wait --timeout; -1 if not given */
+
+    /* Pushing and changing jobs */
+    jobq__arg_list contexts, assignments; /* --context and --set */
+    const char *to, *step, *signal_key;
+    bool dry_run, force, fresh, hard, without_undo;
+
+    /* Pauses, limits and schedules */
+    jobq_selector selector; /* --name, --tag, --arg and --group */
     const char *note, *worker;
-    bool pause_schedule, resume_schedule, run_schedule;
-    int64_t next_runs; /* 0: not given */
+    int64_t ttl_ms, next_runs;
+    bool remove, pause_schedule, resume_schedule, run_schedule;
+
+    /* work and restart */
+    const char *source; /* --exec, --bootstrap or --app */
+    const char *name;
+    jobq__arg_list queues;
+    bool reload;
+
+    /* stats and status */
+    int64_t minutes, interval_ms;
+    int64_t max_backlog, max_age_ms; /* -1 if not given */
+    bool max_after_colon;            /* the arguments may be QUEUE:MAX */
+    bool watch;
+
+    /* serve */
     const char *listen, *token_file, *path_prefix, *assets;
     jobq__arg_list allowed_hosts;
     bool read_only, hide_payloads;
+
+    /* help */
+    const char *completion;
+    bool man;
 } jobq__cli_args;
 
 typedef struct {
@@ -92,5 +117,7 @@ int jobq__arg_list_split(jobq__cli *cli, jobq__arg_list *list, const char *strin
                          const char *origin);
 /* Splits all positional arguments, such as "high,default". Queue names cannot contain commas. */
 int jobq__cli_split_arguments(jobq__cli *cli, jobq__arg_list *out);
+/* Appends the names of all queues in the open store. */
+int jobq__cli_list_queues(jobq__cli *cli, jobq__arg_list *out);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The command table, which drives parsing, help, the manual page and shell completion.
+ * The tables of commands and of their aliases, which drive parsing, help, the manual page and shell
+ * completion. commands.h describes the members, and options.c lists the options of each command.
  */
 #include "console/commands.h"
 
@@ -13,22 +14,15 @@
 static const char action_exit_codes[] =
     "0 success, 1 no job matched, or some jobs were skipped or not found";
 
-enum {
-    ACTION_OPTIONS = JOBQ__OPTS_STATE | JOBQ__OPTS_FILTER | JOBQ__OPTS_ALL_JOBS |
-                     JOBQ__OPTS_DRY_RUN | JOBQ__OPTS_FORCE
-};
-
 static const jobq__command commands[] = {
     {
         .name = "work",
         .topic = JOBQ__TOPIC_WORKERS,
         .example = "work --queue=high,default --processes=4",
-        .aliases = {"listen"},
         .arguments = "[CONNECTION|DSN]",
         .summary = "start a worker and process jobs",
         .details = "Queues are processed in the order given. On SIGTERM, SIGINT, SIGQUIT or "
                    "SIGHUP, the worker finishes its running jobs and exits.",
-        .options = JOBQ__OPTS_WORK,
         .scope = JOBQ_SCOPE_WORKER,
         .max_args = 1,
         .exit_codes = "0 normal shutdown, 1 unrecoverable store failure, 12 an inline worker "
@@ -46,7 +40,6 @@ static const jobq__command commands[] = {
                    "from standard input, as {\"name\": ..., \"payload\": ...}. A line may also "
                    "contain push options, spelled with underscores. \"push --raw\" without a name "
                    "reads the output of \"show --raw --json\".",
-        .options = JOBQ__OPTS_CONTEXT | JOBQ__OPTS_RAW,
         .scope = JOBQ_SCOPE_PUSH,
         .max_args = 2,
         .exit_codes = "0 stored or skipped as a duplicate, 1 a job was rejected (for example, the "
@@ -59,25 +52,27 @@ static const jobq__command commands[] = {
         .example = "stats mail --minutes=15",
         .arguments = "[QUEUE...]",
         .summary = "show job counts for each queue",
-        .options = JOBQ__OPTS_MINUTES,
-        .max_args = -1,
+        .details = "With --watch, select a queue with the up and down keys. Press \"p\" to pause "
+                   "or resume it, \"r\" to retry its dead jobs, \"a\" to pause or resume all "
+                   "queues, and \"q\" to quit.",
+        .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .run = jobq__cmd_stats,
     },
     {
         .name = "jobs",
         .topic = JOBQ__TOPIC_FIND,
-        .example = "jobs --arg customer=42 --newer-than=1d",
+        .example = "jobs --state=dead --arg customer=42",
         .arguments = "[QUEUE|FLOW]",
         .summary = "list the jobs that match a filter, or the members of a flow",
-        .details =
-            "Jobs of all states are listed by default, but QUEUE without a filter lists that "
-            "queue's ready jobs, in execution order. FLOW is the id of a flow, whose members "
-            "also have the states waiting (for other members), skipped and deleted.",
-        .options = JOBQ__OPTS_STATE | JOBQ__OPTS_FILTER | JOBQ__OPTS_PAGE | JOBQ__OPTS_BREAKDOWN,
+        .details = "Jobs of all states are listed by default, but QUEUE without a filter lists "
+                   "that queue's ready jobs, in execution order. --state=dead lists the "
+                   "permanently failed jobs, newest first, or with --reason=cancelled the "
+                   "cancelled ones. FLOW is the id of a flow, whose members also have the states "
+                   "waiting (for other members), skipped and deleted.",
         .max_args = 1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .exit_codes = "0 success, 1 no jobs found",
+        .exit_codes = "0 success, 1 no jobs found, unless --state=dead is the only filter",
         .run = jobq__cmd_jobs,
     },
     {
@@ -88,7 +83,6 @@ static const jobq__command commands[] = {
         .summary = "show the details of a job or flow",
         .details = "On a terminal, --raw adds the framework's payload, the library frames and the "
                    "internal options.",
-        .options = JOBQ__OPTS_RAW,
         .min_args = 1,
         .max_args = 1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
@@ -104,26 +98,12 @@ static const jobq__command commands[] = {
         .details =
             "The job must have been pushed with --track. With --json, the output is the "
             "same as for \"show --json\". For a flow, the output is always that of \"show\".",
-        .options = JOBQ__OPTS_WAIT,
         .min_args = 1,
         .max_args = 1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes =
             "0 the job succeeded, 1 the job is dead or was not found, or the wait timed out",
         .run = jobq__cmd_wait,
-    },
-    {
-        .name = "dead",
-        .topic = JOBQ__TOPIC_FIND,
-        .example = "dead --queue=mail --newer-than=1h",
-        .aliases = {"failed"},
-        .arguments = "",
-        .summary = "list dead (permanently failed) jobs, newest first",
-        .details = "Use --reason=cancelled to list the cancelled jobs instead.",
-        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_PAGE | JOBQ__OPTS_BREAKDOWN,
-        .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .exit_codes = "0 success, 1 no job matched the filter",
-        .run = jobq__cmd_dead,
     },
     {
         .name = "flows",
@@ -134,7 +114,6 @@ static const jobq__command commands[] = {
         .details =
             "A flow is listed under the queue of its first job. The commands show, jobs, wait, "
             "cancel, retry and forget accept the id of a flow.",
-        .options = JOBQ__OPTS_PAGE,
         .max_args = 1,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .run = jobq__cmd_flows,
@@ -149,8 +128,7 @@ static const jobq__command commands[] = {
                    "--state=retrying or --state=delayed. Cancelled jobs are retried only by id or "
                    "with --reason=cancelled. After a failed undo the undos continue, "
                    "and an undone job begins again.",
-        .options = ACTION_OPTIONS | JOBQ__OPTS_FRESH | JOBQ__OPTS_SET,
-        .max_args = -1,
+        .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = action_exit_codes,
         .run = jobq__cmd_retry,
@@ -164,9 +142,8 @@ static const jobq__command commands[] = {
         .details = "Prints the id of each new job, which has the old job's payload and options. "
                    "The old job stays as it is. A done job must have been kept by keep_done or "
                    "track.",
-        .options = JOBQ__OPTS_SET,
         .min_args = 1,
-        .max_args = -1,
+        .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = "0 success, 1 some jobs were refused or not found",
         .run = jobq__cmd_rerun,
@@ -175,17 +152,14 @@ static const jobq__command commands[] = {
         .name = "forget",
         .topic = JOBQ__TOPIC_CHANGE,
         .example = "forget --name=SendInvoice --dry-run",
-        .aliases = {"queue:flush"},
         .arguments = "[ID...]",
         .summary = "delete jobs that are not running",
-        .details =
-            "Without --state, a filter selects dead and cancelled jobs, and an id any "
-            "finished job or flow. No failure hooks run. The alias queue:flush implies --all. "
-            "--state=any with --tag, --arg, --group or --search erases a person's jobs: it also "
-            "deletes their child jobs and results, and runs no callback.",
-        .options =
-            ACTION_OPTIONS | JOBQ__OPTS_HOURS | JOBQ__OPTS_APPLICATION | JOBQ__OPTS_WITHOUT_UNDO,
-        .max_args = -1,
+        .details = "Without --state, a filter selects dead and cancelled jobs, and an id any "
+                   "finished job or flow. No failure hooks run. With --older-than, jobs and flows "
+                   "whose retention has expired are deleted too, as a worker would. --state=any "
+                   "with --tag, --arg, --group or --search erases a person's jobs: it also "
+                   "deletes their child jobs and results, and runs no callback.",
+        .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = action_exit_codes,
         .run = jobq__cmd_forget,
@@ -199,26 +173,10 @@ static const jobq__command commands[] = {
         .details = "A filter selects waiting jobs, unless it has --state=dead. The jobs keep their "
                    "ids, due times and order. Jobs that are pushed later, also by a moved job, go "
                    "to the queue that the application names.",
-        .options = ACTION_OPTIONS | JOBQ__OPTS_TO,
-        .max_args = -1,
+        .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .exit_codes = action_exit_codes,
         .run = jobq__cmd_move,
-    },
-    {
-        .name = "prune",
-        .topic = JOBQ__TOPIC_CHANGE,
-        .example = "prune --older-than=7d",
-        .aliases = {"prune-failed"},
-        .arguments = "",
-        .summary = "delete old dead jobs and expired completed jobs",
-        .details = "Use --older-than or --hours to set how long dead jobs are kept. This command "
-                   "is intended to run from cron.",
-        .options =
-            JOBQ__OPTS_FILTER | JOBQ__OPTS_DRY_RUN | JOBQ__OPTS_HOURS | JOBQ__OPTS_WITHOUT_UNDO,
-        .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .exit_codes = "0 success, 1 no dead job was old enough, or jobs were skipped",
-        .run = jobq__cmd_prune,
     },
     {
         .name = "cancel",
@@ -231,9 +189,8 @@ static const jobq__command commands[] = {
                    "done if its handler still returns normally. Use --hard to interrupt "
                    "the handler. Pending undos run first, in a worker. To undo a dead job, give "
                    "its id.",
-        .options = ACTION_OPTIONS | JOBQ__OPTS_HARD,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .max_args = -1,
+        .max_args = JOBQ__ANY_NUMBER,
         .exit_codes = "0 success, 1 the filter or an id did not match a waiting or running job",
         .run = jobq__cmd_cancel,
     },
@@ -244,7 +201,6 @@ static const jobq__command commands[] = {
         .arguments = "ID NAME [JSON]",
         .summary = "send a signal to a job",
         .details = "A signal may be sent before the wait. Its value is null by default.",
-        .options = JOBQ__OPTS_SIGNAL_KEY,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .min_args = 2,
         .max_args = 3,
@@ -259,10 +215,9 @@ static const jobq__command commands[] = {
         .summary = "delete the waiting jobs of queues, after confirmation",
         .details = "Ready, delayed and blocked jobs are deleted permanently. "
                    "Running and dead jobs are kept.",
-        .options = JOBQ__OPTS_FORCE | JOBQ__OPTS_WITHOUT_UNDO,
         .if_missing = JOBQ__IF_MISSING_EMPTY,
         .min_args = 1,
-        .max_args = -1,
+        .max_args = JOBQ__ANY_NUMBER,
         .exit_codes = "0 success, 1 not confirmed, or jobs were skipped",
         .run = jobq__cmd_clear,
     },
@@ -285,54 +240,33 @@ static const jobq__command commands[] = {
         .name = "limit",
         .topic = JOBQ__TOPIC_LIMIT,
         .example = "limit mail --rate=100 --per=1m",
-        .arguments = "QUEUE [GROUP]",
-        .summary = "set or remove a concurrency or rate limit",
-        .details = "By default, the limit applies to the total of the queue's jobs. A GROUP that "
+        .arguments = "[QUEUE [GROUP]]",
+        .summary = "list, set or remove concurrency and rate limits",
+        .details = "Without options, lists the limits and their current usage. "
+                   "By default, a limit applies to the total of the queue's jobs. A GROUP that "
                    "ends with * applies separately to each group with that prefix. The options "
                    "replace all options that were set earlier for the same jobs.",
-        .options = JOBQ__OPTS_SELECTOR | JOBQ__OPTS_REMOVE_LIMIT,
         .scope = JOBQ_SCOPE_LIMIT,
-        .min_args = 1,
         .max_args = 2,
         .if_missing = JOBQ__IF_MISSING_WARN,
         .exit_codes = "0 success, 1 the limit to remove was not found",
         .run = jobq__cmd_limit,
     },
     {
-        .name = "limits",
-        .topic = JOBQ__TOPIC_LIMIT,
-        .example = "limits mail",
-        .arguments = "[QUEUE]",
-        .summary = "list limits and their current usage",
-        .max_args = 1,
-        .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .run = jobq__cmd_limits,
-    },
-    {
         .name = "schedule",
         .topic = JOBQ__TOPIC_ADD,
         .example = "schedule nightly report.build --cron='0 3 * * *'",
         .arguments = "[NAME [JOB [JSON]]]",
-        .summary = "create, control or preview a periodic job",
-        .details = "With JOB and either --cron or --every, creates or updates the schedule NAME. "
+        .summary = "list, create, control or preview periodic jobs",
+        .details = "Without arguments, lists all schedules, or those of --queue. "
+                   "With JOB and either --cron or --every, creates or updates the schedule NAME. "
                    "JSON is the payload. With only NAME, prints the next runs in local time. "
-                   "Without NAME, prints the next runs of --cron or --every and stores nothing.",
-        .options = JOBQ__OPTS_SCHEDULE | JOBQ__OPTS_CONTEXT,
+                   "With only --cron or --every, prints their next runs and stores nothing.",
         .scope = JOBQ_SCOPE_SCHEDULE,
         .max_args = 3,
         .if_missing = JOBQ__IF_MISSING_WARN,
         .exit_codes = "0 success, 1 the schedule was not found, or --run found the queue full",
         .run = jobq__cmd_schedule,
-    },
-    {
-        .name = "schedules",
-        .topic = JOBQ__TOPIC_ADD,
-        .example = "schedules",
-        .arguments = "[QUEUE]",
-        .summary = "list periodic jobs with their last and next runs",
-        .max_args = 1,
-        .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .run = jobq__cmd_schedules,
     },
     {
         .name = "pause",
@@ -343,8 +277,7 @@ static const jobq__command commands[] = {
         .details = "Running jobs finish normally, and pushes are still accepted. The global pause "
                    "set by --all is separate from the pauses of individual queues. The "
                    "pause of a host also holds for the workers that start there later.",
-        .options = JOBQ__OPTS_SELECTOR | JOBQ__OPTS_ALL_QUEUES | JOBQ__OPTS_TTL,
-        .max_args = -1,
+        .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_pause,
     },
@@ -352,12 +285,10 @@ static const jobq__command commands[] = {
         .name = "resume",
         .topic = JOBQ__TOPIC_LIMIT,
         .example = "resume mail --name=SendInvoice",
-        .aliases = {"continue"},
         .arguments = "[QUEUE...]",
         .summary = "resume paused queues, jobs or workers",
         .exit_codes = "0 success, 1 another pause still applies, or there was no such pause",
-        .options = JOBQ__OPTS_SELECTOR | JOBQ__OPTS_ALL_QUEUES,
-        .max_args = -1,
+        .max_args = JOBQ__ANY_NUMBER,
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_resume,
     },
@@ -371,7 +302,6 @@ static const jobq__command commands[] = {
                    "code at once. Other workers exit after their running jobs, and a process "
                    "manager such as systemd or Supervisor must start them again.",
         .exit_codes = "0 success, 1 a queue or name matches no live worker",
-        .options = JOBQ__OPTS_WORKERS,
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_restart,
     },
@@ -402,31 +332,19 @@ static const jobq__command commands[] = {
     },
     {
         .name = "status",
-        .topic = JOBQ__TOPIC_WORKERS,
-        .example = "status mail",
-        .arguments = "[QUEUE...]",
-        .summary = "check that a worker is alive, or that each QUEUE has one",
-        .details =
-            "Prints the same as \"workers\". A worker that was killed counts until its "
-            "lease expires. Laravel's queue:work and Symfony's messenger:consume do not report "
-            "their queues.",
-        .max_args = -1,
-        .if_missing = JOBQ__IF_MISSING_EMPTY,
-        .exit_codes = "0 success, 3 a worker is missing",
-        .run = jobq__cmd_workers,
-    },
-    {
-        .name = "top",
         .topic = JOBQ__TOPIC_MONITOR,
-        .example = "top --watch=5s",
-        .arguments = "",
-        .summary = "show an interactive view of queues and workers",
-        .details = "Select a queue with the up and down keys. Press \"p\" to pause or resume it, "
-                   "\"r\" to retry its dead jobs, \"a\" to pause or resume all queues, and \"q\" "
-                   "to quit.",
-        .options = JOBQ__OPTS_WATCH,
-        .if_missing = JOBQ__IF_MISSING_FAIL,
-        .run = jobq__cmd_top,
+        .example = "status mail --max=1000 --max-age=5m",
+        .arguments = "[QUEUE...]",
+        .summary = "check that queues have a worker, or are within thresholds",
+        .details = "Without thresholds, lists the workers, and checks that one is alive and that "
+                   "each QUEUE has one. A worker that was killed counts until its lease expires. "
+                   "Laravel's queue:work and Symfony's messenger:consume do not report their "
+                   "queues. With --max or --max-age, checks the jobs of each QUEUE, or of all "
+                   "queues, instead of the workers.",
+        .max_args = JOBQ__ANY_NUMBER,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = "0 success, 3 a worker is missing or a threshold was exceeded",
+        .run = jobq__cmd_status,
     },
     {
         .name = "serve",
@@ -435,30 +353,13 @@ static const jobq__command commands[] = {
         .arguments = "",
         .summary = "serve the web dashboard, its JSON API and Prometheus metrics",
         .details = "Prints the URL, then one line for each change that is made through the server.",
-        .options = JOBQ__OPTS_SERVE,
         .if_missing = JOBQ__IF_MISSING_FAIL_IF_DEFAULT,
         .run = jobq__cmd_serve,
-    },
-    {
-        .name = "monitor",
-        .topic = JOBQ__TOPIC_MONITOR,
-        .example = "monitor mail:1000 --max-age=5m",
-        .arguments = "QUEUE:MAX...",
-        .summary = "check queues against size and age thresholds",
-        .details = "MAX applies to the backlog: ready, delayed, blocked and running jobs. With "
-                   "--max-age, \":MAX\" is optional. Separate queues with spaces or commas.",
-        .options = JOBQ__OPTS_AGE,
-        .min_args = 1,
-        .max_args = -1,
-        .if_missing = JOBQ__IF_MISSING_FAIL,
-        .exit_codes = "0 all queues are within their thresholds, 3 a threshold was exceeded",
-        .run = jobq__cmd_monitor,
     },
     {
         .name = "migrate",
         .topic = JOBQ__TOPIC_SETUP,
         .example = "migrate",
-        .aliases = {"queue:table"},
         .arguments = "",
         .summary = "create or update the store's schema",
         .run = jobq__cmd_migrate,
@@ -478,15 +379,6 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_copy,
     },
     {
-        .name = "ping",
-        .topic = JOBQ__TOPIC_SETUP,
-        .example = "ping",
-        .arguments = "",
-        .summary = "measure the round-trip time to the store",
-        .if_missing = JOBQ__IF_MISSING_FAIL,
-        .run = jobq__cmd_ping,
-    },
-    {
         .name = "doctor",
         .topic = JOBQ__TOPIC_MONITOR,
         .example = "doctor",
@@ -497,34 +389,35 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_doctor,
     },
     {
-        .name = "config",
-        .topic = JOBQ__TOPIC_SETUP,
-        .example = "config",
-        .arguments = "",
-        .summary = "list all options with their defaults, ranges and scopes",
-        .run = jobq__cmd_config,
-    },
-    {
-        .name = "version",
-        .topic = JOBQ__TOPIC_SETUP,
-        .example = "version",
-        .arguments = "",
-        .summary = "show the version and the available drivers",
-        .run = jobq__cmd_version,
-    },
-    {
         .name = "help",
         .topic = JOBQ__TOPIC_SETUP,
         .example = "help retry",
-        .arguments = "[COMMAND]",
-        .summary = "show help for a command",
-        .options = JOBQ__OPTS_GENERATE,
+        .arguments = "[COMMAND|options|version]",
+        .summary = "show help for a command, all options, or the version",
+        .details = "\"help options\" lists the library's options with their defaults, ranges and "
+                   "scopes. \"help version\", or --version, also shows the available drivers.",
         .max_args = 1,
         .run = jobq__cmd_help,
     },
 };
 
-enum { COMMAND_COUNT = JOBQ_ARRAY_LENGTH(commands) };
+/* The names of Laravel's queue commands, where they differ from ours. */
+static const jobq__alias aliases[] = {
+    {.name = "continue", .command = "resume"},
+    {.name = "failed", .command = "jobs", .option = "--state=dead"},
+    {.name = "flush", .command = "forget", .option = "--all", .needs_prefix = true},
+    {.name = "listen", .command = "work", .option = "--reload"},
+    {.name = "monitor", .command = "status", .option = "--max-after-colon"},
+    {.name = "prune-failed", .command = "forget", .option = "--hours=24"},
+    {.name = "table", .command = "migrate", .needs_prefix = true},
+};
+
+enum { COMMAND_COUNT = JOBQ_ARRAY_LENGTH(commands), ALIAS_COUNT = JOBQ_ARRAY_LENGTH(aliases) };
+
+const jobq__alias *jobq__alias_at(size_t i)
+{
+    return i < ALIAS_COUNT ? &aliases[i] : NULL;
+}
 
 const jobq__command *jobq__command_at(size_t i)
 {
@@ -549,7 +442,7 @@ const char *jobq__command_example(jobq__cli *cli, const jobq__command *command)
 {
     const jobq_console *binding = &cli->binding;
 
-    if ((command->options & JOBQ__OPTS_WORK) && binding->source_option)
+    if (command->run == jobq__cmd_work && binding->source_option)
         return jobq__cli_format(cli, "%s %s --%s=%s", cli->program, command->example,
                                 binding->source_option, binding->source_placeholder);
     return jobq__cli_format(cli, "%s %s", cli->program, command->example);
@@ -557,18 +450,29 @@ const char *jobq__command_example(jobq__cli *cli, const jobq__command *command)
 
 static const char *without_prefix(const char *name)
 {
-    return strncmp(name, "queue:", 6) == 0 ? name + 6 : name;
+    const size_t n = strlen("queue:");
+
+    return strncmp(name, "queue:", n) == 0 ? name + n : name;
+}
+
+const jobq__alias *jobq__alias_find(const char *name)
+{
+    const bool has_prefix = without_prefix(name) != name;
+
+    for (const jobq__alias *alias = aliases; alias < aliases + ALIAS_COUNT; alias++)
+        if (strcmp(alias->name, without_prefix(name)) == 0 && (has_prefix || !alias->needs_prefix))
+            return alias;
+    return NULL;
 }
 
 const jobq__command *jobq__command_find(const char *name)
 {
-    for (const jobq__command *c = commands; c < commands + COMMAND_COUNT; c++) {
-        if (strcmp(c->name, without_prefix(name)) == 0)
-            return c;
-        for (const char *const *alias = c->aliases; *alias; alias++)
-            if (strcmp(*alias, name) == 0 || strcmp(*alias, without_prefix(name)) == 0)
-                return c;
-    }
+    const jobq__alias *alias = jobq__alias_find(name);
+    const char *wanted = alias ? alias->command : without_prefix(name);
+
+    for (size_t i = 0; i < COMMAND_COUNT; i++)
+        if (strcmp(commands[i].name, wanted) == 0)
+            return &commands[i];
     return NULL;
 }
 
@@ -578,21 +482,13 @@ static const char *candidate_at(void *user_data, size_t i)
     (void)user_data;
     if (i < COMMAND_COUNT)
         return commands[i].name;
-    i -= COMMAND_COUNT;
-    for (const jobq__command *c = commands; c < commands + COMMAND_COUNT; c++)
-        for (const char *const *alias = c->aliases; *alias; alias++)
-            if (i-- == 0)
-                return *alias;
-    return NULL;
+    return i - COMMAND_COUNT < ALIAS_COUNT ? aliases[i - COMMAND_COUNT].name : NULL;
 }
 
-const char *jobq__command_nearest(const char *name)
+const char *jobq__command_nearest(jobq__cli *cli, const char *name)
 {
-    const char *candidate;
+    const char *nearest = jobq__str_nearest(without_prefix(name), candidate_at, NULL);
+    const bool needs_prefix = nearest && !jobq__command_find(nearest);
 
-    /* Some aliases exist only with the prefix, such as queue:flush. */
-    for (size_t i = 0; (candidate = candidate_at(NULL, i)) != NULL; i++)
-        if (strcmp(without_prefix(candidate), name) == 0)
-            return candidate;
-    return jobq__str_nearest(without_prefix(name), candidate_at, NULL);
+    return needs_prefix ? jobq__cli_format(cli, "queue:%s", nearest) : nearest;
 }

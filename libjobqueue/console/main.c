@@ -22,7 +22,7 @@ static int check_arguments(const jobq__cli *cli)
             cli, "--dsn cannot be used because the application has already created its worker");
     if (n < (size_t)c->min_args)
         return jobq__cli_usage(cli, "%s needs %s", c->name, c->arguments);
-    if (c->max_args >= 0 && n > (size_t)c->max_args)
+    if (c->max_args != JOBQ__ANY_NUMBER && n > (size_t)c->max_args)
         return jobq__cli_usage(cli, "%s: unexpected argument \"%s\"; usage: %s %s%s%s", c->name,
                                cli->parsed.args.items[c->max_args], cli->program, c->name,
                                *c->arguments ? " " : "", c->arguments);
@@ -77,7 +77,7 @@ int jobq_console_main(const jobq_console *console, int argc, char *const *argv)
     cli.program_file = argc > 0 ? argv[0] : NULL;
     cli.parsed.limit = 50;
     cli.parsed.filter.size = sizeof(jobq_filter);
-    cli.parsed.max_age_ms = cli.parsed.wait_ms = -1;
+    cli.parsed.max_backlog = cli.parsed.max_age_ms = cli.parsed.wait_ms = -1;
     jobq__terminal_detect(&cli.terminal, /* no_color */ false);
     code = jobq__cli_parse(&cli, argc, argv);
     if (code == 0) {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Command-line options. jobq__option_view combines the console (command-line only) options defined
- * here with the library options from config/. The parser, spelling suggestions and help all use
- * that view.
+ * The options of the command line. There are two kinds. Console options, such as --json, exist only
+ * here, and are stored in jobq__cli_args. Library options, such as --tries, come from the table in
+ * config/ that DSNs, PHP and Python also use. The lookup functions describe both kinds as a
+ * jobq__option_view, for the parser, the help and the completion scripts.
  */
 #include "console/options.h"
 
@@ -16,9 +17,11 @@
 #include "util/str.h"
 
 struct jobq__cli_option {
-    const char *name, *placeholder, *description; /* placeholder is NULL for a flag */
-    unsigned group;                               /* JOBQ__OPTS_* */
-    size_t offset;                                /* in jobq__cli_args */
+    const char *name;
+    const char *placeholder; /* for the value in the help; NULL for a flag */
+    const char *description; /* NULL hides the option from the help */
+    const char *commands;    /* that accept it, separated by spaces, or ALL_COMMANDS */
+    size_t offset;           /* in jobq__cli_args */
     int (*set)(jobq__cli *cli, const struct jobq__cli_option *option, const char *value);
 };
 typedef struct jobq__cli_option cli_option;
@@ -46,19 +49,25 @@ static int set_string(jobq__cli *cli, const cli_option *option, const char *valu
     return 0;
 }
 
-static int set_integer(jobq__cli *cli, const cli_option *option, const char *value, int max)
+static int set_count(jobq__cli *cli, const cli_option *option, const char *value)
 {
+    enum { MAX_COUNT = 1000 };
     int64_t *n = option_field(cli, option);
 
-    if (!jobq__str_int(value, strlen(value), n) || *n < 1 || *n > max)
+    if (!jobq__str_int(value, strlen(value), n) || *n < 1 || *n > MAX_COUNT)
         return jobq__cli_usage(cli, "option \"--%s\" must be an integer from 1 to %d, got \"%s\"",
-                               option->name, max, value);
+                               option->name, MAX_COUNT, value);
     return 0;
 }
 
-static int set_limit(jobq__cli *cli, const cli_option *option, const char *value)
+static int set_threshold(jobq__cli *cli, const cli_option *option, const char *value)
 {
-    return set_integer(cli, option, value, 1000);
+    int64_t *n = option_field(cli, option);
+
+    if (!jobq__str_int(value, strlen(value), n) || *n < 0)
+        return jobq__cli_usage(cli, "option \"--%s\" must be a non-negative integer, got \"%s\"",
+                               option->name, value);
+    return 0;
 }
 
 static int set_minutes(jobq__cli *cli, const cli_option *option, const char *value)
@@ -100,19 +109,25 @@ static int set_seconds(jobq__cli *cli, const cli_option *option, const char *val
 }
 
 /* Ignoring the first of two values would select other jobs than the user meant. */
-static int set_filter(jobq__cli *cli, const cli_option *option, const char *value)
+static int set_once(jobq__cli *cli, const cli_option *option, const char *value)
 {
     if (*(const char **)option_field(cli, option))
         return jobq__cli_usage(cli, "option --%s may be given only once", option->name);
-    cli->parsed.has_filter |= option->group == JOBQ__OPTS_FILTER;
     return set_string(cli, option, value);
+}
+
+static int set_filter(jobq__cli *cli, const cli_option *option, const char *value)
+{
+    cli->parsed.has_filter = true;
+    return set_once(cli, option, value);
 }
 
 static int set_min_age(jobq__cli *cli, const cli_option *option, const char *value)
 {
     cli->parsed.has_filter = cli->parsed.has_min_age = true;
-    return option->group == JOBQ__OPTS_HOURS ? set_time(cli, option, value, "hours", 3600000)
-                                             : set_seconds(cli, option, value);
+    if (strcmp(option->name, "hours") == 0)
+        return set_time(cli, option, value, "hours", 3600 * 1000);
+    return set_seconds(cli, option, value);
 }
 
 static int set_max_age(jobq__cli *cli, const cli_option *option, const char *value)
@@ -120,9 +135,9 @@ static int set_max_age(jobq__cli *cli, const cli_option *option, const char *val
     const int code = set_seconds(cli, option, value);
 
     cli->parsed.has_filter = true;
-    return code || cli->parsed.filter.newer_than_ms
-               ? code
-               : jobq__cli_usage(cli, "option --%s must be more than 0 seconds", option->name);
+    if (code == 0 && cli->parsed.filter.newer_than_ms == 0)
+        return jobq__cli_usage(cli, "option --%s must be more than 0 seconds", option->name);
+    return code;
 }
 
 static int set_min_size(jobq__cli *cli, const cli_option *option, const char *value)
@@ -134,7 +149,7 @@ static int set_min_size(jobq__cli *cli, const cli_option *option, const char *va
     return 0;
 }
 
-static int set_watch(jobq__cli *cli, const cli_option *option, const char *value)
+static int set_interval(jobq__cli *cli, const cli_option *option, const char *value)
 {
     double seconds;
 
@@ -167,142 +182,153 @@ static int add_list(jobq__cli *cli, const cli_option *option, const char *value)
 
 /* ---- console options ------------------------------------------------------------------------- */
 
+#define ALL_COMMANDS NULL
+#define ACTION_COMMANDS "retry forget move cancel"
+#define FILTER_COMMANDS "jobs " ACTION_COMMANDS
+#define SELECTOR_COMMANDS "pause resume limit"
 #define FIELD(member) offsetof(jobq__cli_args, member)
+
 static const cli_option options[] = {
-    {"to", "QUEUE", "the queue to which the jobs move", JOBQ__OPTS_TO, FIELD(to), set_string},
+    {"to", "QUEUE", "the queue to which the jobs move", "move", FIELD(to), set_string},
     {"state", "STATE",
      "ready, delayed, blocked, waiting (those three), retrying (waiting after a failure), "
      "running (including prefetched jobs), done, dead or any",
-     JOBQ__OPTS_STATE, FIELD(filter.state), set_filter},
+     FILTER_COMMANDS, FIELD(filter.state), set_once},
     {"breakdown", NULL,
-     "count the jobs by state, queue, name, argument, tag, group, host and error",
-     JOBQ__OPTS_BREAKDOWN, FIELD(breakdown), set_flag},
-    {"limit", "N", "maximum number of jobs to list, 1 to 1000 (default 50)", JOBQ__OPTS_PAGE,
-     FIELD(limit), set_limit},
-    {"after", "CURSOR", "continue from the cursor printed with the previous page", JOBQ__OPTS_PAGE,
+     "count the jobs by state, queue, name, argument, tag, group, host and error", "jobs",
+     FIELD(breakdown), set_flag},
+    {"limit", "N", "maximum number of jobs to list, 1 to 1000 (default 50)", "jobs flows",
+     FIELD(limit), set_count},
+    {"after", "CURSOR", "continue from the cursor printed with the previous page", "jobs flows",
      FIELD(after), set_string},
-    {"queue", "QUEUE", "only jobs in this queue", JOBQ__OPTS_FILTER, FIELD(filter.queue),
-     set_filter},
+    {"queue", "QUEUE", "only jobs in this queue", FILTER_COMMANDS, FIELD(filter.queue), set_filter},
     {"name", "NAME", "only jobs with this name; its namespace or module may be omitted",
-     JOBQ__OPTS_FILTER, FIELD(filter.name), set_filter},
-    {"tag", "TAG", "only jobs with exactly this tag", JOBQ__OPTS_FILTER, FIELD(filter.tag),
+     FILTER_COMMANDS, FIELD(filter.name), set_filter},
+    {"tag", "TAG", "only jobs with exactly this tag", FILTER_COMMANDS, FIELD(filter.tag),
      set_filter},
-    {"arg", "NAME=VALUE", "only jobs whose argument NAME is exactly VALUE", JOBQ__OPTS_FILTER,
+    {"arg", "NAME=VALUE", "only jobs whose argument NAME is exactly VALUE", FILTER_COMMANDS,
      FIELD(filter.arg), set_filter},
-    {"group", "GROUP", "only jobs of this group", JOBQ__OPTS_FILTER, FIELD(filter.group),
-     set_filter},
-    {"reason", "REASON", "only dead jobs with this reason, as shown by \"dead\", or any",
-     JOBQ__OPTS_FILTER, FIELD(filter.reason), set_filter},
+    {"group", "GROUP", "only jobs of this group", FILTER_COMMANDS, FIELD(filter.group), set_filter},
+    {"reason", "REASON", "only dead jobs with this reason, such as timed_out, or any",
+     FILTER_COMMANDS, FIELD(filter.reason), set_filter},
     {"worker", "WORKER", "only jobs that this worker (an id or a host) holds or has attempted",
-     JOBQ__OPTS_FILTER, FIELD(filter.worker), set_filter},
+     FILTER_COMMANDS, FIELD(filter.worker), set_filter},
     {"larger-than", "SIZE", "only jobs whose payload is larger than this, such as 100kB",
-     JOBQ__OPTS_FILTER, FIELD(filter.larger_than), set_min_size},
-    {"search", "TEXT", "only jobs that have these whole words in any stored field",
-     JOBQ__OPTS_FILTER, FIELD(filter.search), set_filter},
+     FILTER_COMMANDS, FIELD(filter.larger_than), set_min_size},
+    {"search", "TEXT", "only jobs that have these whole words in any stored field", FILTER_COMMANDS,
+     FIELD(filter.search), set_filter},
     {"older-than", "DURATION",
-     "only jobs that were pushed, or if dead died, at least this long ago", JOBQ__OPTS_FILTER,
+     "only jobs that were pushed, or if dead died, at least this long ago", FILTER_COMMANDS,
      FIELD(filter.older_than_ms), set_min_age},
-    {"newer-than", "DURATION", "the opposite of --older-than", JOBQ__OPTS_FILTER,
+    {"newer-than", "DURATION", "the opposite of --older-than", FILTER_COMMANDS,
      FIELD(filter.newer_than_ms), set_max_age},
-    {"hours", "N", "like --older-than, in hours", JOBQ__OPTS_HOURS, FIELD(filter.older_than_ms),
-     set_min_age},
-    {"all", NULL, "select jobs without a filter", JOBQ__OPTS_ALL_JOBS, FIELD(all), set_flag},
-    {"dry-run", NULL, "show what would be done without changing anything", JOBQ__OPTS_DRY_RUN,
+    {"all", NULL, "select jobs without a filter", ACTION_COMMANDS, FIELD(all), set_flag},
+    {"dry-run", NULL, "show what would be done without changing anything", ACTION_COMMANDS,
      FIELD(dry_run), set_flag},
-    {"fresh", NULL, "discard the stored steps and signals, so that the job starts again",
-     JOBQ__OPTS_FRESH, FIELD(fresh), set_flag},
-    {"step", "NAME", "run this step of one job again, and the steps after it", JOBQ__OPTS_FRESH,
-     FIELD(step), set_string},
+    {"fresh", NULL, "discard the stored steps and signals, so that the job starts again", "retry",
+     FIELD(fresh), set_flag},
+    {"step", "NAME", "run this step of one job again, and the steps after it", "retry", FIELD(step),
+     set_string},
     {"set", "NAME=VALUE",
      "change an argument, keeping its type (NAME:=JSON sets any type); may be repeated",
-     JOBQ__OPTS_SET, FIELD(assignments), add_pair},
+     "retry rerun", FIELD(assignments), add_pair},
     {"without-undo", NULL, "also delete jobs with pending undos, which then never run",
-     JOBQ__OPTS_WITHOUT_UNDO, FIELD(without_undo), set_flag},
-    {"all", NULL, "apply to all queues", JOBQ__OPTS_ALL_QUEUES, FIELD(all), set_flag},
+     "forget clear", FIELD(without_undo), set_flag},
+    {"all", NULL, "apply to all queues", "pause resume", FIELD(all), set_flag},
     {"worker", "WORKER", "instead of queues, one worker (an id) or all workers of a host",
-     JOBQ__OPTS_ALL_QUEUES, FIELD(worker), set_filter},
+     "pause resume", FIELD(worker), set_once},
     {"name", "NAME", "only jobs with this name; its namespace or module may be omitted",
-     JOBQ__OPTS_SELECTOR, FIELD(selector.name), set_filter},
-    {"tag", "TAG", "only jobs with this tag", JOBQ__OPTS_SELECTOR, FIELD(selector.tag), set_filter},
-    {"arg", "NAME=VALUE", "only jobs whose argument NAME is exactly VALUE", JOBQ__OPTS_SELECTOR,
-     FIELD(selector.arg), set_filter},
+     SELECTOR_COMMANDS, FIELD(selector.name), set_once},
+    {"tag", "TAG", "only jobs with this tag", SELECTOR_COMMANDS, FIELD(selector.tag), set_once},
+    {"arg", "NAME=VALUE", "only jobs whose argument NAME is exactly VALUE", SELECTOR_COMMANDS,
+     FIELD(selector.arg), set_once},
     {"group", "GROUP", "only jobs of this group, or with a final * of each matching group",
-     JOBQ__OPTS_SELECTOR, FIELD(selector.group), set_filter},
-    {"note", "TEXT", "the reason, which is shown with who set it and when",
-     JOBQ__OPTS_TTL | JOBQ__OPTS_REMOVE_LIMIT, FIELD(note), set_string},
+     SELECTOR_COMMANDS, FIELD(selector.group), set_once},
+    {"note", "TEXT", "the reason, which is shown with who set it and when", "pause limit",
+     FIELD(note), set_string},
     {"exact-name", NULL, "take --name as the full name, even if no such job is known",
-     JOBQ__OPTS_FILTER | JOBQ__OPTS_SELECTOR, FIELD(exact_name), set_flag},
-    {"ttl", "DURATION", "resume automatically after this time (default 0: never)", JOBQ__OPTS_TTL,
+     FILTER_COMMANDS " " SELECTOR_COMMANDS, FIELD(exact_name), set_flag},
+    {"ttl", "DURATION", "resume automatically after this time (default 0: never)", "pause",
      FIELD(ttl_ms), set_seconds},
-    {"queue", "QUEUE,...", "only workers that serve one of these queues", JOBQ__OPTS_WORKERS,
-     FIELD(queues), add_list},
-    {"name", "NAME", "only workers that were started with this --name", JOBQ__OPTS_WORKERS,
-     FIELD(name), set_string},
+    {"queue", "QUEUE,...", "only workers that serve one of these queues", "restart", FIELD(queues),
+     add_list},
+    {"name", "NAME", "only workers that were started with this --name", "restart", FIELD(name),
+     set_string},
     {"hard", NULL,
-     "interrupt running jobs as on a timeout: raise an exception, then kill the process",
-     JOBQ__OPTS_HARD, FIELD(hard), set_flag},
-    {"key", "KEY", "an idempotency key; repeating the signal with it has no effect",
-     JOBQ__OPTS_SIGNAL_KEY, FIELD(signal_key), set_string},
-    {"force", NULL, "skip the confirmation prompt", JOBQ__OPTS_FORCE, FIELD(force), set_flag},
-    {"context", "KEY=VALUE", "attach a context value to the job; may be repeated",
-     JOBQ__OPTS_CONTEXT, FIELD(contexts), add_pair},
+     "interrupt running jobs as on a timeout: raise an exception, then kill the process", "cancel",
+     FIELD(hard), set_flag},
+    {"key", "KEY", "an idempotency key; repeating the signal with it has no effect", "signal",
+     FIELD(signal_key), set_string},
+    {"force", NULL, "skip the confirmation prompt", ACTION_COMMANDS " clear", FIELD(force),
+     set_flag},
+    {"context", "KEY=VALUE", "attach a context value to the job; may be repeated", "push schedule",
+     FIELD(contexts), add_pair},
     {"raw", NULL,
      "write (show) or read (push NAME) the encoded payload; \"show --raw --json\" exports "
      "a whole job for \"push --raw\"",
-     JOBQ__OPTS_RAW, FIELD(raw), set_flag},
-    {"pause", NULL, "stop pushing jobs until --resume", JOBQ__OPTS_SCHEDULE, FIELD(pause_schedule),
+     "push show", FIELD(raw), set_flag},
+    {"pause", NULL, "stop pushing jobs until --resume", "schedule", FIELD(pause_schedule),
      set_flag},
-    {"resume", NULL, "continue with the next run", JOBQ__OPTS_SCHEDULE, FIELD(resume_schedule),
-     set_flag},
-    {"run", NULL, "push the job now and print its id", JOBQ__OPTS_SCHEDULE, FIELD(run_schedule),
-     set_flag},
-    {"remove", NULL, "remove the schedule", JOBQ__OPTS_SCHEDULE, FIELD(remove), set_flag},
-    {"next", "N", "number of upcoming runs to print, 1 to 1000 (default 5)", JOBQ__OPTS_SCHEDULE,
-     FIELD(next_runs), set_limit},
+    {"resume", NULL, "continue with the next run", "schedule", FIELD(resume_schedule), set_flag},
+    {"run", NULL, "push the job now and print its id", "schedule", FIELD(run_schedule), set_flag},
+    {"remove", NULL, "remove the schedule", "schedule", FIELD(remove), set_flag},
+    {"next", "N", "number of upcoming runs to print, 1 to 1000 (default 5)", "schedule",
+     FIELD(next_runs), set_count},
     {"minutes", "N", "also show metrics for the last N minutes, 1 to 1440, or a time such as 6h",
-     JOBQ__OPTS_MINUTES, FIELD(minutes), set_minutes},
-    {"timeout", "DURATION", "maximum time to wait; 0 checks once (default: no limit)",
-     JOBQ__OPTS_WAIT, FIELD(wait_ms), set_seconds},
-    {"remove", NULL, "remove the limit", JOBQ__OPTS_REMOVE_LIMIT, FIELD(remove), set_flag},
-    {"watch", "DURATION", "time between refreshes (default 1)", JOBQ__OPTS_WATCH, FIELD(watch_ms),
-     set_watch},
-    {"max-age", "DURATION", "maximum waiting time of the oldest ready job", JOBQ__OPTS_AGE,
+     "stats", FIELD(minutes), set_minutes},
+    {"timeout", "DURATION", "maximum time to wait; 0 checks once (default: no limit)", "wait",
+     FIELD(wait_ms), set_seconds},
+    {"remove", NULL, "remove the limit", "limit", FIELD(remove), set_flag},
+    {"watch", NULL, "show an interactive view of all queues and workers", "stats", FIELD(watch),
+     set_flag},
+    {"interval", "DURATION", "time between refreshes of --watch (default 1)", "stats",
+     FIELD(interval_ms), set_interval},
+    {"max", "N", "maximum number of ready, delayed, blocked and running jobs in a queue", "status",
+     FIELD(max_backlog), set_threshold},
+    {"max-age", "DURATION", "maximum waiting time of the oldest ready job", "status",
      FIELD(max_age_ms), set_seconds},
     {"queue", "QUEUE,...", "queues to process, in priority order (default: the connection's queue)",
-     JOBQ__OPTS_WORK, FIELD(queues), add_list},
+     "work", FIELD(queues), add_list},
     {"reload", NULL, "restart gracefully when a loaded source file changes (for development)",
-     JOBQ__OPTS_WORK, FIELD(reload), set_flag},
-    {"listen", "HOST:PORT", "address to listen on (default 127.0.0.1:8079)", JOBQ__OPTS_SERVE,
-     FIELD(listen), set_string},
+     "work", FIELD(reload), set_flag},
+    {"listen", "HOST:PORT", "address to listen on (default 127.0.0.1:8079)", "serve", FIELD(listen),
+     set_string},
     {"token-file", "FILE",
      "file that contains the access token; required unless the address is a loopback address "
      "(default: generate a token and print it)",
-     JOBQ__OPTS_SERVE, FIELD(token_file), set_string},
-    {"read-only", NULL, "reject requests that change jobs, queues, schedules or flows",
-     JOBQ__OPTS_SERVE, FIELD(read_only), set_flag},
-    {"hide-payloads", NULL, "do not show or search the application's data in jobs",
-     JOBQ__OPTS_SERVE, FIELD(hide_payloads), set_flag},
+     "serve", FIELD(token_file), set_string},
+    {"read-only", NULL, "reject requests that change jobs, queues, schedules or flows", "serve",
+     FIELD(read_only), set_flag},
+    {"hide-payloads", NULL, "do not show or search the application's data in jobs", "serve",
+     FIELD(hide_payloads), set_flag},
     {"allow-host", "HOST,...",
-     "host names to accept besides localhost and IP addresses; may be repeated", JOBQ__OPTS_SERVE,
+     "host names to accept besides localhost and IP addresses; may be repeated", "serve",
      FIELD(allowed_hosts), add_list},
-    {"path-prefix", "PATH", "serve everything under this path, for a reverse proxy",
-     JOBQ__OPTS_SERVE, FIELD(path_prefix), set_string},
+    {"path-prefix", "PATH", "serve everything under this path, for a reverse proxy", "serve",
+     FIELD(path_prefix), set_string},
     {"assets", "DIRECTORY", "serve the dashboard's files from this directory (for development)",
-     JOBQ__OPTS_SERVE, FIELD(assets), set_string},
+     "serve", FIELD(assets), set_string},
     {"dsn", "DSN",
      "store DSN, or a connection NAME defined by $JOBQUEUE_DSN_NAME (default: "
      "$JOBQUEUE_DSN, then sqlite:jobqueue.db)",
-     JOBQ__OPTS_GLOBAL, FIELD(dsn), set_string},
-    {"json", NULL, "print the output as JSON", JOBQ__OPTS_GLOBAL, FIELD(json), set_flag},
-    {"quiet", NULL, "print errors only", JOBQ__OPTS_GLOBAL, FIELD(quiet), set_flag},
-    {"no-color", NULL, "disable colours (or set NO_COLOR)", JOBQ__OPTS_GLOBAL, FIELD(no_color),
+     ALL_COMMANDS, FIELD(dsn), set_string},
+    {"json", NULL, "print the output as JSON", ALL_COMMANDS, FIELD(json), set_flag},
+    {"quiet", NULL, "print errors only", ALL_COMMANDS, FIELD(quiet), set_flag},
+    {"no-color", NULL, "disable colours (or set NO_COLOR)", ALL_COMMANDS, FIELD(no_color),
      set_flag},
-    {"help", NULL, "show help for the command", JOBQ__OPTS_GLOBAL, FIELD(help), set_flag},
+    {"help", NULL, "show help for the command", ALL_COMMANDS, FIELD(help), set_flag},
+
+    /* For the build. */
+    {"man", NULL, NULL, "help", FIELD(man), set_flag},
+    {"completion", "SHELL", NULL, "help", FIELD(completion), set_string},
+    /* For the aliases that have the names of Laravel's commands. */
+    {"hours", "N", NULL, "forget", FIELD(filter.older_than_ms), set_min_age},
+    {"max-after-colon", NULL, NULL, "status", FIELD(max_after_colon), set_flag},
 };
-static const cli_option source_option = {"", "", "", JOBQ__OPTS_WORK, FIELD(source), set_string};
-static const cli_option hidden_options[] = {
-    {"man", NULL, "", JOBQ__OPTS_GENERATE, FIELD(man), set_flag},
-    {"completion", "SHELL", "", JOBQ__OPTS_GENERATE, FIELD(completion), set_string}};
+
+/* The option that names the code that runs the jobs. The host program provides its name (--exec,
+ * --bootstrap or --app), placeholder and description. */
+static const cli_option source_option = {"", "", "", "work forget", FIELD(source), set_string};
 #undef FIELD
 
 /* ---- lookup ---------------------------------------------------------------------------------- */
@@ -322,11 +348,9 @@ static void view_option(const cli_option *option, jobq__option_view *out)
                 option->placeholder ? option->placeholder : "");
     out->description = option->description;
     out->definition = option;
-    out->section = option->group == JOBQ__OPTS_GLOBAL ? JOBQ__SECTION_GLOBAL : JOBQ__SECTION_COMMON;
+    out->section = option->commands == ALL_COMMANDS ? JOBQ__SECTION_GLOBAL : JOBQ__SECTION_COMMON;
 }
 
-/* Describes the source option (--exec, --bootstrap or --app), with which the host program (the
- * binding) names the code that runs the jobs. */
 static void view_source(const jobq_console *binding, jobq__option_view *out)
 {
     view_option(&source_option, out);
@@ -375,34 +399,39 @@ bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out)
     return false;
 }
 
-static bool accepts_option(const jobq_console *binding, const jobq__command *command,
-                           const cli_option *option)
+static bool accepts_option(const jobq__command *command, const cli_option *option)
 {
-    unsigned groups = command ? command->options : 0;
-
-    if (option == &source_option && !binding->source_option)
-        return false;
-    if (option == &source_option && binding->load && (groups & JOBQ__OPTS_APPLICATION))
+    if (option->commands == ALL_COMMANDS)
         return true;
-    return option->group == JOBQ__OPTS_GLOBAL || (option->group & groups);
+    return command &&
+           jobq__str_list_contains(option->commands, command->name, strlen(command->name));
 }
 
+/* Only "work" can use the option if the host program cannot load an application separately. */
+static bool accepts_source(const jobq_console *binding, const jobq__command *command)
+{
+    if (!command || !binding->source_option || !accepts_option(command, &source_option))
+        return false;
+    return command->run == jobq__cmd_work || binding->load;
+}
+
+/* The order is: the source option, console options, library options. `i` counts down. */
 bool jobq__option_at(const jobq_console *binding, const jobq__command *command, size_t i,
                      jobq__option_view *out)
 {
-    const size_t count = JOBQ_ARRAY_LENGTH(options);
-
-    if (accepts_option(binding, command, &source_option) && i-- == 0) {
+    if (accepts_source(binding, command) && i-- == 0) {
         view_source(binding, out);
-        if (command && (command->options & JOBQ__OPTS_APPLICATION))
+        if (command->run == jobq__cmd_forget)
             out->description = "use this application's store, and also erase its own records";
         return true;
     }
-    for (size_t k = 0; k < count; k++)
-        if (accepts_option(binding, command, &options[k]) && i-- == 0) {
+
+    for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(options); k++)
+        if (options[k].description && accepts_option(command, &options[k]) && i-- == 0) {
             view_option(&options[k], out);
             return true;
         }
+
     if (!command || !command->scope || !jobq__option_in_scope(command->scope, i, out))
         return false;
     if (binding->limits_per_child && strcmp(out->name, "max-jobs") == 0)
@@ -416,11 +445,11 @@ bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const
     for (size_t i = 0; jobq__option_at(&cli->binding, command, i, out); i++)
         if (strcmp(out->name, name) == 0)
             return true;
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(hidden_options) && command &&
-                       (command->options & JOBQ__OPTS_GENERATE);
-         i++)
-        if (strcmp(name, hidden_options[i].name) == 0) {
-            view_option(&hidden_options[i], out);
+
+    /* jobq__option_at skips the hidden options. */
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(options); i++)
+        if (accepts_option(command, &options[i]) && strcmp(options[i].name, name) == 0) {
+            view_option(&options[i], out);
             return true;
         }
     return false;

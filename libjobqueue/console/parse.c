@@ -41,7 +41,7 @@ static const char *list_valid_uses(const jobq__cli *cli, const char *name, jobq_
     size_t i;
 
     for (i = 0; (command = jobq__command_at(i)) != NULL; i++)
-        if (jobq__option_find(cli, command, name, &view) && *view.description) /* not hidden */
+        if (jobq__option_find(cli, command, name, &view) && view.description) /* not hidden */
             jobq__buf_addf(out, "%s\"%s\"", out->n ? ", " : "", command->name);
     for (i = 0; jobq__option_in_scope(JOBQ_SCOPE_CONNECTION, i, &view); i++)
         if (strcmp(view.name, name) == 0)
@@ -153,29 +153,33 @@ static int parse_long_option(jobq__cli *cli, const char *arg, const char *next,
     return jobq__option_apply(cli, &view, value);
 }
 
-/* "listen" is "work --reload". */
-static bool is_listen(const char *arg)
+static int reject_command(jobq__cli *cli, const char *name)
 {
-    return strcmp(arg, "listen") == 0 || strcmp(arg, "queue:listen") == 0;
+    const char *nearest = jobq__command_nearest(cli, name);
+
+    if (nearest)
+        return jobq__cli_usage(cli, "unknown command \"%s\", did you mean \"%s\"?", name, nearest);
+    return jobq__cli_usage(cli, "unknown command \"%s\"; run \"%s help\" for a list", name,
+                           cli->program);
 }
 
-static int parse_command(jobq__cli *cli, const char *arg)
+static int parse_command(jobq__cli *cli, const char *name)
 {
-    const char *nearest;
+    const jobq__alias *alias = jobq__alias_find(name);
+    bool consumed_next;
 
-    cli->command = jobq__command_find(arg);
-    cli->parsed.reload = cli->command && is_listen(arg);
-    cli->parsed.all = strcmp(arg, "queue:flush") == 0; /* "forget --all" */
-    if (!cli->command) {
-        nearest = jobq__command_nearest(arg);
-        if (nearest)
-            return jobq__cli_usage(cli, "unknown command \"%s\", did you mean \"%s\"?", arg,
-                                   nearest);
-        return jobq__cli_usage(cli, "unknown command \"%s\"; run \"%s help\" for a list", arg,
-                               cli->program);
+    cli->command = jobq__command_find(name);
+    if (!cli->command)
+        return reject_command(cli, name);
+
+    if (cli->command->scope) {
+        cli->conf = jobq_conf_new(cli->command->scope, JOBQ_STYLE_KEBAB);
+        if (!cli->conf)
+            return jobq__cli_out_of_memory(cli);
     }
-    if (cli->command->scope && !(cli->conf = jobq_conf_new(cli->command->scope, JOBQ_STYLE_KEBAB)))
-        return jobq__cli_out_of_memory(cli);
+    if (alias && alias->option)
+        return parse_long_option(cli, alias->option + strlen("--"), /* next */ NULL,
+                                 &consumed_next);
     return 0;
 }
 
@@ -195,8 +199,10 @@ static bool is_option(const char *arg)
 static int parse_option(jobq__cli *cli, const char *arg, const char *next, bool *consumed_next_out)
 {
     *consumed_next_out = false;
-    if (strcmp(arg, "--version") == 0 && !cli->command)
-        return parse_command(cli, "version");
+    if (strcmp(arg, "--version") == 0 && !cli->command) {
+        cli->command = jobq__command_find("help");
+        return parse_positional(cli, "version");
+    }
     if (is_ignored(cli, arg))
         return 0;
     if (arg[1] == '-')

@@ -23,7 +23,7 @@ show('exit code with a bootstrap file', Console::run(['app', 'work', "--bootstra
 print_r(array_slice(ledger($dsn), 2));
 show('exit code with a directory as bootstrap', Console::run(['app', 'work', '--bootstrap=' . __DIR__, '--once']));
 print_exception(fn () => Console::run([5]));
-show('exit code of ping', Console::run(['app', 'ping', "--dsn=$dsn", '--quiet']));
+show('exit code of workers', Console::run(['app', 'workers', "--dsn=$dsn", '--quiet']));
 ?>
 --EXPECTF--
 exit code with a worker: 0
@@ -39,4 +39,4 @@ Array
 )
 %Aexit code with a directory as bootstrap: 2
 TypeError: argv: expected a list of strings without NUL bytes, got an element of type int
-%Aexit code of ping: 0
+%Aexit code of workers: 0

@@ -52,7 +52,7 @@ def test_commands(directory: Path, dsn: str) -> None:
     pushed = console(directory, dsn, "push", "greet", '{"to": "Ada"}')
     assert pushed.returncode == 0 and len(pushed.stdout.strip()) == 36
     assert "default" in console(directory, dsn, "stats").stdout
-    version = console(directory, dsn, "version")
+    version = console(directory, dsn, "--version")
     assert "python 3." in version.stdout and version.returncode == 0
     rejected = console(directory, dsn, "stat")
     assert rejected.returncode == 2 and "stats" in rejected.stderr

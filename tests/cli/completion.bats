@@ -34,7 +34,7 @@ assert_zsh_completes() {
     assert_bash_completes 'jobqueue wo' work workers
     assert_bash_completes 'jobqueue --json wor' work workers
     assert_bash_completes 'jobqueue queue:fl' flows flush
-    assert_bash_completes 'jobqueue fai' failed
+    assert_bash_completes 'jobqueue queue:fai' failed
     assert_bash_completes '/usr/bin/jobqueue migr' migrate
     assert_bash_completes 'jobqueue work '
 }
@@ -63,7 +63,7 @@ assert_zsh_completes() {
     ZSH=${JOBQUEUE_TEST_ZSH:-zsh}
     require_command "$ZSH"
     jobqueue help --completion=zsh >_jobqueue
-    assert_zsh_completes 'moni' 'monitor'
+    assert_zsh_completes 'migr' 'migrate'
     assert_zsh_completes 'stats --min' '--minutes'
     assert_zsh_completes 'jobs q --state=del' '--state=delayed'
 }

@@ -10,7 +10,7 @@ PASSWORD=s3cret
 # not contain the password (rule P2).
 assert_dsn_error() {
     local command
-    for command in ping 'push a' stats; do
+    for command in workers 'push a' stats; do
         # shellcheck disable=SC2086
         assert_error "$1" "$2" $command --dsn="$3"
         refute_stderr_contains "$PASSWORD"
@@ -36,12 +36,10 @@ check_sql_login_errors() {
     assert_dsn_error 2 no_such_database "$scheme://$user@$address/no_such_database"
 }
 
-@test "ping prints the round-trip time, and migrate --quiet prints nothing" {
+@test "doctor prints the round-trip time, and migrate --quiet prints nothing" {
     export JOBQUEUE_DSN=memory:
-    run_jobqueue 0 ping
-    assert_stdout_contains ' ms'
-    run_jobqueue 0 ping --json
-    assert_stdout_contains '"driver":"memory"' '"milliseconds":'
+    run_jobqueue '[03]' doctor
+    grep -E 'round trips took [0-9.]+ ms' stdout.txt
     run_jobqueue 0 migrate --quiet
     assert_silent
 }
@@ -125,7 +123,7 @@ check_sql_login_errors() {
     address=${JOBQUEUE_DSN#*://}
     assert_dsn_error 2 'redis' "redis://$address"
     assert_dsn_error 2 'redis' "redis://:${PASSWORD}x@$address"
-    run_jobqueue 0 ping --dsn="redis://:$PASSWORD@$address"
+    run_jobqueue 0 doctor --dsn="redis://:$PASSWORD@$address"
     assert_stdout_contains ' ms'
     refute_stdout_contains "$PASSWORD"
     run_jobqueue 0 doctor --dsn="redis://:$PASSWORD@$address" --json
@@ -137,7 +135,7 @@ check_sql_login_errors() {
 @test "redis: an unresponsive server times out (rule J1)" {
     start_server redis -- --requirepass "$PASSWORD"
     "$SERVER" freeze "$SERVER_DIR"
-    assert_error 1 'redis' ping \
+    assert_error 1 'redis' workers \
         --dsn="redis://:$PASSWORD@${JOBQUEUE_DSN#*://}?read_timeout=1&connect_timeout=1"
     refute_stderr_contains "$PASSWORD"
 }
@@ -146,7 +144,7 @@ check_sql_login_errors() {
     export JOBQUEUE_DSN_SHOP_DB=$JOBQUEUE_DSN
     unset JOBQUEUE_DSN
     push a --dsn=shop-db
-    run_jobqueue 0 ping --dsn=shop-db --json
+    run_jobqueue 0 migrate --dsn=shop-db --json
     assert_stdout_contains '"connection":"shop-db"' '"driver":"sqlite"'
     export JOBQUEUE_DSN=shop-db
     assert_stats default '"ready":1'
@@ -172,7 +170,7 @@ assert_reports_missing_store() {
     export JOBQUEUE_DSN=sqlite:$TEST_DIR/missing.db
     assert_reports_missing_store 0 stats
     assert_reports_missing_store 0 stats --json
-    assert_reports_missing_store 0 dead
+    assert_reports_missing_store 0 jobs --state=dead
     assert_reports_missing_store 0 workers
     assert_reports_missing_store 0 capacity a
     assert_reports_missing_store 0 clear a --force
@@ -181,10 +179,11 @@ assert_reports_missing_store() {
     assert_reports_missing_store 1 retry a
     assert_reports_missing_store 1 forget --all
     assert_reports_missing_store 1 forget --all
-    assert_reports_missing_store 1 prune --older-than=1
+    assert_reports_missing_store 1 forget --older-than=1
     assert_reports_missing_store 1 cancel a
-    assert_reports_missing_store 2 monitor a:1
-    assert_reports_missing_store 2 ping
+    assert_reports_missing_store 2 status a --max=1
+    assert_reports_missing_store 0 limit
+    assert_reports_missing_store 0 schedule
     assert_reports_missing_store 2 doctor
     run_jobqueue 0 stats --quiet --json
     assert_silent

@@ -35,13 +35,13 @@ load helpers
     assert_stats other '"paused":false' '"paused_until":null'
 }
 
-@test "a paused queue accepts jobs, and monitor and doctor report the pause" {
+@test "a paused queue accepts jobs, and status and doctor report the pause" {
     jobqueue pause mail
     run_jobqueue 0 push a --queue=mail --id=a
     assert_stdout a
-    run_jobqueue 0 monitor mail:5 --json
+    run_jobqueue 0 status mail --max=5 --json
     assert_stdout_contains '"paused":true'
-    run_jobqueue 0 monitor mail:5
+    run_jobqueue 0 status mail --max=5
     assert_stdout_contains '; paused'
     run_jobqueue 0 doctor
     assert_stdout_contains 'note     paused' 'queue "mail" is paused with 1 waiting job' 'jobqueue resume'
@@ -126,7 +126,7 @@ assert_restarts() {
     run_jobqueue 1 cancel a nothing b
     assert_stdout_contains 'a: cancelled' 'b: cancelled'
     assert_stderr_contains 'no waiting or running job with id "nothing"'
-    run_jobqueue 0 dead --reason=cancelled --json
+    run_jobqueue 0 jobs --state=dead --reason=cancelled --json
     assert_stdout_contains '"id":"a"' '"id":"b"' '"reason":"cancelled"'
     run_jobqueue 1 cancel a --json
     assert_stdout '{"cancelled":0,"requested":0,"unknown":1}'
@@ -190,7 +190,7 @@ assert_restarts() {
     run_jobqueue 0 stats mail other
     assert_stdout_contains "mail: paused until it is resumed; set by ada@$(uname -n) at 20" \
         ': supplier down' 'all queues: paused' ': upgrade'
-    run_jobqueue 0 limits
+    run_jobqueue 0 limit
     assert_stdout_contains "ada@$(uname -n) at 20" ': slow supplier'
     assert_usage_error 'note must be 1 to 255 bytes' pause mail --note=$'a\nb'
 }

@@ -19,42 +19,42 @@ create_dead_jobs() {
     assert_usage_error 'specify ids, a filter' forget
     assert_usage_error 'not both' queue:flush a
     assert_usage_error 'specify ids, a filter' forget --force
-    assert_usage_error 'needs --older-than' prune --queue=a
-    assert_usage_error 'unexpected argument "a"' queue:prune-failed a
+    assert_usage_error 'not both' queue:prune-failed a
 }
 
 @test "on an empty store, only an unfiltered listing succeeds (rule F4)" {
-    run_jobqueue 0 dead
+    run_jobqueue 0 jobs --state=dead
     assert_stdout ''
     assert_stderr_contains 'no dead jobs'
-    run_jobqueue 1 dead --name=x
+    run_jobqueue 1 jobs --state=dead --name=x
     run_jobqueue 1 retry --all
     assert_stdout '0 retried'
     run_jobqueue 1 queue:flush
     assert_stdout '0 forgotten'
 }
 
-@test "dead and its alias failed list dead jobs" {
+@test "jobs --state=dead and its alias queue:failed list dead jobs" {
     create_dead_jobs
-    for command in dead failed; do
-        run_jobqueue 0 "$command"
+    for command in 'jobs --state=dead' queue:failed; do
+        # shellcheck disable=SC2086
+        run_jobqueue 0 $command
         assert_stdout_contains 'attempts_exhausted' 'd1' 'u1'
     done
-    run_jobqueue 0 dead --json --limit=2
+    run_jobqueue 0 jobs --state=dead --json --limit=2
     assert_stdout_contains '{"jobs":[{' '"next":"'
 }
 
-@test "dead filters by queue, name, reason and age" {
+@test "dead jobs are filtered by queue, name, reason and age" {
     create_dead_jobs
-    run_jobqueue 0 dead --queue=q0
+    run_jobqueue 0 jobs --state=dead --queue=q0
     assert_stdout_contains 'd2'
     refute_stdout_contains 'd1'
-    run_jobqueue 0 dead --name=job-d3
+    run_jobqueue 0 jobs --state=dead --name=job-d3
     assert_stdout_contains 'd3'
     refute_stdout_contains 'd1'
-    run_jobqueue 1 dead --reason=crashed
+    run_jobqueue 1 jobs --state=dead --reason=crashed
     assert_stdout ''
-    run_jobqueue 1 dead --older-than=3600
+    run_jobqueue 1 jobs --state=dead --older-than=3600
 }
 
 @test "retry --dry-run changes nothing" {
@@ -118,7 +118,7 @@ create_dead_jobs() {
     run_jobqueue 1 show d2
     run_jobqueue 0 queue:forget --all --quiet
     assert_silent
-    run_jobqueue 0 dead
+    run_jobqueue 0 jobs --state=dead
     assert_stdout ''
 }
 
@@ -133,31 +133,32 @@ create_dead_jobs() {
     assert_stdout '1 forgotten'
     run_jobqueue 0 queue:flush --hours=0 --quiet
     assert_silent
-    run_jobqueue 0 dead
+    run_jobqueue 0 jobs --state=dead
     assert_stdout ''
     assert_job waiting '"state":"ready"'
 }
 
-@test "prune deletes dead jobs by age and queue" {
+@test "forget --older-than deletes dead jobs by age and queue" {
     push a --tries=1
     run_worker false
-    run_jobqueue 1 prune --older-than=3600
-    assert_stdout '0 pruned'
-    run_jobqueue 1 prune --older-than=0 --queue=other
-    assert_stdout '0 pruned'
-    run_jobqueue 0 prune --older-than=0 --dry-run --json
-    assert_stdout '{"pruned":1,"skipped":0,"unknown":0,"dry_run":true}'
+    run_jobqueue 1 forget --older-than=3600
+    assert_stdout '0 forgotten'
+    run_jobqueue 1 forget --older-than=0 --queue=other
+    assert_stdout '0 forgotten'
+    run_jobqueue 0 forget --older-than=0 --dry-run --json
+    assert_stdout '{"forgotten":1,"skipped":0,"unknown":0,"dry_run":true}'
+    run_jobqueue 1 queue:prune-failed # keeps 24 hours, as in Laravel
     run_jobqueue 0 queue:prune-failed --hours=0
-    assert_stdout '1 pruned'
+    assert_stdout '1 forgotten'
 }
 
-# is_pruned ID: runs prune and returns whether the job is gone.
+# is_pruned ID: deletes old jobs and returns whether the job is gone.
 is_pruned() {
-    jobqueue prune --older-than=3600
+    jobqueue forget --older-than=3600
     ! jobqueue wait "$1" --timeout=0
 }
 
-@test "prune deletes a completed job only after its retention has expired" {
+@test "forget --older-than deletes a completed job only after its retention has expired" {
     push a --id=expired
     run_worker true --keep-done=0.05
     wait_until is_pruned expired
@@ -166,6 +167,6 @@ is_pruned() {
 
     push a --id=retained
     run_worker true --keep-done=3600
-    run_jobqueue 1 prune --older-than=0
+    run_jobqueue 1 forget --older-than=0
     assert_job retained '"state":"done"'
 }

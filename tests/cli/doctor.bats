@@ -69,7 +69,7 @@ assert_healthy() {
     [ "$(id -u)" = 0 ] || skip 'only root can switch users'
     require_command setpriv
     as_other_user=(setpriv --reuid=65534 --clear-groups "$JOBQUEUE_BIN")
-    "${as_other_user[@]}" version || skip 'other users cannot read the build directory'
+    "${as_other_user[@]}" --version || skip 'other users cannot read the build directory'
     chmod 755 .
     chmod 444 store.db
     capture 1 "${as_other_user[@]}" doctor

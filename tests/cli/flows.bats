@@ -25,7 +25,7 @@ create() {
     run_jobqueue 1 jobs "$id" --state=waiting
     assert_error 2 'got "lost"' jobs "$id" --state=lost
     run_jobqueue 1 wait "$id"
-    run_jobqueue 0 dead --json
+    run_jobqueue 0 jobs --state=dead --json
     assert_stdout_contains "\"flow_id\":\"$id\""
     run_jobqueue 0 retry "$id"
     assert_stdout '1 retried'

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
-# The help, version and config commands, and the manual page.
+# The help command and the manual page.
 
 load helpers
 
@@ -27,7 +27,7 @@ load helpers
         grep -Fx "$example" manual
         capture 0 eval "$example --help"
         case $command in
-        work | top | serve | clear | copy) ;; # these need a program, terminal or server
+        work | serve | clear | copy) ;; # these need a program, terminal or server
         *) capture '[013]' eval "$example" ;;
         esac
     done
@@ -57,8 +57,8 @@ load helpers
     refute_stdout_contains '--once=false'
 }
 
-@test "help names blocked jobs among those that clear deletes and monitor counts" {
-    for command in clear monitor; do
+@test "help names blocked jobs among those that clear deletes and status counts" {
+    for command in clear status; do
         run_jobqueue 0 help "$command"
         assert_stdout_contains blocked
     done
@@ -69,19 +69,19 @@ load helpers
     assert_stdout_contains 'without waiting for delayed jobs or retries' 'above the longest backoff'
 }
 
-@test "version lists the drivers" {
-    run_jobqueue 0 version
+@test "--version lists the drivers" {
+    run_jobqueue 0 help version
     assert_stdout_contains 'jobqueue 0.' 'sqlite' 'memory'
     run_jobqueue 0 --version
     assert_stdout_contains 'jobqueue 0.'
-    run_jobqueue 0 version --json
+    run_jobqueue 0 --version --json
     assert_stdout_contains '{"version":"0.' '"runtime":null}'
 }
 
-@test "config lists options with their scopes and defaults" {
-    run_jobqueue 0 config
+@test "help options lists options with their scopes and defaults" {
+    run_jobqueue 0 help options
     assert_stdout_contains 'max_time (worker)' 'default 60' 'queue (connection, push, schedule)'
-    run_jobqueue 0 config --json
+    run_jobqueue 0 help options --json
     assert_stdout_contains '{"options":[{"name":"queue"' '"scopes":["worker","handler","push","schedule"]'
 }
 

@@ -179,7 +179,7 @@ require_command() {
 }
 
 has_driver() {
-    [[ $(jobqueue version --json) == *"\"$1\""* ]]
+    [[ $(jobqueue --version --json) == *"\"$1\""* ]]
 }
 
 # dsn_with DSN OPTION: prints the DSN with the option appended.

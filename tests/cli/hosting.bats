@@ -33,8 +33,8 @@ start_sentinel() {
 # bats test_tags=redis
 @test "sentinel: its own password is checked and never printed (rule P2)" {
     start_sentinel 'requirepass s3cret2'
-    assert_error 2 'set sentinel_password' ping
-    assert_error 2 'set sentinel_password' ping --dsn="$JOBQUEUE_DSN?sentinel_password=s3cret3"
+    assert_error 2 'set sentinel_password' workers
+    assert_error 2 'set sentinel_password' workers --dsn="$JOBQUEUE_DSN?sentinel_password=s3cret3"
     refute_stderr_contains s3cret
     run_jobqueue 0 doctor --json --dsn="$JOBQUEUE_DSN?sentinel_password=s3cret2"
     refute_stdout_contains s3cret
@@ -46,7 +46,7 @@ start_sentinel() {
     start_sentinel 'user default off' "user app on >x $commands +subscribe allchannels" \
         "user limited on >x $commands"
     run_jobqueue 0 doctor --dsn="$JOBQUEUE_DSN?sentinel_user=app&sentinel_password=x"
-    assert_error 2 +subscribe ping --dsn="$JOBQUEUE_DSN?sentinel_user=limited&sentinel_password=x"
+    assert_error 2 +subscribe workers --dsn="$JOBQUEUE_DSN?sentinel_user=limited&sentinel_password=x"
 }
 
 # bats test_tags=redis
@@ -84,11 +84,11 @@ start_sentinel() {
     data=$(psql -At "$JOBQUEUE_DSN" -c 'SHOW data_directory')
     install -m 600 -o "$(stat -c %u "$data")" server.key server.crt "$data"
     psql -q "$JOBQUEUE_DSN" -c 'ALTER SYSTEM SET ssl = on' -c 'SELECT pg_reload_conf()'
-    wait_until jobqueue ping --dsn="$(dsn_with "$JOBQUEUE_DSN" verify=false)"
+    wait_until jobqueue workers --dsn="$(dsn_with "$JOBQUEUE_DSN" verify=false)"
     JOBQUEUE_DSN=$(dsn_with "$JOBQUEUE_DSN" verify=true)
-    SSL_CERT_FILE=server.crt run_jobqueue 0 ping
-    SSL_CERT_FILE=other.crt assert_error 1 'verify failed' ping
-    SSL_CERT_FILE=server.crt PGSSLROOTCERT=other.crt assert_error 1 'verify failed' ping
+    SSL_CERT_FILE=server.crt run_jobqueue 0 workers
+    SSL_CERT_FILE=other.crt assert_error 1 'verify failed' workers
+    SSL_CERT_FILE=server.crt PGSSLROOTCERT=other.crt assert_error 1 'verify failed' workers
 }
 
 has_recorded_backlog() {

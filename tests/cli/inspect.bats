@@ -26,7 +26,7 @@ load helpers
     run_jobqueue 0 show job-1
     assert_stdout_contains 'red'
     refute_stdout_contains $'\033'
-    run_jobqueue 0 dead
+    run_jobqueue 0 jobs --state=dead
     assert_stdout_contains 'job-1'
     refute_stdout_contains $'\033'
     assert_job job-1 '\\x1b[31mred'

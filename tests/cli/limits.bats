@@ -10,21 +10,21 @@ load helpers
     run_jobqueue 0 limit sync 'shop:*' --concurrency=2
     run_jobqueue 0 limit sync 'shop:*' --rate=100 --per=0.5 --ordered --json
     assert_stdout '{"queue":"sync","group":"shop:*","name":null,"tag":null,"arg":null,"result":"set"}'
-    run_jobqueue 0 limits
+    run_jobqueue 0 limit
     assert_stdout_contains '0 of 5' '100  0.5 s' 'yes'
     run_jobqueue 0 limit sync --remove
     run_jobqueue 1 limit sync --remove
     assert_stdout 'sync: limit not found'
-    run_jobqueue 0 limits sync --json
+    run_jobqueue 0 limit sync --json
     assert_stdout_contains '{"limits":[{"queue":"sync","group":"shop:*","name":null,"tag":null,"arg":null,"concurrency":null,"rate":100,' \
         '"weight":null,"ordered":true,"concurrency_used":null,"rate_used":null,"unreadable":false,"set_by":"' \
         '"note":null}],'
-    run_jobqueue 0 limits other --json
+    run_jobqueue 0 limit other --json
     assert_stdout '{"limits":[],"pauses":[]}'
 }
 
 @test "limit rejects impossible limits" {
-    assert_error 2 'at least one of concurrency' limit sync
+    assert_error 2 'at least one of concurrency' limit sync --tag=a
     assert_error 2 '"--concurrency" must be an integer from 1' limit sync --concurrency=0
     assert_error 2 '"--weight" applies to groups' limit sync --weight=2
     assert_error 2 'takes no other options' limit sync --remove --rate=1
@@ -42,18 +42,18 @@ load helpers
 }
 
 # Rule K11.
-@test "limits lists a damaged limit as unreadable" {
+@test "limit lists a damaged limit as unreadable" {
     require_command sqlite3
     jobqueue limit sync 'shop:*' --concurrency=2
     jobqueue limit sync a --concurrency=3
     jobqueue limit sync b --concurrency=4
     sqlite3 "${JOBQUEUE_DSN#sqlite:}" \
         "UPDATE jobqueue_kv SET value = x'00' WHERE CAST(key AS TEXT) IN ('L', 'la')"
-    run_jobqueue 0 limits
+    run_jobqueue 0 limit
     grep -Eq '^sync +- +unreadable ' stdout.txt
     grep -Eq '^sync +a +unreadable ' stdout.txt
     grep -Eq '^sync +b +0 of 4 ' stdout.txt
-    run_jobqueue 0 limits --json
+    run_jobqueue 0 limit --json
     assert_stdout_contains '"rate_used":null,"unreadable":true,"set_by":null,"set_at":null,"note":null}'
 }
 

@@ -16,7 +16,7 @@ run_with_width() {
     push "laravel:$name" '{"customer":42}'
     write_script handler <<<'yes unreachable | head -n 20 | xargs >&2; exit 1'
     run_worker ./handler --tries=1
-    for command in jobs dead; do
+    for command in jobs queue:failed; do
         run_with_width 100 $command
         assert_stdout_contains " $name" 'arguments: customer=42' ' unreachable ...'
     done

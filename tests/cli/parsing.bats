@@ -8,7 +8,7 @@ load helpers
     assert_usage_error 'did you mean "work"' wrok
     assert_usage_error 'did you mean "failed"' queue:faild
     assert_usage_error 'did you mean "restart"' queue:restrat
-    assert_usage_error 'did you mean "version"' vers
+    assert_usage_error 'did you mean "migrate"' migr
     assert_usage_error 'did you mean "queue:flush"' flush
 }
 
@@ -26,7 +26,7 @@ load helpers
         assert_stdout_contains 'up to date'
     done
     assert_usage_error 'unknown command "table"' table
-    for command in pause resume continue restart cancel clear prune prune-failed dead failed; do
+    for command in pause resume continue restart cancel clear monitor prune-failed failed; do
         run_jobqueue 0 "queue:$command" --help
         assert_stdout_contains 'Usage: '
     done
@@ -56,15 +56,15 @@ load helpers
 
 @test "an unknown option suggests a similar one" {
     assert_usage_error 'did you mean --limit?' jobs q --limt=3
-    assert_usage_error 'did you mean --older-than?' dead --older=3
+    assert_usage_error 'did you mean --older-than?' jobs --state=dead --older=3
     assert_usage_error 'unknown option --xyzzy-plugh' jobs q --xyzzy-plugh=3
     assert_usage_error 'unknown option -x' stats -x
 }
 
 @test "a misplaced option names the command that accepts it" {
     assert_usage_error 'an option of "retry"' stats --fresh
-    assert_usage_error 'an option of "stats"' monitor q:1 --minutes=3
-    assert_usage_error 'an option of "top"' stats --watch=1
+    assert_usage_error 'an option of "stats"' status q --max=1 --minutes=3
+    assert_usage_error 'an option of "stats"' jobs --watch
     assert_usage_error 'an option of "push", "schedule"' stats --context=a=b
     assert_usage_error 'an option of "push", "show"' stats --raw
     assert_usage_error 'an option of "work"' push a --processes=3
@@ -72,7 +72,7 @@ load helpers
     assert_usage_error 'an option of "jobs"' stats --state=ready
     assert_usage_error 'an option of "pause"' resume mail --ttl=3
     assert_usage_error 'an option of "cancel"' retry a --hard
-    assert_usage_error 'an option of "monitor"' stats --max-age=3
+    assert_usage_error 'an option of "status"' stats --max-age=3
 }
 
 @test "options of the DSN, a handler or another binding are recognised" {
@@ -104,16 +104,16 @@ load helpers
 
 @test "durations are parsed strictly" {
     for value in -1 x nan inf '' '1 ' 1e400 h 1h30 30m1h 1m1m -1h 1M '1 h' 1..5h 4000d; do
-        assert_usage_error 'number of seconds' dead --older-than="$value"
+        assert_usage_error 'number of seconds' jobs --state=dead --older-than="$value"
         assert_usage_error '--delay' push a --delay="$value"
     done
     assert_usage_error 'number of seconds' wait x --timeout=soon
-    assert_usage_error 'number of seconds' monitor mail --max-age=x
+    assert_usage_error 'number of seconds' status mail --max-age=x
     assert_usage_error 'number of hours' queue:prune-failed --hours=2y
     assert_usage_error 'ten years' pause mail --ttl=-1
     assert_usage_error 'ten years' forget --older-than=4000d
-    assert_usage_error 'from 0.1' top --watch=0
-    assert_usage_error 'from 0.1' top --watch=1ms
+    assert_usage_error 'from 0.1' stats --watch --interval=0
+    assert_usage_error 'from 0.1' stats --watch --interval=1ms
 }
 
 @test "durations accept units, and a bare number keeps the unit of its option" {
@@ -128,13 +128,13 @@ load helpers
         assert_stdout_contains 'last 120 minutes'
     done
     jobqueue cancel a
-    run_jobqueue 1 prune --hours=1
-    run_jobqueue 0 prune --hours=1ms
+    run_jobqueue 1 forget --hours=1
+    run_jobqueue 0 forget --hours=1ms
 }
 
 @test "states, reasons, pairs and lists are validated" {
     assert_usage_error 'ready' jobs q --state=redy
-    assert_usage_error 'attempts_exhausted' dead --reason=tired
+    assert_usage_error 'attempts_exhausted' jobs --state=dead --reason=tired
     assert_usage_error 'KEY=VALUE' push a --context=trace
     assert_usage_error 'empty name' work --exec=true --queue=a,,b
 }

@@ -5,7 +5,7 @@
 load helpers
 
 @test "schedule validates its arguments" {
-    assert_usage_error 'schedule needs NAME' schedule
+    assert_usage_error 'schedule needs NAME' schedule --pause
     assert_usage_error 'give both NAME and JOB' schedule nightly --cron=@daily
     assert_usage_error 'only one of' schedule nightly --pause --remove
     assert_usage_error 'exactly one of' schedule nightly report
@@ -27,16 +27,16 @@ load helpers
     run_jobqueue 0 schedule nightly --next=2
     assert_stdout_contains ':00'
     run_jobqueue 0 schedule nightly --pause
-    run_jobqueue 0 schedules
+    run_jobqueue 0 schedule
     assert_stdout_contains '@yearly (UTC)' paused
     run_jobqueue 0 schedule nightly --run
     run_jobqueue 0 jobs reports --json
     assert_stdout_contains '"payload":{"a":1}' '"schedule":"nightly"'
     run_jobqueue 0 schedule nightly --resume
-    run_jobqueue 0 schedules reports --json
+    run_jobqueue 0 schedule --queue=reports --json
     assert_stdout_contains '"paused":false'
     run_jobqueue 0 schedule nightly --remove
     run_jobqueue 1 schedule nightly --remove
-    run_jobqueue 0 schedules --json
+    run_jobqueue 0 schedule --json
     assert_stdout '{"schedules":[]}'
 }

@@ -10,9 +10,9 @@ check_setup() {
         run_jobqueue 0 "$command"
         assert_stdout_contains 'up to date'
     done
-    run_jobqueue 0 ping --json
-    assert_stdout_contains "\"driver\":\"$DRIVER\"" '"milliseconds":'
-    run_jobqueue 0 config --json
+    run_jobqueue 0 migrate --json
+    assert_stdout_contains "\"driver\":\"$DRIVER\""
+    run_jobqueue 0 help options --json
     assert_stdout_contains '{"options":['
     # Test servers do not sync to disk, so a durability problem is expected (rule N5).
     run_jobqueue '[03]' doctor
@@ -22,13 +22,13 @@ check_setup() {
 }
 
 # bats test_tags=sqlite
-@test "sqlite: migrate, ping, config and doctor succeed" { check_setup sqlite; }
+@test "sqlite: migrate, help and doctor succeed" { check_setup sqlite; }
 # bats test_tags=redis
-@test "redis: migrate, ping, config and doctor succeed" { check_setup redis; }
+@test "redis: migrate, help and doctor succeed" { check_setup redis; }
 # bats test_tags=postgres
-@test "postgresql: migrate, ping, config and doctor succeed" { check_setup postgresql; }
+@test "postgresql: migrate, help and doctor succeed" { check_setup postgresql; }
 # bats test_tags=mariadb
-@test "mysql: migrate, ping, config and doctor succeed" { check_setup mysql; }
+@test "mysql: migrate, help and doctor succeed" { check_setup mysql; }
 
 PAYLOAD='{"x":[1,"ü",{"$bytes":"AAE="}]}'
 
@@ -56,11 +56,11 @@ check_inspection() {
     run_jobqueue 0 jobs "$QUEUE" --state=delayed --json
     assert_stdout_contains "\"id\":\"delayed-$QUEUE\""
     assert_job "a-$QUEUE" "\"payload\":$PAYLOAD" '"context":{"k":"v"}' '"tries":1' '"priority":3'
-    run_jobqueue 0 monitor "$QUEUE:3" --max-age=3600
+    run_jobqueue 0 status "$QUEUE" --max=3 --max-age=3600
     assert_stdout_contains "$QUEUE: backlog 3 (2 ready, 1 delayed, 0 blocked, 0 running), max 3: ok"
-    run_jobqueue 3 monitor "$QUEUE:2"
+    run_jobqueue 3 status "$QUEUE" --max=2
     assert_stdout_contains 'max 2: OVER'
-    run_jobqueue 1 dead --queue="$QUEUE"
+    run_jobqueue 1 jobs --state=dead --queue="$QUEUE"
     assert_stdout ''
 
     printf '{"name":"n%s"}\n' 1 2 3 >input
@@ -83,12 +83,12 @@ check_dead_jobs() {
     push_sample_jobs
     run_worker false --tries=1 --queue="$QUEUE"
     assert_stdout_contains 'the job is dead' 'Ran 2 jobs'
-    run_jobqueue 0 dead --queue="$QUEUE" --json
+    run_jobqueue 0 jobs --state=dead --queue="$QUEUE" --json
     assert_stdout_contains "\"id\":\"a-$QUEUE\"" "\"id\":\"unique-$QUEUE\"" '"reason":"attempts_exhausted"'
-    run_jobqueue 0 dead --queue="$QUEUE" --name=a --limit=1
+    run_jobqueue 0 jobs --state=dead --queue="$QUEUE" --name=a --limit=1
     assert_stdout_contains "a-$QUEUE"
     refute_stdout_contains "unique-$QUEUE"
-    run_jobqueue 1 dead --queue="$QUEUE" --older-than=3600
+    run_jobqueue 1 jobs --state=dead --queue="$QUEUE" --older-than=3600
     assert_stdout ''
 
     run_jobqueue 1 retry --queue="$QUEUE" --reason=crashed
@@ -145,7 +145,7 @@ check_control() {
     run_jobqueue 1 cancel "delayed-$QUEUE" "nothing-$QUEUE"
     assert_stdout "delayed-$QUEUE: cancelled"
     assert_stderr_contains "nothing-$QUEUE"
-    run_jobqueue 0 dead --queue="$QUEUE" --reason=cancelled --json
+    run_jobqueue 0 jobs --state=dead --queue="$QUEUE" --reason=cancelled --json
     assert_stdout_contains "\"id\":\"delayed-$QUEUE\"" '"reason":"cancelled"'
 
     push a --queue="$QUEUE-2" --delay=3600
@@ -154,20 +154,20 @@ check_control() {
     assert_stats "$QUEUE" '"ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":0,"cancelled":1'
     assert_stats "$QUEUE-2" '"backlog":0'
 
-    run_jobqueue 1 prune --queue="$QUEUE" --older-than=3600
-    assert_stdout '0 pruned'
-    run_jobqueue 0 prune --queue="$QUEUE" --older-than=0 --reason=cancelled
-    assert_stdout '1 pruned'
+    run_jobqueue 1 forget --queue="$QUEUE" --older-than=3600
+    assert_stdout '0 forgotten'
+    run_jobqueue 0 forget --queue="$QUEUE" --older-than=0 --reason=cancelled
+    assert_stdout '1 forgotten'
 }
 
 # bats test_tags=sqlite
-@test "sqlite: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control sqlite; }
+@test "sqlite: pause, cancel, clear and forget update the store (rules L1, L3, F4)" { check_control sqlite; }
 # bats test_tags=redis
-@test "redis: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control redis; }
+@test "redis: pause, cancel, clear and forget update the store (rules L1, L3, F4)" { check_control redis; }
 # bats test_tags=postgres
-@test "postgresql: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control postgresql; }
+@test "postgresql: pause, cancel, clear and forget update the store (rules L1, L3, F4)" { check_control postgresql; }
 # bats test_tags=mariadb
-@test "mysql: pause, cancel, clear and prune update the store (rules L1, L3, F4)" { check_control mysql; }
+@test "mysql: pause, cancel, clear and forget update the store (rules L1, L3, F4)" { check_control mysql; }
 
 check_worker_list() {
     use_store "$1"

@@ -226,7 +226,7 @@ static void test_failed_undo_is_reported_with_its_remedy(void **state)
     run(0, "show j");
     assert_output("an undo failed; these steps may still be in effect: \"ship\"\n");
     assert_output("`jobqueue retry j` continues the undoing");
-    run(0, "dead --reason=undo_failed");
+    run(0, "jobs --state=dead --reason=undo_failed");
     assert_output("an undo failed in 1 of these jobs");
 }
 

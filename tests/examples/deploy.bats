@@ -72,7 +72,7 @@ assert_stop_timeout() {
 # Prints every jobqueue command line that the deployment files contain.
 command_lines() {
     for file in crontab jobqueue-worker.service supervisord.conf; do
-        deploy_file $file | grep -v '^[;#]' | grep -o 'jobqueue \(work\|monitor\|ping\) [^>|)]*'
+        deploy_file $file | grep -v '^[;#]' | grep -o 'jobqueue \(work\|status\|workers\) [^>|)]*'
     done
     sed -n 's/^\(CMD\|HEALTHCHECK .* CMD\) //p' "$DEPLOY/Dockerfile" | tr -d '[]",' | sed 's/^work/jobqueue work/'
     echo "jobqueue work $(sed -n 's/^ *- \(--[^ ]*\)$/\1/p' "$DEPLOY/kubernetes.yaml" | xargs)"
@@ -219,10 +219,10 @@ cron_job() (
 @test "cron: the monitor prints only when a threshold is exceeded" {
     for queue in high default; do ./jobqueue push mail.send --queue=$queue; done
     cron_job work
-    run cron_job monitor
+    run cron_job status
     [ -z "$output" ]
     seq 101 | sed 's/.*/{"name":"mail.send","queue":"high"}/' | ./jobqueue push - --quiet
-    run cron_job monitor
+    run cron_job status
     output_matches 'high: backlog 101 .*, max 100: OVER'
 }
 

@@ -676,7 +676,9 @@ def test_command_line(project):
     assert "mail" in project.manage("jobqueue", "stats", "--json", "--backend", "default")
     assert "$ python manage.py jobqueue stats" in project.manage("jobqueue", "help")
     assert "stats" in project.manage("jobqueue", "stast", code=2)
-    assert "available: default" in project.manage("jobqueue", "--backend=reference", "top", code=2)
+    assert "available: default" in project.manage(
+        "jobqueue", "--backend=reference", "stats", code=2
+    )
 
 
 @on_sqlite

@@ -596,7 +596,11 @@ class TestHiddenValue:
         assert [set(job["arguments"]) - {"customer"} for job in shop.jobs()] == [set()] * 3
 
     def test_no_command_prints_it(self, shop):
-        for command in ["jobs"], ["dead"], *(["show", id] for id in shop.ids.values()):
+        for command in (
+            ["jobs"],
+            ["jobs", "--state=dead"],
+            *(["show", id] for id in shop.ids.values()),
+        ):
             assert PASSWORD not in shop.text(*command) + shop.text(*command, "--json")
 
     def test_the_dashboard_does_not_send_it(self, shop):

@@ -595,7 +595,7 @@ static void test_bad_dsn_prints_one_error(void **state)
         if (bad_dsns[i].kind != f->kind)
             continue;
         substitute_port(dsn, sizeof(dsn), bad_dsns[i].dsn, server_port(f->server));
-        check_dsn("ping", dsn, bad_dsns[i].code, bad_dsns[i].expected);
+        check_dsn("workers", dsn, bad_dsns[i].code, bad_dsns[i].expected);
         check_dsn("work --once --max-reserve-failures=1 --exec=/bin/true", dsn, bad_dsns[i].code,
                   bad_dsns[i].expected);
     }

@@ -30,7 +30,7 @@ queue = Queue("sqlite:queue.db")
 greet.push(queue, name="Ada")
 sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
     output_matches '^hello Ada$'
-    run -0 venv/bin/jobqueue version
+    run -0 venv/bin/jobqueue --version
     output_matches 'python 3'
     "$CHECK_SERVE" venv/bin/jobqueue serve --dsn=sqlite:queue.db
     "$BATS_TEST_DIRNAME/check-hardening" venv/lib/python*/site-packages/jobqueue/_core*.so

@@ -40,7 +40,7 @@ configure_fails() {
 
 @test "the installed program reports the archive's version" {
     [[ $ARCHIVE == *-$VERSION.tar.gz ]]
-    run -0 env LD_LIBRARY_PATH="$PREFIX/lib" "$PREFIX/bin/jobqueue" version
+    run -0 env LD_LIBRARY_PATH="$PREFIX/lib" "$PREFIX/bin/jobqueue" --version
     [ "${lines[0]}" = "jobqueue $VERSION" ]
 }
 
@@ -58,7 +58,7 @@ configure_fails() {
     staging="$PWD/staging area"
     cd "$OBJECTS"
     make install DESTDIR="$staging"
-    LD_LIBRARY_PATH="$staging$PREFIX/lib" "$staging$PREFIX/bin/jobqueue" version
+    LD_LIBRARY_PATH="$staging$PREFIX/lib" "$staging$PREFIX/bin/jobqueue" --version
     make uninstall DESTDIR="$staging"
     run -0 find "$staging" ! -type d
     [ -z "$output" ]
@@ -83,7 +83,7 @@ configure_fails() {
     "$SOURCE/configure" --without-sqlite --without-redis --without-pgsql --without-mysql CFLAGS=-O0
     make -s -j"$(nproc)" libjobqueue.la jobqueue
     for dsn in sqlite:x.db memory: redis://h postgresql://h/d mysql://h/d; do
-        run ! ./jobqueue ping --dsn="$dsn"
+        run ! ./jobqueue workers --dsn="$dsn"
         output_matches 'is not part of this build: it was disabled with configure'
     done
 }

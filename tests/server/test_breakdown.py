@@ -86,5 +86,5 @@ def test_the_commands_print_a_breakdown(dsn, queue):
     assert [(row[1], row[-1]) for row in rows if "arg" in row] == [("75%", "owner=ada")]
 
     fail_all(queue)
-    reply = json.loads(run(dsn, "dead", "--breakdown", "--json").stdout)
+    reply = json.loads(run(dsn, "jobs", "--state=dead", "--breakdown", "--json").stdout)
     assert list(counts(reply, "error").values()) == [3, 1]

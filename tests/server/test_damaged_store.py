@@ -152,10 +152,10 @@ def assert_listings_work(dsn: str, queue: Queue, server: Server) -> None:
     queue.jobs(state="dead")
     for listing in (queue.workers, queue.limits):
         listing()
-    for command in (["stats"], ["dead"], ["workers"], ["jobs", "bad"]):
+    for command in (["stats"], ["jobs", "--state=dead"], ["workers"], ["jobs", "bad"]):
         run = subprocess.run([PROGRAM, *command, f"--dsn={dsn}", "--json"], capture_output=True)
         # An empty list exits with 1. It is correct if the damage replaced the ready jobs.
-        is_empty = command[0] == "jobs" and not queue.jobs("bad", "ready")
+        is_empty = command == ["jobs", "bad"] and not queue.jobs("bad", "ready")
         assert (run.returncode, run.stderr) == (int(is_empty), b""), run
     for state in STATES:
         server.get("/api/jobs", queue="bad", state=state)

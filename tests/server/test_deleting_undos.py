@@ -141,7 +141,7 @@ def test_erasure_keeps_the_parent_of_a_job_with_pending_undos(queue: Queue) -> N
         ("ready", "forget saga --state=any"),
         ("dead", "forget saga --dry-run"),
         ("dead", "forget --all --dry-run"),
-        ("dead", "prune --older-than=0"),
+        ("dead", "forget --older-than=0"),
         ("delayed", "clear default --force"),
     ],
 )

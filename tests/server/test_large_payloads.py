@@ -46,7 +46,7 @@ def test_a_list_shows_and_selects_the_arguments_of_large_payloads(queue, server)
 def test_lists_actions_and_doctor_fetch_no_large_payload(dsn, queue, serve):
     push_in_every_state(queue)
     flow = queue.batch([("member", {"html": HTML})])
-    commands = ["jobs", "dead", f"jobs {flow}", "doctor"]
+    commands = ["jobs", "jobs --state=dead", f"jobs {flow}", "doctor"]
     commands += ["retry --arg=customer=42", "cancel --arg=customer=42 --force"]
     with counting_proxy(dsn) as proxy:
         server = serve(dsn=proxy.dsn)

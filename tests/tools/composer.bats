@@ -64,12 +64,12 @@ END
 }
 
 @test "the launcher reports a missing extension" {
-    run -2 "$PHP" -n "$APP/vendor/jobqueue/jobqueue/bin/jobqueue" version
+    run -2 "$PHP" -n "$APP/vendor/jobqueue/jobqueue/bin/jobqueue" --version
     output_matches 'extension jobqueue is not loaded in this PHP.*php-jobqueue'
 }
 
 @test "the launcher prints the version" {
-    run -0 jobqueue version
+    run -0 jobqueue --version
     output_matches "^jobqueue $VERSION"
 }
 

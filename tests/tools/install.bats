@@ -5,7 +5,7 @@ load ../helpers
 PREFIX=$BUILD/installed
 export LD_LIBRARY_PATH=$PREFIX/lib PKG_CONFIG_PATH=$PREFIX/lib/pkgconfig
 
-@test "the installed program runs" { "$PREFIX/bin/jobqueue" version; }
+@test "the installed program runs" { "$PREFIX/bin/jobqueue" --version; }
 @test "the soname is libjobqueue.so.0" { [ -e "$PREFIX/lib/libjobqueue.so.0" ]; }
 
 @test "the manual page and the shell completions are installed" {

@@ -34,7 +34,7 @@ install_debs() {
 }
 
 check_program() {
-    [ "$(jobqueue version | head -n 1)" = "jobqueue $(version)" ]
+    [ "$(jobqueue --version | head -n 1)" = "jobqueue $(version)" ]
     jobqueue --dsn=sqlite:/tmp/program.db push greet '{"to": "Ada"}'
     jobqueue --dsn=sqlite:/tmp/program.db stats | grep -q '^default  *1 '
     man -w jobqueue
@@ -197,7 +197,7 @@ source_install() {
     tar xzf ../dist/libjobqueue-*.tar.gz --strip-components=1 -C "$directory"
     (cd "$directory" && ./configure --prefix=/opt/c --enable-werror && make && make install)
     export PKG_CONFIG_PATH=/opt/c/lib/pkgconfig LD_LIBRARY_PATH=/opt/c/lib
-    [ "$(/opt/c/bin/jobqueue version | head -n 1)" = "jobqueue $(version)" ]
+    [ "$(/opt/c/bin/jobqueue --version | head -n 1)" = "jobqueue $(version)" ]
     check_library
 }
 

@@ -75,7 +75,10 @@ def test_work_refers_to_the_worker_of_the_package(pool):
 
 @pytest.mark.parametrize(
     "call",
-    ["'jobqueue version --json'", "'jobqueue', ['arguments' => ['version', '--json']]"],
+    [
+        "'jobqueue help version --json'",
+        "'jobqueue', ['arguments' => ['help', 'version', '--json']]",
+    ],
 )
 def test_artisan_call_captures_the_output(pool, call):
     assert pool.php(f"Artisan::call({call}); record(Artisan::output());") == ""

@@ -243,7 +243,7 @@ static void check_expired(check *c)
     const jobq_slice id = find_expired(&c->txn, IDLE_MS);
 
     if (id.p)
-        report(c, JOBQ_FINDING_NOTE, id, "run \"jobqueue prune\", or start a worker for this queue",
+        report(c, JOBQ_FINDING_NOTE, id, "start a worker for this queue",
                "has expired, but no worker has deleted it");
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The cancel, retry, forget, prune and move commands, which select jobs by id or by filter. Skipped
+ * The cancel, retry, forget and move commands, which select jobs by id or by filter. Skipped
  * and unknown jobs are reported and result in exit code 1.
  */
 #include <jobqueue/control.h>
@@ -26,7 +26,6 @@ static const verb cancel = {JOBQ_ACTION_CANCEL, "cancelled", "cancelling",
                             "Cancel, and run the undos and failure hooks of,"};
 static const verb retry = {JOBQ_ACTION_RETRY, "retried", "retrying", "Run"};
 static const verb forget = {JOBQ_ACTION_DELETE, "forgotten", "forgetting", "Permanently delete"};
-static const verb prune = {JOBQ_ACTION_DELETE, "pruned", "pruning", NULL};
 static const verb move = {JOBQ_ACTION_MOVE, "moved", "moving", "Move"};
 
 /* Ids for which there was nothing to do. */
@@ -40,8 +39,11 @@ static int apply(jobq__cli *cli, const verb *v, jobq_action *action, jobq__progr
 
     action->progress = jobq__progress_show;
     action->user_data = &progress;
-    rc = (v == &prune ? jobq_queue_prune : jobq_queue_apply)(cli->queue, &cli->parsed.filter,
-                                                             action);
+    /* A cleanup by age also deletes what has expired, in case no worker does. */
+    if (v == &forget && cli->parsed.has_min_age)
+        rc = jobq_queue_prune(cli->queue, &cli->parsed.filter, action);
+    else
+        rc = jobq_queue_apply(cli->queue, &cli->parsed.filter, action);
     action->user_data = NULL;
     jobq__progress_end(&progress);
     /* The totals report the skipped jobs. */
@@ -258,13 +260,6 @@ int jobq__cmd_forget(jobq__cli *cli)
     else if ((f->arg || f->search) && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "encrypted jobs and hidden arguments are selected only by --tag");
     return run_action(cli, &forget);
-}
-
-int jobq__cmd_prune(jobq__cli *cli)
-{
-    if (!cli->parsed.has_min_age)
-        return jobq__cli_usage(cli, "prune needs --older-than=DURATION or --hours=N");
-    return run_action(cli, &prune);
 }
 
 int jobq__cmd_move(jobq__cli *cli)

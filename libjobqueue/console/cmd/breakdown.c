@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The option --breakdown of "jobs" and "dead", which prints what the jobs have in common.
+ * The option --breakdown of "jobs", which prints what the jobs have in common.
  */
 #include "console/cmd/breakdown.h"
 

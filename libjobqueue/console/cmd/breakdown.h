@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The option --breakdown of "jobs" and "dead".
+ * The option --breakdown of "jobs".
  */
 #ifndef JOBQ_CONSOLE_CMD_BREAKDOWN_H
 #define JOBQ_CONSOLE_CMD_BREAKDOWN_H

@@ -51,19 +51,10 @@ static int parse_queues(jobq__cli *cli, jobq__arg_list *queues)
  * the store has now. */
 static int expand_all(jobq__cli *cli, jobq__arg_list *queues)
 {
-    char **names;
-    size_t count;
-    int code = 0;
-
     if (!cli->parsed.all || !jobq__selector_label(cli, cli->parsed.selector))
         return 0;
-    if (jobq_queue_names(cli->queue, &names, &count) < 0)
-        return jobq__cli_fail(cli);
     *queues = (jobq__arg_list){0};
-    for (size_t i = 0; i < count && code == 0; i++)
-        code = jobq__arg_list_add(cli, queues, jobq__cli_format(cli, "%s", names[i]));
-    jobq_names_free(names, count);
-    return code;
+    return jobq__cli_list_queues(cli, queues);
 }
 
 static const char *queue_label(jobq__cli *cli, const char *queue)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The read-only commands "jobs", "dead" and "show". A table title that starts with '>' is aligned
- * to the right.
+ * The read-only commands "jobs", which lists one page of the jobs that match a filter, and "show",
+ * which prints one job. In a table's titles, '>' aligns a column to the right, and '?' omits it if
+ * it is empty.
  */
 #include <jobqueue/steps.h>
 #include <jobqueue/sys/history.h>
@@ -36,7 +37,7 @@ static void print_history_reach(jobq__cli *cli, const char *queue)
                          history.evicted_queue, jobq__cli_time(cli, history.evicted_until_ms));
 }
 
-/* ---- jobs, dead ------------------------------------------------------------------------------ */
+/* ---- jobs ------------------------------------------------------------------------------------ */
 
 static const char *format_last_error(jobq__cli *cli, const jobq_info *info)
 {
@@ -215,34 +216,41 @@ static int list_jobs(jobq__cli *cli, const char *empty_notice, int empty_code)
     return job ? JOBQ__EXIT_OK : empty_code;
 }
 
+static bool selects_all_dead_jobs(const jobq__cli_args *parsed)
+{
+    const char *state = parsed->filter.state;
+
+    return state && strcmp(state, "dead") == 0 && !parsed->has_filter && !parsed->after;
+}
+
 int jobq__cmd_jobs(jobq__cli *cli)
 {
     const char *queue = cli->parsed.args.count ? cli->parsed.args.items[0] : NULL;
     jobq_filter *filter = &cli->parsed.filter;
-    const char *notice = "no jobs match";
 
-    if (queue && strncmp(queue, JOBQ__FLOW_ID_PREFIX, strlen(JOBQ__FLOW_ID_PREFIX)) == 0)
-        return cli->parsed.breakdown
-                   ? jobq__cli_usage(
-                         cli, "--breakdown does not apply to a flow; use \"show\" for its counts")
-                   : jobq__flow_list_members(cli);
+    if (queue && strncmp(queue, JOBQ__FLOW_ID_PREFIX, strlen(JOBQ__FLOW_ID_PREFIX)) == 0) {
+        if (cli->parsed.breakdown)
+            return jobq__cli_usage(
+                cli, "--breakdown does not apply to a flow; use \"show\" for its counts");
+        return jobq__flow_list_members(cli);
+    }
+
     if (queue && filter->queue)
         return jobq__cli_usage(cli, "specify either QUEUE or --queue, not both");
     if (queue)
         filter->queue = queue;
     if (queue && !cli->parsed.has_filter) {
-        filter->state = filter->state ? filter->state : "ready";
-        notice = jobq__cli_format(cli, "no %s jobs in queue \"%s\"", filter->state, queue);
+        if (!filter->state)
+            filter->state = "ready";
+        return list_jobs(cli,
+                         jobq__cli_format(cli, "no %s jobs in queue \"%s\"", filter->state, queue),
+                         JOBQ__EXIT_FAILED);
     }
-    return list_jobs(cli, notice, JOBQ__EXIT_FAILED);
-}
 
-int jobq__cmd_dead(jobq__cli *cli)
-{
-    cli->parsed.filter.state = "dead";
-    return cli->parsed.has_filter || cli->parsed.after
-               ? list_jobs(cli, "no dead jobs match", JOBQ__EXIT_FAILED)
-               : list_jobs(cli, "no dead jobs", JOBQ__EXIT_OK);
+    /* A store without dead jobs is healthy, so that result is no failure. */
+    if (selects_all_dead_jobs(&cli->parsed))
+        return list_jobs(cli, "no dead jobs", JOBQ__EXIT_OK);
+    return list_jobs(cli, "no jobs match", JOBQ__EXIT_FAILED);
 }
 
 /* ---- show ------------------------------------------------------------------------------------ */

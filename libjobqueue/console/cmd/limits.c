@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The limit command, which sets or removes a limit of a queue or of its groups, and the limits
- * command, which lists them. A table title that starts with '>' is aligned to the right.
+ * The limit command, which sets, removes or lists concurrency and rate limits. A table title that
+ * starts with '>' is aligned to the right.
  */
 #include <jobqueue/limits.h>
 #include <string.h>
@@ -12,7 +12,7 @@
 #include "console/format/print.h"
 #include "console/format/table.h"
 
-/* ---- limit ----------------------------------------------------------------------------------- */
+/* ---- changing -------------------------------------------------------------------------------- */
 
 static void print_change(jobq__cli *cli, const char *queue, jobq_selector jobs, const char *result)
 {
@@ -40,7 +40,7 @@ static int remove_limit(jobq__cli *cli, const char *queue, jobq_selector jobs)
     return removed ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }
 
-int jobq__cmd_limit(jobq__cli *cli)
+static int change_limit(jobq__cli *cli)
 {
     const jobq__arg_list *args = &cli->parsed.args;
     const char *queue = args->items[0];
@@ -70,7 +70,7 @@ int jobq__cmd_limit(jobq__cli *cli)
     return JOBQ__EXIT_OK;
 }
 
-/* ---- limits ---------------------------------------------------------------------------------- */
+/* ---- listing --------------------------------------------------------------------------------- */
 
 /* Returns "3 of 10", "10" if the usage is unknown, or "-" if there is no limit. */
 static const char *format_usage(jobq__cli *cli, int64_t used, int64_t limit)
@@ -112,7 +112,7 @@ static void print_limits(jobq__cli *cli, const jobq_limits *limits, const jobq_l
     jobq__table_end(&t);
 }
 
-int jobq__cmd_limits(jobq__cli *cli)
+static int list_limits(jobq__cli *cli)
 {
     const char *queue = cli->parsed.args.count > 0 ? cli->parsed.args.items[0] : NULL;
     const size_t n = queue ? strlen(queue) : 0;
@@ -132,4 +132,19 @@ int jobq__cmd_limits(jobq__cli *cli)
     jobq_limits_free(pauses);
     jobq_limits_free(limits);
     return code;
+}
+
+int jobq__cmd_limit(jobq__cli *cli)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const bool has_settings = cli->conf->set_count > 0 || parsed->note || parsed->remove;
+    const bool selects_jobs = parsed->args.count > 1 || jobq__selector_label(cli, parsed->selector);
+
+    if (!has_settings && !selects_jobs) {
+        cli->if_missing = JOBQ__IF_MISSING_EMPTY;
+        return list_limits(cli);
+    }
+    if (parsed->args.count == 0)
+        return jobq__cli_usage(cli, "limit needs QUEUE to set or remove a limit");
+    return change_limit(cli);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The schedule command, which creates, controls or previews one schedule, and the schedules
- * command, which lists them.
+ * The schedule command, which lists the schedules (periodic jobs), or creates, controls or previews
+ * one.
  */
 #include <jobqueue/schedule.h>
 #include <jobqueue/sys/array.h>
@@ -16,7 +16,7 @@
 
 enum { DEFAULT_RUNS = 5 };
 
-/* ---- schedule -------------------------------------------------------------------------------- */
+/* ---- one schedule ---------------------------------------------------------------------------- */
 
 static int print_outcome(jobq__cli *cli, const char *name, const char *outcome)
 {
@@ -101,33 +101,7 @@ static int control_schedule(jobq__cli *cli, const char *name)
     return cli->parsed.run_schedule ? run_now(cli, name) : print_runs(cli, name);
 }
 
-int jobq__cmd_schedule(jobq__cli *cli)
-{
-    const jobq__cli_args *parsed = &cli->parsed;
-    const bool has_job = parsed->args.count > 1;
-    const bool has_options = cli->conf->set_count > 0 || parsed->contexts.count > 0;
-    const int controls =
-        parsed->pause_schedule + parsed->resume_schedule + parsed->run_schedule + parsed->remove;
-    int code;
-
-    if (controls + has_job + (parsed->next_runs > 0) > 1)
-        return jobq__cli_usage(
-            cli, "schedule accepts only one of JOB, --pause, --resume, --run, --remove and --next");
-    if (parsed->args.count == 0)
-        return controls == 0 && has_options
-                   ? print_runs(cli, NULL)
-                   : jobq__cli_usage(cli, "schedule needs NAME, or --cron or --every to preview");
-    if (has_options && !has_job)
-        return jobq__cli_usage(cli, "to create or change a schedule, give both NAME and JOB");
-    if (!has_job)
-        cli->if_missing = JOBQ__IF_MISSING_EMPTY;
-    if ((code = jobq__cli_open(cli)) != 0)
-        return code;
-    return has_job ? store_schedule(cli, parsed->args.items[0])
-                   : control_schedule(cli, parsed->args.items[0]);
-}
-
-/* ---- schedules ------------------------------------------------------------------------------- */
+/* ---- listing --------------------------------------------------------------------------------- */
 
 static const char *format_timing(jobq__cli *cli, const jobq_schedule_info *schedule)
 {
@@ -173,9 +147,9 @@ static void print_schedules(jobq__cli *cli, const jobq_schedules *schedules)
     jobq__table_end(&t);
 }
 
-int jobq__cmd_schedules(jobq__cli *cli)
+/* `queue` is NULL for all queues. */
+static int list_schedules(jobq__cli *cli, const char *queue)
 {
-    const char *queue = cli->parsed.args.count ? cli->parsed.args.items[0] : NULL;
     jobq_schedules *schedules;
     const int code = jobq__cli_open(cli);
 
@@ -189,4 +163,46 @@ int jobq__cmd_schedules(jobq__cli *cli)
         jobq__cli_notice(cli, "no schedules");
     jobq_schedules_free(schedules);
     return JOBQ__EXIT_OK;
+}
+
+/* Without a NAME, options other than --queue describe a timing to preview. */
+static int list_or_preview(jobq__cli *cli)
+{
+    const bool has_queue = jobq__conf_is_set(cli->conf, queue);
+    const bool has_other_options = cli->conf->set_count > (has_queue ? 1 : 0);
+
+    if (has_other_options)
+        return print_runs(cli, /* name */ NULL);
+    if (cli->parsed.next_runs || cli->parsed.contexts.count)
+        return jobq__cli_usage(cli, "schedule needs NAME, or --cron or --every to preview");
+    return list_schedules(cli, has_queue ? cli->conf->s.queue : NULL);
+}
+
+int jobq__cmd_schedule(jobq__cli *cli)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const bool has_name = parsed->args.count > 0, has_job = parsed->args.count > 1;
+    const bool has_options = cli->conf->set_count > 0 || parsed->contexts.count > 0;
+    const int controls =
+        parsed->pause_schedule + parsed->resume_schedule + parsed->run_schedule + parsed->remove;
+    int code;
+
+    if (controls + has_job + (parsed->next_runs > 0) > 1)
+        return jobq__cli_usage(
+            cli, "schedule accepts only one of JOB, --pause, --resume, --run, --remove and --next");
+    if (controls > 0 && !has_name)
+        return jobq__cli_usage(cli, "schedule needs NAME");
+    if (has_name && has_options && !has_job)
+        return jobq__cli_usage(cli, "to create or change a schedule, give both NAME and JOB");
+
+    if (!has_job)
+        cli->if_missing = JOBQ__IF_MISSING_EMPTY;
+    if (!has_name)
+        return list_or_preview(cli);
+
+    code = jobq__cli_open(cli);
+    if (code)
+        return code;
+    return has_job ? store_schedule(cli, parsed->args.items[0])
+                   : control_schedule(cli, parsed->args.items[0]);
 }

@@ -287,17 +287,16 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
 
 int jobq__cmd_stats(jobq__cli *cli)
 {
-    char **names;
-    size_t count;
-    int code = jobq__cli_open(cli);
+    jobq__arg_list queues = cli->parsed.args;
+    int code;
 
-    if (code)
-        return code;
-    if (cli->parsed.args.count)
-        return show_queues(cli, &cli->parsed.args);
-    if (jobq_queue_names(cli->queue, &names, &count) < 0)
-        return jobq__cli_fail(cli);
-    code = show_queues(cli, &(jobq__arg_list){(const char **)names, count});
-    jobq_names_free(names, count);
-    return code;
+    if (cli->parsed.watch)
+        return jobq__cmd_stats_watch(cli);
+    if (cli->parsed.interval_ms)
+        return jobq__cli_usage(cli, "--interval needs --watch");
+
+    code = jobq__cli_open(cli);
+    if (code == 0 && queues.count == 0)
+        code = jobq__cli_list_queues(cli, &queues);
+    return code ? code : show_queues(cli, &queues);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The workers and status commands, which list the workers whose lease has not expired. A table
- * title that starts with '>' is aligned to the right.
+ * The workers command, which lists the live workers (those whose heartbeat has not expired), and
+ * the status command, which also fails if a worker is missing. A table title that starts with '>'
+ * is aligned to the right.
  */
 
 #include <string.h>
@@ -111,15 +112,21 @@ static int print_pauses(jobq__cli *cli)
 
 static int check_workers(jobq__cli *cli, const jobq_workers *workers)
 {
-    int code = jobq__workers_running(workers) ? JOBQ__EXIT_OK : JOBQ__EXIT_ALARM;
+    jobq__arg_list queues = {0};
+    int code = jobq__cli_split_arguments(cli, &queues);
 
-    if (code && jobq_workers_count(workers))
-        jobq__cli_error(cli, "all live workers are paused or stopping");
-    for (size_t i = 0; i < cli->parsed.args.count; i++)
-        if (!jobq__is_served(workers, jobq__slice_text(cli->parsed.args.items[i]),
+    if (code)
+        return code;
+    if (!jobq__workers_running(workers)) {
+        code = JOBQ__EXIT_ALARM;
+        if (jobq_workers_count(workers) > 0)
+            jobq__cli_error(cli, "all live workers are paused or stopping");
+    }
+    for (size_t i = 0; i < queues.count; i++)
+        if (!jobq__is_served(workers, jobq__slice_text(queues.items[i]),
                              /* has_reserved */ false)) {
             jobq__cli_error(cli, "queue \"%s\" has no live worker that takes jobs",
-                            cli->parsed.args.items[i]);
+                            queues.items[i]);
             code = JOBQ__EXIT_ALARM;
         }
     return code;
@@ -142,8 +149,17 @@ int jobq__cmd_workers(jobq__cli *cli)
     else
         jobq__cli_notice(cli, "no live workers");
     code = code ? code : print_pauses(cli);
-    if (code == 0 && strcmp(cli->command->name, "status") == 0)
+    if (code == 0 && cli->command->run == jobq__cmd_status)
         code = check_workers(cli, workers);
     jobq_workers_free(workers);
     return code;
+}
+
+int jobq__cmd_status(jobq__cli *cli)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const bool has_thresholds =
+        parsed->max_backlog >= 0 || parsed->max_age_ms >= 0 || parsed->max_after_colon;
+
+    return has_thresholds ? jobq__cmd_status_thresholds(cli) : jobq__cmd_workers(cli);
 }

@@ -35,12 +35,15 @@ static const char *find_choices(jobq__cli *cli, const jobq__option_view *o)
     return choices;
 }
 
-/* Prints a `case` pattern for the name and aliases without the "queue:" prefix: "dead|failed". */
+/* Prints a `case` pattern for the name and aliases without the "queue:" prefix: "jobs|failed". */
 static void print_case_pattern(const jobq__command *c)
 {
+    const jobq__alias *alias;
+
     fputs(c->name, stdout);
-    for (const char *const *alias = c->aliases; *alias; alias++)
-        printf("|%s", strchr(*alias, ':') ? strchr(*alias, ':') + 1 : *alias);
+    for (size_t i = 0; (alias = jobq__alias_at(i)) != NULL; i++)
+        if (strcmp(alias->command, c->name) == 0)
+            printf("|%s", alias->name);
 }
 
 /* ---- bash ------------------------------------------------------------------------------------ */
@@ -112,14 +115,10 @@ static void print_bash(jobq__cli *cli)
     print_bash_case(cli, NULL);
     puts("    esac");
     printf("    commands='");
-    for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++) {
+    for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
         printf(" %s queue:%s", c->name, c->name);
-        for (const char *const *alias = c->aliases; *alias; alias++)
-            if (strchr(*alias, ':'))
-                printf(" %s", *alias);
-            else
-                printf(" %s queue:%s", *alias, *alias);
-    }
+    for (size_t i = 0; jobq__alias_at(i); i++)
+        printf(" queue:%s", jobq__alias_at(i)->name);
     puts("'");
     fputs(bash_tail, stdout);
 }

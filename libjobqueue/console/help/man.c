@@ -99,7 +99,7 @@ static const char tail[] =
     ".Pp\n"
     "List dead jobs and retry them:\n"
     ".Bd -literal -offset indent\n"
-    "jobqueue dead --queue=mail\n"
+    "jobqueue jobs --state=dead --queue=mail\n"
     "jobqueue retry --queue=mail --older-than=1h\n"
     ".Ed\n"
     ".Pp\n"
@@ -118,7 +118,7 @@ static const char tail[] =
     ".Pp\n"
     "Send an alert if a queue is too long or its jobs wait too long:\n"
     ".Bd -literal -offset indent\n"
-    "jobqueue monitor mail:1000 --max-age=5m || send-alert\n"
+    "jobqueue status mail --max=1000 --max-age=5m || send-alert\n"
     ".Ed\n";
 
 static void print_escaped(const char *p, size_t n)

@@ -35,7 +35,7 @@ typedef struct {
      * described by jobq_error_last. */
     int (*work)(void *user_data, const char *source, const char *dsn, const char *const *queues,
                 size_t count, const jobq_conf *overrides);
-    /* An extra line for the `version` command, such as "php 8.2.33". May be NULL. */
+    /* An extra line for --version, such as "php 8.2.33". May be NULL. */
     const char *runtime;
     /* For a framework's command: `work --max-jobs` and `--max-time` apply to each child, with
      * recycle_scope=pool. Requires `ready_worker`. */

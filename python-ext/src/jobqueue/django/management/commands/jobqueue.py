@@ -18,7 +18,7 @@ from ..._lookup import find_backend
 class Command(BaseCommand):
     """Passes its arguments to jobqueue's command line, and exits with that command's code."""
 
-    help = "Runs a jobqueue command, such as work, stats, dead or retry. `help` lists them all."
+    help = "Runs a jobqueue command, such as work, stats, jobs or retry. `help` lists them all."
 
     def add_arguments(self, parser: Any, *args: Any, **kwargs: Any) -> None:
         parser.add_argument("--backend", help='An alias in the TASKS setting, or "celery".')

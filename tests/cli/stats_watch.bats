@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
-# The interactive top command, run inside tmux. Test names that start with a single letter refer to
-# that key.
+# The interactive "stats --watch", run inside tmux. Test names that start with a single letter refer
+# to that key.
 
 load helpers
 
@@ -13,7 +13,7 @@ start_top() {
     push c --queue=beta --delay=60
     run_worker false --queue=beta
     terminal new-session -d -x 100 -y 24 \
-        "'$JOBQUEUE_BIN' top --watch=0.2 --no-color; echo exited \$?; stty -a; sleep 60"
+        "'$JOBQUEUE_BIN' stats --watch --interval=0.2 --no-color; echo exited \$?; stty -a; sleep 60"
     wait_for_screen '> *alpha *1 *0 *0 *0 *0 .* no worker$'
 }
 
@@ -21,12 +21,12 @@ press() {
     terminal send-keys "$@"
 }
 
-@test "top needs a terminal and has no JSON output" {
-    assert_usage_error 'top needs a terminal' top
-    assert_usage_error 'use "stats"' queue:top --json
+@test "the view needs a terminal and has no JSON output" {
+    assert_usage_error 'needs a terminal' stats --watch
+    assert_usage_error 'takes no' stats --watch --json
 }
 
-@test "top shows job counts and capacities, and refreshes them (rule B4)" {
+@test "the view shows job counts and capacities, and refreshes them (rule B4)" {
     start_top
     wait_for_screen 'p: pause or resume'
     wait_for_screen '^ *beta *0 *1 *0 *0 *1 *- .* no worker$'
@@ -36,7 +36,7 @@ press() {
     wait_for_screen '> *alpha *2 '
 }
 
-@test "top shows workers and their reserved jobs" {
+@test "the view shows workers and their reserved jobs" {
     start_top
     push a --queue=alpha
     write_blocking_script handler
@@ -83,7 +83,7 @@ press() {
     wait_for_screen '> *alpha'
 }
 
-@test "top adapts to a small terminal, and q restores the screen" {
+@test "the view adapts to a small terminal, and q restores the screen" {
     start_top
     terminal resize-window -x 60 -y 10
     wait_for_screen '> *alpha'
@@ -100,13 +100,13 @@ press() {
     wait_for_screen '[^-]icanon'
 }
 
-@test "top reports an outage without the password, and recovers (rules K2, P2)" {
+@test "the view reports an outage without the password, and recovers (rules K2, P2)" {
     require_command tmux
     start_server redis --durable -- --requirepass s3cret
     JOBQUEUE_DSN=redis://:s3cret@${JOBQUEUE_DSN#*://}
     push a --queue=mail
     terminal new-session -d -x 200 -y 24 \
-        "'$JOBQUEUE_BIN' top --watch=0.1 --no-color --dsn='$JOBQUEUE_DSN'"
+        "'$JOBQUEUE_BIN' stats --watch --interval=0.1 --no-color --dsn='$JOBQUEUE_DSN'"
     wait_for_screen '> *mail *1 '
     "$SERVER" stop "$SERVER_DIR"
     wait_for_screen '^error: redis'

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The config, version and help commands, generated from the command and option tables.
- * `cli->binding` describes the host program (jobqueue, PHP or Python).
+ * The help command, which describes the commands, the library's options or the version. Its text
+ * comes from the command and option tables. `cli->binding` describes the host program (jobqueue,
+ * PHP or Python).
  */
 #include <jobqueue/sys/array.h>
 #include <jobqueue/sys/binding.h>
@@ -11,7 +12,7 @@
 #include "console/help/generate.h"
 #include "console/options.h"
 
-/* ---- config ---------------------------------------------------------------------------------- */
+/* ---- help options ---------------------------------------------------------------------------- */
 
 /* An option's scopes are the places where it can be set. */
 static const struct {
@@ -75,7 +76,7 @@ static void print_config(jobq__cli *cli)
          "command line (--max-time=60), and handler options when registering the handler.");
 }
 
-int jobq__cmd_config(jobq__cli *cli)
+static int show_options(jobq__cli *cli)
 {
     print_config_json(cli);
     if (jobq__cli_prints_text(cli))
@@ -83,9 +84,9 @@ int jobq__cmd_config(jobq__cli *cli)
     return JOBQ__EXIT_OK;
 }
 
-/* ---- version --------------------------------------------------------------------------------- */
+/* ---- help version ---------------------------------------------------------------------------- */
 
-int jobq__cmd_version(jobq__cli *cli)
+static int show_version(jobq__cli *cli)
 {
     jobq__json_string(cli->json, "version", jobq_version());
     jobq__json_open(cli->json, "drivers", '[');
@@ -104,7 +105,7 @@ int jobq__cmd_version(jobq__cli *cli)
     return JOBQ__EXIT_OK;
 }
 
-/* ---- help ------------------------------------------------------------------------------------ */
+/* ---- help [COMMAND] -------------------------------------------------------------------------- */
 
 static void print_options(jobq__cli *cli, const jobq__command *command,
                           jobq__option_section section)
@@ -154,8 +155,8 @@ static void print_commands(jobq__cli *cli)
                        jobq__command_example(cli, c));
     }
     print_options(cli, NULL, JOBQ__SECTION_GLOBAL);
-    printf("\nRun \"%s help COMMAND\" for details. Commands also accept a \"queue:\" prefix, as "
-           "in queue:work.\n",
+    printf("\nRun \"%s help COMMAND\" for details. Laravel's names, such as queue:work and "
+           "queue:failed, are accepted too.\n",
            cli->program);
 }
 
@@ -167,8 +168,6 @@ static void print_command(jobq__cli *cli, const jobq__command *c)
         puts(c->details);
     if (takes_duration(cli, c))
         puts("A DURATION is a number of seconds, or has units: 90s, 15m, 1h30m, 2d.");
-    for (size_t i = 0; c->aliases[i]; i++)
-        printf("%s %s%s", i ? "," : "Aliases:", c->aliases[i], c->aliases[i + 1] ? "" : "\n");
     printf("\nExample:\n  $ %s\n", jobq__command_example(cli, c));
     print_options(cli, c, JOBQ__SECTION_COMMON);
     print_options(cli, c, JOBQ__SECTION_ADVANCED);
@@ -178,25 +177,33 @@ static void print_command(jobq__cli *cli, const jobq__command *c)
            c->exit_codes ? c->exit_codes : "0 success");
 }
 
-int jobq__cmd_help(jobq__cli *cli)
+static int show_subject(jobq__cli *cli, const char *name)
 {
-    const jobq__command *c = cli->command;
-    const char *name =
-        cli->parsed.args.count && !cli->parsed.help ? cli->parsed.args.items[0] : NULL;
+    const jobq__command *command = jobq__command_find(name);
 
-    if (cli->parsed.man) {
-        jobq__man_print(cli);
-        return JOBQ__EXIT_OK;
-    }
-    if (cli->parsed.completion)
-        return jobq__completion_print(cli, cli->parsed.completion);
-    if (!cli->parsed.help || (c && c->run == jobq__cmd_help))
-        c = name ? jobq__command_find(name) : NULL;
-    if (name && !c)
+    if (strcmp(name, "options") == 0)
+        return show_options(cli);
+    if (strcmp(name, "version") == 0)
+        return show_version(cli);
+    if (!command)
         return jobq__cli_usage(cli, "unknown command \"%s\"; run \"%s help\" for a list", name,
                                cli->program);
-    if (c)
-        print_command(cli, c);
+    print_command(cli, command);
+    return JOBQ__EXIT_OK;
+}
+
+/* This also answers --help, in which case cli->command is another command or NULL. */
+int jobq__cmd_help(jobq__cli *cli)
+{
+    if (cli->parsed.completion)
+        return jobq__completion_print(cli, cli->parsed.completion);
+    if (cli->command && cli->command->run != jobq__cmd_help)
+        return show_subject(cli, cli->command->name);
+    if (cli->parsed.args.count > 0)
+        return show_subject(cli, cli->parsed.args.items[0]);
+
+    if (cli->parsed.man)
+        jobq__man_print(cli);
     else
         print_commands(cli);
     return JOBQ__EXIT_OK;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The monitor command: checks the backlog (ready, delayed, blocked and reserved jobs) and the
- * waiting time of queues against thresholds.
+ * "status --max" and "status --max-age": checks the backlog (ready, delayed, blocked and running
+ * jobs) and the waiting time of queues against thresholds, for alerts from cron.
  */
 #include <string.h>
 
@@ -16,25 +16,21 @@ typedef struct {
     bool over_max, over_age;
 } queue_check;
 
-/* Parses "mail:100". Splits at the last colon, because queue names may contain colons. */
+/* The alias queue:monitor also takes "mail:100". That is split at the last colon, because queue
+ * names may contain colons. */
 static int parse_check(jobq__cli *cli, const char *arg, queue_check *out)
 {
-    char *spec = jobq__arena_copy(&cli->arena, arg, strlen(arg)),
-         *colon = spec ? strrchr(spec, ':') : NULL;
+    const char *colon = cli->parsed.max_after_colon ? strrchr(arg, ':') : NULL;
 
-    if (!spec)
-        return jobq__cli_out_of_memory(cli);
-    out->queue = spec;
-    out->max = -1;
-    if (!colon && cli->parsed.max_age_ms < 0)
-        return jobq__cli_usage(cli, "monitor: \"%s\" has no threshold; use %s:MAX or --max-age",
-                               spec, spec);
-    if (!colon)
-        return 0;
-    if (!jobq__str_int(colon + 1, strlen(colon + 1), &out->max) || out->max < 0)
-        return jobq__cli_usage(
-            cli, "monitor: expected QUEUE:MAX with a non-negative integer MAX, got \"%s\"", spec);
-    *colon = '\0';
+    *out = (queue_check){.queue = arg, .max = cli->parsed.max_backlog};
+    if (colon) {
+        if (!jobq__str_int(colon + 1, strlen(colon + 1), &out->max) || out->max < 0)
+            return jobq__cli_usage(
+                cli, "expected QUEUE:MAX with a non-negative integer MAX, got \"%s\"", arg);
+        out->queue = jobq__cli_format(cli, "%.*s", (int)(colon - arg), arg);
+    }
+    if (out->max < 0 && cli->parsed.max_age_ms < 0)
+        return jobq__cli_usage(cli, "\"%s\" has no threshold; use %s:MAX or --max-age", arg, arg);
     return 0;
 }
 
@@ -102,25 +98,39 @@ static void print_check(jobq__cli *cli, const queue_check *check)
            jobq__terminal_style(color, JOBQ__STYLE_OFF));
 }
 
-int jobq__cmd_monitor(jobq__cli *cli)
+/* Opens the store. Without arguments, all of its queues are checked. */
+static int select_queues(jobq__cli *cli, jobq__arg_list *queues)
 {
-    jobq__arg_list specs = {0};
-    int code = jobq__cli_split_arguments(cli, &specs);
-    const size_t n = specs.count;
+    int code;
+
+    if (cli->parsed.max_after_colon && cli->parsed.args.count == 0)
+        return jobq__cli_usage(cli, "queue:monitor needs QUEUE:MAX...");
+
+    cli->if_missing = JOBQ__IF_MISSING_FAIL; /* an empty store would pass every check */
+    code = jobq__cli_open(cli);
+    if (code)
+        return code;
+    return cli->parsed.args.count ? jobq__cli_split_arguments(cli, queues)
+                                  : jobq__cli_list_queues(cli, queues);
+}
+
+int jobq__cmd_status_thresholds(jobq__cli *cli)
+{
+    jobq__arg_list queues = {0};
+    int code = select_queues(cli, &queues);
+    const size_t n = queues.count;
     queue_check *checks = jobq__arena_alloc(&cli->arena, n * sizeof(*checks));
     int64_t over = 0;
 
     if (!checks)
         return jobq__cli_out_of_memory(cli);
     for (size_t i = 0; i < n && code == 0; i++)
-        code = parse_check(cli, specs.items[i], &checks[i]);
-
-    if (code == 0)
-        code = jobq__cli_open(cli);
+        code = parse_check(cli, queues.items[i], &checks[i]);
     if (code == 0)
         code = run_checks(cli, checks, n);
     if (code)
         return code;
+
     jobq__json_open(cli->json, "queues", '[');
     for (size_t i = 0; i < n; i++) {
         over += checks[i].over_max || checks[i].over_age;

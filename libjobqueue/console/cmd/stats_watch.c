@@ -1,0 +1,349 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * "stats --watch": an interactive terminal view of queues and workers. One loop redraws the screen
+ * and then waits for a key, a Unix signal or the next refresh. A table title that starts with '>'
+ * is aligned to the right.
+ */
+#include <errno.h>
+#include <jobqueue/control.h>
+#include <jobqueue/sys/array.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <string.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "console/cmd/pauses.h"
+#include "console/commands.h"
+#include "console/format/print.h"
+#include "console/format/status.h"
+#include "console/format/table.h"
+#include "core/pauses.h"
+#include "core/queue.h"
+#include "util/clock.h"
+#include "util/platform.h"
+#include "util/str.h"
+
+enum { REFRESH_MS = 1000, HEADER_ROWS = 3, MIN_ROWS = 8, CTRL_C = 3 };
+enum { FRAME_ROWS = 4 }; /* two table headings, the gap between the tables, and the status line */
+
+typedef struct {
+    jobq__cli *cli;
+    char **names; /* queues, sorted */
+    size_t count, selected;
+    sigset_t signals;
+    int signal_fd, height;
+    bool stop, confirming; /* `confirming` is set while the retry prompt is shown */
+    char message[256];     /* status line */
+} watch_view;
+
+/* ---- the terminal ---------------------------------------------------------------------------- */
+
+/* Disables line buffering and echo. Ctrl-C is read as a key, so that the terminal is always
+ * restored on exit. */
+static bool enter_raw_mode(struct termios *saved)
+{
+    struct termios raw;
+
+    if (tcgetattr(STDIN_FILENO, saved) != 0)
+        return false;
+    raw = *saved;
+    raw.c_lflag &= (tcflag_t) ~(ICANON | ECHO | ISIG);
+    raw.c_cc[VMIN] = 0;
+    raw.c_cc[VTIME] = 0;
+    fputs("\033[?1049h\033[?25l", stdout); /* alternate screen, hide cursor */
+    return tcsetattr(STDIN_FILENO, TCSADRAIN, &raw) == 0;
+}
+
+static void restore_terminal(const struct termios *saved)
+{
+    fputs("\033[?25h\033[?1049l", stdout);
+    fflush(stdout);
+    tcsetattr(STDIN_FILENO, TCSADRAIN, saved);
+}
+
+JOBQ_PRINTF(2, 3)
+static void set_status(watch_view *view, const char *fmt, ...)
+{
+    char status[sizeof(view->message)];
+    va_list args;
+
+    va_start(args, fmt);
+    jobq__vformat(status, sizeof(status), fmt, args);
+    va_end(args);
+    jobq__str_one_line(view->message, sizeof(view->message), status, strlen(status));
+}
+
+static void set_error_status(watch_view *view)
+{
+    set_status(view, "error: %s", jobq_error_message(jobq_error_last()));
+}
+
+/* ---- drawing --------------------------------------------------------------------------------- */
+
+static bool fetch_queue_names(watch_view *view)
+{
+    char **names;
+    size_t count;
+
+    if (jobq_queue_names(view->cli->queue, &names, &count) < 0)
+        return false;
+    jobq_names_free(view->names, view->count);
+    view->names = names;
+    view->count = count;
+    if (view->selected >= count)
+        view->selected = count ? count - 1 : 0;
+    return true;
+}
+
+/* Scrolls so that the selected queue is visible. */
+static size_t first_visible(const watch_view *view, size_t rows)
+{
+    return view->selected >= rows ? view->selected - rows + 1 : 0;
+}
+
+static bool draw_queues(watch_view *view, const jobq_workers *workers, size_t rows)
+{
+    static const jobq_stat stats[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
+                                      JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD};
+    const size_t first = first_visible(view, rows);
+    int64_t values[JOBQ_STATS];
+    bool ok = true;
+    jobq__table table;
+
+    jobq__table_begin(&table, view->cli, " ", "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RUNNING",
+                      ">DEAD", ">CAPACITY", ">OLDEST", "STATUS", (char *)NULL);
+    for (size_t i = first; ok && i < view->count && i < first + rows; i++) {
+        ok =
+            jobq_queue_stats(view->cli->queue, view->names[i], strlen(view->names[i]), values) >= 0;
+        if (!ok)
+            break;
+
+        jobq__table_add(&table, i == view->selected ? ">" : " ");
+        jobq__table_add(&table, jobq__cli_sanitize(view->cli, view->names[i]));
+        for (size_t k = 0; k < JOBQ_ARRAY_LENGTH(stats); k++)
+            jobq__table_add_int(&table, values[stats[k]]);
+        jobq__table_add(&table, jobq__cli_limit(view->cli, values[JOBQ_STAT_CAPACITY]));
+        jobq__table_add(&table,
+                        jobq__cli_duration(view->cli, values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
+        jobq__table_add(&table, jobq__queue_status(view->cli, workers, view->names[i], values));
+    }
+    jobq__table_end(&table);
+    return ok;
+}
+
+static void draw_workers(watch_view *view, const jobq_workers *w, size_t rows)
+{
+    jobq__table table;
+
+    jobq__table_begin(&table, view->cli, ">PROCESSES", ">RUNNING", "STARTED", "WORKER",
+                      (char *)NULL);
+    for (size_t i = 0; i < jobq_workers_count(w) && i < rows; i++) {
+        const jobq_worker_info *worker = jobq_workers_get(w, i);
+
+        jobq__table_add_int(&table, worker->processes);
+        jobq__table_add_int(&table, worker->reserved);
+        jobq__table_add(&table, jobq__cli_time(view->cli, worker->started_at_ms));
+        jobq__table_add(&table, jobq__cli_sanitize(view->cli, worker->id));
+    }
+    putchar('\n');
+    jobq__table_end(&table);
+}
+
+static void draw_tables(watch_view *view)
+{
+    const size_t available = (size_t)view->height - HEADER_ROWS - FRAME_ROWS,
+                 max_queues = available * 2 / 3;
+    const bool has_names = fetch_queue_names(view);
+    const size_t shown = view->count < max_queues ? view->count : max_queues;
+    jobq_workers *workers = NULL;
+
+    if (has_names && jobq_queue_workers(view->cli->queue, &workers) == 0 &&
+        draw_queues(view, workers, shown ? shown : 1))
+        draw_workers(view, workers, available - shown);
+    else
+        set_error_status(view);
+    jobq_workers_free(workers);
+}
+
+static void draw(watch_view *view)
+{
+    const jobq__arena saved = view->cli->arena;
+
+    view->cli->arena = (jobq__arena){0};
+    jobq__terminal_detect(&view->cli->terminal, view->cli->parsed.no_color);
+    view->cli->terminal.width = 0; /* the layout counts on one line for each row of a table */
+    view->height = view->cli->terminal.height > MIN_ROWS ? view->cli->terminal.height : MIN_ROWS;
+    printf("\033[H\033[J%s  %s\n", jobq__cli_time(view->cli, jobq__clock_wall_ms()),
+           jobq__cli_sanitize(view->cli, view->cli->display_dsn));
+    puts("up, down: select   p: pause or resume   a: all queues   r: retry dead jobs   q: quit\n");
+    draw_tables(view);
+    printf("\033[%d;1H%s", view->height, view->message);
+    fflush(stdout);
+    jobq__arena_free(&view->cli->arena);
+    view->cli->arena = saved;
+}
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+/* Toggles the queue's own pause, or the global pause if `queue` is NULL. */
+static void toggle_pause(watch_view *view, const char *queue)
+{
+    const size_t n = queue ? strlen(queue) : 0;
+    jobq_batch memory = {0};
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &memory};
+    int rc = jobq__store_control(view->cli->queue->store, &control);
+    const bool paused =
+        rc == 0 && jobq__pause_until(control.pauses, jobq__slice(queue, n),
+                                     /* ignore_global */ queue != NULL) != JOBQ__NOT_PAUSED;
+
+    jobq__batch_free(&memory);
+    if (rc == 0)
+        rc = paused ? jobq_queue_resume(view->cli->queue, queue, n)
+                    : jobq_queue_pause_as(view->cli->queue, queue, n, (jobq_selector){0},
+                                          /* no ttl */ 0, jobq__cli_attribution(view->cli));
+    if (rc < 0)
+        set_error_status(view);
+    else
+        set_status(view, "%s: %s", queue ? queue : "all queues", paused ? "resumed" : "paused");
+}
+
+static void retry_dead(watch_view *view, const char *queue)
+{
+    const jobq_filter filter = {.size = sizeof(filter), .queue = queue};
+    jobq_action retry = {.kind = JOBQ_ACTION_RETRY};
+
+    if (jobq_queue_apply(view->cli->queue, &filter, &retry) < 0)
+        set_error_status(view);
+    else
+        set_status(view, "%s: %lld retried", queue, (long long)retry.affected);
+}
+
+static void handle_confirmation(watch_view *view, char key)
+{
+    view->confirming = false;
+    if (key == 'y' || key == 'Y')
+        retry_dead(view, view->names[view->selected]);
+    else
+        set_status(view, "nothing was retried");
+}
+
+static void handle_key(watch_view *view, char key)
+{
+    const char *queue = view->selected < view->count ? view->names[view->selected] : NULL;
+
+    view->message[0] = '\0';
+    if (view->confirming && queue && key != CTRL_C) {
+        handle_confirmation(view, key);
+        return;
+    }
+    switch (key) {
+    case 'q':
+    case CTRL_C:
+        view->stop = true;
+        break;
+    case 'k':
+        view->selected -= view->selected > 0;
+        break;
+    case 'j':
+        view->selected += view->selected + 1 < view->count;
+        break;
+    case 'a':
+        toggle_pause(view, NULL);
+        break;
+    case 'p':
+        if (queue)
+            toggle_pause(view, queue);
+        break;
+    case 'r':
+        view->confirming = queue != NULL;
+        if (queue)
+            set_status(view, "Retry all dead jobs of %s? [y/N]", queue);
+        break;
+    }
+}
+
+/* Up and down arrive as the escape sequences ESC [ A and ESC [ B, and act like k and j. */
+static void read_keys(watch_view *view)
+{
+    char keys[64];
+    const ssize_t n = read(STDIN_FILENO, keys, sizeof(keys));
+
+    for (ssize_t i = 0; i < n && !view->stop; i++) {
+        if (keys[i] == '\033' && i + 2 < n && (keys[i + 1] == '[' || keys[i + 1] == 'O')) {
+            i += 2;
+            handle_key(view, keys[i] == 'A' ? 'k' : keys[i] == 'B' ? 'j' : ' ');
+        } else {
+            handle_key(view, keys[i]);
+        }
+    }
+}
+
+/* ---- event loop ------------------------------------------------------------------------------ */
+
+static int open_signals(sigset_t *set, sigset_t *saved)
+{
+    static const int handled[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGWINCH};
+
+    sigemptyset(set);
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(handled); i++)
+        sigaddset(set, handled[i]);
+    pthread_sigmask(SIG_BLOCK, set, saved);
+    return jobq__os_signal_fd(set);
+}
+
+static void wait_for_input(watch_view *view, int64_t ms)
+{
+    struct pollfd fds[] = {{view->signal_fd, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
+    int received;
+
+    if (poll(fds, 2, (int)ms) < 0 && errno != EINTR)
+        view->stop = true;
+    while ((received = jobq__os_signal_wait(&view->signals, 0)) > 0)
+        view->stop = view->stop || received != SIGWINCH; /* a resize only redraws */
+    if (fds[1].revents & POLLIN)
+        read_keys(view);
+    else if (fds[1].revents)
+        view->stop = true;
+}
+
+static void run_loop(watch_view *view)
+{
+    const int64_t refresh_ms =
+        view->cli->parsed.interval_ms ? view->cli->parsed.interval_ms : REFRESH_MS;
+
+    while (!view->stop && !ferror(stdout)) {
+        draw(view);
+        wait_for_input(view, refresh_ms);
+    }
+}
+
+int jobq__cmd_stats_watch(jobq__cli *cli)
+{
+    watch_view view = {.cli = cli};
+    struct termios saved;
+    sigset_t mask;
+    int code;
+
+    if (cli->parsed.json || cli->parsed.quiet || cli->parsed.minutes || cli->parsed.args.count)
+        return jobq__cli_usage(cli, "--watch takes no QUEUE, --minutes, --json or --quiet");
+    if (!cli->terminal.tty_out || isatty(STDIN_FILENO) != 1)
+        return jobq__cli_usage(cli, "--watch needs a terminal");
+
+    cli->if_missing = JOBQ__IF_MISSING_FAIL;
+    code = jobq__cli_open(cli);
+    if (code)
+        return code;
+    if (!fetch_queue_names(&view)) /* fail early if the store is unreachable */
+        return jobq__cli_fail(cli);
+    view.signal_fd = open_signals(&view.signals, &mask);
+    if (enter_raw_mode(&saved))
+        run_loop(&view);
+    restore_terminal(&saved);
+    if (view.signal_fd >= 0)
+        close(view.signal_fd);
+    pthread_sigmask(SIG_SETMASK, &mask, NULL);
+    jobq_names_free(view.names, view.count);
+    return JOBQ__EXIT_OK;
+}
