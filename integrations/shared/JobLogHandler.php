@@ -98,7 +98,8 @@ final class JobLogHandler extends AbstractProcessingHandler
             return;
         }
         $skipped = null;
-        if (($line = $this->format($this->channel->getHandlers(), $record, $skipped)) !== null) {
+        $line = $this->format($this->channel->getHandlers(), $record, $skipped);
+        if ($line !== null) {
             $job->log($line);
             self::$lastTime = $record->datetime;
         } elseif ($skipped && $this->notifiedAttempt !== "$job->id $job->fence") {

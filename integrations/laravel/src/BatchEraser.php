@@ -10,7 +10,11 @@ use Illuminate\Contracts\Queue\ShouldQueue;
 use JobQueue\ActionIncomplete;
 
 /**
- * Extends an erasure to the callbacks in job_batches. They hold the variables that they use, and the rest of a chain.
+ * Deletes one person's data from the callbacks of batches, when `jobqueue forget` erases that person's jobs. Eraser
+ * calls it.
+ *
+ * Laravel serializes then(), catch() and the other callbacks into the table job_batches, together with the variables
+ * that they use and the rest of a chain. This class searches that data without loading its models.
  *
  * @internal
  */
@@ -29,8 +33,12 @@ final class BatchEraser
     public function erase(bool $dryRun): array
     {
         $batches = app(BatchRepository::class);
+        if (!($batches instanceof Batches)) {
+            return [];
+        }
+
         $unfinished = [];
-        foreach ($batches instanceof Batches ? $batches->rowsWithCallbacks() : [] as $row) {
+        foreach ($batches->rowsWithCallbacks() as $row) {
             if (!$this->matches($row->options)) {
                 continue;
             }
@@ -48,20 +56,27 @@ final class BatchEraser
     {
         $options = SerializedJob::propertiesOf($serializedOptions);
         $queue = is_string($options['queue'] ?? null) ? $options['queue'] : null;
+
+        $payloads = self::payloadsIn($options, depth: 0);
+        $payloads[] = ['text' => $serializedOptions]; // for a filter that searches for text
         try {
-            foreach ([...self::payloadsIn($options, depth: 0), ['text' => $serializedOptions]] as $fields) {
+            foreach ($payloads as $fields) {
                 if ($this->filter->matches($queue, $fields)) {
                     return true;
                 }
             }
         } catch (ActionIncomplete) {
-            return true;
+            return true; // A part of a chain matches.
         }
 
         return false;
     }
 
-    /** @return list<array> a payload as Laravel's for each job, and for the variables of each closure */
+    /**
+     * Finds the jobs and closures in a value, and describes each as a payload of Laravel, which the filter can test.
+     *
+     * @return list<array> a payload as Laravel's for each job, and for the variables of each closure
+     */
     private static function payloadsIn(mixed $value, int $depth): array
     {
         $isSerialized = is_string($value) && str_starts_with($value, 'O:'); // such as a signed closure
@@ -75,10 +90,9 @@ final class BatchEraser
 
             return [['displayName' => $class, 'data' => ['commandName' => $class, 'command' => $command]]];
         }
-        $payloads =
-            isset($parts['function']) && is_array($parts['use'] ?? null)
-                ? [SerializedJob::closureFields($parts['use'])]
-                : [];
+
+        $isClosure = isset($parts['function']) && is_array($parts['use'] ?? null);
+        $payloads = $isClosure ? [SerializedJob::closureFields($parts['use'])] : [];
         foreach ($parts as $part) {
             array_push($payloads, ...self::payloadsIn($part, $depth + 1));
         }

@@ -12,8 +12,12 @@ use Illuminate\Support\Arr;
 use JobQueue\Internal\QueueInternals;
 
 /**
- * Laravel's batch repository, which also tells the store which batches are cancelled. A job of such a batch usually
- * returns at once and counts as done, so the store refuses to retry it. The command line cannot read Laravel's table.
+ * Laravel's batch repository, extended to tell jobqueue's store which batches are cancelled.
+ *
+ * A job of a cancelled batch usually returns at once and counts as done, so retrying it would lose it. The command line
+ * cannot read Laravel's table. This class therefore stores a "refusal" for each cancelled batch: the message with which
+ * the store refuses to retry its jobs. Deleting or pruning the batch removes the refusal.
+ *
  * The class is not final, so that tests can mock it.
  *
  * @internal
@@ -69,14 +73,15 @@ class Batches extends DatabaseBatchRepository
             return;
         }
         foreach ($this->connection->table($this->table)->useWritePdo()->lazyById(100) as $row) {
-            $row->options = base64_decode((string) $row->options, true) ?: (string) $row->options; // on PostgreSQL
+            // On PostgreSQL, Laravel encodes this column.
+            $row->options = base64_decode((string) $row->options, true) ?: (string) $row->options;
             if (Arr::hasAny(SerializedJob::propertiesOf($row->options), self::CALLBACKS)) {
                 yield $row;
             }
         }
     }
 
-    /** Takes one of these rows. The batch stays, because the jobs of a cancelled one may still ask for it. */
+    /** Takes a row of rowsWithCallbacks(). The batch stays, because its jobs may still look it up. */
     public function deleteCallbacks(object $row): void
     {
         $options = Arr::except(SerializedJob::propertiesOf($row->options), self::CALLBACKS);

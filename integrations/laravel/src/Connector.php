@@ -52,7 +52,8 @@ final class Connector implements ConnectorInterface
      */
     private function nativeOptions(#[\SensitiveParameter] string $dsn, #[\SensitiveParameter] array $config): array
     {
-        [$options, $queue] = [$config['options'] ?? [], $config['queue'] ?? null];
+        $options = $config['options'] ?? [];
+        $queue = $config['queue'] ?? null;
         $defaults = ['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES];
         $defaults += Arr::whereNotNull(Arr::only($config, ['history_size', 'keep_dead', 'keep_done', 'job_log']));
         if (str_starts_with($dsn, 'sqlite:')) {

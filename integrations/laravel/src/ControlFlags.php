@@ -32,7 +32,8 @@ final class ControlFlags
 
     public function remember(string $name, \Closure $read): mixed
     {
-        if (($now = hrtime(true)) >= $this->expiresAtNs) {
+        $now = hrtime(true);
+        if ($now >= $this->expiresAtNs) {
             $this->values = [];
             $this->expiresAtNs = $now + self::MAX_AGE_NS;
         }

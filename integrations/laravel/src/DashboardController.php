@@ -14,7 +14,10 @@ use JobQueue\Dashboard;
 use JobQueue\Laravel\Fallback\Fallback;
 
 /**
- * Serves the dashboard's pages and API behind the application's login.
+ * Serves the dashboard behind the application's login.
+ *
+ * The extension (JobQueue\Dashboard) produces the pages and the API's replies. This class checks the gates and the CSRF
+ * token, adds Laravel's batches and pauses, and logs each change.
  *
  * @internal
  */
@@ -31,19 +34,7 @@ final class DashboardController
     public function __invoke(Request $request): Response
     {
         $isChange = $request->getRealMethod() === 'POST';
-        $isDevelopment = $this->app->environment('local');
-        $refusal =
-            $isDevelopment && extension_loaded('jobqueue')
-                ? Dashboard::whyNotLocal((string) $request->server('REMOTE_ADDR'), $request->headers->all())
-                : null;
-        $isDeveloper = $isDevelopment && !$refusal;
-        abort_unless(
-            $this->allows('viewJobQueue', $isDeveloper),
-            403,
-            $refusal && !$this->gate->has('viewJobQueue')
-                ? "$refusal. To open the dashboard from there, define the gate viewJobQueue."
-                : '',
-        );
+        $isDeveloper = $this->authorize($request);
         if (!extension_loaded('jobqueue')) {
             return new Response(Fallback::missingExtension('The dashboard'), 503, ['Content-Type' => 'text/plain']);
         }
@@ -59,14 +50,7 @@ final class DashboardController
             readOnly: !$mayChange,
             hidePayloads: $hidesPayloads,
         );
-        // The route's parameter is decoded, which would lose an encoded slash in a queue's name.
-        $segments = explode('/', $request->getPathInfo());
-        $depth = substr_count($request->route()->uri(), '/') + 1;
-        $basePath = $request->getBaseUrl() . implode('/', array_slice($segments, 0, $depth));
-        $target = rtrim(
-            '/' . implode('/', array_slice($segments, $depth)) . '?' . $request->server('QUERY_STRING'),
-            '?',
-        );
+        [$basePath, $target] = self::splitUrl($request);
         // Otherwise back() in another tab would lead to the API.
         $request->headers->set('X-Requested-With', 'XMLHttpRequest');
         if (!$isChange && preg_match('~^/api/batches(?:/([\w-]+))?(?:\?|$)~', $target, $match)) {
@@ -74,6 +58,7 @@ final class DashboardController
 
             return $batches->reply($match[1] ?? null, $request->query->get('after'));
         }
+
         [$status, $headers, $body] = $dashboard->handle(
             $request->getRealMethod(),
             $target,
@@ -83,6 +68,8 @@ final class DashboardController
             $request->getContent(),
             $isChange ? self::userName($request) : '',
         );
+
+        // This tells the page to show its list of batches.
         if ($target === '/api/info' && $status === 200 && $body !== '') {
             $body = json_encode(['batches' => true] + json_decode($body, true));
         }
@@ -104,14 +91,51 @@ final class DashboardController
         return new Response($body, $status, $headers);
     }
 
+    /** Aborts unless the user may view the dashboard. Returns whether this is a developer on their own machine. */
+    private function authorize(Request $request): bool
+    {
+        $isDevelopment = $this->app->environment('local');
+        $whyNotLocal = null;
+        if ($isDevelopment && extension_loaded('jobqueue')) {
+            $whyNotLocal = Dashboard::whyNotLocal((string) $request->server('REMOTE_ADDR'), $request->headers->all());
+        }
+        $isDeveloper = $isDevelopment && !$whyNotLocal;
+        if ($this->allows('viewJobQueue', $isDeveloper)) {
+            return $isDeveloper;
+        }
+
+        if ($whyNotLocal && !$this->gate->has('viewJobQueue')) {
+            abort(403, "$whyNotLocal. To open the dashboard from there, define the gate viewJobQueue.");
+        }
+        abort(403);
+    }
+
+    /**
+     * The route's own parameter is not used, because it is decoded and would lose an encoded slash in a queue's name.
+     *
+     * @return array{string, string} the route's prefix, and the rest of the URL with its query string
+     */
+    private static function splitUrl(Request $request): array
+    {
+        $segments = explode('/', $request->getPathInfo());
+        $prefixLength = substr_count($request->route()->uri(), '/') + 1;
+        $prefix = implode('/', array_slice($segments, 0, $prefixLength));
+        $path = implode('/', array_slice($segments, $prefixLength));
+
+        return [$request->getBaseUrl() . $prefix, rtrim("/$path?{$request->server('QUERY_STRING')}", '?')];
+    }
+
     /** Authenticatable has no name, but the address for password resets identifies a user to their colleagues. */
     private static function userName(Request $request): string
     {
         $user = $request->user();
+        if (!$user) {
+            return '';
+        }
         // A strict model throws if its table has no such column.
         $email = $user instanceof CanResetPassword ? rescue($user->getEmailForPasswordReset(...), report: false) : null;
 
-        return (string) ($email ?: ($user ? "user {$user->getAuthIdentifier()}" : ''));
+        return (string) ($email ?: "user {$user->getAuthIdentifier()}");
     }
 
     /** Queue::isPaused() and queue:work read Laravel's own flags, which older versions of Laravel do not have. */

@@ -12,7 +12,8 @@ use JobQueue\JobInfo;
 use JobQueue\RecordedException;
 
 /**
- * Adapts a job that jobqueue has marked as dead (permanently failed or cancelled) for Laravel's failed-job handling.
+ * A job that jobqueue itself has marked as dead (permanently failed or cancelled), in the form of a job of Laravel.
+ * PoolWorker lets Laravel fail it without running it, so that failed() is called and its batch and locks are updated.
  */
 final class DeadJob extends Base implements JobContract
 {
@@ -36,18 +37,22 @@ final class DeadJob extends Base implements JobContract
     /** @internal Whether Laravel has already updated the batch and the locks of a dead job. */
     public static function wasFailedByLaravel(JobInfo $info): bool
     {
-        // The reason is `cancelled` also if Laravel failed the job after the cancel request. Only a retried attempt has
-        // a trace here.
-        $last = last($info->history);
+        // When the last try of a step is interrupted, Laravel fails the job, but the store records the interruption.
+        $stepWasInterrupted = in_array($info->lastError['class'] ?? null, ['timed_out', 'crashed', 'exited'], true);
+        if ($info->reason === 'failed_by_handler' || $stepWasInterrupted) {
+            return true;
+        }
 
-        return $info->reason === 'failed_by_handler' ||
-            // The error of an interrupted step, which also sets the reason.
-            in_array($info->lastError['class'] ?? null, ['timed_out', 'crashed', 'exited'], true) ||
-            ($info->failures > 0 &&
-                ($last['outcome'] ?? null) === 'failed' &&
-                // The errors of Job::checkUndos() may be stored without a class.
-                ($last['class'] || in_array($info->reason, ['cancelled', 'undo_failed', 'not_retryable'], true)) &&
-                !isset($last['trace']));
+        // The reason is `cancelled` also if Laravel failed the job after the cancel request, so the history decides.
+        $last = last($info->history);
+        $hasFailed = $info->failures > 0 && ($last['outcome'] ?? null) === 'failed';
+        $wasRetried = isset($last['trace']); // The history has a trace only for an attempt that was retried.
+        if (!$hasFailed || $wasRetried) {
+            return false;
+        }
+
+        // Laravel's failures have an exception class. Those from Job::checkUndos() may have only a reason.
+        return $last['class'] || in_array($info->reason, ['cancelled', 'undo_failed', 'not_retryable'], true);
     }
 
     /** Unlike jobqueue, Laravel counts a release as an attempt. */

@@ -9,46 +9,57 @@ use JobQueue\Internal\StepInternals;
 use JobQueue\Step;
 
 /**
- * Encrypts the values of a job with ShouldBeEncrypted. An instance wraps a running step, for its cursor.
+ * Encrypts what the steps of a ShouldBeEncrypted job store. Laravel encrypts only the job itself.
+ *
+ * A step (see HasSteps) stores its result, and may call checkpoint() to store a cursor: a position, such as the last
+ * processed id, from which it continues after a failure. encrypt() and decrypt() convert such values with the
+ * application's key. The step's function receives an instance of this class, so that it sees only plain cursors.
  *
  * @internal
  */
 final class EncryptedStep extends Step
 {
-    public function __construct(private readonly Step $stored)
+    /** @param Step $native the extension's step, whose cursor is encrypted */
+    public function __construct(private readonly Step $native)
     {
-        parent::__construct(
-            $stored->name,
-            self::decrypt($stored->cursor),
-            $stored->failures,
-            $stored->key,
-            $stored->result,
-        );
+        $cursor = self::decrypt($native->cursor);
+        parent::__construct($native->name, $cursor, $native->failures, $native->key, $native->result);
     }
 
     public function checkpoint(mixed $cursor): void
     {
+        // Encoding can change a value's type. This run has to see the cursor as a later run would read it.
         $cursor = StepInternals::decode(StepInternals::encode($cursor));
-        // A new ciphertext of the same cursor would count as progress, and renew the step's tries.
-        $isSame = StepInternals::encode($cursor) === StepInternals::encode($this->cursor);
-        $this->stored->checkpoint($isSame ? $this->stored->cursor : self::encrypt($cursor));
-        if (!$isSame) {
-            parent::checkpoint($cursor);
+
+        // The store takes a changed cursor for progress, and gives the step its tries again. Each encryption has a
+        // different result, so an unchanged cursor has to keep its ciphertext.
+        if (StepInternals::encode($cursor) === StepInternals::encode($this->cursor)) {
+            $this->native->checkpoint($this->native->cursor);
+
+            return;
         }
+
+        $this->native->checkpoint(self::encrypt($cursor));
+        parent::checkpoint($cursor); // updates $this->cursor
     }
 
+    /** Returns the ciphertext under a key that marks it as encrypted. Null stays null. */
     public static function encrypt(mixed $value): ?array
     {
-        return $value === null
-            ? null
-            : [StepValue::ENCRYPTED => encrypt(StepInternals::encode($value), serialize: false)];
+        if ($value === null) {
+            return null;
+        }
+
+        return [StepValue::ENCRYPTED => \encrypt(StepInternals::encode($value), serialize: false)];
     }
 
-    /** Also accepts plain values, such as signals from the dashboard. Nothing is unserialized. */
+    /** Reverses encrypt(). Any other value, such as a signal that was sent from the dashboard, is returned as it is. */
     public static function decrypt(mixed $stored): mixed
     {
-        return is_array($stored) && isset($stored[StepValue::ENCRYPTED])
-            ? StepInternals::decode(decrypt($stored[StepValue::ENCRYPTED], unserialize: false))
-            : $stored;
+        if (!is_array($stored) || !isset($stored[StepValue::ENCRYPTED])) {
+            return $stored;
+        }
+
+        return StepInternals::decode(\decrypt($stored[StepValue::ENCRYPTED], unserialize: false));
     }
 }

@@ -14,7 +14,10 @@ use JobQueue\JobInfo;
 use JobQueue\State;
 
 /**
- * Updates the batch and releases the unique lock of an erased job that Laravel has not failed. It runs no callback.
+ * Cleans up after a job that `jobqueue forget` has deleted to erase a person's data (see Eraser).
+ *
+ * Laravel never sees the end of such a job, so its batch would wait for it and its ShouldBeUnique lock would stay. This
+ * class updates both, but runs no callback. It extends Laravel's handler for that class's protected methods.
  *
  * @internal
  */
@@ -52,7 +55,8 @@ final class ErasedJobHandler extends CallQueuedHandler
     private function updateBatch(string $batchId, array $fields): bool
     {
         $batches = $this->container->make(BatchRepository::class);
-        if (!($batch = $batches->find($batchId))) {
+        $batch = $batches->find($batchId);
+        if (!$batch) {
             return false;
         }
         $counts = $batches->decrementPendingJobs($batchId, $fields['uuid']);
@@ -82,8 +86,11 @@ final class ErasedJobHandler extends CallQueuedHandler
         } catch (ModelNotFoundException $e) {
             // A person's models are often deleted first. For that case, Laravel names the lock in a job's context.
             // The context of a listener could only name the lock of the job that has raised the event.
-            $context = $isListener ? [] : $fields['illuminate:log:context']['hidden'] ?? [];
-            $key = unserialize($context['laravel_unique_job_key'] ?? throw $e);
+            $context = $fields['illuminate:log:context']['hidden'] ?? [];
+            if ($isListener || !isset($context['laravel_unique_job_key'])) {
+                throw $e;
+            }
+            $key = unserialize($context['laravel_unique_job_key']);
             $store = unserialize($context['laravel_unique_job_cache_store']);
             $this->container->make('cache')->store($store)->lock($key)->forceRelease();
         }

@@ -10,7 +10,11 @@ use JobQueue\ActionIncomplete;
 use JobQueue\JobInfo;
 
 /**
- * The part of an erasure that needs the application. See QueueInternals::setEraser().
+ * Laravel's part of an erasure, in which `jobqueue forget` deletes all jobs with one person's data. See "Erase one
+ * person's jobs" in doc/operations/runbook.md.
+ *
+ * The library deletes the jobs in its own store. It calls listEmbedded() to look inside a job's chain, and erase() for
+ * the copies that Laravel keeps in failed_jobs and job_batches. Queue's constructor registers both.
  *
  * @internal
  */
@@ -26,12 +30,13 @@ final class Eraser
     /** @return list<array> the rest of the job's chain, as items of pushMany() */
     public function listEmbedded(JobInfo $job): array
     {
-        $holder = json_decode(Payload::envelopeOf($job) ?? '', true);
+        $payload = json_decode(Payload::envelopeOf($job) ?? '', true);
         $items = [];
-        foreach (SerializedJob::chainOf(SerializedJob::commandOf($holder)) as $command) {
+        foreach (SerializedJob::chainOf(SerializedJob::commandOf($payload)) as $command) {
+            // A serialized object begins with O:length:"class".
             $class = explode('"', $command, 3)[1] ?? '';
             $fields = ['displayName' => $class, 'data' => ['commandName' => $class, 'command' => $command]];
-            $message = $this->messageOf($fields + SerializedJob::payloadFields($command, Payload::isHidden($holder)));
+            $message = $this->messageOf($fields + SerializedJob::payloadFields($command, Payload::isHidden($payload)));
             $items[] = [$message['job'], $message['payload']] + Arr::only($message, ['sensitive', 'tags', 'group']);
         }
 
@@ -46,7 +51,11 @@ final class Eraser
         return $this->driver->message($envelope, queue: null, delay: 0);
     }
 
-    /** @return array{int, string} */
+    /**
+     * @param array<string, string> $criteria the filter, as named arguments of JobQueue\Queue::jobs()
+     * @param array $erased its keys are the ids of the jobs that the library has erased
+     * @return array{int, string} the number of deleted failed jobs, and a message about what remains, or ""
+     */
     public function erase(array $criteria, array $erased, bool $dryRun): array
     {
         $filter = new ErasureFilter($criteria, $this);
@@ -90,10 +99,12 @@ final class Eraser
     /** Ignores the erased jobs, because two DSNs can still lead to the same store. */
     private static function hasMatches(Queue $other, ErasureFilter $filter, array $erased): bool
     {
-        if ($job = $other->native()->jobs(...$filter->criteria + ['state' => 'any', 'limit' => 1])[0] ?? null) {
+        $job = $other->native()->jobs(...$filter->criteria + ['state' => 'any', 'limit' => 1])[0] ?? null;
+        if ($job) {
             return !isset($erased[$job->id]);
         }
-        // Unlike a list, an erasure also selects by origins and by the later members of chains.
+        // Unlike jobs(), an erasure also matches a job by the earlier and later members of its chain. The context
+        // entries "$origin" and "$eraser" mark the jobs that may have those.
         $after = null;
         while ($page = $other->native()->jobs(state: 'any', limit: self::PAGE_SIZE, after: $after)) {
             foreach ($page as $job) {

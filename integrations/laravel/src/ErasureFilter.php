@@ -11,8 +11,11 @@ use JobQueue\Internal\QueueInternals;
 use JobQueue\Queue as Native;
 
 /**
- * Applies the filter of an erasure to jobs outside its store. It erases a copy of each in an empty store in memory, so
- * that the library treats it like any other.
+ * Tests whether a job outside the store, such as a row of failed_jobs, matches the filter with which `jobqueue forget`
+ * is erasing a person's jobs (see Eraser).
+ *
+ * Only the library knows the rules for matching. This class therefore pushes a copy of the job to an empty store in
+ * memory, runs the same erasure there, and checks whether it has deleted the copy.
  *
  * @internal
  */

@@ -11,7 +11,8 @@ use JobQueue\ActionIncomplete;
 use JobQueue\Internal\QueueInternals;
 
 /**
- * Extends the erasure of a person's jobs to the rows of Laravel's failed-job driver, usually in failed_jobs.
+ * Deletes the matching records of Laravel's failed-job driver, usually rows of failed_jobs, when `jobqueue forget`
+ * erases one person's jobs. Eraser calls it.
  *
  * @internal
  */
@@ -23,7 +24,10 @@ final class FailedJobEraser
 
     public function __construct(private readonly Container $app, private readonly Queue $driver) {}
 
-    /** Tells the store if a failure gets a row, so that an erasure from outside the application fails. */
+    /**
+     * Records in the store that failed jobs exist outside it. The standalone jobqueue program cannot delete those, so
+     * its erasures then fail with NOTICE.
+     */
     public function noteFailure(): void
     {
         $failer = $this->app->make('queue.failer');
@@ -34,21 +38,26 @@ final class FailedJobEraser
         }
     }
 
-    /** @return array{int, list<int|string>} the number of erased rows, and the ids of those with a mixed chain */
+    /**
+     * @param array $erased its keys are the ids of the jobs that were erased in the store
+     * @return array{int, list<int|string>} the number of deleted rows, and the ids of the rows that were kept because
+     *     only a part of their chain matches
+     */
     public function erase(ErasureFilter $filter, array $erased, bool $dryRun): array
     {
         $failer = $this->app->make('queue.failer');
         $ids = $failer instanceof FailedJobs ? $failer->idsInTable() : $failer->ids();
-        $chainHolders = [];
+        $partlyMatching = [];
         $count = 0;
         foreach ($ids as $id) {
-            if (!($row = $failer->find($id))) {
+            $row = $failer->find($id);
+            if (!$row) {
                 continue;
             }
             try {
                 $matches = $filter->matches($row->queue, $row->payload, (string) $row->exception);
             } catch (ActionIncomplete) {
-                $chainHolders[] = $id;
+                $partlyMatching[] = $id;
                 continue;
             }
             if ($matches || isset($erased[self::jobIdOf($row)])) {
@@ -58,7 +67,7 @@ final class FailedJobEraser
                     }
                     $count++;
                 } catch (ActionIncomplete) {
-                    // The row stays with its dead job, whose pending undos the erasure has reported.
+                    // The job still has steps to undo, so it keeps its row. The erasure has reported that.
                 }
             }
         }
@@ -66,7 +75,7 @@ final class FailedJobEraser
             QueueInternals::noteExternalRecords($this->driver->native(), Eraser::FRAMEWORK, null);
         }
 
-        return [$count, $chainHolders];
+        return [$count, $partlyMatching];
     }
 
     private static function jobIdOf(object $row): string

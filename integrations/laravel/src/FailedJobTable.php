@@ -11,9 +11,13 @@ use Illuminate\Support\Arr;
 use JobQueue\ActionIncomplete;
 
 /**
- * Laravel's failed-job driver `database-uuids`. A failed job is both a row in failed_jobs and a dead job, which has its
- * history and steps. Deleting the row deletes the dead job, and a retried job deletes its row before it runs.
- * A job with pending undos keeps both, and the deletion throws ActionIncomplete.
+ * Laravel's failed-job driver `database-uuids`, extended to keep failed_jobs consistent with jobqueue's store.
+ *
+ * A failed job is both a row in failed_jobs and a "dead" job in the store, which has its history and steps. Deleting
+ * the row deletes the dead job, and a retried job deletes its row before it runs.
+ *
+ * The store refuses to delete a job with pending undos, that is, with steps that it may still have to reverse. Such a
+ * job also keeps its row, and the deletion throws ActionIncomplete.
  *
  * @internal
  */
@@ -30,7 +34,8 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     {
         $row = $this->find($id);
         $deadId = $row ? self::deadIdOf($row) : null;
-        if ($deadId && ($refusals = $this->forgetDead($row->connection, [$deadId]))) {
+        $refusals = $deadId ? $this->forgetDead($row->connection, [$deadId]) : [];
+        if ($refusals) {
             throw reset($refusals);
         }
 
@@ -56,21 +61,24 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     /** Returns the result of $deleteRows. It cannot spare rows, so those of refused jobs are inserted again. */
     private function deleteWithDeadJobs(\Closure $deleteRows): mixed
     {
-        $linked = [];
+        $deadIdsByConnection = [];
         $rows = $this->getTable()->select('id', 'uuid', 'connection', 'payload')->lazyById(self::PAGE_SIZE);
         foreach ($rows as $row) {
-            if ($deadId = self::deadIdOf($row)) {
-                $linked[$row->connection][$row->uuid] = $deadId;
+            $deadId = self::deadIdOf($row);
+            if ($deadId) {
+                $deadIdsByConnection[$row->connection][$row->uuid] = $deadId;
             }
         }
-        $copies = $this->rowsWithPendingUndos($linked);
+
+        $copies = $this->rowsWithPendingUndos($deadIdsByConnection);
         $result = $deleteRows();
-        $remaining = $linked ? array_flip($this->ids()) : [];
+        $remaining = $deadIdsByConnection ? array_flip($this->ids()) : [];
         foreach (array_diff_key($copies, $remaining) as $copy) {
             $this->getTable()->insert(Arr::except((array) $copy, 'id'));
         }
+
         $refusals = [];
-        foreach ($linked as $connection => $deadIds) {
+        foreach ($deadIdsByConnection as $connection => $deadIds) {
             $refusals += $this->forgetDead((string) $connection, array_diff_key($deadIds, $remaining));
         }
 
@@ -78,13 +86,13 @@ final class FailedJobTable extends DatabaseUuidFailedJobProvider
     }
 
     /**
-     * @param array<array<string>> $linked the ids of dead jobs, by connection and by the uuid of their row
+     * @param array<array<string>> $deadIdsByConnection the ids of dead jobs, each under the uuid of its row
      * @return array<object> by uuid
      */
-    private function rowsWithPendingUndos(array $linked): array
+    private function rowsWithPendingUndos(array $deadIdsByConnection): array
     {
         $rows = [];
-        foreach ($linked as $connection => $deadIds) {
+        foreach ($deadIdsByConnection as $connection => $deadIds) {
             foreach (array_keys($this->forgetDead((string) $connection, $deadIds, dryRun: true)) as $uuid) {
                 $rows[$uuid] = $this->getTable()->where('uuid', $uuid)->first();
             }

@@ -16,7 +16,7 @@ use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\State;
 
 /**
- * The `jobqueue` failed-job driver: a view of the dead Laravel jobs of all jobqueue connections.
+ * The `jobqueue` failed-job driver: a view of the dead (permanently failed) Laravel jobs of all jobqueue connections.
  * Jobs of other connections cannot become dead jobs, so their failures are kept in the failed_jobs table.
  * Cancelled jobs are not listed or counted, but they are found by id, flushed and pruned.
  *
@@ -31,6 +31,7 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
             $app['config']['queue.failed.database'],
             $app['config']['queue.failed.table'] ?? 'failed_jobs',
         );
+        // A developer may have neither the extension nor the table.
         if (
             Fallback::isActive($app) &&
             extension_loaded('pdo_sqlite') &&
@@ -176,22 +177,29 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     /** The columns of failed_jobs, in the order that queue:failed expects, and then those that only a dead job has. */
     private static function row(Queue $driver, JobInfo $info): object
     {
-        $error = $info->lastError;
-
         return (object) [
             'id' => $info->id,
             'connection' => $driver->getConnectionName(),
             'queue' => $info->queue,
             'payload' => Payload::envelopeOf($info) ?? '{}',
-            'exception' => isset($error['class'])
-                ? "{$error['class']}: {$error['message']} in {$error['location']}\nStack trace:\n{$error['trace']}"
-                : ($error['message'] ?? $info->reason) .
-                    (isset($error['trace']) ? "\nStack trace:\n{$error['trace']}" : ''),
+            'exception' => self::describeError($info),
             'failed_at' => Date::instance($info->diedAt)->setTimezone(date_default_timezone_get())->toDateTimeString(),
             'reason' => $info->reason,
             'isDeadJob' => true,
             'pushedAtMs' => (int) $info->enqueuedAt->format('Uv'),
         ];
+    }
+
+    /** Formats the job's last error as PHP formats an exception. An error such as a crash has no class. */
+    private static function describeError(JobInfo $info): string
+    {
+        $error = $info->lastError;
+        if (isset($error['class'])) {
+            return "{$error['class']}: {$error['message']} in {$error['location']}\nStack trace:\n{$error['trace']}";
+        }
+        $trace = isset($error['trace']) ? "\nStack trace:\n{$error['trace']}" : '';
+
+        return ($error['message'] ?? $info->reason) . $trace;
     }
 
     /** An application that uses only jobqueue connections needs no table. */

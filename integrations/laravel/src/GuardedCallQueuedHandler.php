@@ -16,9 +16,13 @@ use Illuminate\Queue\InteractsWithQueue;
 use JobQueue\Internal\Arguments;
 
 /**
- * Laravel's handler of job classes, with a check for open transactions before it continues the chain, updates the batch
- * and deletes the job. It also ends a suspension right outside handle(), so that to middleware the job has returned
- * after a release().
+ * Laravel's CallQueuedHandler, which unserializes a job and runs it through its middleware, with three additions:
+ *
+ * - It checks for transactions that the job has left open, before Laravel continues the chain, updates the batch and
+ *   deletes the job.
+ * - It supports jobs with steps (see HasSteps). If a step suspends the job, for example to sleep, the middleware sees a
+ *   job that has returned after a release().
+ * - The later jobs of a chain or batch inherit this job's tags (see JobOptions::inheriting()).
  *
  * @internal
  */
@@ -31,7 +35,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         private readonly Job $job,
     ) {
         parent::__construct($dispatcher, $container);
-        // The call of the bus is the only step that Laravel takes between the middleware and handle().
+        // Laravel has no hook between the middleware and handle(), where it only calls the bus's dispatchNow(). This
+        // proxy of the bus wraps that call.
         $this->dispatcher = new class ($dispatcher, $transactions, $job) {
             public ?OverlapLocks $locks = null;
 
@@ -50,7 +55,10 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
                 }
                 $handle = fn() => $this->transactions->aroundHandle(fn() => $this->job->untilSuspended($call));
                 $result = $this->locks ? $this->locks->whileHeld($handle) : $handle();
-                $packed = $this->job->native()->flowId === null ? null : StepValue::pack($result);
+
+                // Only a child job has a result to store, for the parent that waits for it.
+                $isChild = $this->job->native()->flowId !== null;
+                $packed = $isChild ? StepValue::pack($result) : null;
                 $this->job->result = Job::isEncrypted($this->job->payload())
                     ? EncryptedStep::encrypt($packed)
                     : $packed;
@@ -80,6 +88,8 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
         } catch (ModelNotFoundException $e) {
             throw_unless(method_exists($data['commandName'], 'restoreModel') && $this->job->hasStoredSteps(), $e);
         }
+
+        // Restores the properties one by one, to find those whose model is missing.
         $serialized = str_starts_with($data['command'], 'O:') ? $data['command'] : decrypt($data['command']);
         $command = (new \ReflectionClass($data['commandName']))->newInstanceWithoutConstructor();
         // Without its class name, the object is the array that SerializesModels has made.
@@ -152,18 +162,16 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
      */
     protected function ensureUniqueJobLockIsReleased($command, ...$arguments)
     {
-        if (
-            !(
-                $command instanceof ShouldBeUniqueUntilProcessing &&
-                Job::hasSteps($command) &&
-                $this->job->hasStoredSteps()
-            )
-        ) {
+        $wasReleased =
+            $command instanceof ShouldBeUniqueUntilProcessing &&
+            Job::hasSteps($command) &&
+            $this->job->hasStoredSteps();
+        if (!$wasReleased) {
             parent::ensureUniqueJobLockIsReleased($command, ...$arguments);
         }
     }
 
-    /** The rest of an encrypted job's chain was a part of its ciphertext. */
+    /** An encrypted job had the rest of its chain in its ciphertext, so the arguments of those jobs stay hidden too. */
     protected function ensureNextJobInChainIsDispatched($command, ...$arguments)
     {
         JobArguments::$continuesHiddenChain = Payload::isHidden($this->job->payload());

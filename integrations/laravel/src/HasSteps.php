@@ -29,9 +29,12 @@ trait HasSteps
      */
     public function jobId(): string
     {
-        return ($this->job ?? null) instanceof Job
-            ? $this->job->getJobId()
-            : ($this->jobqueueId ??= ($this->job ?? null)?->payload()['uuid'] ?? (string) Str::uuid());
+        $job = $this->job ?? null;
+        if ($job instanceof Job) {
+            return $job->getJobId();
+        }
+
+        return $this->jobqueueId ??= $job?->payload()['uuid'] ?? (string) Str::uuid();
     }
 
     /**
@@ -43,7 +46,8 @@ trait HasSteps
      */
     public function assignJobId(?string $storedId = null): string
     {
-        $this->jobqueueId = $storedId ?? (($this->jobqueueIdIsUsed ? null : $this->jobqueueId) ?? (string) Str::uuid());
+        $unusedId = $this->jobqueueIdIsUsed ? null : $this->jobqueueId;
+        $this->jobqueueId = $storedId ?? ($unusedId ?? (string) Str::uuid());
         $this->jobqueueIdIsUsed = true;
 
         return $this->jobqueueId;
@@ -187,7 +191,8 @@ trait HasSteps
                     "Step [$name]: the key [$key] occurs twice. Each child job needs its own key.",
                 );
             }
-            [$children[$key], $isLaravel[$key]] = [$parent?->child($name, $job) ?? $job, is_object($job)];
+            $children[$key] = $parent?->child($name, $job) ?? $job;
+            $isLaravel[$key] = is_object($job);
         }
         $unpack = static fn(array $results) => collect($results)
             ->map(fn($value, $key) => $isLaravel[$key] ? StepValue::unpack($name, $value) : $value)

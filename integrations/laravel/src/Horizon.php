@@ -59,12 +59,11 @@ final class Horizon
         }
         $this->app['events']->listen(CommandStarting::class, self::warn(...));
         if ($replaced->isNotEmpty()) {
+            $names = $replaced->keys()->join(', ');
             self::refuse(
                 $artisan,
                 'horizon',
-                "Horizon cannot run the supervisors [{$replaced->keys()->join(
-                    ', ',
-                )}], whose connections use jobqueue. " .
+                "Horizon cannot run the supervisors [$names], whose connections use jobqueue. " .
                     'Remove them from config/horizon.php, or list the other connections in "replaces" too.',
             );
         }
@@ -83,7 +82,8 @@ final class Horizon
             self::refuse($artisan, $name, "jobqueue has replaced Horizon. Use \"php artisan $alternative\".");
         }
         // Artisan binds $this in these closures to the command.
-        [$start, $status] = [$this->start(...), $this->status(...)];
+        $start = $this->start(...);
+        $status = $this->status(...);
         $artisan->command('horizon {--environment=}', fn() => $start($this))->purpose('Run jobqueue:start');
         $artisan->command('horizon:status', fn() => $status($this))->purpose("Get the status of jobqueue's pools");
         $artisan
@@ -158,7 +158,8 @@ final class Horizon
 
     private static function warn(CommandStarting $event): void
     {
-        if ($alternative = self::ALTERNATIVES[$event->command] ?? null) {
+        $alternative = self::ALTERNATIVES[$event->command] ?? null;
+        if ($alternative) {
             $event->output->writeln(
                 "<comment>This command does not cover jobqueue's workers. Use \"php artisan $alternative\" for them, " .
                     "or list Horizon's connections under \"replaces\" in config/jobqueue.php.</comment>",

@@ -84,9 +84,9 @@ trait InspectsJobs
 
     public function allPendingJobs(...$arguments): Collection
     {
-        return $this->inspect($queues = $this->native()->queues(), State::Ready)->concat(
-            $this->inspect($queues, State::Blocked),
-        );
+        $queues = $this->native()->queues();
+
+        return $this->inspect($queues, State::Ready)->concat($this->inspect($queues, State::Blocked));
     }
 
     public function allDelayedJobs(...$arguments): Collection
@@ -107,24 +107,27 @@ trait InspectsJobs
      */
     public function deadJobs(?string $queue, int|float|null $olderThan = null, ?string $reason = null): LazyCollection
     {
-        return LazyCollection::make(function () use ($queue, $olderThan, $reason) {
-            for (
-                $after = null;
-                ($page = $this->native()->jobs(
-                    $queue,
-                    State::Dead,
-                    reason: $reason,
-                    olderThan: $olderThan,
-                    limit: 5,
-                    after: $after,
-                ));
-                $after = last($page)->cursor
-            ) {
-                yield from $page;
+        return LazyCollection::make(
+            fn() => $this->laravelJobs($queue, State::Dead, limit: 5, reason: $reason, olderThan: $olderThan),
+        );
+    }
+
+    /**
+     * Yields the jobs that Laravel has pushed, reading one page at a time.
+     *
+     * @param mixed $options named arguments of JobQueue\Queue::jobs(), where `limit` is the size of a page
+     */
+    private function laravelJobs(?string $queue, State $state, mixed ...$options): \Generator
+    {
+        do {
+            $page = $this->native()->jobs($queue, $state, ...$options);
+            foreach ($page as $info) {
+                if (str_starts_with($info->name, self::PREFIX)) {
+                    yield $info;
+                }
+                $options['after'] = $info->cursor;
             }
-        })
-            ->filter(static fn($info) => str_starts_with($info->name, self::PREFIX))
-            ->values();
+        } while ($page);
     }
 
     /**
@@ -135,19 +138,9 @@ trait InspectsJobs
     {
         $jobs = new Collection();
         foreach ($queues as $queue) {
-            for (
-                $after = null;
-                ($page = $this->native()->jobs($queue, $state, limit: 1000, after: $after));
-                $after = last($page)->cursor
-            ) {
-                foreach ($page as $info) {
-                    if (str_starts_with($info->name, self::PREFIX)) {
-                        // skips jobs that Laravel did not push
-                        $attempts =
-                            $info->failures + $info->crashes + $info->releases + (int) ($state === State::Reserved);
-                        $jobs->push(InspectedJob::fromPayload(Payload::envelopeOf($info), $attempts, $queue));
-                    }
-                }
+            foreach ($this->laravelJobs($queue, $state, limit: 1000) as $info) {
+                $attempts = $info->failures + $info->crashes + $info->releases + (int) ($state === State::Reserved);
+                $jobs->push(InspectedJob::fromPayload(Payload::envelopeOf($info), $attempts, $queue));
             }
         }
 

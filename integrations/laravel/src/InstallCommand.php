@@ -37,6 +37,8 @@ final class InstallCommand extends Command
 
             return self::INVALID;
         }
+
+        // A new file takes these settings from the current default connection.
         $oldName = $this->laravel['config']['queue.default'];
         $old = $this->laravel['config']['queue.connections'][$oldName] ?? [];
         $inherited = [
@@ -49,7 +51,10 @@ final class InstallCommand extends Command
             $this->laravel['config']['jobqueue'] = $config;
             $settings->registerConnection();
             $settings->check();
-            transform(Store::fileOf($store->dsn($config)), $this->prepareSqlite(...));
+            $sqliteFile = Store::fileOf($store->dsn($config));
+            if ($sqliteFile !== null) {
+                $this->addToGitignore($sqliteFile);
+            }
             $this->laravel['queue']->connection(Settings::CONNECTION)->native()->migrate();
         } catch (\InvalidArgumentException | \ValueError | \JobQueue\QueueException $e) {
             $this->components->error($e->getMessage());
@@ -66,13 +71,12 @@ final class InstallCommand extends Command
                 );
             }
         }
-        array_map(
-            $this->selectDrivers(...),
-            array_filter(
-                [$this->laravel->environmentFilePath(), $this->laravel->basePath('.env.example')],
-                is_file(...),
-            ),
-        );
+
+        foreach ([$this->laravel->environmentFilePath(), $this->laravel->basePath('.env.example')] as $file) {
+            if (is_file($file)) {
+                $this->selectDrivers($file);
+            }
+        }
         if ($this->laravel->configurationIsCached() || $this->laravel->routesAreCached()) {
             $this->components->warn('The configuration or the routes are cached. Run "php artisan optimize" again.');
         }
@@ -113,7 +117,7 @@ final class InstallCommand extends Command
     }
 
     /** The pattern also covers the -wal, -shm and -reserve files. */
-    private function prepareSqlite(string $file): void
+    private function addToGitignore(string $file): void
     {
         $ignore = dirname($file) . '/.gitignore';
         $patterns = is_file($ignore) ? file($ignore, FILE_IGNORE_NEW_LINES) : [];

@@ -35,8 +35,17 @@ use JobQueue\UncommittedTransaction;
 use JobQueue\UndoFailed;
 
 /**
- * A reserved job. The first call of release(), delete() or fail() settles it: that outcome is stored, and later ones
- * are ignored. A job that a step has suspended looks released to Laravel, and ignores all three.
+ * Laravel's job object for a job that a worker has reserved. It wraps the extension's job, native().
+ *
+ * Laravel decides whether the job is deleted, released or failed, and this class "settles" the job: it stores the first
+ * of these outcomes, and ignores later ones. Inside a transaction, the outcome waits for that to end.
+ *
+ * The rest of the class serves jobs with steps (see HasSteps), for which it uses these terms:
+ *
+ * - A step suspends the job when it has to wait. That ends one run of handle(), but uses no attempt. To Laravel the job
+ *   looks released, and it ignores release(), delete() and fail().
+ * - An undo is a function that reverses a step. A job gives up when it calls fail() or does not catch the failure of a
+ *   step. It is then suspended, runs its pending undos, and fails only after the last one.
  */
 final class Job extends Base implements JobContract
 {
@@ -84,7 +93,7 @@ final class Job extends Base implements JobContract
     private bool $usesFailedJobTable = false;
 
     /** The call of release() or fail() that the job has made inside a transaction. It runs when the job has ended. */
-    private ?\Closure $postponed = null;
+    private ?\Closure $deferredOutcome = null;
 
     private ?\Throwable $failure = null;
     private ?array $decoded = null;
@@ -120,22 +129,28 @@ final class Job extends Base implements JobContract
     public static function of(object $command): ?self
     {
         $class = $command::class;
-        $job = property_exists($command, 'job')
-            ? $command->job
-            : throw new \LogicException("$class uses steps, so it needs the trait InteractsWithQueue.");
+        if (!property_exists($command, 'job')) {
+            throw new \LogicException("$class uses steps, so it needs the trait InteractsWithQueue.");
+        }
 
-        return match (true) {
-            $job?->isDeletedOrReleased() && !($job instanceof self && $job->isSuspended()),
-            $job?->hasFailed()
-                => throw new \LogicException("$class cannot begin a step after release(), delete() or fail()."),
-            $job instanceof self => $job,
-            $job === null, $job instanceof SyncJob, $job instanceof FakeJob => null,
-            app()->environment(QueueManager::DEVELOPMENT) => null,
-            default => throw new \LogicException(
-                "$class uses steps, which need a jobqueue or sync connection outside development, " .
-                    "but it is running on [{$job->getConnectionName()}].",
-            ),
-        };
+        $job = $command->job;
+        $hasEnded = $job?->isDeletedOrReleased() && !($job instanceof self && $job->isSuspended());
+        if ($hasEnded || $job?->hasFailed()) {
+            throw new \LogicException("$class cannot begin a step after release(), delete() or fail().");
+        }
+        if ($job instanceof self) {
+            return $job;
+        }
+
+        $hasNoWorker = $job === null || $job instanceof SyncJob || $job instanceof FakeJob;
+        if ($hasNoWorker || app()->environment(QueueManager::DEVELOPMENT)) {
+            return null;
+        }
+
+        throw new \LogicException(
+            "$class uses steps, which need a jobqueue or sync connection outside development, " .
+                "but it is running on [{$job->getConnectionName()}].",
+        );
     }
 
     /** @internal */
@@ -186,11 +201,11 @@ final class Job extends Base implements JobContract
         int|float|null $timeout,
         ?\Closure $undo,
     ): mixed {
-        [$tries, $isLate] = $tries === null ? $this->stepTries() : [$tries, false];
+        [$tries, $isPastDeadline] = $tries === null ? $this->stepTries() : [$tries, false];
 
         return $this->forSteps()->step(
             $name,
-            $this->wrapStep($function, $timeout, $isLate),
+            $this->wrapStep($function, $timeout, $isPastDeadline),
             tries: $tries,
             backoff: $backoff ?? $this->stepBackoff(),
             timeout: $timeout,
@@ -238,17 +253,21 @@ final class Job extends Base implements JobContract
     }
 
     /** Adds encryption, the timeout, the check for transactions and error reports to a step's function or undo. */
-    private function wrapStep(\Closure $function, int|float|null $timeout = null, bool $isLate = false): \Closure
-    {
+    private function wrapStep(
+        \Closure $function,
+        int|float|null $timeout = null,
+        bool $isPastDeadline = false,
+    ): \Closure {
         if (self::isEncrypted($this->payload())) {
             $function = static fn(Step $step) => EncryptedStep::encrypt($function(new EncryptedStep($step)));
         }
 
-        return function (Step $step) use ($function, $timeout, $isLate): mixed {
-            [$this->inStep, $this->stepTimeout] = [true, $timeout];
+        return function (Step $step) use ($function, $timeout, $isPastDeadline): mixed {
+            $this->inStep = true;
+            $this->stepTimeout = $timeout;
             $this->restartAlarm();
             try {
-                if ($isLate && $step->failures > 0) {
+                if ($isPastDeadline && $step->failures > 0) {
                     throw MaxAttemptsExceededException::forJob($this);
                 }
 
@@ -259,10 +278,11 @@ final class Job extends Base implements JobContract
 
                 throw $e;
             } finally {
-                [$this->inStep, $this->stepTimeout] = [false, null];
+                $this->inStep = false;
+                $this->stepTimeout = null;
                 $this->restartAlarm();
                 // The extension must know of a release() or fail(), or it would store the step.
-                if ($this->postponed) {
+                if ($this->deferredOutcome) {
                     $this->endRun();
                 }
             }
@@ -295,7 +315,7 @@ final class Job extends Base implements JobContract
      */
     public function checkUndos(): void
     {
-        if (!$this->settled && !$this->postponed) {
+        if (!$this->settled && !$this->deferredOutcome) {
             $this->suspended = false; // The check can end the suspension, so isSuspended() has to ask again.
             JobInternals::checkUndos($this->native);
         }
@@ -303,7 +323,7 @@ final class Job extends Base implements JobContract
 
     private function suspendToUndo(\Throwable $cause): bool
     {
-        return !$this->settled && !$this->postponed && JobInternals::suspendToUndo($this->native, $cause);
+        return !$this->settled && !$this->deferredOutcome && JobInternals::suspendToUndo($this->native, $cause);
     }
 
     /**
@@ -410,7 +430,8 @@ final class Job extends Base implements JobContract
      */
     public function checkTransactions(): void
     {
-        if (!($error = $this->transactions->rollBack())) {
+        $error = $this->transactions->rollBack();
+        if (!$error) {
             return;
         }
         if ($this->isReleased() || $this->failed) {
@@ -454,7 +475,7 @@ final class Job extends Base implements JobContract
         }
         parent::release(...$arguments);
         if ($this->isInTransaction()) {
-            $this->postponed ??= $release;
+            $this->deferredOutcome ??= $release;
         } else {
             $release();
         }
@@ -492,7 +513,7 @@ final class Job extends Base implements JobContract
             $this->endRun(); // The process is about to be killed, so the job will not end.
         } elseif ($this->isInTransaction()) {
             $this->failed = $this->deleted = true;
-            $this->postponed ??= fn() => $this->failWithoutUndo($e);
+            $this->deferredOutcome ??= fn() => $this->failWithoutUndo($e);
 
             return;
         }
@@ -519,13 +540,15 @@ final class Job extends Base implements JobContract
 
             return true;
         }
-        if ($this->suspended = $this->suspendToUndo($this->failure)) {
+        $this->suspended = $this->suspendToUndo($this->failure);
+        if ($this->suspended) {
             $this->releaseInStore(0);
         }
 
         return $this->suspended;
     }
 
+    /** Calls Laravel's fail(), with a failed-job driver that skips a cancelled job and masks secrets. */
     private function reportFailure(mixed $e, array $arguments): void
     {
         if (!$this->cancelled) {
@@ -569,7 +592,11 @@ final class Job extends Base implements JobContract
         }
         parent::delete(...$arguments);
         if ($this->isInTransaction()) {
-            $this->container->make('db.transactions')->addCallback(fn() => $this->isInTransaction() || $this->delete());
+            $this->container->make('db.transactions')->addCallback(function (): void {
+                if (!$this->isInTransaction()) {
+                    $this->delete();
+                }
+            });
         } elseif ($this->failed && (FailedJobs::isConfigured($this->container) || $this->needsDeadJob())) {
             $this->settle(
                 fn() => $this->native->fail($this->failure ?? 'The job was marked as failed.', undo: false),
@@ -596,17 +623,24 @@ final class Job extends Base implements JobContract
     public function retryUntil(...$arguments)
     {
         $deadline = $this->deadline(...$arguments);
-        $mayCompensate =
-            $deadline &&
-            $deadline < $this->currentTime() &&
-            self::hasSteps($this->payload()['data']['commandName'] ?? null) &&
-            ($this->native->stalls + $this->native->crashes > 0 ||
-                array_filter(
-                    $this->driver->native()->steps($this->native->id),
-                    static fn(array $step) => $step['errorClass'] || !empty($step['hasPendingUndo']),
-                ));
+        $hasPassed = $deadline && $deadline < $this->currentTime();
 
-        return $mayCompensate ? null : $deadline;
+        return $hasPassed && $this->mayCompensate() ? null : $deadline;
+    }
+
+    /** Whether the job has a step that has failed, may have been interrupted, or has a pending undo. */
+    private function mayCompensate(): bool
+    {
+        if (!self::hasSteps($this->payload()['data']['commandName'] ?? null)) {
+            return false;
+        }
+        if ($this->native->stalls + $this->native->crashes > 0) {
+            return true;
+        }
+
+        return collect($this->driver->native()->steps($this->native->id))->contains(
+            static fn(array $step) => $step['errorClass'] || !empty($step['hasPendingUndo']),
+        );
     }
 
     /**
@@ -616,6 +650,7 @@ final class Job extends Base implements JobContract
     private function deadline(...$arguments): mixed
     {
         $deadline = $this->native->isUndoing() ? null : parent::retryUntil(...$arguments);
+        // `fence` counts all deliveries of the job, and `deliveries` those since it was last retried as a dead job.
         $deliveriesBeforeRetry = $this->native->fence - $this->native->deliveries;
         $isRenewed = $deadline && ($deliveriesBeforeRetry || Payload::isRerun($this->native));
         if (!$deadline || (!$isRenewed && $deadline >= $this->currentTime())) {
@@ -627,12 +662,13 @@ final class Job extends Base implements JobContract
             return $deadline;
         }
 
-        return (int) $cache->remember(
+        $newDeadline = (int) $cache->remember(
             $key,
             fn(int $renewed) => max(0, $renewed - $this->currentTime()) + self::KEEP_DEADLINE_SECONDS,
             fn() => $this->renewDeadline((int) $deadline),
-        ) ?:
-            null;
+        );
+
+        return $newDeadline ?: null;
     }
 
     /** The counters do not show the retry of a job that had never been delivered. */
@@ -718,6 +754,7 @@ final class Job extends Base implements JobContract
             : $this->currentTime() + $original - ($createdAt ?? $this->native->enqueuedAt->getTimestamp());
     }
 
+    /** Runs the job, and leaves no transaction open. A suspended job returns to the store. */
     private function fireGuarded(array $arguments): void
     {
         $this->fired = $this->running = true;
@@ -803,13 +840,16 @@ final class Job extends Base implements JobContract
         }
     }
 
+    /** Rolls back what the job has left open, and then stores the outcome that has waited for that. */
     private function endRun(): void
     {
-        [$postponed, $this->postponed, $this->running] = [$this->postponed, null, false];
+        $deferredOutcome = $this->deferredOutcome;
+        $this->deferredOutcome = null;
+        $this->running = false;
         $this->transactions->rollBack();
         // If delete() was rolled back with its transaction, Laravel has to retry or fail the job.
         $this->deleted = $this->deleted && $this->settled;
-        $postponed?->__invoke();
+        $deferredOutcome?->__invoke();
     }
 
     /**
@@ -856,7 +896,7 @@ final class Job extends Base implements JobContract
     /** @param \Throwable|null $error the failure that $operation stores */
     private function settle(\Closure $operation, ?\Throwable $error = null): void
     {
-        if ($this->settled || $this->postponed) {
+        if ($this->settled || $this->deferredOutcome) {
             return;
         }
         $this->settled = true; // If the store is down, the job is delivered again. It must not be failed as well.

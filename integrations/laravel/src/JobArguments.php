@@ -24,6 +24,10 @@ use JobQueue\Internal\Arguments;
 /**
  * Finds the named arguments of a job, listener, mailable, notification, broadcast event, closure or Artisan command.
  *
+ * Laravel's payload is serialized PHP, which only the application can read. The driver therefore also stores plain
+ * values, such as {"user": 42}, that the dashboard shows and filters select by. They are the object's own properties,
+ * with each model replaced by its key.
+ *
  * @internal
  */
 final class JobArguments
@@ -70,7 +74,8 @@ final class JobArguments
     public static function of(object $job): array
     {
         self::$convert ??= self::convert(...);
-        $values = match ((self::$wrappers[$job::class] ??= self::wrapperOf($job))) {
+        $wrapper = self::$wrappers[$job::class] ??= self::wrapperOf($job);
+        $values = match ($wrapper) {
             CallQueuedListener::class => self::ofListener($job),
             SendQueuedMailable::class => self::recipientsOf($job->mailable) + self::ofObject($job->mailable),
             SendQueuedNotifications::class => self::ofNotification($job),
@@ -137,8 +142,11 @@ final class JobArguments
 
     private static function recipientsOf(object $mailable): array
     {
+        if (!($mailable instanceof Mailable)) {
+            return [];
+        }
         $recipients = [];
-        foreach ($mailable instanceof Mailable ? ['to', 'cc', 'bcc'] : [] as $field) {
+        foreach (['to', 'cc', 'bcc'] as $field) {
             $recipients[$field] = array_column((array) $mailable->$field, 'address');
         }
 
@@ -148,6 +156,7 @@ final class JobArguments
     /** The job holds the arguments of Artisan::queue(). An option loses its dashes. */
     private static function parametersOf(QueuedCommand $job): array
     {
+        // The protected property `data` is [command, parameters].
         $call = array_values((array) (get_mangled_object_vars($job)["\0*\0data"] ?? []));
         $parameters = [];
         foreach ($call[1] ?? [] as $name => $value) {
@@ -165,13 +174,13 @@ final class JobArguments
     /** getKey() would run accessors, and throws for a strict model that was selected without its key. */
     private static function convert(object $value): mixed
     {
-        return match (true) {
-            $value instanceof Model => is_string($key = $value->getKeyName())
-                ? $value->getAttributes()[$key] ?? null
-                : null,
-            $value instanceof Collection => array_values($value->all()),
-            default => null,
-        };
+        if ($value instanceof Model) {
+            $key = $value->getKeyName();
+
+            return is_string($key) ? $value->getAttributes()[$key] ?? null : null;
+        }
+
+        return $value instanceof Collection ? array_values($value->all()) : null;
     }
 
     /**
@@ -185,7 +194,10 @@ final class JobArguments
             method_exists($object, '__serialize') &&
             (new \ReflectionMethod($object, '__serialize'))->getFileName() ===
                 (new \ReflectionClass(SerializesModels::class))->getFileName();
-        foreach (class_uses_recursive($object) + ($parents = class_parents($object)) as $type) {
+
+        // The properties of the framework's traits and base classes are not the application's data.
+        $parents = class_parents($object);
+        foreach (class_uses_recursive($object) + $parents as $type) {
             $isFramework = isset($parents[$type])
                 ? $type === Mailable::class || $type === Notification::class
                 : str_starts_with($type, 'Illuminate\\') || str_starts_with($type, 'JobQueue\\');

@@ -24,7 +24,11 @@ use JobQueue\Laravel\Attributes\Priority;
 use JobQueue\Laravel\Attributes\Unique;
 
 /**
- * Reads the push options that an application declares on a job, listener, mailable, notification or broadcast event.
+ * Reads the options that an application declares on a job, listener, mailable, notification or broadcast event: its
+ * priority, group, tags, and the attributes Unique and Debounce. Queue adds them to the payload at each dispatch.
+ *
+ * The later jobs of a chain or batch also inherit tags from the job that dispatches them, and a reference to it, their
+ * "origin". With these, `jobqueue forget` finds all jobs that derive from one person's data (see Eraser).
  *
  * @internal
  */
@@ -98,7 +102,8 @@ final class JobOptions
      */
     public static function inheriting(array $inheritance, \Closure $dispatch): mixed
     {
-        [$outer, self::$inheritance] = [self::$inheritance, $inheritance];
+        $outer = self::$inheritance;
+        self::$inheritance = $inheritance;
         try {
             return $dispatch();
         } finally {
@@ -106,7 +111,7 @@ final class JobOptions
         }
     }
 
-    /** @return array<string, string> the context entries that an erasure needs */
+    /** @return array<string, string> see "Reserved context entries" in doc/reference/payload.md */
     private function context(): array
     {
         $job = $this->job;
@@ -137,7 +142,8 @@ final class JobOptions
         if (!empty($this->job->batchId) || !empty($this->job->chained) || !empty($this->job->chainCatchCallbacks)) {
             return [];
         }
-        if ($debounce = $this->attribute(Debounce::class)) {
+        $debounce = $this->attribute(Debounce::class);
+        if ($debounce) {
             return [
                 'unique' => $this->uniqueKey($group),
                 'onDuplicate' => 'replace',
@@ -211,7 +217,9 @@ final class JobOptions
         $events = array_filter($this->arguments, is_object(...));
         $tags = $this->declaredTags($this->subject, $this->arguments);
         foreach ($events as $event) {
-            array_push($tags, ...$event instanceof Model ? [] : $this->declaredTags($event, []));
+            if (!($event instanceof Model)) {
+                array_push($tags, ...$this->declaredTags($event, []));
+            }
         }
         // The store and the dashboard link a batch and its jobs by this tag.
         $batchId = method_exists($this->job, 'withBatchId') ? $this->job->batchId ?? null : null;
@@ -295,7 +303,10 @@ final class JobOptions
                 continue; // A model may have a composite key, or have been selected without its key.
             }
             $text = trim(mb_strcut(preg_replace('/[\p{Cc},]/u', ' ', $text), 0, self::MAX_TAG_BYTES, 'UTF-8'));
-            if ($text !== '' && !in_array($text, $storable, true) && array_push($storable, $text) === self::MAX_TAGS) {
+            if ($text !== '' && !in_array($text, $storable, true)) {
+                $storable[] = $text;
+            }
+            if (count($storable) === self::MAX_TAGS) {
                 break;
             }
         }
@@ -306,9 +317,12 @@ final class JobOptions
     /** The application may have a method of this name for another purpose. */
     private function hasMethod(object $object, string $name, array $arguments): bool
     {
-        return method_exists($object, $name) &&
-            ($method = new \ReflectionMethod($object, $name))->isPublic() &&
-            $method->getNumberOfRequiredParameters() <= count($arguments);
+        if (!method_exists($object, $name)) {
+            return false;
+        }
+        $method = new \ReflectionMethod($object, $name);
+
+        return $method->isPublic() && $method->getNumberOfRequiredParameters() <= count($arguments);
     }
 
     /** The value of a public property, or else of a method, as Laravel reads `backoff`. */
@@ -333,7 +347,8 @@ final class JobOptions
     private function findAttribute(string $name): object|false
     {
         for ($class = new \ReflectionClass($this->subject); $class; $class = $class->getParentClass()) {
-            if ($attributes = $class->getAttributes($name)) {
+            $attributes = $class->getAttributes($name);
+            if ($attributes) {
                 return $attributes[0]->newInstance();
             }
         }

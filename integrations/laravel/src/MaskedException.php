@@ -9,7 +9,7 @@ use JobQueue\Internal\JobInternals;
 use JobQueue\Job as Native;
 
 /**
- * The message and text of another exception, without the secrets that a job has revealed.
+ * A copy of an exception for failed_jobs, in which the plain text of the job's secrets (see JobQueue\Secret) is masked.
  *
  * @internal
  */

@@ -9,8 +9,11 @@ use Illuminate\Queue\Middleware\WithoutOverlapping;
 use Illuminate\Support\Facades\Cache;
 
 /**
- * The WithoutOverlapping locks of a job with steps. A run that is killed keeps them, so the job could neither retry its
- * step nor compensate. A lock does not say which job holds it, so a cache entry records that.
+ * Lets a job with steps (see HasSteps) recover its own WithoutOverlapping locks after its process was killed.
+ *
+ * The killed process leaves the locks taken, so the job could neither retry its step nor undo the earlier ones. A lock
+ * does not say which job holds it, so a cache entry records the owner while handle() runs. If the job finds its own id
+ * there at its next start, it releases the lock.
  *
  * @internal
  */
@@ -49,14 +52,15 @@ final class OverlapLocks
     /** Call this inside the middleware. */
     public function whileHeld(\Closure $handle): mixed
     {
-        array_walk(
-            $this->seconds,
-            fn(int $seconds, string $key) => Cache::put(self::PREFIX . $key, $this->jobId, $seconds),
-        );
+        foreach ($this->seconds as $key => $seconds) {
+            Cache::put(self::PREFIX . $key, $this->jobId, $seconds);
+        }
         try {
             return $handle();
         } finally {
-            array_walk($this->seconds, fn(int $seconds, string $key) => Cache::forget(self::PREFIX . $key));
+            foreach (array_keys($this->seconds) as $key) {
+                Cache::forget(self::PREFIX . $key);
+            }
         }
     }
 }

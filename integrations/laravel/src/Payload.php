@@ -16,6 +16,9 @@ use JobQueue\JobInfo;
  *     $arguments    the named arguments, which operators see and select by
  *     envelope      Laravel's own payload, a JSON string
  *
+ * An envelope with confidential data is marked as sensitive, so that the dashboard and the command line do not show it.
+ * An encrypted job is "hidden" as a whole: it has no arguments either.
+ *
  * @internal
  */
 final class Payload
@@ -39,7 +42,9 @@ final class Payload
         $arguments = match (true) {
             $isHidden => [],
             isset($fields['data']['commandName']) => $fields[self::ARGUMENTS_FIELD] ?? [],
-            default => ($fields['data'] ?? '') === '' ? [] : Arguments::of((array) $fields['data']),
+            // The remaining cases are jobs of the form Queue::push('Class@method', $data).
+            ($fields['data'] ?? '') === '' => [],
+            default => Arguments::of((array) $fields['data']),
         };
         $message = ['payload' => ['$arguments' => (object) $arguments, 'envelope' => $envelope]];
         if (
@@ -66,8 +71,10 @@ final class Payload
         if (!is_string($envelope)) {
             return null;
         }
-        // Laravel identifies a job's row in failed_jobs and its count of exceptions by the UUID.
-        if (self::isRerun($job) && is_object($fields = json_decode($envelope))) {
+        // Laravel identifies a job's row in failed_jobs and its count of exceptions by the UUID, so a job that repeats
+        // an earlier one needs its own.
+        $fields = self::isRerun($job) ? json_decode($envelope) : null;
+        if (is_object($fields)) {
             $fields->uuid = $job->id;
             unset($fields->{Job::DEAD_ID_FIELD});
 

@@ -268,7 +268,8 @@ final class PoolWorker extends Worker
      */
     private function prepareForJob(): bool
     {
-        if ($this->stopCause ??= $this->findStopCause()) {
+        $this->stopCause ??= $this->findStopCause();
+        if ($this->stopCause) {
             // The replacement could take a job before stopChild() runs.
             rescue($this->passOnRestart(...), report: false);
 
@@ -288,7 +289,8 @@ final class PoolWorker extends Worker
             ($this->resetScope)();
         }
         $this->readPauseFlags();
-        $this->getNextJob($probe = new PopProbe($this->connectionName), $this->queueNames);
+        $probe = new PopProbe($this->connectionName);
+        $this->getNextJob($probe, $this->queueNames);
         $this->awaitingJob = true;
         $this->preparedUntilNs = $probe->popped ? hrtime(true) + self::PREPARED_FOR_NS : 0;
 
@@ -302,7 +304,9 @@ final class PoolWorker extends Worker
         if (method_exists(parent::class, 'getPausedQueues')) {
             $this->getPausedQueues($this->connectionName, $queues);
         } elseif (method_exists(parent::class, 'queuePaused')) {
-            array_map(fn(string $queue) => $this->queuePaused($this->connectionName, $queue), $queues);
+            foreach ($queues as $queue) {
+                $this->queuePaused($this->connectionName, $queue);
+            }
         }
     }
 
@@ -311,9 +315,10 @@ final class PoolWorker extends Worker
      */
     private function passOnRestart(): bool
     {
-        if ($this->restartRequested || !($this->restartRequested = $this->queueShouldRestart($this->lastRestart))) {
+        if ($this->restartRequested || !$this->queueShouldRestart($this->lastRestart)) {
             return false;
         }
+        $this->restartRequested = true;
         $this->pool->restart();
 
         return true;
@@ -396,29 +401,29 @@ final class PoolWorker extends Worker
      */
     private function reportEarlierTimeout(Job $job): void
     {
-        if (($native = $job->native())->failures === 0) {
+        $native = $job->native();
+        if ($native->failures === 0) {
             return;
         }
         $info = $this->driver->native()->find($native->id);
         $previous = last($info->history ?? []);
-        // A timeout that Laravel saw has an exception class. A suspension adds no history entry, so later deliveries
-        // see the same timeout. The cache key prevents a second report. It contains the time, because retrying a dead
-        // job resets its counters.
-        if (
-            ($previous['outcome'] ?? null) !== 'timed_out' ||
-            $previous['class'] !== null ||
-            !$this->cache->add(
-                "jobqueue:timeout:$native->id:{$previous['ended']->format('Uv')}",
-                true,
-                self::TIMEOUT_MARKER_SECONDS,
-            )
-        ) {
+        // A timeout that Laravel has seen has an exception class.
+        if (($previous['outcome'] ?? null) !== 'timed_out' || $previous['class'] !== null) {
+            return;
+        }
+
+        // A job that a step suspends adds no history entry, so later deliveries see the same timeout. The marker
+        // prevents a second report. It contains the time, because retrying a dead job resets its counters.
+        $marker = "jobqueue:timeout:$native->id:{$previous['ended']->format('Uv')}";
+        if (!$this->cache->add($marker, true, self::TIMEOUT_MARKER_SECONDS)) {
             return;
         }
         $job->timeoutError = RecordedException::applyTrace(parent::timeoutExceededException($job), $info->lastError);
-        [$this->runningJob, $job->previousAttempt] = [null, true];
+        $this->runningJob = null;
+        $job->previousAttempt = true;
         rescue(fn() => $this->runTimeoutHandler($job));
-        [$this->runningJob, $job->previousAttempt] = [$job, false];
+        $this->runningJob = $job;
+        $job->previousAttempt = false;
         if ($job->hasFailed()) {
             throw $this->timeoutExceededException($job);
         }
@@ -434,7 +439,9 @@ final class PoolWorker extends Worker
             return;
         }
         $this->preparedUntilNs = 0;
-        ($this->resetScope ?? static fn() => null)();
+        if ($this->resetScope) {
+            ($this->resetScope)();
+        }
         $this->runJob(
             new DeadJob($this->app, $info, $this->connectionName, $cause),
             $this->connectionName,

@@ -27,7 +27,19 @@ use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
 use JobQueue\State;
 
-/** Laravel's queue driver for a jobqueue store. Payload describes how a job is stored. */
+/**
+ * Laravel's queue driver for jobqueue. It wraps the extension's JobQueue\Queue, native(), which is connected to the
+ * store: the database or Redis server that holds the jobs.
+ *
+ * A dispatch goes through these methods:
+ *
+ * 1. createObjectPayload() adds the job's options to Laravel's payload.
+ * 2. message() turns that payload into the arguments of the extension's push(). Payload describes the stored form.
+ * 3. defer() waits for the commit, if the store belongs to a database whose transaction it cannot join.
+ * 4. send() pushes, through the application's own connection if the store is in that database.
+ *
+ * A job that has failed permanently and is still in the store is called dead.
+ */
 final class Queue extends Base implements QueueContract, ClearableQueue
 {
     use DetectsLostConnections;
@@ -145,7 +157,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return is_numeric($tries) && $tries >= 0 ? (int) min($tries, self::MAX_RUNS) : 1;
     }
 
-    /** The extension's connection to the store. */
+    /** The extension's connection to the store. A test that resets the store's database gets one in memory instead. */
     public function native(): Native
     {
         if (
@@ -153,7 +165,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             $this->container->make(SharedDatabase::class)->isResetByTests($this->native, $this->database)
         ) {
             $this->native = new Native('memory:', ['maxPayload' => Connector::MAX_PAYLOAD_BYTES]);
-            [$this->emulatesDatabase, $this->traced, $this->limitsStored] = [true, null, false];
+            $this->emulatesDatabase = true;
+            $this->traced = null;
+            $this->limitsStored = false;
         }
         if ($this->emulatesDatabase || str_starts_with($this->settings['dsn'] ?? '', 'memory:')) {
             $this->followTestTime();
@@ -278,7 +292,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         $immediate = [];
         foreach ((array) $jobs as $job) {
-            if (($delay = $this->delayOf($job)) !== null) {
+            $delay = $this->delayOf($job);
+            if ($delay !== null) {
                 $this->later($delay, $job, $data, $queue);
             } elseif ($this->shouldDispatchAfterCommit($job)) {
                 $this->push($job, $data, $queue);
@@ -302,6 +317,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         foreach ($ids as $i => $id) {
             [$job, $payload, $named] = $immediate[$i];
             if ($id instanceof DuplicateJob) {
+                // After a lost connection, the duplicate is the job that the first push has stored.
                 $id = $isRepeated ? $id->id : $this->store($this->message($payload, $queue, delay: 0, named: $named));
             } elseif ($id instanceof \Throwable) {
                 throw $id;
@@ -336,15 +352,14 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         // The store's own connection cannot read the job if this process has locked SQLite, or has not committed it.
         $db = $this->joinedConnection($this->native());
         $isLocked = $db?->getDriverName() === 'sqlite' && SharedDatabase::isInTransaction($db);
-        $isHidden = $isLocked || isset($this->uncommitted[$id]);
-        $job = $isHidden ? null : $this->native()->find($id);
+        $isUnreadable = $isLocked || isset($this->uncommitted[$id]);
+        $job = $isUnreadable ? null : $this->native()->find($id);
+
         $isEncrypted = Job::isEncrypted(json_decode(Payload::envelopeOf($job) ?? '{}', true));
-        // Outside data that looks encrypted must arrive as it is.
-        if (
-            ($this->uncommitted[$id] ?? $isLocked) ||
-            $isEncrypted ||
-            (is_array($value) && isset($value[StepValue::ENCRYPTED]))
-        ) {
+        $mayBeEncrypted = $this->uncommitted[$id] ?? $isLocked;
+        // The job would try to decrypt outside data that only looks encrypted.
+        $looksEncrypted = is_array($value) && isset($value[StepValue::ENCRYPTED]);
+        if ($isEncrypted || $mayBeEncrypted || $looksEncrypted) {
             $value = EncryptedStep::encrypt($value);
         }
         $send = fn() => $this->send(
@@ -357,7 +372,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             return $send();
         }
 
-        return $job ? !in_array($job->state, [State::Done, State::Dead]) : $isHidden;
+        return $job ? !in_array($job->state, [State::Done, State::Dead]) : $isUnreadable;
     }
 
     /**
@@ -401,22 +416,29 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 $job::class . ' cannot be a child job, because it does not implement ShouldQueue.',
             );
         }
-        $hasRoutes = method_exists($this, 'resolveQueueFromQueueRoute'); // Laravel 13
-        $connection =
-            $this->declared($job, ConnectionAttribute::class, 'connection') ??
-            (($hasRoutes ? $this->resolveConnectionFromQueueRoute($job) : null) ?? $this->connectionName);
-        if (($connection = $connection->value ?? ($connection->name ?? $connection)) !== $this->connectionName) {
+
+        $connection = $this->declared($job, ConnectionAttribute::class, 'connection');
+        $queue = $this->declared($job, QueueAttribute::class, 'queue');
+        // Laravel 13 has queue routes.
+        if (method_exists($this, 'resolveQueueFromQueueRoute')) {
+            $connection ??= $this->resolveConnectionFromQueueRoute($job);
+            $queue ??= $this->resolveQueueFromQueueRoute($job);
+        }
+        $connection ??= $this->connectionName;
+        $queue ??= $parentQueue;
+        if ($connection instanceof \UnitEnum) {
+            $connection = $connection->value ?? $connection->name;
+        }
+        if ($connection !== $this->connectionName) {
             throw new \InvalidArgumentException(
                 $job::class .
                     " is on the connection [$connection], but a child must be on that of its parent, " .
                     "[$this->connectionName].",
             );
         }
-        $queue =
-            $this->declared($job, QueueAttribute::class, 'queue') ??
-            (($hasRoutes ? $this->resolveQueueFromQueueRoute($job) : null) ?? $parentQueue);
         $payload = $this->createPayload($job, $this->getQueue($queue));
-        if ($parentIsEncrypted && !Job::isEncrypted($fields = json_decode($payload, true))) {
+        $fields = json_decode($payload, true);
+        if ($parentIsEncrypted && !Job::isEncrypted($fields)) {
             $fields['data']['command'] = encrypt($fields['data']['command']);
             $fields[Payload::ARGUMENTS_FIELD] = false;
             $payload = json_encode($fields, JSON_UNESCAPED_UNICODE);
@@ -575,7 +597,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             // LazilyRefreshDatabase begins with a query.
             $this->container['db']->connection($this->database)->select('SELECT 1');
         }
-        $this->native();
+        $this->native(); // In a test, this may set emulatesDatabase.
 
         return ($this->emulatesDatabase || $this->hasSeparateFile) &&
             $this->container->make(SharedDatabase::class)->deferUntilCommit($this->database, $write);
@@ -592,20 +614,22 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $native = $this->native();
         $producer = $traced && $this->tracing ? ($this->traced ??= new TracedQueue($native)) : $native;
         // A test's store in memory stands for the one that `store` names.
-        if (
-            ($this->settings['dsn'] ?? null) === 'memory:' &&
-            ($database = $this->container->make(Store::class)->databaseOf(['dsn' => null] + $this->settings))
-        ) {
+        $database =
+            ($this->settings['dsn'] ?? null) === 'memory:'
+                ? $this->container->make(Store::class)->databaseOf(['dsn' => null] + $this->settings)
+                : null;
+        if ($database) {
             return $this->container
                 ->make(SharedDatabase::class)
                 ->undoOnRollback($database, $native, fn() => $push($producer, false));
         }
-        if (!($connection = $this->joinedConnection($native))) {
+        $connection = $this->joinedConnection($native);
+        if (!$connection) {
             return $push($producer, false);
         }
         $inTransaction = SharedDatabase::isInTransaction($connection);
         try {
-            // The view is not kept, because it would keep the connection open after DB::disconnect().
+            // The result of using() is not kept, because it would keep the connection open after DB::disconnect().
             return $push($producer->using($connection->getPdo()), false);
         } catch (\PDOException $e) {
             if ($inTransaction || !$this->causedByLostConnection($e)) {
@@ -631,7 +655,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         if ((Carbon::hasTestNow() || $this->hadTestTime) && $now > ($this->lastSeenTime ?? $now)) {
             QueueInternals::advanceTime($this->native, min($now - $this->lastSeenTime, self::MAX_DELAY_SECONDS));
         }
-        [$this->lastSeenTime, $this->hadTestTime] = [$now, Carbon::hasTestNow()];
+        $this->lastSeenTime = $now;
+        $this->hadTestTime = Carbon::hasTestNow();
     }
 
     /** Laravel's own drivers accept the same payload twice. The second job then gets a new id. */

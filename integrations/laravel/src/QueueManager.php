@@ -9,8 +9,12 @@ use Illuminate\Queue\QueueManager as Base;
 use JobQueue\Internal\QueueInternals;
 
 /**
- * Defines Queue::signal() for the other drivers, which accept no macros, and lets the store end a pause. It is not
- * final, so that tests can mock it.
+ * Laravel's queue manager, with two additions:
+ *
+ * - Queue::signal(), which sends a value to a waiting job, explains the problem on a driver that has no such method.
+ * - A queue that was paused with queue:pause counts as resumed once `jobqueue resume` has ended the pause.
+ *
+ * The class is not final, so that tests can mock it.
  *
  * @internal
  */

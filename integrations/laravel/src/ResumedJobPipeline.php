@@ -13,11 +13,14 @@ use Illuminate\Queue\Middleware\SkipIfBatchCancelled;
 use Illuminate\Support\Facades\Cache;
 
 /**
- * Runs the middleware of a job that has stored steps. Laravel would take the job for successful if a middleware skipped
- * it, that is, returned without calling, releasing or failing it.
+ * Runs the middleware of a job that continues after it has completed some of its steps (see HasSteps).
  *
- * A skip may only mean that a lock is taken, so the job is postponed. Once the skip is known to be permanent, the job
- * gives up, and its undos bypass that middleware.
+ * A middleware skips a job when it returns without calling, releasing or failing it. Laravel would take the
+ * half-finished job for successful. This class handles a skip as follows:
+ *
+ * 1. The skip may only mean that a lock is taken, so the job is postponed, without using an attempt.
+ * 2. After an hour, or at once for Skip and SkipIfBatchCancelled, the skip counts as permanent and the job fails.
+ * 3. If the job then runs again to undo its steps, it bypasses that middleware.
  *
  * @internal
  */
@@ -38,16 +41,16 @@ final class ResumedJobPipeline
         private readonly array $middleware,
     ) {
         $native = $job->native();
-        $this->key = "jobqueue:postponed-since:$native->id:" . ($native->fence - $native->deliveries);
+        // `fence` counts all deliveries of the job, and `deliveries` those since it was last retried as a dead job.
+        $deliveriesBeforeRetry = $native->fence - $native->deliveries;
+        $this->key = "jobqueue:postponed-since:$native->id:$deliveriesBeforeRetry";
     }
 
     /** Returns null if the job has no middleware or no stored steps. */
     public static function of(Job $job, object $command): ?self
     {
-        if (
-            $job->native()->fence === 1 ||
-            !Job::hasSteps($command instanceof CallQueuedListener ? $command->class : $command)
-        ) {
+        $isFirstDelivery = $job->native()->fence === 1;
+        if ($isFirstDelivery || !Job::hasSteps($command instanceof CallQueuedListener ? $command->class : $command)) {
             return null;
         }
         $declared = method_exists($command, 'middleware') ? $command->middleware() : [];
@@ -82,6 +85,7 @@ final class ResumedJobPipeline
         return $this->waitedSeconds() < self::PERMANENT_AFTER_SECONDS;
     }
 
+    /** Calls one middleware, and handles a skip. */
     private function call(mixed $middleware, object $command, \Closure $next): mixed
     {
         $hasCalled = false;

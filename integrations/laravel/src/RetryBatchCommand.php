@@ -29,7 +29,8 @@ final class RetryBatchCommand extends Base
     {
         $status = self::SUCCESS;
         foreach (array_unique(array_filter((array) $this->argument('id'))) as $id) {
-            if (!($batch = $this->laravel[BatchRepository::class]->find($id))) {
+            $batch = $this->laravel[BatchRepository::class]->find($id);
+            if (!$batch) {
                 $this->components->error("Unable to find a batch with ID [$id].");
                 $status = self::FAILURE;
             } elseif (!$this->retryBatch($batch)) {

@@ -42,7 +42,8 @@ final class RetryCommand extends Base
         $skipped = 0;
         foreach ($ids as $id) {
             try {
-                if (($row = self::find($this->laravel, $id)) && $this->retry($row)) {
+                $row = self::find($this->laravel, $id);
+                if ($row && $this->retry($row)) {
                     $this->components->task((string) $id);
                 } else {
                     $this->components->error("Unable to find failed job with ID [$id].");
@@ -81,11 +82,8 @@ final class RetryCommand extends Base
         $this->laravel['events']->dispatch(new JobRetryRequested($row));
         $driver = Queue::of($this->laravel, $row->connection);
         $batchId = $driver ? JobOptions::batchIdOf($row->payload) : null;
-        if (
-            !$batchId ||
-            !$this->laravel[BatchRepository::class]->find($batchId)?->cancelled() ||
-            $this->continuesUndos($row)
-        ) {
+        $isBatchCancelled = $batchId && $this->laravel[BatchRepository::class]->find($batchId)?->cancelled();
+        if (!$isBatchCancelled || $this->continuesUndos($row)) {
             return $this->requeue($driver, $row);
         }
         if (!$this->option('force')) {
@@ -99,6 +97,7 @@ final class RetryCommand extends Base
         }
     }
 
+    /** A job that failed while it was undoing its steps has to finish that, even in a cancelled batch. */
     private function continuesUndos(object $row): bool
     {
         $id = json_decode($row->payload, true)[Job::DEAD_ID_FIELD] ?? $row->id;

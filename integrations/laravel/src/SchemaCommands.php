@@ -14,12 +14,23 @@ use Illuminate\Database\SQLiteConnection;
 use JobQueue\Laravel\Fallback\Fallback;
 
 /**
- * Makes the commands for migrations and schema dumps treat the store of a database like Laravel's table `jobs`.
+ * Makes Artisan's database commands cover jobqueue's tables (the "store") if they belong to the application's database.
+ * Unlike Laravel's table `jobs`, they are not created by a migration of the application.
+ *
+ * - migrate also creates or upgrades the tables.
+ * - migrate:reset and migrate:refresh delete the jobs outside production. WipeCommand does so for db:wipe.
+ * - schema:dump writes a file that a MySQL user without special privileges can load.
  *
  * @internal
  */
 final class SchemaCommands
 {
+    /** The DEFINER clause of jobqueue's view in the output of mysqldump. */
+    private const VIEW_DEFINER = '/DEFINER=\S+ (?=SQL SECURITY INVOKER \*\/\n.* VIEW [`"]jobqueue_jobs[`"])/';
+
+    /** A whole function or procedure of jobqueue in that output. */
+    private const ROUTINE = '/^DELIMITER ;;\nCREATE DEFINER=\S+ (FUNCTION|PROCEDURE) [`"]jobqueue_.*?^DELIMITER ;\n/ms';
+
     public function __construct(private readonly Application $app, private readonly Store $store) {}
 
     public function listen(): void
@@ -37,46 +48,70 @@ final class SchemaCommands
         foreach ($this->store->queueConnectionsOf($db) as $config) {
             $dsn = $this->store->dsn($config);
             if ($db instanceof PostgresConnection) {
-                parse_str(explode('?', $dsn, 2)[1] ?? '', $parameters);
-                self::emptyTables($db, $config['options']['schema'] ?? ($parameters['schema'] ?? 'jobqueue'));
+                self::emptyTables($db, $config['options']['schema'] ?? self::schemaInDsn($dsn));
             } elseif ($db instanceof MySqlConnection) {
                 self::emptyTables($db, $db->getDatabaseName());
-            } elseif (is_file($file = (string) Store::fileOf($dsn))) {
-                self::emptyTables(new SQLiteConnection(new \PDO("sqlite:$file")), 'main');
+            } else {
+                // An SQLite store is usually a file of its own, next to the application's.
+                $file = (string) Store::fileOf($dsn);
+                if (is_file($file)) {
+                    self::emptyTables(new SQLiteConnection(new \PDO("sqlite:$file")), schema: 'main');
+                }
             }
         }
     }
 
-    /** A store needs no initial rows. The transaction is repeated after a deadlock with a worker. */
+    /** Returns the PostgreSQL schema that the DSN names, or the default one. */
+    private static function schemaInDsn(#[\SensitiveParameter] string $dsn): string
+    {
+        $query = explode('?', $dsn, 2)[1] ?? '';
+        parse_str($query, $parameters);
+
+        return $parameters['schema'] ?? 'jobqueue';
+    }
+
+    /** Deletes all rows of jobqueue's tables in a schema. The store works without any initial rows. */
     private static function emptyTables(Connection $db, string $schema): void
     {
         $verb = $db instanceof PostgresConnection ? 'TRUNCATE' : 'DELETE FROM';
-        $statements = collect($db->getSchemaBuilder()->getTables())
-            ->filter(fn($table) => ($table['schema'] ?? $schema) === $schema)
-            ->filter(fn($table) => preg_match('/^jobqueue_\w+$/', $table['name']))
-            ->map(fn($table) => "$verb {$db->getQueryGrammar()->wrap($schema)}.{$table['name']}");
+        $quotedSchema = $db->getQueryGrammar()->wrap($schema);
+        $statements = collect();
+        foreach ($db->getSchemaBuilder()->getTables() as $table) {
+            $isInSchema = ($table['schema'] ?? $schema) === $schema;
+            if ($isInSchema && preg_match('/^jobqueue_\w+$/', $table['name'])) {
+                $statements->push("$verb $quotedSchema.{$table['name']}");
+            }
+        }
+
+        // The transaction may deadlock with a running worker, and is then repeated.
         $db->transaction(fn() => $statements->each(fn($sql) => $db->statement($sql)), attempts: 10);
     }
 
-    /**
-     * A database has no migrations after all were reverted, or after its SQLite file was deleted. In production, it
-     * more likely has tables that were made without migrations.
-     */
+    /** Deletes the jobs if the database has been reset, which shows in an empty list of applied migrations. */
     private function emptyAfterReset(Events\MigrationsEvent $event): void
     {
+        // In production, an empty list more likely means that the tables were made without migrations.
+        if (!empty($event->options['pretend']) || $this->app->isProduction()) {
+            return;
+        }
+
         $db = $this->app['db']->connection();
-        if (
-            ($event instanceof Events\MigrationsEnded ? $event->method === 'down' : $db instanceof SQLiteConnection) &&
-            empty($event->options['pretend']) &&
-            !$this->app->isProduction() &&
-            rescue(fn() => !$this->app['migration.repository']->getRan(), report: false)
-        ) {
+        $wasRolledBack = $event instanceof Events\MigrationsEnded && $event->method === 'down';
+        // A developer may have deleted the SQLite file, but not the store next to it.
+        $mayBeNewFile = $event instanceof Events\MigrationsStarted && $db instanceof SQLiteConnection;
+        if (!$wasRolledBack && !$mayBeNewFile) {
+            return;
+        }
+
+        $hasNoMigrations = rescue(fn() => !$this->app['migration.repository']->getRan(), report: false);
+        if ($hasNoMigrations) {
             $this->emptyStores($db);
         }
     }
 
     /**
-     * The first dispatch may be inside a transaction, and MySQL cannot use tables that are newer than the transaction.
+     * Creates or upgrades jobqueue's tables. The first dispatch would do that too, but it may be inside a transaction,
+     * and MySQL cannot use tables that are newer than the transaction.
      */
     private function migrate(object $event): void
     {
@@ -94,12 +129,8 @@ final class SchemaCommands
     private function makeDumpPortable(Events\SchemaDumped $event): void
     {
         if ($event->connection instanceof MySqlConnection) {
-            $patterns = [
-                '/DEFINER=\S+ (?=SQL SECURITY INVOKER \*\/\n.* VIEW [`"]jobqueue_jobs[`"])/',
-                '/^DELIMITER ;;\nCREATE DEFINER=\S+ (FUNCTION|PROCEDURE) [`"]jobqueue_.*?^DELIMITER ;\n/ms',
-            ];
             $dump = file_get_contents($event->path);
-            file_put_contents($event->path, preg_replace($patterns, '', $dump) ?? $dump);
+            file_put_contents($event->path, preg_replace([self::VIEW_DEFINER, self::ROUTINE], '', $dump) ?? $dump);
         }
     }
 }

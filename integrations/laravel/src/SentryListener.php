@@ -21,29 +21,35 @@ final class SentryListener
     /** Call this after Sentry's provider has booted, because its own listener creates the job's scope. */
     public static function listen(Dispatcher $events): void
     {
-        $events->listen(static function (JobProcessing $event): void {
-            if (($job = $event->job) instanceof Job || $job instanceof DeadJob) {
-                $tags =
-                    $job->payload()['jobqueue']['tags'] ??
-                    JobOptions::storableTags((array) ($job->payload()['tags'] ?? []));
-                \Sentry\configureScope(
-                    fn($scope) => $scope->setTags([
-                        'job.name' => $job->resolveName(),
-                        'job.tags' => implode(',', $tags) ?: '-',
-                    ]),
-                );
-            }
-        });
-        $events->listen(static function (JobTimedOut $event): void {
-            $job = $event->job;
-            // In the excluded cases the worker throws the timeout, so the exception handler reports it.
-            if (
-                $job instanceof Job &&
-                (Worker::$killOnTimeout ?? true) &&
-                !($job->previousAttempt && $job->hasFailed())
-            ) {
-                \Sentry\captureException($job->timeoutError ?? TimeoutExceededException::forJob($job));
-            }
-        });
+        $events->listen(JobProcessing::class, self::addTags(...));
+        $events->listen(JobTimedOut::class, self::reportTimeout(...));
+    }
+
+    private static function addTags(JobProcessing $event): void
+    {
+        $job = $event->job;
+        if (!($job instanceof Job || $job instanceof DeadJob)) {
+            return;
+        }
+
+        $payload = $job->payload();
+        $jobTags = $payload['jobqueue']['tags'] ?? JobOptions::storableTags((array) ($payload['tags'] ?? []));
+        $sentryTags = ['job.name' => $job->resolveName(), 'job.tags' => implode(',', $jobTags) ?: '-'];
+        \Sentry\configureScope(fn($scope) => $scope->setTags($sentryTags));
+    }
+
+    private static function reportTimeout(JobTimedOut $event): void
+    {
+        $job = $event->job;
+        if (!($job instanceof Job)) {
+            return;
+        }
+
+        // In these two cases the worker throws the timeout, so the exception handler reports it.
+        $processSurvives = !(Worker::$killOnTimeout ?? true);
+        $failsAtNextDelivery = $job->previousAttempt && $job->hasFailed();
+        if (!$processSurvives && !$failsAtNextDelivery) {
+            \Sentry\captureException($job->timeoutError ?? TimeoutExceededException::forJob($job));
+        }
     }
 }

@@ -11,8 +11,12 @@ use Illuminate\Database\Eloquent\Model;
 use Illuminate\Database\Eloquent\Relations\Relation;
 
 /**
- * Finds the tags and arguments of a job that this driver has not pushed: a later member of a chain, or a failed job of
- * another driver. It loads no models, because they may be gone. Each is replaced by one that has only its key.
+ * Finds the tags and arguments of a job that exists only in serialized form: a later member of a chain, or a failed job
+ * of another driver. Filters need them, for example to erase one person's jobs (see Eraser).
+ *
+ * A plain unserialize() would load the job's models, which may be gone. parse() therefore allows no classes, so that
+ * PHP returns "incomplete" objects with only a class name and properties. restore() then builds the real objects from
+ * those, and replaces each model by one that has only its key.
  *
  * @internal
  */
@@ -21,6 +25,7 @@ final class SerializedJob
     /** Ends the recursion for objects that refer to each other. */
     private const MAX_DEPTH = 6;
 
+    /** Captures the class and the key of a serialized model. */
     private const MODEL_PATTERN = '/ModelIdentifier":\d+:{s:5:"class";s:\d+:"([^"]+)";s:2:"id";(?:i:|s:\d+:")([^";]+)/';
 
     /** Returns the serialized job in Laravel's payload, or "" if there is none or it cannot be decrypted. */
@@ -73,7 +78,8 @@ final class SerializedJob
         foreach ($variables as $name => $value) {
             $model = (array) $value;
             if (($model['__PHP_Incomplete_Class_Name'] ?? null) === ModelIdentifier::class) {
-                foreach ((array) ($value = $model['id']) as $key) {
+                $value = $model['id'];
+                foreach ((array) $value as $key) {
                     $fields['tags'][] = self::modelClass($model['class']) . ":$key";
                 }
             }
@@ -89,6 +95,7 @@ final class SerializedJob
         return @unserialize($command, ['allowed_classes' => false]);
     }
 
+    /** @return list<string> the serialized jobs in nested arrays and batches */
     private static function flatten(mixed $jobs): array
     {
         if (is_array($jobs)) {
@@ -103,19 +110,26 @@ final class SerializedJob
 
     private static function restore(mixed $value, int $depth): mixed
     {
-        return match (true) {
-            $depth > self::MAX_DEPTH => null,
-            is_array($value) => array_map(static fn($element) => self::restore($element, $depth + 1), $value),
-            !is_object($value) => $value,
-            !str_contains($serialized = serialize($value), ModelIdentifier::class) => unserialize($serialized),
-            default => self::restoreObject((array) $value, $depth),
-        };
+        if ($depth > self::MAX_DEPTH) {
+            return null;
+        }
+        if (is_array($value)) {
+            return array_map(static fn($element) => self::restore($element, $depth + 1), $value);
+        }
+        if (!is_object($value)) {
+            return $value;
+        }
+
+        $serialized = serialize($value);
+        $hasModels = str_contains($serialized, ModelIdentifier::class);
+
+        return $hasModels ? self::restoreObject((array) $value, $depth) : unserialize($serialized);
     }
 
     /** Bypasses __unserialize(), which would load the models. */
     private static function restoreObject(array $properties, int $depth): object
     {
-        $class = array_shift($properties);
+        $class = array_shift($properties); // The first property of an incomplete object is its class name.
         if ($class === ModelIdentifier::class) {
             return self::restoreModels($properties['class'], $properties['id']);
         }

@@ -55,26 +55,43 @@ final class ServiceProvider extends Base
             $this->app->make(SchemaCommands::class)->listen();
             $this->app->make(Settings::class)->registerConnection();
             // Setting the variable instead would hide new keys in .env from the next config:cache.
-            if ($keys = $this->app['config']['jobqueue.secret_keys']) {
+            $keys = $this->app['config']['jobqueue.secret_keys'];
+            if ($keys) {
                 Secret::useKeys($keys);
             }
         });
+
+        $this->registerDriver();
+        $this->extendStockServices();
+        $this->listenToWorkers();
+        if ($this->app->runningInConsole()) {
+            $this->identifyAsQueueWork();
+        }
+    }
+
+    private function registerDriver(): void
+    {
         $this->app->extend(
             'queue',
             fn($queue) => $queue::class === StockManager::class ? new QueueManager($queue) : $queue,
         );
         $this->callAfterResolving('queue', static function (StockManager $manager, $app): void {
             $manager->addConnector('jobqueue', static fn(): Connector => $app->make(Connector::class));
-            $app->rebinding(
-                'queue',
-                static fn($app, $queue) => $queue::class === StockFake::class &&
-                    QueueFacade::swap(new QueueFake($queue)),
-            );
+            $app->rebinding('queue', static function ($app, $queue): void {
+                if ($queue::class === StockFake::class) {
+                    QueueFacade::swap(new QueueFake($queue));
+                }
+            });
         });
         $this->app->singleton(
             WorkCommand::class,
             static fn($app) => new WorkCommand($app['queue.worker'], $app['cache.store']),
         );
+    }
+
+    /** Replaces Laravel's own ("stock") classes. An application's class stays, unless FailedJobs needs ours. */
+    private function extendStockServices(): void
+    {
         $this->app->extend(
             'queue.failer',
             static fn($stock, $app) => match (true) {
@@ -109,6 +126,10 @@ final class ServiceProvider extends Base
             StockWipeCommand::class,
             static fn($stock) => $stock::class === StockWipeCommand::class ? new WipeCommand() : $stock,
         );
+    }
+
+    private function listenToWorkers(): void
+    {
         $this->app->singleton(TransactionGuard::class);
         $this->app->make(TransactionGuard::class)->listen();
         $this->app['events']->listen(function (JobExceptionOccurred $event): void {
@@ -124,7 +145,8 @@ final class ServiceProvider extends Base
             }
         });
         $this->app['events']->listen(WorkerStarting::class, function (WorkerStarting $event): void {
-            if ($driver = Queue::of($this->app, $event->connectionName)) {
+            $driver = Queue::of($this->app, $event->connectionName);
+            if ($driver) {
                 $driver->workerBackoff = $event->workerOptions->backoff;
             }
         });
@@ -135,15 +157,14 @@ final class ServiceProvider extends Base
                 $handler->ignore(JobUndone::class);
             }
         });
-        if ($this->app->runningInConsole()) {
-            $this->passForQueueWork();
-        }
     }
 
-    public function boot(): void
+    /**
+     * Laravel keeps pauses and restarts in its cache, which the process that fetches jobs for jobqueue:work cannot
+     * read. They are therefore also written to the store. A pause applies to that worker as long as it is there.
+     */
+    private function forwardPausesAndRestarts(): void
     {
-        // Laravel keeps pauses in its cache, which the process that fetches jobs for jobqueue:work cannot read.
-        // Each pause is therefore written to the store, and holds for a pool as long as it is there.
         $this->app['events']->listen(
             QueuePaused::class,
             fn(QueuePaused $event) => Queue::of($this->app, $event->connection)?->pauseInStore(
@@ -174,6 +195,11 @@ final class ServiceProvider extends Base
                 rescue(fn() => collect(Queue::all($this->app))->each->restartPools());
             }
         });
+    }
+
+    public function boot(): void
+    {
+        $this->forwardPausesAndRestarts();
 
         // A job that failed while a replaced connection was drained must not return to it.
         $this->app['events']->listen(function (JobRetryRequested $event): void {
@@ -224,14 +250,13 @@ final class ServiceProvider extends Base
     }
 
     /** Telescope recognises a worker by a list in its configuration, and Nightwatch by the name in these events. */
-    private function passForQueueWork(): void
+    private function identifyAsQueueWork(): void
     {
-        $this->app->booting(
-            fn() => array_map(
-                fn($name) => $this->app['config']->push('telescope.ignore_commands', $name),
-                self::WORKER_COMMANDS,
-            ),
-        );
+        $this->app->booting(function (): void {
+            foreach (self::WORKER_COMMANDS as $name) {
+                $this->app['config']->push('telescope.ignore_commands', $name);
+            }
+        });
         $this->app['events']->listen([CommandStarting::class, CommandFinished::class], static function (
             object $event,
         ): void {

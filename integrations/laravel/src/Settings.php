@@ -143,7 +143,9 @@ final class Settings
     public function check(): void
     {
         $file = $this->app['config']['jobqueue'] ?? [];
-        $own = array_diff_key($file, array_diff_key(self::ofPackages($file), self::POOL_KEYS));
+        // A pool's key at the top level is a mistake, and not another package's setting.
+        $foreign = array_diff_key(self::ofPackages($file), self::POOL_KEYS);
+        $own = array_diff_key($file, $foreign);
         self::checkKeys('jobqueue', $own, Arr::except(self::CONNECTION_KEYS, 'driver') + self::APPLICATION_KEYS);
         $this->dashboard();
         try {
@@ -164,20 +166,24 @@ final class Settings
                 throw self::invalid('jobqueue.replaces', $name, 'a list of other connections in config/queue.php');
             }
         }
-        foreach (
-            ['pools' => $file['pools'] ?? [], ...Arr::prependKeysWith($file['environments'] ?? [], 'environments.')]
-            as $path => $pools
-        ) {
-            foreach (
-                is_array($pools) ? $pools : throw self::invalid("jobqueue.$path", $pools, 'an array of pools')
-                as $name => $pool
-            ) {
-                if (!is_string($name)) {
-                    throw self::invalid("a key of jobqueue.$path", $name, 'the name of a pool');
-                }
-                if ($pool !== false) {
-                    self::checkKeys("jobqueue.$path.$name", $pool, self::POOL_KEYS);
-                }
+
+        self::checkPools('jobqueue.pools', $file['pools'] ?? []);
+        foreach ($file['environments'] ?? [] as $environment => $pools) {
+            self::checkPools("jobqueue.environments.$environment", $pools);
+        }
+    }
+
+    private static function checkPools(string $path, #[\SensitiveParameter] mixed $pools): void
+    {
+        if (!is_array($pools)) {
+            throw self::invalid($path, $pools, 'an array of pools');
+        }
+        foreach ($pools as $name => $pool) {
+            if (!is_string($name)) {
+                throw self::invalid("a key of $path", $name, 'the name of a pool');
+            }
+            if ($pool !== false) {
+                self::checkKeys("$path.$name", $pool, self::POOL_KEYS);
             }
         }
     }
@@ -199,11 +205,8 @@ final class Settings
     /** @return array<string, mixed> */
     public function dashboard(): array
     {
-        self::checkKeys(
-            'jobqueue.dashboard',
-            $dashboard = $this->app['config']['jobqueue.dashboard'] ?? [],
-            self::DASHBOARD_KEYS,
-        );
+        $dashboard = $this->app['config']['jobqueue.dashboard'] ?? [];
+        self::checkKeys('jobqueue.dashboard', $dashboard, self::DASHBOARD_KEYS);
 
         return $dashboard;
     }
@@ -213,15 +216,11 @@ final class Settings
     {
         $pools = $this->app['config']['jobqueue.pools'] ?? [];
         $environments = $this->app['config']['jobqueue.environments'] ?? [];
-        foreach (
-            Arr::first(
-                $environments,
-                fn($changes, $pattern) => Str::is((string) $pattern, $this->app->environment()),
-                [],
-            )
-            as $name => $changes
-        ) {
-            $pools[$name] = $changes === false ? false : $changes + ($pools[$name] ?? null ?: []);
+        $isCurrent = fn($changes, $pattern) => Str::is((string) $pattern, $this->app->environment());
+        foreach (Arr::first($environments, $isCurrent, []) as $name => $changes) {
+            // False turns a pool off.
+            $defaults = empty($pools[$name]) ? [] : $pools[$name];
+            $pools[$name] = $changes === false ? false : $changes + $defaults;
         }
 
         return array_map(Arr::whereNotNull(...), array_filter($pools, is_array(...))) ?:
@@ -262,7 +261,10 @@ final class Settings
     /** @param array<string, string> $types what each key accepts besides null. env() returns numbers as strings. */
     private static function checkKeys(string $path, #[\SensitiveParameter] mixed $values, array $types): void
     {
-        foreach (is_array($values) ? $values : throw self::invalid($path, $values, 'an array') as $key => $value) {
+        if (!is_array($values)) {
+            throw self::invalid($path, $values, 'an array');
+        }
+        foreach ($values as $key => $value) {
             $isValid = match ($types[$key] ?? null) {
                 'a string' => is_string($value),
                 'a number' => is_numeric($value) && $value >= 0,

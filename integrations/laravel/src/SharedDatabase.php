@@ -18,7 +18,13 @@ use JobQueue\Queue as Native;
 use PHPUnit\Framework\TestCase;
 
 /**
- * Ties pushes to the transactions of the application's database that the store belongs to.
+ * Makes a dispatch commit or roll back with the application's transaction, if the jobs belong to its database. Queue
+ * uses one of three methods, depending on where the store (jobqueue's tables) is:
+ *
+ * - In that database: connection() finds the application's connection, through which Queue inserts the job.
+ * - In a separate SQLite file, or in memory in its place: deferUntilCommit() pushes after the commit.
+ * - At the DSN "memory:" in a test: undoOnRollback() pushes at once under a number, its label, by which a rollback
+ *   removes the job again.
  *
  * @internal
  */
@@ -51,25 +57,22 @@ final class SharedDatabase
      */
     public function connection(Native $native, ?string $database): ?Connection
     {
-        foreach (
-            $database === null ? $this->busyConnections() : [$this->app['db']->connection($database)]
-            as $connection
-        ) {
-            // After DB::reconnect(), only the configuration shows that the application has repointed a connection.
-            if (
-                $this->holds($connection->getConfig(), $native) &&
-                $this->holds(
-                    config("database.connections.{$connection->getName()}") ?? $connection->getConfig(),
-                    $native,
-                )
-            ) {
-                $connection->reconnectIfMissingConnection();
-
-                // Without autocommit, nothing would commit the next job of a chain.
-                return $connection->transactionLevel() > 0 || TransactionGuard::autocommits($connection->getPdo())
-                    ? $connection
-                    : null;
+        $candidates = $database === null ? $this->busyConnections() : [$this->app['db']->connection($database)];
+        foreach ($candidates as $connection) {
+            if (!$this->containsStore($connection->getConfig(), $native)) {
+                continue;
             }
+            // After DB::reconnect(), only the configuration shows that the connection leads to another database.
+            $configured = config("database.connections.{$connection->getName()}") ?? $connection->getConfig();
+            if (!$this->containsStore($configured, $native)) {
+                continue;
+            }
+
+            $connection->reconnectIfMissingConnection();
+            // Without autocommit, nothing would commit the next job of a chain.
+            $willCommit = $connection->transactionLevel() > 0 || TransactionGuard::autocommits($connection->getPdo());
+
+            return $willCommit ? $connection : null;
         }
 
         return null;
@@ -83,8 +86,11 @@ final class SharedDatabase
         if ($db->transactionLevel() === 0 || $open->isEmpty()) {
             return false;
         }
+
+        // putWritesFirst() registers the callback a second time.
         $once = static function () use (&$write): void {
-            [$pending, $write] = [$write, null];
+            $pending = $write;
+            $write = null;
             if ($pending) {
                 $pending();
             }
@@ -98,7 +104,8 @@ final class SharedDatabase
     /** Calls $write on a store in memory, and undoes it if a transaction that is open now is rolled back. */
     public function undoOnRollback(string $database, Native $store, \Closure $write): mixed
     {
-        QueueInternals::labelWrites($store, $label = ++$this->nextPosition);
+        $label = ++$this->nextPosition;
+        QueueInternals::labelWrites($store, $label);
         for ($level = $this->app['db']->connection($database)->transactionLevel(); $level > 0; $level--) {
             $this->undoable[$database][$level][$label] = $store;
         }
@@ -156,7 +163,7 @@ final class SharedDatabase
             );
     }
 
-    private function holds(#[\SensitiveParameter] array $config, Native $native): bool
+    private function containsStore(#[\SensitiveParameter] array $config, Native $native): bool
     {
         $dsn = $this->store->databaseDsn($config);
 
@@ -171,7 +178,8 @@ final class SharedDatabase
     {
         if (count($this->deferred) > 0) {
             $committed = $this->app['db.transactions']->getCommittedTransactions();
-            $committed->prepend($first = new DatabaseTransactionRecord($event->connectionName, 1));
+            $first = new DatabaseTransactionRecord($event->connectionName, level: 1);
+            $committed->prepend($first);
             $committed
                 ->concat($this->app['db.transactions']->getPendingTransactions())
                 ->where('connection', $event->connectionName)
@@ -182,23 +190,31 @@ final class SharedDatabase
         }
     }
 
+    /** Whether the other processes of jobqueue:work use this database, or a DSN has put the store into its file. */
+    private function hasOtherWriters(SQLiteConnection $connection): bool
+    {
+        $inPool = $this->app->resolved('queue.worker') && $this->app['queue.worker'] instanceof PoolWorker;
+        if ($inPool && $connection->getName() === (config('queue.batching.database') ?? config('database.default'))) {
+            return true;
+        }
+
+        return collect($this->store->queueConnectionsOf($connection))->contains(
+            fn($config) => $inPool || !empty($config['dsn']),
+        );
+    }
+
     /**
-     * Takes SQLite's write lock when a transaction begins, in a pool or if the file contains the store. A transaction
+     * Takes SQLite's write lock when a transaction begins, if jobqueue's processes also write there. A transaction
      * that reads first, like Laravel's update of a batch, fails with "database is locked" if another process writes in
      * between. Before PHP 8.4, PDO offers only deferred transactions.
      */
     private function beginImmediately(TransactionBeginning $event): void
     {
         $connection = $event->connection;
-        $inPool = $this->app->resolved('queue.worker') && $this->app['queue.worker'] instanceof PoolWorker;
         if (
             $connection instanceof SQLiteConnection &&
             $connection->transactionLevel() === 1 &&
-            (($inPool &&
-                $connection->getName() === (config('queue.batching.database') ?? config('database.default'))) ||
-                collect($this->store->queueConnectionsOf($connection))->contains(
-                    fn($config) => $inPool || !empty($config['dsn']),
-                ))
+            $this->hasOtherWriters($connection)
         ) {
             $connection->getPdo()->exec('COMMIT');
             try {

@@ -27,7 +27,8 @@ final class StatusLineOutput extends OutputStyle
         foreach (is_string($messages) ? [$messages] : $messages as $message) {
             $this->line .= $this->format($message);
             if ($newline) {
-                [$line, $this->line] = [$this->line, ''];
+                $line = $this->line;
+                $this->line = '';
                 $this->getOutput()->writeln($line, self::OUTPUT_RAW);
             }
         }

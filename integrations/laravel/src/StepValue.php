@@ -17,16 +17,22 @@ use Illuminate\Support\Collection;
 use JobQueue\Shared\UnstoredResult;
 
 /**
- * Converts the result of a step or child to and from its stored form. Plain values stay readable, and objects are
- * serialized. A model is not loaded again: a later step may have changed or deleted it, and every run must take the
- * same branches.
+ * Converts the result of a step or a child job (see HasSteps) to and from the form in which it is stored:
+ *
+ *     a scalar, or an array of them    the value itself, which stays readable
+ *     a value with objects             [SERIALIZED => base64 of serialize()]
+ *     a value that cannot be stored    [UNSTORED => the reason]
+ *     any value of an encrypted job    [ENCRYPTED => ciphertext], see EncryptedStep
+ *
+ * A model is not loaded again: a later step may have changed or deleted it, and every run of the job must take the same
+ * branches.
  *
  * @internal
  */
 final class StepValue
 {
     public const ENCRYPTED = 'laravel:encrypted';
-    private const KEY = 'laravel:serialized';
+    private const SERIALIZED = 'laravel:serialized';
     private const UNSTORED = 'laravel:unstored';
 
     /** A download must not use up the space for a job's steps. */
@@ -39,15 +45,18 @@ final class StepValue
     public static function pack(mixed $result): mixed
     {
         try {
-            if (self::isPlain($value = self::map($result, self::reduce(...)))) {
+            $value = self::map($result, self::toSerializable(...));
+            if (self::isPlain($value)) {
                 return $value;
             }
+
+            $serialized = serialize($value);
             // These would be stored with the request's credentials, and without a body.
-            if (preg_match('/O:\d+:"GuzzleHttp.Psr7.(Request|Response|Stream)"/', $serialized = serialize($value))) {
+            if (preg_match('/O:\d+:"GuzzleHttp.Psr7.(Request|Response|Stream)"/', $serialized)) {
                 throw new \DomainException('an HTTP response can only be in an array or collection');
             }
 
-            return [self::KEY => base64_encode($serialized)];
+            return [self::SERIALIZED => base64_encode($serialized)];
         } catch (\Throwable $e) {
             return [self::UNSTORED => get_debug_type($result) . ": {$e->getMessage()}"];
         }
@@ -58,7 +67,10 @@ final class StepValue
     {
         return match (true) {
             isset($stored[self::ENCRYPTED]) => self::unpack($step, EncryptedStep::decrypt($stored)),
-            isset($stored[self::KEY]) => self::map(unserialize(base64_decode($stored[self::KEY])), self::restore(...)),
+            isset($stored[self::SERIALIZED]) => self::map(
+                unserialize(base64_decode($stored[self::SERIALIZED])),
+                self::restore(...),
+            ),
             isset($stored[self::UNSTORED]) => new UnstoredResult($step, $stored[self::UNSTORED]),
             default => $stored,
         };
@@ -71,6 +83,7 @@ final class StepValue
             : !is_object($value);
     }
 
+    /** Applies $convert to each value in nested arrays and collections. */
     private static function map(mixed $value, \Closure $convert): mixed
     {
         return match (true) {
@@ -80,7 +93,8 @@ final class StepValue
         };
     }
 
-    private static function reduce(mixed $value): mixed
+    /** Replaces the framework's objects that cannot be serialized, or that would include credentials. */
+    private static function toSerializable(mixed $value): mixed
     {
         return match (true) {
             // A pending object sends when it is destroyed, and so would each restored copy.
@@ -95,8 +109,10 @@ final class StepValue
             $value instanceof ConnectionException => new self(ConnectionException::class, [
                 preg_replace('/\?\S+/', '', $value->getMessage()),
             ]),
-            $value instanceof RequestException => new self(RequestException::class, [self::reduce($value->response)]),
-            $value instanceof Response => new self(Response::class, [self::reduce($value->toPsrResponse())]),
+            $value instanceof RequestException => new self(RequestException::class, [
+                self::toSerializable($value->response),
+            ]),
+            $value instanceof Response => new self(Response::class, [self::toSerializable($value->toPsrResponse())]),
             $value instanceof Psr7\Response => new self(Psr7\Response::class, [
                 $value->getStatusCode(),
                 $value->getHeaders(),

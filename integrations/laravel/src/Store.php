@@ -12,7 +12,10 @@ use Illuminate\Support\ConfigurationUrlParser;
 use JobQueue\Internal\QueueInternals;
 
 /**
- * Turns the settings `store` and `dsn` of a queue connection into a DSN, using the connections in config/database.php.
+ * Builds the DSN (connection string) of the store, the database or Redis server that holds the jobs.
+ *
+ * A queue connection has either the setting `dsn`, or a `store` such as "redis:cache" that names a connection in
+ * config/database.php. Most of this class translates the settings of such a connection, including login and TLS.
  *
  * @internal
  */
@@ -42,11 +45,11 @@ final class Store
      * config/database.php before the service providers boot. Tenancy packages change it later, and the store must not
      * follow them.
      */
-    private readonly array $central;
+    private readonly array $original;
 
     public function __construct(private readonly Application $app)
     {
-        $this->central = $app['config']['database'] + ['default' => '', 'connections' => [], 'redis' => []];
+        $this->original = $app['config']['database'] + ['default' => '', 'connections' => [], 'redis' => []];
     }
 
     /**
@@ -58,13 +61,14 @@ final class Store
         $locate = static fn(?array $config) => Arr::only($config ?? [], self::LOCATION);
         $changed = array_filter(
             array_map($locate, config('database.connections')),
-            fn(array $location, $name) => $location !== $locate($this->central['connections'][$name] ?? null),
+            fn(array $location, $name) => $location !== $locate($this->original['connections'][$name] ?? null),
             ARRAY_FILTER_USE_BOTH,
         );
         ksort($changed);
         // DB::connectUsing() and setTablePrefix() bypass the configuration.
-        $default = $this->app['db']->connection($name = $this->app['db']->getDefaultConnection());
-        $selected = $name === $this->central['default'] ? null : [$name, $default->getDatabaseName()];
+        $name = $this->app['db']->getDefaultConnection();
+        $default = $this->app['db']->connection($name);
+        $selected = $name === $this->original['default'] ? null : [$name, $default->getDatabaseName()];
 
         return [config('cache.prefix'), $changed, $selected, $default->getTablePrefix()];
     }
@@ -75,28 +79,34 @@ final class Store
         $store = $config['store'] ?? 'database';
 
         return empty($config['dsn']) && is_string($store) && preg_match('/^database(?::(.+))?$/', $store, $match)
-            ? $match[1] ?? $this->central['default']
+            ? $match[1] ?? $this->original['default']
             : null;
     }
 
     public function dsn(#[\SensitiveParameter] array $config): string
     {
-        $store = $config['store'] ?? null;
-
-        return match (true) {
-            // The web server and the worker have different working directories.
-            !empty($config['dsn']) => preg_replace_callback(
+        if (!empty($config['dsn'])) {
+            // A relative path becomes absolute, because the web server and the worker have different directories.
+            return preg_replace_callback(
                 '~^sqlite:(?![/:])~',
                 fn() => self::sqlite($this->app->basePath() . '/'),
                 $config['dsn'],
-            ),
-            ($name = $this->databaseOf($config)) !== null => self::storeOf($this->database($name)),
-            $store === 'sqlite' => self::sqlite($this->app->databasePath('jobqueue.sqlite')),
-            is_string($store) && preg_match('~^redis(?::([^/]+))?$~', $store, $match) === 1 => $this->redis(
-                $match[1] ?? 'default',
-            ),
-            default => throw Settings::invalid('store', $store, self::ALLOWED),
-        };
+            );
+        }
+
+        $database = $this->databaseOf($config);
+        if ($database !== null) {
+            return self::storeOf($this->database($database));
+        }
+        $store = $config['store'] ?? null;
+        if ($store === 'sqlite') {
+            return self::sqlite($this->app->databasePath('jobqueue.sqlite'));
+        }
+        if (is_string($store) && preg_match('~^redis(?::([^/]+))?$~', $store, $match)) {
+            return $this->redis($match[1] ?? 'default');
+        }
+
+        throw Settings::invalid('store', $store, self::ALLOWED);
     }
 
     /** The path of an SQLite store, or null for other stores. */
@@ -116,10 +126,10 @@ final class Store
         $namespace = static fn(array $c) => [$c['search_path'] ?? ($c['schema'] ?? 'public'), $c['prefix'] ?? ''];
         $belongs = function (#[\SensitiveParameter] array $config) use ($db, $namespace): bool {
             $name = $this->databaseOf($config);
-            $central = self::parse($this->central['connections'][$name ?? $this->central['default']]);
+            $original = self::parse($this->original['connections'][$name ?? $this->original['default']]);
             $store = new \JobQueue\Queue($name === null ? $this->dsn($config) : $this->database($name));
 
-            return $namespace($central) === $namespace($db->getConfig()) &&
+            return $namespace($original) === $namespace($db->getConfig()) &&
                 QueueInternals::usesDatabase($store, $this->databaseDsn($db->getConfig()));
         };
 
@@ -144,7 +154,7 @@ final class Store
 
     private function database(string $name): string
     {
-        $connections = $this->central['connections'];
+        $connections = $this->original['connections'];
         $config = self::parse($connections[$name] ?? throw self::unknown('database', $name, $connections));
 
         return $this->databaseDsn($config) ??
@@ -214,11 +224,13 @@ final class Store
             return $constant ? $config['options'][constant($constant)] ?? null : null;
         };
         // For PDO, "localhost" means the default socket.
-        $socket = $config['unix_socket'] ?? '' ?: ($host === 'localhost' ? ini_get('pdo_mysql.default_socket') : '');
+        $socket = $config['unix_socket'] ?? '';
+        if (!$socket && $host === 'localhost') {
+            $socket = ini_get('pdo_mysql.default_socket');
+        }
         $usesTls = array_filter(array_map($option, ['CA', 'CAPATH', 'CERT', 'KEY', 'CIPHER']));
         $tls = $usesTls
-            ? ['tls' => 'true'] +
-                self::tls($option('VERIFY_SERVER_CERT') ?? true, $option('CA'), $option('CERT'), $option('KEY'))
+            ? self::tls($option('VERIFY_SERVER_CERT') ?? true, $option('CA'), $option('CERT'), $option('KEY'))
             : [];
 
         return self::url(
@@ -232,16 +244,14 @@ final class Store
 
     private function redis(string $name): string
     {
-        $all = $this->central['redis'];
+        $all = $this->original['redis'];
         $isCluster = !isset($all[$name]);
-        $entry =
-            $all[$name] ??
-            ($all['clusters'][$name] ??
-                throw self::unknown(
-                    'redis',
-                    $name,
-                    Arr::except($all + ($all['clusters'] ?? []), ['client', 'options', 'clusters']),
-                ));
+        $entry = $all[$name] ?? ($all['clusters'][$name] ?? null);
+        if ($entry === null) {
+            $known = Arr::except($all + ($all['clusters'] ?? []), ['client', 'options', 'clusters']);
+
+            throw self::unknown('redis', $name, $known);
+        }
         $nodes = [];
         // A stack trace would show the arguments of array_map().
         foreach (isset($entry[0]) ? Arr::except($entry, 'options') : [$entry] as $node) {
@@ -262,8 +272,10 @@ final class Store
             Arr::only($nodes[0], 'prefix'),
         );
         if (is_array($config['password'] ?? null)) {
+            // PhpRedis accepts [user, password] and [password].
             [$config['username'], $config['password']] = array_pad(array_values($config['password']), -2, null);
         }
+
         $host = $config['host'] ?? '127.0.0.1';
         $parameters = ['prefix' => ($config['prefix'] ?? '') . 'jobqueue'];
         if (($config['scheme'] ?? null) === 'unix' || preg_match('~^(unix://)?/~', $host)) {
@@ -271,24 +283,7 @@ final class Store
 
             return self::url('redis+unix', $config, [], $path, $parameters + ['db' => $config['database'] ?? null]);
         }
-        if (
-            array_intersect(
-                [$config['scheme'] ?? '', $config['driver'] ?? '', strstr($host, '://', true)],
-                ['tls', 'ssl', 'rediss'],
-            )
-        ) {
-            $ssl =
-                $config['ssl'] ??
-                ($config['context']['stream'] ?? ($config['context']['ssl'] ?? ($config['context'] ?? [])));
-            $parameters +=
-                ['tls' => 'true'] +
-                self::tls(
-                    $ssl['verify_peer'] ?? true,
-                    $ssl['cafile'] ?? null,
-                    $ssl['local_cert'] ?? null,
-                    $ssl['local_pk'] ?? null,
-                );
-        }
+        $parameters += self::redisTls($config, $host);
         $addresses = array_map(
             fn($node) => self::address(preg_replace('~^\w+://~', '', $node['host'] ?? $host), $node['port'] ?? null),
             $nodes,
@@ -310,9 +305,27 @@ final class Store
         };
     }
 
+    /** Returns the DSN's parameters for TLS, if it is on. Predis and PhpRedis have several places for the settings. */
+    private static function redisTls(#[\SensitiveParameter] array $config, string $host): array
+    {
+        $schemes = [$config['scheme'] ?? '', $config['driver'] ?? '', strstr($host, '://', before_needle: true)];
+        if (!array_intersect($schemes, ['tls', 'ssl', 'rediss'])) {
+            return [];
+        }
+        $context = $config['context'] ?? [];
+        $ssl = $config['ssl'] ?? ($context['stream'] ?? ($context['ssl'] ?? $context));
+
+        return self::tls(
+            $ssl['verify_peer'] ?? true,
+            $ssl['cafile'] ?? null,
+            $ssl['local_cert'] ?? null,
+            $ssl['local_pk'] ?? null,
+        );
+    }
+
     private static function tls(mixed $verify, ?string $ca, ?string $cert, ?string $key): array
     {
-        return ($verify ? ['ca' => $ca] : ['verify' => 'false']) + ['cert' => $cert, 'key' => $key];
+        return ['tls' => 'true'] + ($verify ? ['ca' => $ca] : ['verify' => 'false']) + ['cert' => $cert, 'key' => $key];
     }
 
     private static function address(string $host, mixed $port): string
@@ -330,14 +343,15 @@ final class Store
         #[\SensitiveParameter] array $parameters,
     ): string {
         $encode = static fn($value) => rawurlencode((string) $value);
-        [$user, $password] = [$encode($config['username'] ?? ''), $encode($config['password'] ?? '')];
-        // Before a lone name, Redis URLs need the colon that tells a user from a password.
-        $login =
-            $password !== '' || ($user !== '' && str_starts_with($scheme, 'redis'))
-                ? "$user:$password@"
-                : ($user === ''
-                    ? ''
-                    : "$user@");
+        $user = $encode($config['username'] ?? '');
+        $password = $encode($config['password'] ?? '');
+        $login = match (true) {
+            $password !== '' => "$user:$password@",
+            $user === '' => '',
+            // Without the colon, the name in a Redis URL would be read as a password.
+            str_starts_with($scheme, 'redis') => "$user:@",
+            default => "$user@",
+        };
         $query = http_build_query(
             array_filter($parameters, fn($value) => (string) $value !== ''),
             '',

@@ -7,7 +7,12 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Process\FakeProcessResult;
 
-/** @internal A ProcessResult without a process. Its parent class would change the line endings of the output. */
+/**
+ * What a step returns in place of the result of Process::run(), which cannot be serialized (see StepValue). It skips
+ * its parent's constructor, which would change the line endings of the output.
+ *
+ * @internal
+ */
 final class StoredProcessResult extends FakeProcessResult
 {
     public function __construct(protected $exitCode, protected $output, protected $errorOutput) {}

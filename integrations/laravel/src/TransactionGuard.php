@@ -38,22 +38,11 @@ final class TransactionGuard
      */
     public function listen(): void
     {
-        $listen = fn(array $events, \Closure $step) => $this->app['events']->listen($events, function (
-            object $event,
-        ) use ($step): void {
-            if (
-                isset($event->job)
-                    ? $event->job instanceof Job || $event->job instanceof DeadJob
-                    : Queue::of($this->app, $event->connectionName)
-            ) {
-                $step($event);
-            }
-        });
-        $listen([Events\WorkerStarting::class, Events\Looping::class], $this->workerStarted(...));
-        $listen([Events\JobFailed::class], $this->rollBackAndReport(...));
-        $this->app->booted(function () use ($listen): void {
-            $listen([Events\JobPopping::class], $this->noteOuterTransactions(...));
-            $listen(
+        $this->listenOnJobQueue([Events\WorkerStarting::class, Events\Looping::class], $this->workerStarted(...));
+        $this->listenOnJobQueue([Events\JobFailed::class], $this->rollBackAndReport(...));
+        $this->app->booted(function (): void {
+            $this->listenOnJobQueue([Events\JobPopping::class], $this->noteOuterTransactions(...));
+            $this->listenOnJobQueue(
                 [
                     Events\JobPopping::class,
                     Events\JobPopped::class,
@@ -64,10 +53,23 @@ final class TransactionGuard
                 ],
                 $this->rollBackAndReport(...),
             );
-            $listen([Events\JobFailed::class], $this->beforeRecordingFailure(...));
+            $this->listenOnJobQueue([Events\JobFailed::class], $this->beforeRecordingFailure(...));
         });
         $this->app['events']->listen(Events\WorkerStopping::class, function (): void {
             $this->inWorker = false;
+        });
+    }
+
+    /** Adds a listener that ignores the jobs and workers of other queue drivers. */
+    private function listenOnJobQueue(array $events, \Closure $listener): void
+    {
+        $this->app['events']->listen($events, function (object $event) use ($listener): void {
+            $usesJobQueue = isset($event->job)
+                ? $event->job instanceof Job || $event->job instanceof DeadJob
+                : Queue::of($this->app, $event->connectionName) !== null;
+            if ($usesJobQueue) {
+                $listener($event);
+            }
         });
     }
 
@@ -80,7 +82,9 @@ final class TransactionGuard
     /** Outside a worker's loop, the transactions that are open now belong to the caller. */
     public function noteOuterTransactions(): void
     {
-        $this->outer = $this->inWorker ? $this->outer : $this->depths();
+        if (!$this->inWorker) {
+            $this->outer = $this->depths();
+        }
     }
 
     /**
@@ -90,14 +94,19 @@ final class TransactionGuard
      */
     public function aroundHandle(\Closure $handle): mixed
     {
-        [$outer, $inWorker, $this->inWorker] = [$this->outer, $this->inWorker, false];
+        $outer = $this->outer;
+        $inWorker = $this->inWorker;
+        $this->inWorker = false;
         $before = $this->depths();
         try {
             return $handle();
         } finally {
-            [$this->outer, $this->inWorker] = [$outer, $inWorker];
+            $this->outer = $outer;
+            $this->inWorker = $inWorker;
             foreach ($this->connections() as $name => $connection) {
-                if (($before[$name] ?? 0) === ($outer[$name] ?? 0) && self::depth($connection) > ($outer[$name] ?? 0)) {
+                $outerDepth = $outer[$name] ?? 0;
+                $belongsToMiddleware = ($before[$name] ?? 0) !== $outerDepth;
+                if (!$belongsToMiddleware && self::depth($connection) > $outerDepth) {
                     $this->rollBackConnection($name, $connection);
                 }
             }
@@ -116,7 +125,8 @@ final class TransactionGuard
             $this->rollBackConnection($name, $connection);
         }
         $this->outer = $this->outer ? array_intersect_key($this->outer, $this->depths()) : [];
-        [$names, $this->uncommitted] = [$this->uncommitted, []];
+        $names = $this->uncommitted;
+        $this->uncommitted = [];
 
         return $names ? new UncommittedTransaction(implode(', ', array_unique($names))) : null;
     }
@@ -124,12 +134,16 @@ final class TransactionGuard
     /** For code that runs when no job can be failed. */
     public function rollBackAndReport(): void
     {
-        transform($this->rollBack(), report(...));
+        $error = $this->rollBack();
+        if ($error) {
+            report($error);
+        }
     }
 
     public function afterRecordingFailure(): void
     {
-        [$connection, $this->recording] = [$this->recording, null];
+        $connection = $this->recording;
+        $this->recording = null;
         $connection?->commit();
     }
 
@@ -160,7 +174,8 @@ final class TransactionGuard
         ) {
             $connection = $this->app['db']->connection($this->app['config']['queue.failed.database']);
             $connection->reconnectIfMissingConnection();
-            if (($pdo = $connection->getPdo()) instanceof \PDO && !self::autocommits($pdo)) {
+            $pdo = $connection->getPdo();
+            if ($pdo instanceof \PDO && !self::autocommits($pdo)) {
                 $connection->beginTransaction();
                 $this->recording = $connection;
             }
@@ -173,9 +188,12 @@ final class TransactionGuard
             $this->uncommitted[] = $name;
         }
         try {
-            $connection->rollBack($depth = $this->outer[$name] ?? 0);
-            foreach ($depth === 0 ? self::clientsInTransaction($connection) : [] as $pdo) {
-                $pdo->rollBack();
+            $outerDepth = $this->outer[$name] ?? 0;
+            $connection->rollBack($outerDepth);
+            if ($outerDepth === 0) {
+                foreach (self::clientsInTransaction($connection) as $pdo) {
+                    $pdo->rollBack();
+                }
             }
         } catch (\PDOException) {
             // The server rolls back when the connection closes. The callbacks of afterCommit() have to be discarded
@@ -184,7 +202,8 @@ final class TransactionGuard
                 $this->app['db.transactions']->rollback($connection->getName(), 0);
             }
             $connection->disconnect();
-            if (($worker = $this->app['queue.worker']) instanceof PoolWorker) {
+            $worker = $this->app['queue.worker'];
+            if ($worker instanceof PoolWorker) {
                 // A new child also restores the session settings that were made during boot.
                 $worker->lostConnection = true;
             }
@@ -215,14 +234,19 @@ final class TransactionGuard
      */
     private static function depth(Connection $connection): int
     {
-        return $connection->transactionLevel() ?:
-            (int) (bool) array_filter(self::clientsInTransaction($connection), self::autocommits(...));
+        $level = $connection->transactionLevel();
+        if ($level > 0) {
+            return $level;
+        }
+
+        return array_filter(self::clientsInTransaction($connection), self::autocommits(...)) ? 1 : 0;
     }
 
     /** @return array<\PDO> */
     private static function clientsInTransaction(Connection $connection): array
     {
-        [$write, $read] = [$connection->getRawPdo(), $connection->getRawReadPdo()];
+        $write = $connection->getRawPdo();
+        $read = $connection->getRawReadPdo();
 
         return array_filter($write === $read ? [$write] : [$write, $read], self::isClientInTransaction(...));
     }

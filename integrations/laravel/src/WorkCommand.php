@@ -47,8 +47,8 @@ final class WorkCommand extends Base
     }
 
     /**
-     * Returns the status of a call that may outlast its release. If a deployment has deleted the release, the process
-     * exits here, because Laravel would load more files while it terminates.
+     * Runs a worker and returns its exit status. If a deployment has deleted the application's directory meanwhile, the
+     * process exits here, because Laravel would load more files while it terminates.
      *
      * @param bool $reload whether to make the call in a subprocess, which is restarted when a file changes
      * @internal
@@ -121,32 +121,10 @@ final class WorkCommand extends Base
         try {
             $worker = new PoolWorker($this->laravel, $this->worker, $driver, $queue, $this->gatherWorkerOptions());
 
+            $worker->setName($this->option('name'))->setCache($this->cache);
+
             return self::supervise(
-                fn() => $worker
-                    ->setName($this->option('name'))
-                    ->setCache($this->cache)
-                    ->runPool(
-                        [
-                            'processes' => $this->option('processes'),
-                            'maxProcesses' => $this->option('max-processes'),
-                            'scaleDownAfter' => $this->option('scale-down-after'),
-                            'weights' => $this->option('weights'),
-                            'preload' =>
-                                ($preload = $this->option('preload') ?? true) === 'auto'
-                                    ? $preload
-                                    : filter_var($preload, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE) ??
-                                        throw new \ValueError(
-                                            "--preload must be auto, true or false, [$preload] given.",
-                                        ),
-                            'maxMemory' => $this->option('max-memory'),
-                            'timeoutGrace' => $this->option('timeout-grace'),
-                            'drain' => $this->option('drain'),
-                            'lease' => $this->option('lease') ?? min($driver->retryAfter, 30),
-                            'rollingRestart' => $this->option('rolling-restart'),
-                            'readyFile' => $this->option('ready-file'),
-                        ],
-                        $this->writeScaling(...),
-                    ),
+                fn() => $worker->runPool($this->poolOptions($driver), $this->writeScaling(...)),
                 $this->option('reload'),
             );
         } catch (\ValueError $e) {
@@ -154,6 +132,35 @@ final class WorkCommand extends Base
 
             return self::INVALID;
         }
+    }
+
+    /** @return array<string, mixed> the options of JobQueue\Worker that queue:work does not have */
+    private function poolOptions(Queue $driver): array
+    {
+        return [
+            'processes' => $this->option('processes'),
+            'maxProcesses' => $this->option('max-processes'),
+            'scaleDownAfter' => $this->option('scale-down-after'),
+            'weights' => $this->option('weights'),
+            'preload' => $this->preloadOption(),
+            'maxMemory' => $this->option('max-memory'),
+            'timeoutGrace' => $this->option('timeout-grace'),
+            'drain' => $this->option('drain'),
+            'lease' => $this->option('lease') ?? min($driver->retryAfter, 30),
+            'rollingRestart' => $this->option('rolling-restart'),
+            'readyFile' => $this->option('ready-file'),
+        ];
+    }
+
+    private function preloadOption(): bool|string
+    {
+        $preload = $this->option('preload') ?? true;
+        if ($preload === 'auto') {
+            return $preload;
+        }
+
+        return filter_var($preload, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE) ??
+            throw new \ValueError("--preload must be auto, true or false, [$preload] given.");
     }
 
     /** Laravel would read "1h" in its own options as one second. */
@@ -175,11 +182,11 @@ final class WorkCommand extends Base
     protected function gatherWorkerOptions(...$arguments)
     {
         $options = parent::gatherWorkerOptions(...$arguments);
-        $total = (int) $options->memory + (memory_get_usage(true) >> 20);
-        $fatal = ini_parse_quantity(ini_get('memory_limit')) >> 20;
+        $totalMegabytes = (int) $options->memory + (memory_get_usage(true) >> 20);
+        $phpLimitMegabytes = ini_parse_quantity(ini_get('memory_limit')) >> 20;
         // A limit that was chosen to act before PHP's own must still do so.
-        if ((int) $options->memory > 0 && ($fatal < 0 || $total < $fatal)) {
-            $options->memory = $total;
+        if ((int) $options->memory > 0 && ($phpLimitMegabytes < 0 || $totalMegabytes < $phpLimitMegabytes)) {
+            $options->memory = $totalMegabytes;
         }
 
         return $options;

@@ -81,10 +81,14 @@ final class Fallback
         return $this->database;
     }
 
-    /** A web server and a command line often have different PHPs. A worker with the extension runs the jobs of both. */
+    /**
+     * Moves the ready jobs from the file to the real store. A worker with the extension does this, because the
+     * developer's web server may use another PHP that lacks it.
+     */
     public function moveJobs(JobPopping|Looping|WorkerStarting $event): void
     {
-        if (!$this->hasFile() || !($driver = Queue::of($this->app, $event->connectionName))) {
+        $driver = $this->hasFile() ? Queue::of($this->app, $event->connectionName) : null;
+        if (!$driver) {
             return;
         }
         $table = $this->createTable($this->app['config']["queue.connections.$event->connectionName"]);
@@ -111,7 +115,10 @@ final class Fallback
     /** Deletes the jobs, if the store that they are meant for belongs to this database connection. */
     public function emptyFor(string $database): void
     {
-        foreach ($this->hasFile() ? $this->app['config']['queue.connections'] : [] as $config) {
+        if (!$this->hasFile()) {
+            return;
+        }
+        foreach ($this->app['config']['queue.connections'] as $config) {
             if (
                 ($config['driver'] ?? null) === 'jobqueue' &&
                 $this->app->make(Store::class)->databaseOf($config) === $database
@@ -138,7 +145,8 @@ final class Fallback
     /** Only the process that creates the file gives the notice, because queue:listen starts one for each poll. */
     private function createFile(): void
     {
-        if (($file = $this->file()) === null || file_exists($file)) {
+        $file = $this->file();
+        if ($file === null || file_exists($file)) {
             return;
         }
         $this->app['files']->makeDirectory(dirname($file), 0777, recursive: true, force: true);
@@ -158,7 +166,8 @@ final class Fallback
     /** Connections with the same store share a table. Returns its name. */
     private function createTable(#[\SensitiveParameter] array $config): string
     {
-        $table = 'jobs_' . hash('crc32b', $config['dsn'] ?? null ?: $config['store'] ?? 'database');
+        $store = empty($config['dsn']) ? $config['store'] ?? 'database' : $config['dsn'];
+        $table = 'jobs_' . hash('crc32b', $store);
         $this->database()->statement(
             "CREATE TABLE IF NOT EXISTS $table (id INTEGER PRIMARY KEY AUTOINCREMENT, queue TEXT, payload TEXT, " .
                 'attempts INTEGER, reserved_at INTEGER, available_at INTEGER, created_at INTEGER)',

@@ -15,6 +15,7 @@ final class ImmediatePdo extends \PDO
 {
     public function beginTransaction(...$arguments): bool
     {
+        // The statement deletes nothing, but any write takes the lock.
         return parent::beginTransaction(...$arguments) && $this->exec('DELETE FROM failed_jobs WHERE 0') !== false;
     }
 }
