@@ -20,7 +20,8 @@ final class AbortMiddleware implements MiddlewareInterface
 {
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {
-        if ($envelope->last(ConsumedByWorkerStamp::class) && ($abort = $envelope->last(JobStamp::class)?->abort)) {
+        $abort = $envelope->last(ConsumedByWorkerStamp::class) ? $envelope->last(JobStamp::class)?->abort : null;
+        if ($abort) {
             throw $abort;
         }
 

@@ -30,10 +30,11 @@ final class CompilerPass implements CompilerPassInterface
     public function process(ContainerBuilder $container, mixed ...$arguments): void
     {
         foreach (array_keys($container->findTaggedServiceIds('messenger.bus')) as $bus) {
-            if ($container->hasParameter($name = "$bus.middleware")) {
+            $name = "$bus.middleware";
+            if ($container->hasParameter($name)) {
                 /** @var list<array{id: string}> $middleware */
                 $middleware = $container->getParameter($name);
-                $container->setParameter($name, self::withOwn($middleware));
+                $container->setParameter($name, self::addMiddleware($middleware));
                 $container
                     ->register("jobqueue.handler_tracker.$bus", HandlerTracker::class)
                     ->setDecoratedService(
@@ -44,7 +45,9 @@ final class CompilerPass implements CompilerPassInterface
             }
         }
         $container->getDefinition('jobqueue.work_command')->addArgument(self::hasBatchHandlers($container));
-        if ($container->hasDefinition($listener = 'messenger.failure.add_error_details_stamp_listener')) {
+
+        $listener = 'messenger.failure.add_error_details_stamp_listener';
+        if ($container->hasDefinition($listener)) {
             $container->getDefinition($listener)->setClass(ErrorDetails::class);
         }
         $this->addFailureTransports($container);
@@ -61,18 +64,23 @@ final class CompilerPass implements CompilerPassInterface
     }
 
     /**
+     * Returns the middleware of a bus with that of the bundle added.
+     *
      * @param list<array{id: string}> $middleware
      * @return list<array{id: string}>
      */
-    private static function withOwn(array $middleware): array
+    private static function addMiddleware(array $middleware): array
     {
-        foreach (
-            ['dispatch_after_current_bus' => 'deferred_dispatch_guard', 'send_message' => 'child_middleware']
-            as $next => $own
-        ) {
-            array_splice($middleware, self::positionsOf($next, $middleware)[0] ?? 0, 0, [['id' => "jobqueue.$own"]]);
+        $insertBefore = [
+            'dispatch_after_current_bus' => 'deferred_dispatch_guard',
+            'send_message' => 'child_middleware',
+        ];
+        foreach ($insertBefore as $next => $own) {
+            $position = self::positionsOf($next, $middleware)[0] ?? 0;
+            array_splice($middleware, $position, 0, [['id' => "jobqueue.$own"]]);
         }
-        if ($positions = self::positionsOf('handle_message', $middleware)) {
+        $positions = self::positionsOf('handle_message', $middleware);
+        if ($positions) {
             array_splice($middleware, $positions[0], 0, [['id' => 'jobqueue.suspension_boundary']]);
         }
         $first = ['tracing_middleware', 'abort_middleware', 'step_middleware', 'transaction_guard'];
@@ -99,33 +107,35 @@ final class CompilerPass implements CompilerPassInterface
         );
     }
 
+    /** Tells the service Transports which failure transports exist, and which transports they serve. */
     private function addFailureTransports(ContainerBuilder $container): void
     {
-        if (
-            $container->hasDefinition($sender = 'messenger.failure.send_failed_message_to_failure_transport_listener')
-        ) {
-            /** @var list<array{alias?: string, is_failure_transport?: bool}> $tags */
-            $tags = array_merge(...array_values($container->findTaggedServiceIds('messenger.receiver')));
-            // The services do not show whether a failure_transport is the transport's own setting or the default.
-            /** @var array{messenger?: array{transports?: array<string, string|array<mixed>>}} $config */
-            $config = array_replace_recursive([], ...$container->getExtensionConfig('framework'));
-            $explicit = array_filter(
-                $config['messenger']['transports'] ?? [],
-                static fn(mixed $transport) => isset($transport['failure_transport']),
-            );
-            $container
-                ->getDefinition('jobqueue.transports')
-                ->addArgument(
-                    array_column(
-                        array_filter($tags, static fn(array $tag) => $tag['is_failure_transport'] ?? false),
-                        'alias',
-                    ),
-                )
-                ->addArgument($container->getDefinition($sender)->getArgument(0))
-                ->addArgument(array_keys($explicit));
+        $listener = 'messenger.failure.send_failed_message_to_failure_transport_listener';
+        if (!$container->hasDefinition($listener)) {
+            return;
         }
+        $failureTransports = $container->getDefinition($listener)->getArgument(0);
+
+        /** @var list<array{alias?: string, is_failure_transport?: bool}> $tags */
+        $tags = array_merge(...array_values($container->findTaggedServiceIds('messenger.receiver')));
+        $failureTags = array_filter($tags, static fn(array $tag) => $tag['is_failure_transport'] ?? false);
+
+        // The services do not show whether a failure_transport is the transport's own setting or the default.
+        /** @var array{messenger?: array{transports?: array<string, string|array<mixed>>}} $config */
+        $config = array_replace_recursive([], ...$container->getExtensionConfig('framework'));
+        $withOwnSetting = array_filter(
+            $config['messenger']['transports'] ?? [],
+            static fn(mixed $transport) => isset($transport['failure_transport']),
+        );
+
+        $container
+            ->getDefinition('jobqueue.transports')
+            ->addArgument(array_column($failureTags, 'alias'))
+            ->addArgument($failureTransports)
+            ->addArgument(array_keys($withOwnSetting));
     }
 
+    /** Gives each Doctrine connection a SchemaFilter, a TransactionObserver, and a copy for StoreConnections. */
     private function addConnections(ContainerBuilder $container): void
     {
         $observers = $configured = [];
@@ -138,11 +148,14 @@ final class CompilerPass implements CompilerPassInterface
             $container
                 ->register("jobqueue.observer.$name", TransactionObserver::class)
                 ->addArgument(new ServiceClosureArgument(new Reference($id)));
-            // DoctrineBundle instantiates a tagged middleware again for each connection, so the tag goes on a factory.
+            $observers[$name] = new Reference("jobqueue.observer.$name");
+
+            // DoctrineBundle instantiates a tagged middleware again for each connection. The tag therefore goes on a
+            // service whose factory, PHP's current(), returns the existing observer.
             $container
                 ->register("jobqueue.observer_middleware.$name", TransactionObserver::class)
                 ->setFactory('current')
-                ->addArgument([($observers[$name] = new Reference("jobqueue.observer.$name"))])
+                ->addArgument([$observers[$name]])
                 ->addTag('doctrine.middleware', ['connection' => $name, 'priority' => self::OUTERMOST]);
             $container
                 ->register("jobqueue.configured_connection.$name", Connection::class)

@@ -40,32 +40,39 @@ final class DashboardController
 
     public function __invoke(Request $request): Response
     {
-        $refusal =
+        $whyNotLocal =
             $this->environment === 'dev' && extension_loaded('jobqueue')
                 ? Dashboard::whyNotLocal($request->server->getString('REMOTE_ADDR'), $request->headers->all())
                 : null;
-        $isDeveloper = $this->environment === 'dev' && !$refusal;
+        $isDeveloper = $this->environment === 'dev' && !$whyNotLocal;
         if (!$this->isGranted($this->config['view_role'], $isDeveloper)) {
             // The firewall answers AccessDeniedException with its login page.
-            throw $this->config['view_role'] !== null && $this->authorization
-                ? new AccessDeniedException("The dashboard needs the role {$this->config['view_role']}.")
-                : new AccessDeniedHttpException(
-                    ($refusal ? "$refusal. " : '') .
-                        'The dashboard needs SecurityBundle and a role in jobqueue.dashboard.view_role.',
-                );
+            if ($this->config['view_role'] !== null && $this->authorization) {
+                throw new AccessDeniedException("The dashboard needs the role {$this->config['view_role']}.");
+            }
+
+            throw new AccessDeniedHttpException(
+                ($whyNotLocal ? "$whyNotLocal. " : '') .
+                    'The dashboard needs SecurityBundle and a role in jobqueue.dashboard.view_role.',
+            );
         }
+
         $csrf =
             $this->csrf ??
             throw new \LogicException(
                 'The dashboard needs framework.session and framework.csrf_protection. Enable both.',
             );
-        $changes = !$request->isMethodSafe();
-        if ($changes && !$csrf->isTokenValid(new CsrfToken(self::CSRF_ID, $request->headers->get(self::CSRF_HEADER)))) {
+        $isChange = !$request->isMethodSafe();
+        if (
+            $isChange &&
+            !$csrf->isTokenValid(new CsrfToken(self::CSRF_ID, $request->headers->get(self::CSRF_HEADER)))
+        ) {
             return new JsonResponse(
                 ['error' => ['code' => 'forbidden', 'message' => 'The CSRF token is invalid. Reload the page.']],
                 Response::HTTP_FORBIDDEN,
             );
         }
+
         $transport =
             $this->config['transport'] === null
                 ? $this->transports->first()
@@ -86,7 +93,7 @@ final class DashboardController
             $request->getContent(),
             $user,
         );
-        if ($changes) {
+        if ($isChange) {
             $this->auditLog->notice(
                 'jobqueue dashboard: {user} requested {method} {path} (status {status})',
                 compact('user', 'path', 'status') + ['method' => $request->getMethod()],

@@ -46,7 +46,8 @@ final class DeadJobRetries
 
     public function __invoke(ConsoleTerminateEvent $event): void
     {
-        [$skipped, $this->skipped] = [$this->skipped, []];
+        $skipped = $this->skipped;
+        $this->skipped = [];
         if (!$skipped || $event->getCommand()?->getName() !== 'messenger:failed:retry') {
             return;
         }

@@ -28,7 +28,8 @@ final class ErrorDetails implements EventSubscriberInterface
     public function onMessageFailed(WorkerMessageFailedEvent $event): void
     {
         $stamp = ErrorDetailsStamp::create($event->getThrowable());
-        if ($job = $event->getEnvelope()->last(JobStamp::class)?->job) {
+        $job = $event->getEnvelope()->last(JobStamp::class)?->job;
+        if ($job) {
             $stamp = self::mask($stamp, $job);
         }
         if (!$stamp->equals($event->getEnvelope()->last(ErrorDetailsStamp::class))) {

@@ -14,7 +14,11 @@ use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
 use Symfony\Component\Messenger\Transport\Receiver\ListableReceiverInterface;
 
 /**
- * Extends the erasure of a person's jobs to the failure transports that are not in the same store, such as Doctrine's.
+ * Symfony's part of an erasure, in which `jobqueue forget` deletes all jobs with one person's data. See "Erase one
+ * person's jobs" in doc/operations/runbook.md.
+ *
+ * The library deletes the jobs in its own store, and then calls erase() for the failure transports that keep their
+ * messages elsewhere, such as Doctrine's.
  *
  * @internal
  */
@@ -28,7 +32,10 @@ final class FailedMessageEraser
 
     public function __construct(private readonly Transports $transports, private readonly Transport $transport) {}
 
-    /** Tells the store if there is such a transport, so that an erasure from outside the application fails. */
+    /**
+     * Records in the store that failed messages exist outside it. The standalone jobqueue program cannot delete those,
+     * so its erasures then fail with NOTICE.
+     */
     public function noteFailure(): void
     {
         if ($this->transports->failureTransportsOutside($this->transport)) {
@@ -37,11 +44,9 @@ final class FailedMessageEraser
     }
 
     /**
-     * See QueueInternals::setEraser().
-     *
-     * @param array<string, string> $filter
-     * @param array<true> $erased
-     * @return array{int, string}
+     * @param array<string, string> $filter named arguments of Queue::jobs()
+     * @param array<true> $erased its keys are the ids of the jobs that the library has erased
+     * @return array{int, string} the number of deleted messages, and a description of what remains, or ""
      */
     public function erase(array $filter, array $erased, bool $dryRun): array
     {

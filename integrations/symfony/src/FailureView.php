@@ -18,9 +18,13 @@ use Symfony\Component\Messenger\Transport\SetupableTransportInterface;
 use Symfony\Component\Messenger\Transport\TransportInterface;
 
 /**
- * A jobqueue transport that is configured as a failure transport. It lists the dead jobs of the transports that it
- * serves, and stores no copy of them. Messages from other kinds of transport have no dead job, so they wait in its own
- * queue. So do all failed messages if this transport has the setting failure_transport itself.
+ * A jobqueue transport that is configured as a failure transport, for the commands messenger:failed:*.
+ *
+ * jobqueue keeps a permanently failed message in its original queue, as a "dead" job. This class therefore stores no
+ * copy, and lists the dead jobs of the transports that it serves.
+ *
+ * Messages from other kinds of transport have no dead job, so they wait in this transport's own queue. So do all failed
+ * messages if this transport has the setting failure_transport itself.
  */
 final class FailureView implements
     TransportInterface,
@@ -54,7 +58,9 @@ final class FailureView implements
             $this->visit($stamp);
         }
 
-        return $stamp?->dead || $stamp?->failure ? $envelope : $this->own->send($envelope);
+        $staysAsDeadJob = $stamp?->dead || $stamp?->failure;
+
+        return $staysAsDeadJob ? $envelope : $this->own->send($envelope);
     }
 
     /** @return list<Envelope> at most one, and never a dead job */
@@ -63,7 +69,7 @@ final class FailureView implements
         return $this->own->get();
     }
 
-    /** @internal */
+    /** @internal Leaves the job as it is, and omits it from this process's later listings. */
     public function visit(JobStamp $stamp): void
     {
         $stamp->settled = $this->visited[$stamp->id] = true;
@@ -103,7 +109,8 @@ final class FailureView implements
     public function find(mixed $id, mixed ...$arguments): ?Envelope
     {
         foreach (($this->sources)() as $name => $source) {
-            if (($info = $source->info($id))?->state === State::Dead) {
+            $info = $source->info($id);
+            if ($info?->state === State::Dead) {
                 return self::envelopeOf($name, $source, $info);
             }
         }
@@ -141,7 +148,8 @@ final class FailureView implements
     private function load(string $name, Transport $source, array $ids): \Generator
     {
         foreach ($ids as $id) {
-            if (!isset($this->visited[$id]) && ($info = $source->info($id))?->state === State::Dead) {
+            $info = isset($this->visited[$id]) ? null : $source->info($id);
+            if ($info?->state === State::Dead) {
                 yield $name => [$source, $info];
             } else {
                 unset($this->deadIds[$name][$id]);
@@ -185,7 +193,8 @@ final class FailureView implements
     private static function errorOf(JobInfo $info): FlattenException
     {
         preg_match('/^(.*):(\d+)$/', $info->lastError['location'] ?? '', $origin);
-        [$file, $line] = [$origin[1] ?? '', (int) ($origin[2] ?? 0)];
+        $file = $origin[1] ?? '';
+        $line = (int) ($origin[2] ?? 0);
         preg_match_all('/^#\d+ (.+?)\((\d+)\): ([^(\n]+)/m', $info->lastError['trace'] ?? '', $frames, PREG_SET_ORDER);
         $code = preg_match('/^' . Transport::ERROR_CODE . '(.+)/', $info->progress['note'] ?? '', $match)
             ? json_decode($match[1])

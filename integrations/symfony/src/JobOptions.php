@@ -106,7 +106,11 @@ final class JobOptions implements StampInterface
         $tags = $this->tags;
         foreach ($other->tags as $template) {
             $tag = $expand($template);
-            if ($tag === $template || ($tag = self::storableTag($tag)) !== '') {
+            $hasPlaceholders = $tag !== $template;
+            if ($hasPlaceholders) {
+                $tag = self::storableTag($tag);
+            }
+            if (!$hasPlaceholders || $tag !== '') {
                 $tags[] = $tag;
             }
         }
@@ -133,7 +137,11 @@ final class JobOptions implements StampInterface
         return trim($tag);
     }
 
-    /** @param class-string $class the class with the attribute, whose properties may be private */
+    /**
+     * Replaces each "{name}" in the text by that property of the message.
+     *
+     * @param class-string $class the class with the attribute, whose properties may be private
+     */
     private static function fillIn(string $text, object $message, string $class): string
     {
         return (string) preg_replace_callback(

@@ -9,7 +9,12 @@ use JobQueue\Job;
 use Symfony\Component\Messenger\Handler\HandlerDescriptor;
 use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;
 
-/** Links a received envelope to its job in the store. Middleware and event listeners can read it. */
+/**
+ * Links a received envelope to its job in the store. Middleware and event listeners can read it.
+ *
+ * The internal properties are the state of one delivery, which the bundle's transport, middleware and listeners share.
+ * Those about steps and undos (the functions that reverse steps) concern handlers that use the service Steps.
+ */
 final class JobStamp implements NonSendableStampInterface
 {
     /** @internal whether the outcome is decided, so that ack() and reject() have nothing left to do */

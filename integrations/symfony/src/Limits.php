@@ -11,7 +11,8 @@ use Symfony\Component\Console\Event\ConsoleCommandEvent;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
 
 /**
- * Saves the configured limits in their stores when a worker starts.
+ * Saves the concurrency and rate limits of the setting jobqueue.limits when a worker starts. They are kept in the
+ * store, next to the jobs, so that they apply to all workers together.
  *
  * @internal
  */
@@ -34,7 +35,11 @@ final class Limits
     public function __invoke(ConsoleCommandEvent $event): void
     {
         $command = $event->getCommand()?->getName();
-        while (extension_loaded('jobqueue') && in_array($command, self::COMMANDS, true)) {
+        if (!extension_loaded('jobqueue') || !in_array($command, self::COMMANDS, true)) {
+            return;
+        }
+
+        while (true) {
             try {
                 $this->save();
 

@@ -21,6 +21,13 @@ use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
 /**
  * Turns what Messenger's worker does with a message into the outcome of its job.
  *
+ * Messenger retries or fails a message by sending a copy and rejecting the original. jobqueue keeps the same job
+ * instead, with its id and history. These listeners run around Messenger's own, and note on the JobStamp what the
+ * Transport has to do:
+ *
+ * - `retrying`: send() returns the job to its queue instead of creating a new one.
+ * - `failure`: reject() keeps the job as a dead (permanently failed) job instead of deleting it.
+ *
  * @internal
  */
 final class OutcomeListener implements EventSubscriberInterface
@@ -80,7 +87,8 @@ final class OutcomeListener implements EventSubscriberInterface
             // The next attempt has to know which handlers to skip, also if the job becomes dead and is retried
             // later. See Transport::receive().
             $note = Transport::noteOf($event->getEnvelope());
-            if ($note !== '' || $stamp->job?->fence > 1) {
+            $wasDeliveredBefore = $stamp->job?->fence > 1; // and may have an outdated note
+            if ($note !== '' || $wasDeliveredBefore) {
                 $stamp->job?->progress(0, $note);
             }
         } catch (LeaseLost) {
@@ -95,7 +103,8 @@ final class OutcomeListener implements EventSubscriberInterface
 
     public function afterRetry(WorkerMessageFailedEvent $event): void
     {
-        if ($stamp = $event->getEnvelope()->last(JobStamp::class)) {
+        $stamp = $event->getEnvelope()->last(JobStamp::class);
+        if ($stamp) {
             $stamp->retrying = null;
         }
     }
@@ -121,7 +130,10 @@ final class OutcomeListener implements EventSubscriberInterface
         }
     }
 
-    /** Lets an erasure find the copy in the failure transport, which must be sent even if the store is down. */
+    /**
+     * Lets `jobqueue forget` find the copy in the failure transport (see FailedMessageEraser). An error is only logged,
+     * because the copy must be sent even if the store is down.
+     */
     private function prepareErasure(WorkerMessageFailedEvent $event, JobStamp $stamp): void
     {
         if ($stamp->job?->flowId !== null) {

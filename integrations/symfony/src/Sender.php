@@ -14,8 +14,12 @@ use JobQueue\Symfony\Doctrine\StoreConnections;
 use Symfony\Component\Messenger\Exception\TransportException;
 
 /**
- * Pushes the jobs of a transport: through Doctrine's connection if the store is in its database, and otherwise at once
- * or after the commit.
+ * Pushes the jobs of a Transport, and decides how a push relates to Doctrine's open transactions:
+ *
+ * - If the store (jobqueue's tables) is in Doctrine's database, the push is a part of the transaction. It goes through
+ *   a "view", the Queue object that Queue::using() returns for a connection.
+ * - Otherwise it happens at once or, with the option after_commit, after the commit.
+ * - In a test's store in memory, it happens at once under a number, its label, by which a rollback undoes it.
  *
  * @internal
  */
@@ -61,6 +65,8 @@ final class Sender
         if ($queue || !$this->afterCommit) {
             return $this->pushTo($queue ?? $this->store, $name, $payload, $options);
         }
+
+        // The caller needs the id before the push. Without an open transaction, the callback runs at once.
         $id = bin2hex(random_bytes(16));
         $this->connections->afterCommit(function () use ($name, $payload, $options, &$id): void {
             try {
@@ -117,12 +123,14 @@ final class Sender
     {
         $db = $this->connections->find($this->store, $this->connectionName);
 
-        return !$db
-            ? null
-            : ($this->views[spl_object_id($db)] ??= $this->store->using(
-                static fn(string $sql, array $parameters) => StoreConnections::query($db, $sql, $parameters),
-                static fn() => StoreConnections::inTransaction($db),
-            ));
+        if (!$db) {
+            return null;
+        }
+
+        return $this->views[spl_object_id($db)] ??= $this->store->using(
+            static fn(string $sql, array $parameters) => StoreConnections::query($db, $sql, $parameters),
+            static fn() => StoreConnections::inTransaction($db),
+        );
     }
 
     /**
@@ -134,7 +142,8 @@ final class Sender
      */
     private function undoOnRollback(\Closure $write): mixed
     {
-        QueueInternals::labelWrites($this->store, $label = ++self::$lastLabel);
+        $label = ++self::$lastLabel;
+        QueueInternals::labelWrites($this->store, $label);
         $this->connections->onRollback(fn() => QueueInternals::undoWrites($this->store, $label));
         try {
             return $write();

@@ -15,6 +15,9 @@ use Symfony\Component\Messenger\Transport\Serialization\SigningSerializer;
  * Tells the transport factory which class each transport's SigningSerializer decorates. Symfony decorates every
  * serializer if any handler requires signed messages. This pass must run after decorators have been resolved.
  *
+ * PayloadBuilder needs the class because it shows a message's properties to operators only for Symfony's own
+ * serializers. Another one may encrypt the message.
+ *
  * @internal
  */
 final class SerializerPass implements CompilerPassInterface
@@ -25,7 +28,8 @@ final class SerializerPass implements CompilerPassInterface
         // A decorated transport has lost its id and tags, but not the arguments of createTransport().
         foreach ($container->getDefinitions() as $definition) {
             [, $options, $serializer] = $definition->getArguments() + [null, null, null];
-            if (is_array($options) && is_string($name = $options['transport_name'] ?? null)) {
+            $name = is_array($options) ? $options['transport_name'] ?? null : null;
+            if (is_string($name)) {
                 $classes[$name] = self::signedClassOf($container, $serializer);
             }
         }

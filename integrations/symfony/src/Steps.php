@@ -32,6 +32,9 @@ use Symfony\Component\Messenger\Transport\Sender\SendersLocatorInterface;
 /**
  * Durable steps for message handlers, and signals for any code. Inject this service by its class name.
  *
+ * A step is a named part of a handler whose outcome is stored. Every run calls the handler from the top, and a step
+ * that has finished returns its stored outcome. A step that has to wait suspends the message, which frees the worker.
+ *
  * All methods except signal() act on the message that a worker is handling, and throw LogicException if it did not come
  * from a jobqueue transport. JobQueue\Job documents the methods of the same names.
  *
@@ -255,6 +258,8 @@ final class Steps
                 "Cannot send the signal \"$name\": the envelope was not sent to a jobqueue transport.",
             );
         }
+
+        // The id does not tell which store has the message. Those that need not wait for a commit are tried first.
         $now = $later = [];
         foreach ($transports as $transport) {
             if ($transport->waitsForCommit()) {
@@ -266,10 +271,12 @@ final class Steps
         $send = static fn(Transport $transport) => $transport->signal($id, $name, $value, $key);
         $result = self::sendToFirst(array_diff_key($now, $later), $send);
         // With a key, false can also mean that the message is in another store.
-        if ($later && ($key === null ? $result instanceof \Exception : $result !== true)) {
+        $mayBeElsewhere = $key === null ? $result instanceof \Exception : $result !== true;
+        if ($later && $mayBeElsewhere) {
             $result = true; // Outside a transaction, the callback replaces this at once.
             $this->connections->afterCommit(static function () use ($later, $send, &$result): void {
-                if (!is_bool($result = self::sendToFirst($later, $send))) {
+                $result = self::sendToFirst($later, $send);
+                if (!is_bool($result)) {
                     throw $result;
                 }
             });
@@ -287,7 +294,8 @@ final class Steps
     {
         foreach ($transports as $transport) {
             try {
-                if ($result = (bool) $send($transport)) {
+                $result = (bool) $send($transport);
+                if ($result) {
                     break;
                 }
             } catch (NotFound $error) {
@@ -341,10 +349,15 @@ final class Steps
         return $steps->failedWith ? throw $steps->failedWith : $steps;
     }
 
+    /** Whether steps are simply called, because no worker can store them. */
     private function runsInPlace(): bool
     {
-        return ($this->isDevelopment && !$this->current->envelope) ||
-            !($this->current->innermost ?? $this->current->envelope)?->last(ConsumedByWorkerStamp::class);
+        if ($this->isDevelopment && !$this->current->envelope) {
+            return true;
+        }
+        $envelope = $this->current->innermost ?? $this->current->envelope;
+
+        return !$envelope?->last(ConsumedByWorkerStamp::class);
     }
 
     private function envelope(): Envelope

@@ -5,7 +5,10 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
-/** A handler throws this to pause its message's group, or else its class. The message waits without using a retry. */
+/**
+ * A handler throws this when a service asks it to slow down, as with HTTP status 429. It pauses all messages of the
+ * same group (see JobOptions), or without a group those of the same class. The message waits without using a retry.
+ */
 final class Throttled extends \RuntimeException
 {
     public function __construct(public readonly int|float $seconds, ?\Throwable $previous = null)

@@ -27,6 +27,9 @@ use Symfony\Component\Messenger\Stamp\HandledStamp;
  * Rolls back the transactions that handlers and listeners leave open on Doctrine's connections, in every worker that
  * consumes a jobqueue transport.
  *
+ * As a middleware, it also fails a message whose handler has returned inside a transaction that it began, because its
+ * writes are lost. As a subscriber, it cleans up after the other listeners of each event.
+ *
  * @internal
  */
 final class TransactionGuard implements MiddlewareInterface, EventSubscriberInterface
@@ -64,7 +67,8 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     {
         /** @var list<string> $names */
         $names = $event->getWorker()->getMetadata()->getTransportNames();
-        if ($this->active = array_filter($names, fn(string $name) => $this->transports->find($name) !== null) !== []) {
+        $this->active = array_filter($names, fn(string $name) => $this->transports->find($name) !== null) !== [];
+        if ($this->active) {
             $this->connections->ignoreOpenTransactions();
         }
     }
@@ -87,11 +91,9 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     /** A rollback may discard the copy in the failure transport, so the message then stays as a dead job. */
     public function afterFailureTransport(WorkerMessageFailedEvent $event): void
     {
-        if (
-            $this->afterListeners($event) &&
-            !$event->willRetry() &&
-            ($stamp = $event->getEnvelope()->last(JobStamp::class))
-        ) {
+        $rolledBack = $this->afterListeners($event);
+        $stamp = $event->getEnvelope()->last(JobStamp::class);
+        if ($rolledBack && $stamp && !$event->willRetry()) {
             $stamp->failure = $event->getThrowable();
         }
     }
@@ -114,7 +116,7 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
         try {
             $result = $stack->next()->handle($this->holdAcks($envelope), $stack);
         } catch (\Throwable $e) {
-            $rolledBack = in_array(true, $this->rollBack(clear: true), true);
+            $rolledBack = array_filter($this->rollBack(clear: true)) !== [];
             $this->releaseAcks(
                 $rolledBack ? new RuntimeException("The batch was rolled back: {$e->getMessage()}", 0, $e) : null,
             );
@@ -125,6 +127,7 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
                 ? new HandlerFailedException($envelope, $e->getWrappedExceptions())
                 : $e;
         }
+
         $names = array_keys(array_filter($this->rollBack(clear: false)));
         $cause = $names ? new UncommittedTransaction(implode(', ', $names)) : null;
         $error = $cause ? new UnrecoverableMessageHandlingException($cause->getMessage(), 0, $cause) : null;
@@ -158,17 +161,19 @@ final class TransactionGuard implements MiddlewareInterface, EventSubscriberInte
     {
         $stamp = $envelope->last(AckStamp::class);
 
-        return !$stamp
-            ? $envelope
-            : $envelope->with(
-                new AckStamp(function (Envelope $acked, ?\Throwable $e = null) use ($stamp): void {
-                    if ($this->heldAcks === null) {
-                        $stamp->ack($acked, $e);
-                    } else {
-                        $this->heldAcks[] = [$stamp, $acked, $e];
-                    }
-                }),
-            );
+        if (!$stamp) {
+            return $envelope;
+        }
+
+        return $envelope->with(
+            new AckStamp(function (Envelope $acked, ?\Throwable $e = null) use ($stamp): void {
+                if ($this->heldAcks === null) {
+                    $stamp->ack($acked, $e);
+                } else {
+                    $this->heldAcks[] = [$stamp, $acked, $e];
+                }
+            }),
+        );
     }
 
     /**

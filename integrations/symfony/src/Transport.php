@@ -47,6 +47,11 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  * A Messenger transport for one queue of a store (the database that holds the queues). Each message is one job, whose
  * payload PayloadBuilder describes.
  *
+ * Unlike Messenger's own transports, it retries a message as the same job, and can keep one that has failed for good as
+ * a "dead" job (see OutcomeListener). The stored message then lacks the stamps of its earlier attempts, so receive()
+ * rebuilds them from the job's counters, its last error and its progress note, a short text stored with the job.
+ * To "settle" a job is to store the outcome of its delivery.
+ *
  * Every method throws TransportException if the store fails. A forked process can keep using the object.
  */
 final class Transport implements
@@ -115,16 +120,17 @@ final class Transport implements
         $stamp = $envelope->last(JobStamp::class);
         $milliseconds = $envelope->last(DelayStamp::class)?->getDelay() ?? 0;
         $delay = max(0, $milliseconds) / 1000;
-        if ($stamp?->retrying && $stamp->transport === $this && ($job = $stamp->job)) {
+        if ($stamp?->retrying && $stamp->transport === $this && $stamp->job) {
             // Steps are replayed in order, so their results fit only the message for which they ran.
             if (!$stamp->settled && $stamp->stepHandler === null) {
-                $this->reviseIfChanged($job, $envelope);
+                $this->reviseIfChanged($stamp->job, $envelope);
             }
             // The job itself is retried, so it keeps its id, history, unique key and place in its group.
             $this->release($stamp, $delay, $stamp->abort ?? self::causeOf($stamp->retrying));
 
             return $envelope;
         }
+
         [$class, $payload] = $this->encode($envelope);
         // Messenger's retry strategy limits the tries.
         $options = ['queue' => $this->queue, 'tries' => 0, 'context' => $stamp->job->context ?? []];
@@ -132,8 +138,10 @@ final class Transport implements
         $options += PayloadBuilder::options($envelope);
         // A failure transport must keep every message, whatever its unique key.
         $failed = $envelope->last(SentToFailureTransportStamp::class) !== null;
-        $job = JobOptions::of($envelope);
-        $options += $failed ? ['delay' => $delay, 'tags' => $job->tags] : self::pushOptions($job, $class, $delay);
+        $declared = JobOptions::of($envelope);
+        $options += $failed
+            ? ['delay' => $delay, 'tags' => $declared->tags]
+            : self::pushOptions($declared, $class, $delay);
         // On the Doctrine transport, a negative delay puts a message ahead.
         $options['priority'] ??= $milliseconds < 0 ? 1 : null;
         $id = $this->call(fn() => $this->sender->push(self::PREFIX . $class, $payload, $options, independent: $failed));
@@ -201,7 +209,9 @@ final class Transport implements
     public function isCancelled(string $id): bool
     {
         try {
-            return ($info = $this->store->find($id)) && ($info->cancel || $info->reason === 'cancelled');
+            $info = $this->store->find($id);
+
+            return $info && ($info->cancel || $info->reason === 'cancelled');
         } catch (QueueException) {
             return false;
         }
@@ -231,7 +241,8 @@ final class Transport implements
         foreach ([DelayStamp::class, ErrorDetailsStamp::class, RedeliveryStamp::class] as $class) {
             $envelope = $envelope->withoutAll($class)->with(...$stored->all($class));
         }
-        [$old, $new] = [JobOptions::of($stored), JobOptions::of($envelope)];
+        $old = JobOptions::of($stored);
+        $new = JobOptions::of($envelope);
         $options = PayloadBuilder::options($envelope) + [
             'priority' => $new->priority,
             // Naming the same group would cost the job its turn in an ordered group.
@@ -307,7 +318,8 @@ final class Transport implements
         return $this->call(function (): array {
             while ($job = $this->store->reserve($this->queue, $this->redeliverTimeout)) {
                 $job->keepAlive();
-                if ($envelope = $this->receive($job)) {
+                $envelope = $this->receive($job);
+                if ($envelope) {
                     return [$envelope];
                 }
             }
@@ -326,7 +338,8 @@ final class Transport implements
         try {
             $envelope = $this->decode($job);
             Arguments::maskSensitive($job, $envelope);
-            $envelope = $envelope->with($stamp = new JobStamp($this, $job->id, $job));
+            $stamp = new JobStamp($this, $job->id, $job);
+            $envelope = $envelope->with($stamp);
         } catch (\Throwable $e) {
             $this->logger->critical('Cannot decode message {id}: {error}', [
                 'id' => $job->id,
@@ -337,7 +350,9 @@ final class Transport implements
 
             return null;
         }
-        // Retrying a dead job resets its deliveries, but not its fence. The message gets all of its retries again.
+
+        // `fence` counts all deliveries of the job, and `deliveries` those since it was last requeued as a dead job.
+        // A requeued message gets all of its retries again.
         $requeued = $job->fence > $job->deliveries;
         $info = $job->fence > 1 ? $this->info($job->id) : null;
         $stamp->abort = $this->abortOf($job, $info);
@@ -347,11 +362,14 @@ final class Transport implements
                 new RedeliveryStamp($retries + ($requeued ? 0 : RedeliveryStamp::getRetryCountFromEnvelope($envelope))),
             );
         }
-        if ($retries && ($error = $info?->lastError)) {
+        $error = $info?->lastError;
+        if ($retries && $error) {
             $envelope = $envelope->with(
                 new ErrorDetailsStamp($error['class'] ?? AttemptAbortedException::class, 0, (string) $error['message']),
             );
         }
+
+        // Messenger skips the handlers that have a HandledStamp. The note has their names after a heading.
         $handlers = array_slice(explode("\n", (string) strstr($info->progress['note'] ?? '', self::HANDLED_BY)), 1);
 
         return $envelope->with(
@@ -434,11 +452,13 @@ final class Transport implements
     {
         try {
             $stamp->result = $stamp->transport->stepValues()->pack(self::resultOf($envelope));
-            match (true) {
-                $stamp->error !== null => $job->fail(self::causeOf($stamp->error) ?? $stamp->error, undo: false),
-                $stamp->inPool => $job->delete(),
-                default => $job->done($stamp->result),
-            };
+            if ($stamp->error !== null) {
+                $job->fail(self::causeOf($stamp->error) ?? $stamp->error, undo: false);
+            } elseif ($stamp->inPool) {
+                $job->delete(); // The pool takes the result from the stamp.
+            } else {
+                $job->done($stamp->result);
+            }
         } catch (PayloadException $e) {
             $job->fail($e, undo: false);
         }
@@ -463,7 +483,8 @@ final class Transport implements
     public function suspend(JobStamp $stamp, Envelope $envelope, ?Throttled $throttled): void
     {
         $this->settle($stamp, static function () use ($stamp, $envelope, $throttled): void {
-            if (($note = self::noteOf($envelope)) !== '') {
+            $note = self::noteOf($envelope);
+            if ($note !== '') {
                 $stamp->job?->progress(0, $note);
             }
             if ($throttled) {
@@ -495,7 +516,13 @@ final class Transport implements
     /** Counts the messages that can be received now, as the Doctrine transport does. */
     public function getMessageCount(mixed ...$arguments): int
     {
-        return $this->sender->countInTransaction($this->queue) ?? ($stats = $this->stats())->ready + $stats->blocked;
+        $count = $this->sender->countInTransaction($this->queue);
+        if ($count !== null) {
+            return $count;
+        }
+        $stats = $this->stats();
+
+        return $stats->ready + $stats->blocked;
     }
 
     /**
@@ -596,10 +623,8 @@ final class Transport implements
         $envelope = $this->serializer->decode($payload);
         // Since Symfony 8.1, a serializer returns its error as the message. With a RedeliveryStamp, that is what
         // Messenger has sent here.
-        if (
-            ($error = $envelope->getMessage()) instanceof MessageDecodingFailedException &&
-            !$envelope->last(RedeliveryStamp::class)
-        ) {
+        $error = $envelope->getMessage();
+        if ($error instanceof MessageDecodingFailedException && !$envelope->last(RedeliveryStamp::class)) {
             throw $error;
         }
         // Until it is revised, a rerun has the stamps of the attempts of the job that it repeats.

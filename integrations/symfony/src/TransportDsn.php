@@ -51,33 +51,34 @@ final class TransportDsn
         #[\SensitiveParameter] array $options,
         \Closure $dsnOfConnection,
     ) {
-        [$address, $query] = explode('?', $dsn, 2) + [1 => ''];
+        [$address, $query] = self::splitAt('?', $dsn);
         if ($address === '') {
             throw new InvalidArgumentException(
                 'The DSN "jobqueue:" names no store. Write, for example, ' .
                     '"jobqueue:doctrine://default" or "jobqueue:redis://localhost".',
             );
         } elseif (str_starts_with($address, 'doctrine://')) {
-            [$address, $inherited] = explode(
-                '?',
-                $dsnOfConnection($this->connectionName = substr($address, strlen('doctrine://'))),
-                2,
-            ) + [1 => ''];
+            $this->connectionName = substr($address, strlen('doctrine://'));
+            [$address, $inherited] = self::splitAt('?', $dsnOfConnection($this->connectionName));
             $query = "$inherited&$query";
         } elseif (preg_match('~^(?:redis|valkey)://((?:[^/]*@)?/.+)$~', $address, $match)) {
+            // A path without a host, as in redis:///run/redis.sock, is a socket.
             $address = "redis+unix://$match[1]";
         } elseif (preg_match('~^((?:redis|valkey)s?://[^/]+)/(?!\d+/?$)([^/@]+)(?:/[^/@]*){0,2}$~', $address, $match)) {
             // The path is /STREAM/GROUP/CONSUMER, unless it is the number of a database.
-            [$address, $query] = [$match[1], "$query&stream=$match[2]"];
+            $address = $match[1];
+            $query = "$query&stream=$match[2]";
         }
+
         foreach (array_filter(explode('&', $query)) as $parameter) {
-            [$name, $value] = explode('=', $parameter, 2) + [1 => ''];
+            [$name, $value] = self::splitAt('=', $parameter);
             $this->parameters[$name] = $value;
         }
         $this->address = $address;
         $this->parameters = self::translate($this->parameters);
         $this->options = array_diff_key(self::translate($options), $this->parameters);
-        if ($table = $this->take('table_name')) {
+        $table = $this->take('table_name');
+        if ($table) {
             throw new InvalidArgumentException(
                 sprintf(
                     'The option "table_name" (%s) is not supported. ' .
@@ -125,6 +126,19 @@ final class TransportDsn
     }
 
     /**
+     * @param non-empty-string $separator
+     * @return array{string, string} the text before the first separator, and the rest or ""
+     */
+    private static function splitAt(string $separator, #[\SensitiveParameter] string $text): array
+    {
+        $parts = explode($separator, $text, 2);
+
+        return [$parts[0], $parts[1] ?? ''];
+    }
+
+    /**
+     * Renames or drops the options of Messenger's own transports.
+     *
      * @template T
      * @param array<T> $options
      * @return array<T>

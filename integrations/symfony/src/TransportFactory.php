@@ -138,6 +138,7 @@ final class TransportFactory implements TransportFactoryInterface
                 'The option "tracing" needs the packages jobqueue/jobqueue and open-telemetry/sdk.',
             );
         }
+
         // Transports that differ only in whether they may create the tables can share a pool.
         $migrate = self::flag($dsn, 'migrate') ?? true;
         $maxPayload = $dsn->take('max_payload') ?? self::MAX_PAYLOAD_BYTES;
@@ -145,15 +146,20 @@ final class TransportFactory implements TransportFactoryInterface
         $storeOptions =
             [
                 'maxPayload' => is_numeric($maxPayload) ? +$maxPayload : $maxPayload,
+                // The extra delivery lets Messenger fail the message. See AbortMiddleware.
                 'maxCrashes' => $maxCrashes ? $maxCrashes + 1 : 0,
             ] + $dsn->storeOptions();
-        $storeOptions += $schema === null ? [] : ['schema' => $schema];
+        if ($schema !== null) {
+            $storeOptions['schema'] = $schema;
+        }
         $store = new Queue($dsn->storeDsn(), ['queue' => $queue, 'migrate' => $migrate] + $storeOptions);
         $storeKey = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions]));
         $location = hash('sha256', serialize([$dsn->storeDsn(), $storeOptions['prefix'] ?? null, $schema]));
-        if ($inMemory = str_starts_with($dsn->storeDsn(), 'memory:')) {
+        $inMemory = str_starts_with($dsn->storeDsn(), 'memory:');
+        if ($inMemory) {
             $store = $this->memoryStores[$storeKey] ??= $store;
         }
+
         $sender = new Sender(
             $store,
             $this->connections,
@@ -193,7 +199,8 @@ final class TransportFactory implements TransportFactoryInterface
 
     private static function flag(#[\SensitiveParameter] TransportDsn $dsn, string $name): ?bool
     {
-        if (($value = $dsn->take($name)) === null) {
+        $value = $dsn->take($name);
+        if ($value === null) {
             return null;
         }
 

@@ -55,9 +55,11 @@ final class Transports
             (new FailedMessageEraser($this, $transport))->erase(...),
         );
 
-        return in_array($name, $this->failureNames, true)
-            ? ($this->views[$name] = new FailureView($transport, fn() => $this->servedBy($name)))
-            : $transport;
+        if (!in_array($name, $this->failureNames, true)) {
+            return $transport;
+        }
+
+        return $this->views[$name] = new FailureView($transport, fn() => $this->servedBy($name));
     }
 
     /** @return array<string> the names of all transports, of any kind */
@@ -74,6 +76,7 @@ final class Transports
     public function find(string $name): ?Transport
     {
         if ($this->receivers->has($name)) {
+            // Creating the service of a jobqueue transport calls add().
             $this->loaded[$name] = $this->receivers->get($name);
         }
 
@@ -115,7 +118,8 @@ final class Transports
     {
         TransportFactory::requireExtension();
         foreach ($this->names() as $name) {
-            if ($transport = $this->find($name)) {
+            $transport = $this->find($name);
+            if ($transport) {
                 return $transport;
             }
         }
@@ -134,7 +138,8 @@ final class Transports
     {
         $names = [];
         foreach ($this->names() as $name) {
-            if ($transport = $this->find($name)) {
+            $transport = $this->find($name);
+            if ($transport) {
                 $names[$transport->location] ??= $name;
             }
         }
@@ -197,7 +202,10 @@ final class Transports
     /** @throws InvalidArgumentException if a worker would not receive the messages that the transport lists */
     public function checkConsumable(string $name): void
     {
-        foreach (in_array($name, $this->failureNames, true) ? $this->servedBy($name) : [] as $source => $_) {
+        if (!in_array($name, $this->failureNames, true)) {
+            return;
+        }
+        foreach (array_keys($this->servedBy($name)) as $source) {
             if ($source !== $name && !$this->copiesFailuresOf($source)) {
                 throw new InvalidArgumentException(
                     "Cannot consume the failure transport \"$name\", which lists the dead jobs of \"$source\". " .
@@ -214,7 +222,9 @@ final class Transports
         if ($event->getCommand()?->getName() === 'messenger:consume') {
             /** @var list<string> $names */
             $names = $event->getInput()->getArgument('receivers');
-            array_map($this->checkConsumable(...), $names);
+            foreach ($names as $name) {
+                $this->checkConsumable($name);
+            }
         }
     }
 
@@ -224,11 +234,14 @@ final class Transports
      */
     private function servedBy(string $failureName): array
     {
-        $sources = $queues = [];
+        $sources = $seenQueues = [];
         foreach ([...array_keys($this->failureTransports?->getProvidedServices() ?? []), $failureName] as $name) {
             $servesItself = $name === $failureName && !in_array($name, $this->withOwnFailureTransport, true);
-            if (($servesItself || $this->failureNameOf($name) === $failureName) && ($source = $this->find($name))) {
-                $sources[($queues[$source->storeKey][$source->queue] ??= $name)] ??= $source;
+            $isServed = $servesItself || $this->failureNameOf($name) === $failureName;
+            $source = $isServed ? $this->find($name) : null;
+            if ($source && !isset($seenQueues[$source->storeKey][$source->queue])) {
+                $seenQueues[$source->storeKey][$source->queue] = true;
+                $sources[$name] = $source;
             }
         }
 
@@ -237,8 +250,11 @@ final class Transports
 
     private function failureNameOf(string $name): ?string
     {
-        foreach ($this->failureTransports?->has($name) ? $this->failureNames : [] as $failureName) {
-            if ($this->receivers->get($failureName) === $this->failureTransports?->get($name)) {
+        if (!$this->failureTransports?->has($name)) {
+            return null;
+        }
+        foreach ($this->failureNames as $failureName) {
+            if ($this->receivers->get($failureName) === $this->failureTransports->get($name)) {
                 return $failureName;
             }
         }

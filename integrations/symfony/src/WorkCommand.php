@@ -40,6 +40,9 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
 
 /**
  * `bin/console jobqueue:work`: the counterpart of messenger:consume that handles messages in pools of forked processes.
+ *
+ * A pool is a master process and its children, which consume the queues of one store (database or Redis server). The
+ * command selects the pools from its arguments or the configuration, and runs a Pool for each.
  */
 #[AsCommand('jobqueue:work', 'Consume messages in a pool of supervised processes')]
 final class WorkCommand
@@ -133,7 +136,7 @@ final class WorkCommand
         $drain = self::seconds('--drain', $drain);
         $longWait = self::seconds('--long-wait', $longWait);
         $lease = self::seconds('--lease', $lease);
-        $given =
+        $givenOptions =
             array_filter(
                 compact(
                     'processes',
@@ -158,12 +161,13 @@ final class WorkCommand
                 ),
                 static fn(mixed $value) => $value !== null,
             ) + array_filter(compact('stopWhenEmpty', 'rollingRestart'));
+
         if (($processes ?? 1) < 1) {
             throw new InvalidOptionException(
                 "--processes must be at least 1, got $processes. To avoid forking, use messenger:consume.",
             );
         }
-        if ($all ? $receivers : $excludeReceivers) {
+        if (($all && $receivers) || (!$all && $excludeReceivers)) {
             throw new InvalidOptionException(
                 '--all cannot be combined with names of transports, and --exclude-receivers needs --all.',
             );
@@ -173,7 +177,8 @@ final class WorkCommand
                 '--queues is not supported. Name one transport for each queue, or use messenger:consume.',
             );
         }
-        $configured = !$all && !$receivers;
+
+        $usesConfiguration = !$all && !$receivers;
         if ($this->fallback && !extension_loaded('jobqueue')) {
             if ($reload) {
                 $io->getErrorStyle()->note('--reload needs the extension. Restart this command after a change.');
@@ -181,27 +186,29 @@ final class WorkCommand
             $selected = $all ? $this->poolsOfAll($excludeReceivers) : $this->configuredPools;
             $names = $receivers ?: array_merge(...array_column($selected, 'transports'));
 
-            return $this->fallback->run($console, $output, $names, $given);
+            return $this->fallback->run($console, $output, $names, $givenOptions);
         }
         TransportFactory::requireExtension();
         $unopened = array_filter($this->connections->all(), static fn(Connection $db) => !$db->isConnected());
+
+        $selected = match (true) {
+            $all => $this->poolsOfAll($excludeReceivers),
+            $receivers !== [] => ['default' => ['transports' => $receivers]],
+            default => $this->configuredPools,
+        };
         $pools = $workers = [];
-        foreach (
-            $all
-                ? $this->poolsOfAll($excludeReceivers)
-                : ($receivers
-                    ? ['default' => ['transports' => $receivers]]
-                    : $this->configuredPools)
-            as $name => $pool
-        ) {
+        foreach ($selected as $name => $pool) {
             // A batch would overtake the prefetched messages.
             $defaults = new PoolSettings(
                 $pool['transports'],
                 prefetch: !$this->hasBatchHandlers,
-                recycleScope: $configured ? 'pool' : 'command',
+                recycleScope: $usesConfiguration ? 'pool' : 'command',
             );
             try {
-                foreach ($this->split((string) $name, $defaults->with($pool)->with($given)) as $part => $settings) {
+                foreach (
+                    $this->split((string) $name, $defaults->with($pool)->with($givenOptions))
+                    as $part => $settings
+                ) {
                     $pools[$part] = $settings;
                     $queueNames = array_map(
                         fn(string $name) => $this->receivers->find($name)->queue ?? PollStore::NAME,
@@ -210,7 +217,9 @@ final class WorkCommand
                     $workers[$part] = ['queues' => $queueNames] + $settings->workerOptions();
                 }
             } catch (InvalidArgumentException $e) {
-                throw $configured ? new InvalidArgumentException("jobqueue.pools.$name: {$e->getMessage()}") : $e;
+                throw $usesConfiguration
+                    ? new InvalidArgumentException("jobqueue.pools.$name: {$e->getMessage()}")
+                    : $e;
             }
         }
         if (!$pools) {
@@ -218,20 +227,22 @@ final class WorkCommand
                 'There is nothing to consume. Name a transport, pass --all, or configure jobqueue.pools.',
             );
         }
-        $polls = array_filter($pools, fn(PoolSettings $pool) => !$this->receivers->find($pool->transports[0]));
-        foreach ($keepalive === false ? [] : array_column($polls, 'transports') as [$name]) {
-            if ($this->receivers->receiver($name) instanceof KeepaliveReceiverInterface) {
+
+        // These consume transports that are not jobqueue's. See PollStore.
+        $pollingPools = array_filter($pools, fn(PoolSettings $pool) => !$this->receivers->find($pool->transports[0]));
+        foreach (array_column($pollingPools, 'transports') as [$name]) {
+            if ($keepalive !== false && $this->receivers->receiver($name) instanceof KeepaliveReceiverInterface) {
                 $io->getErrorStyle()->warning("--keepalive has no effect on \"$name\". Use messenger:consume for it.");
             }
         }
-        $stores = $polls ? array_column($this->receivers->onePerStore(), 'store') : [];
+        $stores = $pollingPools ? array_column($this->receivers->onePerStore(), 'store') : [];
         // Messenger's Doctrine and Redis transports may connect when they are created, which would prevent preloading.
         $this->receivers->close();
         foreach ($unopened as $db) {
             $db->close();
         }
 
-        $run = fn(): int => $configured || count($pools) > 1
+        $run = fn(): int => $usesConfiguration || count($pools) > 1
             ? Pools::run(
                 $workers,
                 fn(string $name, array $queues, array $options) => $this->work($io, $pools[$name], $options, $stores),
@@ -321,9 +332,11 @@ final class WorkCommand
      */
     private function poolsOfAll(array $excluded): array
     {
-        $pools = $first = [];
+        $pools = $poolNames = [];
         foreach (array_diff($this->receivers->consumable(), $excluded) as $name) {
-            $pools[($first[$this->receivers->find($name)->storeKey ?? ''] ??= $name)]['transports'][] = $name;
+            $storeKey = $this->receivers->find($name)->storeKey ?? '';
+            $poolNames[$storeKey] ??= $name;
+            $pools[$poolNames[$storeKey]]['transports'][] = $name;
         }
 
         return $pools;
@@ -340,7 +353,8 @@ final class WorkCommand
         $pools = $own = [];
         foreach (array_unique($settings->transports) as $name) {
             $this->receivers->checkConsumable($name);
-            if (!(($transport = $this->receivers->receiver($name)) instanceof Transport)) {
+            $transport = $this->receivers->receiver($name);
+            if (!($transport instanceof Transport)) {
                 $pools["$pool.$name"] = $settings->with([
                     'transports' => [$name],
                     'processes' => 1,

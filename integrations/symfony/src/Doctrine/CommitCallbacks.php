@@ -12,6 +12,8 @@ use Doctrine\DBAL\Driver\Middleware\AbstractConnectionMiddleware;
  * A database connection that runs callbacks after its transaction commits. A rollback, also to a savepoint, discards
  * those that were added since. During a transaction, it is the `current` connection of its TransactionObserver.
  *
+ * Doctrine has no such callbacks. StoreConnections needs them to send a message only if the transaction commits.
+ *
  * @internal
  */
 final class CommitCallbacks extends AbstractConnectionMiddleware
@@ -33,7 +35,7 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
     /** Closing a connection rolls its transaction back. */
     public function __destruct()
     {
-        $this->runRollbackCallbacks(0);
+        $this->runRollbackCallbacks();
     }
 
     public function beginTransaction(mixed ...$arguments): void
@@ -50,7 +52,7 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
             parent::commit(...$arguments);
             $this->rollbackCallbacks = [];
         } finally {
-            $this->runRollbackCallbacks(0);
+            $this->runRollbackCallbacks();
         }
         $error = null;
         foreach ($callbacks as $callback) {
@@ -68,7 +70,7 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
     public function rollBack(mixed ...$arguments): void
     {
         $this->endTransaction();
-        $this->runRollbackCallbacks(0);
+        $this->runRollbackCallbacks();
         parent::rollBack(...$arguments);
     }
 
@@ -77,18 +79,20 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
     {
         $rows = (int) parent::exec($sql, ...$arguments);
         if (preg_match('/^(ROLLBACK TO )?SAVEPOINT (\S+)$/i', $sql, $match)) {
-            if ($match[1]) {
-                $this->callbacks = array_slice($this->callbacks, 0, $this->savepoints[$match[2]][0] ?? null);
-                $this->runRollbackCallbacks($this->savepoints[$match[2]][1] ?? PHP_INT_MAX);
+            [, $isRollback, $name] = $match;
+            if ($isRollback) {
+                [$commitCount, $rollbackCount] = $this->savepoints[$name] ?? [PHP_INT_MAX, PHP_INT_MAX];
+                $this->callbacks = array_slice($this->callbacks, 0, $commitCount);
+                $this->runRollbackCallbacks(first: $rollbackCount);
             } else {
-                $this->savepoints[$match[2]] = [count($this->callbacks), count($this->rollbackCallbacks)];
+                $this->savepoints[$name] = [count($this->callbacks), count($this->rollbackCallbacks)];
             }
         }
 
         return $rows;
     }
 
-    private function runRollbackCallbacks(int $first): void
+    private function runRollbackCallbacks(int $first = 0): void
     {
         foreach (array_reverse(array_splice($this->rollbackCallbacks, $first)) as $callback) {
             $callback();
@@ -98,7 +102,10 @@ final class CommitCallbacks extends AbstractConnectionMiddleware
     /** @return list<\Closure> */
     private function endTransaction(): array
     {
-        [$callbacks, $this->callbacks, $this->savepoints, $this->owner->current] = [$this->callbacks, [], [], null];
+        $callbacks = $this->callbacks;
+        $this->callbacks = [];
+        $this->savepoints = [];
+        $this->owner->current = null;
 
         return $callbacks;
     }

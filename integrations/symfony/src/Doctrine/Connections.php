@@ -10,7 +10,10 @@ use Doctrine\DBAL\Exception;
 use Doctrine\Persistence\ManagerRegistry;
 
 /**
- * Keeps the transactions of Doctrine's connections from being shared by messages.
+ * Cleans up Doctrine's connections and entity managers between messages, mainly for TransactionGuard. A transaction
+ * that one handler leaves open would otherwise include the writes of the next.
+ *
+ * A transaction is explicit if the application began it. With auto-commit off, Doctrine also begins one by itself.
  *
  * @internal
  */
@@ -59,14 +62,16 @@ final class Connections
         $ended = [];
         foreach ($this->all() as $name => $db) {
             $explicit = $this->inExplicitTransaction($name, $db);
-            if ($this->ignored[$name] = $explicit && ($this->ignored[$name] ?? false)) {
+            $this->ignored[$name] = $explicit && ($this->ignored[$name] ?? false);
+            if ($this->ignored[$name]) {
                 continue;
             }
+
             if ($explicit || (!$db->isAutoCommit() && $db->isTransactionActive())) {
                 $ended[$name] = $explicit;
             }
-            $native =
-                $explicit && $db->isConnected() && !$db->isTransactionActive() ? $db->getNativeConnection() : null;
+            $isUnknownToDoctrine = $explicit && $db->isConnected() && !$db->isTransactionActive();
+            $native = $isUnknownToDoctrine ? $db->getNativeConnection() : null;
             try {
                 if ($native instanceof \PDO) {
                     $native->rollBack();
@@ -78,12 +83,14 @@ final class Connections
                 }
             } catch (Exception | \PDOException) {
                 $this->close($name, $db);
-                if ($native) {
+                if ($isUnknownToDoctrine) {
                     // On PostgreSQL, PDO also reports a transaction after an idle connection was lost.
                     unset($ended[$name]);
                 }
             }
-            if ($db->isAutoCommit() !== ($this->autoCommit[$name] ??= $db->isAutoCommit())) {
+
+            $this->autoCommit[$name] ??= $db->isAutoCommit();
+            if ($db->isAutoCommit() !== $this->autoCommit[$name]) {
                 $this->close($name, $db); // Otherwise, setAutoCommit() would commit.
                 $db->setAutoCommit($this->autoCommit[$name]);
             }
@@ -98,7 +105,10 @@ final class Connections
      */
     public function keepAlive(): void
     {
-        foreach (time() === $this->keptAliveAt ? [] : $this->all() as $name => $db) {
+        if (time() === $this->keptAliveAt) {
+            return;
+        }
+        foreach ($this->all() as $name => $db) {
             try {
                 if ($db->isConnected() && !$db->isTransactionActive()) {
                     $db->fetchOne($db->getDatabasePlatform()->getDummySelectSQL());

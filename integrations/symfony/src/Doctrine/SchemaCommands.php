@@ -5,13 +5,17 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Doctrine;
 
+use Doctrine\DBAL\Connection;
 use Doctrine\DBAL\Platforms\PostgreSQLPlatform;
 use Doctrine\ORM\Tools\Event\GenerateSchemaEventArgs;
 use Symfony\Component\Console\Event\ConsoleCommandEvent;
 
 /**
- * Keeps the PostgreSQL schema of a store from changing the result of Doctrine's schema and migration commands. A filter
- * can hide only the tables.
+ * Keeps jobqueue's PostgreSQL schema out of the results of doctrine:migrations:diff and doctrine:schema:update.
+ *
+ * These commands compare the database with a target that Doctrine generates from the entities. jobqueue's tables (the
+ * "store") are in a schema of their own. SchemaFilter hides the tables, but cannot hide that schema, so every generated
+ * migration would create it in down(). This listener adds the schema to the target, so that both sides are equal.
  *
  * @internal
  */
@@ -23,13 +27,14 @@ final class SchemaCommands
      */
     private const STORE_SCHEMAS = "SELECT schemaname FROM pg_tables WHERE tablename = 'jobqueue_commit_barrier'";
 
-    /**
-     * A schema that is named like the role becomes the current one. Doctrine would then drop the tables in "public".
-     */
-    private const REPLACES_PUBLIC = <<<'SQL'
+    /** Tests whether the current schema is named like the role, while the application's tables are all in "public". */
+    private const SHADOWS_PUBLIC = <<<'SQL'
     SELECT current_schema() = current_user AND bool_and(schemaname = 'public') FROM pg_tables
     WHERE schemaname IN ('public', current_schema()) AND NOT starts_with(tablename, 'jobqueue_')
     SQL;
+
+    private const DIFF = 'doctrine:migrations:diff';
+    private const UPDATE = 'doctrine:schema:update';
 
     /** The name of the running command, unless it ignores the existing schema. */
     private string $command = '';
@@ -41,41 +46,48 @@ final class SchemaCommands
             : (string) $event->getCommand()?->getName();
     }
 
-    /**
-     * Without this, every generated migration would create the schema in down(), and there would never be "no changes".
-     */
+    /** Doctrine calls this when it has generated the target. */
     public function postGenerateSchema(GenerateSchemaEventArgs $event): void
     {
         $db = $event->getEntityManager()->getConnection();
-        if (
-            !($db->getDatabasePlatform() instanceof PostgreSQLPlatform) ||
-            !preg_match('/^doctrine:(schema:update|migrations:diff)$/', $this->command)
-        ) {
+        $isPostgres = $db->getDatabasePlatform() instanceof PostgreSQLPlatform;
+        if (!$isPostgres || !in_array($this->command, [self::DIFF, self::UPDATE], true)) {
             return;
         }
-        /** @var list<string> $names */
-        $names = $db->fetchFirstColumn(self::STORE_SCHEMAS);
-        $current = $db->fetchOne('SELECT current_schema()');
-        $storeIsCurrent = in_array($current, $names, true);
-        if ($storeIsCurrent && $db->fetchOne(self::REPLACES_PUBLIC)) {
-            throw new \LogicException(
-                sprintf(
-                    'The schema "%s" of the job store is named like the database role, ' .
-                        'so Doctrine would move your tables there. ' .
-                        'Choose another one with the DSN option "schema" and drop this one, ' .
-                        'or set the role\'s search_path to "public".',
-                    $current,
-                ),
-            );
+
+        /** @var list<string> $schemas */
+        $schemas = $db->fetchFirstColumn(self::STORE_SCHEMAS);
+        $currentSchema = $db->fetchOne('SELECT current_schema()');
+        if (in_array($currentSchema, $schemas, true)) {
+            self::refuseToShadowPublic($db, $currentSchema);
+            // The command adds only the current schema to the target, so here "public" is missing as well.
+            $schemas[] = 'public';
         }
-        if ($this->command !== 'doctrine:migrations:diff') {
+        if ($this->command !== self::DIFF) {
             return;
         }
-        // The command adds only the current schema.
-        foreach ($storeIsCurrent ? [...$names, 'public'] : $names as $name) {
-            if ($name !== $current && !$event->getSchema()->hasNamespace($name)) {
-                $event->getSchema()->createNamespace($name);
+
+        $target = $event->getSchema();
+        foreach ($schemas as $schema) {
+            if ($schema !== $currentSchema && !$target->hasNamespace($schema)) {
+                $target->createNamespace($schema);
             }
+        }
+    }
+
+    /**
+     * By default, PostgreSQL prefers a schema that is named like the role to "public". If the store has created that
+     * schema, Doctrine would drop the application's tables and create them again there.
+     */
+    private static function refuseToShadowPublic(Connection $db, string $storeSchema): void
+    {
+        if ($db->fetchOne(self::SHADOWS_PUBLIC)) {
+            throw new \LogicException(
+                "The schema \"$storeSchema\" of the job store is named like the database role, " .
+                    'so Doctrine would move your tables there. ' .
+                    'Choose another one with the DSN option "schema" and drop this one, ' .
+                    'or set the role\'s search_path to "public".',
+            );
         }
     }
 }

@@ -59,12 +59,12 @@ final class StoreConnections
     {
         $found = null;
         foreach ($this->connections->all() as $other => $db) {
-            if (
-                ($name ?? $other) == $other &&
-                (!$found || self::inTransaction($db)) &&
-                ($dsn = StoreDsn::of($db)) &&
-                QueueInternals::usesDatabase($store, $dsn)
-            ) {
+            $isAllowed = $name === null || $name == $other;
+            if (!$isAllowed || ($found && !self::inTransaction($db))) {
+                continue;
+            }
+            $dsn = StoreDsn::of($db);
+            if ($dsn && QueueInternals::usesDatabase($store, $dsn)) {
                 $found = $db;
             }
         }
@@ -76,7 +76,9 @@ final class StoreConnections
     public function afterCommit(\Closure $callback): void
     {
         foreach ($this->observers as $observer) {
-            if ($connection = $observer->current?->get()) {
+            $connection = $observer->current?->get();
+            if ($connection) {
+                // Another connection may still have an open transaction then.
                 $connection->callbacks[] = fn() => $this->afterCommit($callback);
 
                 return;
@@ -89,7 +91,8 @@ final class StoreConnections
     public function onRollback(\Closure $callback): void
     {
         foreach ($this->observers as $observer) {
-            if ($connection = $observer->current?->get()) {
+            $connection = $observer->current?->get();
+            if ($connection) {
                 $connection->rollbackCallbacks[] = $callback;
             }
         }

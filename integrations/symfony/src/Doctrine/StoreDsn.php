@@ -8,7 +8,8 @@ namespace JobQueue\Symfony\Doctrine;
 use Doctrine\DBAL\Connection;
 
 /**
- * Translates the parameters of a Doctrine connection into the DSN of a store.
+ * Translates the parameters of a Doctrine connection into a DSN (connection string) of jobqueue, so that a transport
+ * such as "jobqueue:doctrine://default" keeps its messages in the same database.
  *
  * @internal
  */
@@ -34,54 +35,91 @@ final class StoreDsn
         $params = $db->getParams();
         /** @var array<string, mixed> $params */
         $params = ($params['primary'] ?? []) + $params;
-        $text = static fn(string $name) => is_scalar($params[$name] ?? null) ? (string) $params[$name] : '';
-        [$host, $query] = [$text('host'), []];
-        switch ($text('driver')) {
-            case 'pdo_sqlite':
-            case 'sqlite3':
-                return in_array($text('path'), ['', ':memory:'], true)
-                    ? null
-                    : 'sqlite:' . str_replace('%2F', '/', rawurlencode($text('path')));
-            case 'pdo_pgsql':
-            case 'pgsql':
-                $scheme = 'postgresql';
-                $query = array_combine(self::POSTGRES_PARAMETERS, array_map($text, self::POSTGRES_PARAMETERS));
-                if (str_starts_with($host, '/')) {
-                    [$query['host'], $query['port'], $host] = [$host, $text('port'), ''];
-                }
-                break;
-            case 'pdo_mysql':
-            case 'mysqli':
-                $scheme = 'mysql';
-                $driverOptions = (array) ($params['driverOptions'] ?? []);
-                foreach (self::MYSQL_PARAMETERS as $name => $own) {
-                    $constant = (PHP_VERSION_ID < 80400 ? 'PDO::MYSQL_ATTR_' : 'Pdo\Mysql::ATTR_') . $name;
-                    $key = defined($constant) ? constant($constant) : null;
-                    $query[$own] ??= is_int($key) ? $driverOptions[$key] ?? null : $params[$name] ?? null;
-                }
-                // PDO ignores the verification flag without TLS, whereas in a DSN the flag turns TLS on.
-                if (!$query['ssl_ca'] && !$query['ssl_cert']) {
-                    unset($query['ssl_verify_cert']);
-                }
-                $host = $query['socket'] ? '' : $host;
-                break;
-            default:
-                return null;
-        }
-        $user = rawurlencode($text('user')) . ($text('password') === '' ? '' : ':' . rawurlencode($text('password')));
-        $host = str_contains($host, ':') && $host[0] !== '[' ? "[$host]" : $host;
-        $port = $host === '' || $text('port') === '' ? '' : ":{$text('port')}";
-        $query = http_build_query(
-            array_filter($query, static fn(mixed $value) => $value !== ''),
-            '',
-            '&',
-            PHP_QUERY_RFC3986,
-        );
 
-        return "$scheme://" .
-            ($user === '' ? '' : "$user@") .
-            "$host$port/" .
-            rawurlencode($text('dbname')) .
-            ($query === '' ? '' : "?$query");
+        return match (self::text($params, 'driver')) {
+            'pdo_sqlite', 'sqlite3' => self::sqlite(self::text($params, 'path')),
+            'pdo_pgsql', 'pgsql' => self::postgresql($params),
+            'pdo_mysql', 'mysqli' => self::mysql($params),
+            default => null,
+        };
+    }
+
+    private static function sqlite(string $path): ?string
+    {
+        return $path === '' || $path === ':memory:' ? null : 'sqlite:' . str_replace('%2F', '/', rawurlencode($path));
+    }
+
+    /** @param array<string, mixed> $params */
+    private static function postgresql(#[\SensitiveParameter] array $params): string
+    {
+        $query = [];
+        foreach (self::POSTGRES_PARAMETERS as $name) {
+            $query[$name] = self::text($params, $name);
+        }
+
+        $host = self::text($params, 'host');
+        $isSocket = str_starts_with($host, '/');
+        if ($isSocket) {
+            $query += ['host' => $host, 'port' => self::text($params, 'port')];
+        }
+
+        return self::url('postgresql', $isSocket ? '' : $host, $params, $query);
+    }
+
+    /** @param array<string, mixed> $params */
+    private static function mysql(#[\SensitiveParameter] array $params): string
+    {
+        $driverOptions = (array) ($params['driverOptions'] ?? []);
+        $query = [];
+        foreach (self::MYSQL_PARAMETERS as $name => $nameInDsn) {
+            $constant = (PHP_VERSION_ID < 80400 ? 'PDO::MYSQL_ATTR_' : 'Pdo\Mysql::ATTR_') . $name;
+            $attribute = defined($constant) ? constant($constant) : null;
+            $query[$nameInDsn] ??= is_int($attribute) ? $driverOptions[$attribute] ?? null : $params[$name] ?? null;
+        }
+        // PDO ignores the verification flag without TLS, whereas in a DSN the flag turns TLS on.
+        if (!$query['ssl_ca'] && !$query['ssl_cert']) {
+            unset($query['ssl_verify_cert']);
+        }
+
+        return self::url('mysql', $query['socket'] ? '' : self::text($params, 'host'), $params, $query);
+    }
+
+    /**
+     * @param array<string, mixed> $params
+     * @param array<string, mixed> $query empty strings and nulls are left out
+     */
+    private static function url(
+        string $scheme,
+        string $host,
+        #[\SensitiveParameter] array $params,
+        array $query,
+    ): string {
+        $login = rawurlencode(self::text($params, 'user'));
+        $password = self::text($params, 'password');
+        if ($password !== '') {
+            $login .= ':' . rawurlencode($password);
+        }
+        if ($login !== '') {
+            $login .= '@';
+        }
+
+        $isBareIpv6 = str_contains($host, ':') && $host[0] !== '[';
+        $address = $isBareIpv6 ? "[$host]" : $host;
+        $port = self::text($params, 'port');
+        if ($host !== '' && $port !== '') {
+            $address .= ":$port";
+        }
+
+        $url = "$scheme://$login$address/" . rawurlencode(self::text($params, 'dbname'));
+        $query = array_filter($query, static fn(mixed $value) => $value !== '');
+        $queryString = http_build_query($query, '', '&', PHP_QUERY_RFC3986);
+
+        return $queryString === '' ? $url : "$url?$queryString";
+    }
+
+    /** @param array<string, mixed> $params */
+    private static function text(#[\SensitiveParameter] array $params, string $name): string
+    {
+        return is_scalar($params[$name] ?? null) ? (string) $params[$name] : '';
     }
 }

@@ -10,7 +10,9 @@ use Doctrine\DBAL\Driver\Connection;
 use Doctrine\DBAL\Driver\Middleware;
 
 /**
- * The Doctrine middleware that observes the transactions of one connection.
+ * The Doctrine middleware that observes the transactions of one connection. It wraps the connection in a
+ * CommitCallbacks, so that the transport can send a message after the commit and a worker can find a transaction that
+ * was left open.
  *
  * @internal
  */
@@ -40,7 +42,7 @@ final class TransactionObserver implements Middleware
         // Without auto-commit a transaction is always open, so workers would never get the lock.
         if ($isSqlite && !$this->inOuterTransaction && ($this->connection)()->isAutoCommit()) {
             try {
-                $native->exec('DELETE FROM jobqueue_queue WHERE 0');
+                $native->exec('DELETE FROM jobqueue_queue WHERE 0'); // deletes nothing, but takes the lock
             } catch (\Exception) {
                 // There is no store, or the file is read-only or stays locked, which the transaction's first write
                 // reports.

@@ -70,7 +70,10 @@ final class Fallback
         }
     }
 
-    /** A web server and a command line often have different PHPs. A worker with the extension serves both. */
+    /**
+     * Moves the ready messages from the files to the real transports. A worker with the extension does this, because
+     * the developer's web server may use another PHP that lacks it.
+     */
     public function moveMessages(): void
     {
         foreach ($this->moves as [$files, $transport]) {

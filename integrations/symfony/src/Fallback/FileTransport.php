@@ -58,7 +58,8 @@ final class FileTransport implements TransportInterface, ListableReceiverInterfa
     {
         foreach ($this->readyIds() as $id) {
             // Another worker may handle and delete the message at any time before this one has the lock.
-            $file = @fopen($path = "$this->directory/$id", 'r');
+            $path = "$this->directory/$id";
+            $file = @fopen($path, 'r');
             if ($file && flock($file, LOCK_EX | LOCK_NB) && file_exists($path)) {
                 $this->reserved[$id] = $file;
 
@@ -89,9 +90,12 @@ final class FileTransport implements TransportInterface, ListableReceiverInterfa
 
     public function find(mixed $id, mixed ...$arguments): ?Envelope
     {
-        return is_string($id) && ($content = @file_get_contents("$this->directory/" . basename($id)))
-            ? $this->decode($id, $content)
-            : null;
+        if (!is_string($id)) {
+            return null;
+        }
+        $content = @file_get_contents("$this->directory/" . basename($id));
+
+        return $content ? $this->decode($id, $content) : null;
     }
 
     public function getMessageCount(mixed ...$arguments): int

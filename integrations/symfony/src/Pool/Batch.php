@@ -14,8 +14,14 @@ use JobQueue\Symfony\Transport;
 use Psr\Log\LoggerInterface;
 
 /**
- * Completes a job whose message a batch handler holds. The pool gives a child one job at a time, so the child reserves
- * the following messages itself, as messenger:consume does, until no handler holds any.
+ * Supports Messenger's batch handlers (BatchHandlerInterface) under jobqueue:work.
+ *
+ * Such a handler holds messages back until it has enough. But the pool gives a child process one job at a time, and
+ * waits for its outcome. When a handler holds that message, complete() therefore does the following:
+ *
+ * 1. It reserves and handles further messages itself, as messenger:consume does, until no handler holds any.
+ * 2. If no more arrive in time, it makes the handlers flush.
+ * 3. It fails the attempt of each message that still has no outcome.
  *
  * @internal
  */
@@ -59,7 +65,9 @@ final class Batch
     public function interrupt(bool $timedOut): void
     {
         $last = end($this->pending);
-        $running = $last && $last->handler && !$last->handler->getBatchHandler() ? [$last] : $this->pending;
+        // A timeout in an ordinary handler concerns only its own message.
+        $inOrdinaryHandler = $last && $last->handler && !$last->handler->getBatchHandler();
+        $running = $inOrdinaryHandler ? [$last] : $this->pending;
         $this->release($timedOut ? $running : [], new JobTimeout(AttemptAbortedException::TIMED_OUT));
     }
 
@@ -92,8 +100,10 @@ final class Batch
     {
         foreach ($this->transports as $name => $transport) {
             // Only the pool can keep the ratio of weights.
-            $skip = $this->settings->weights && $transport !== $this->pending[0]->transport;
-            foreach ($skip ? [] : $transport->get() as $envelope) {
+            if ($this->settings->weights && $transport !== $this->pending[0]->transport) {
+                continue;
+            }
+            foreach ($transport->get() as $envelope) {
                 $this->pending[] = Transport::stampOf($envelope);
                 $this->messenger->handle($name, $envelope);
                 $this->pending = array_values(array_filter($this->pending, static fn($stamp) => !$stamp->settled));

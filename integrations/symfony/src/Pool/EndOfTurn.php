@@ -6,7 +6,8 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Pool;
 
 /**
- * Leaves the loop of Messenger's worker without stopping that worker. See SteppedWorker.
+ * Thrown by Inbox to leave the loop of Messenger's Worker::run() after one iteration, a "turn". Unlike Worker::stop(),
+ * it dispatches no WorkerStoppedEvent, so the worker can continue later. SteppedWorker catches it.
  *
  * @internal
  */

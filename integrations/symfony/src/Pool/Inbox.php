@@ -9,8 +9,11 @@ use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
 
 /**
- * Stands in for a transport in Messenger's worker. It returns the message that the pool has delivered instead of
- * polling the store. Only a transport of another kind is polled.
+ * Stands in for a transport in the Messenger worker that runs in a child process of jobqueue:work.
+ *
+ * The master process fetches the messages, so get() returns the one that SteppedWorker has put into $source. A second
+ * get() throws EndOfTurn, which returns control to SteppedWorker. Outcomes go to the real transport, except for a
+ * message whose retry could not be sent: acknowledging that would lose it.
  *
  * @internal
  */

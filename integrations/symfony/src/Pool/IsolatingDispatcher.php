@@ -17,8 +17,11 @@ use Symfony\Component\Messenger\EventListener\SendFailedMessageForRetryListener;
 use Symfony\Component\Messenger\EventListener\SendFailedMessageToFailureTransportListener;
 
 /**
- * The event dispatcher of a SteppedWorker. An exception in a listener affects neither the other listeners nor other
- * messages.
+ * The event dispatcher of the Messenger worker in a child process of jobqueue:work.
+ *
+ * Under messenger:consume, an exception in a listener ends the worker. Here it is logged, and affects neither the other
+ * listeners nor other messages. The public properties tell SteppedWorker and Pool what has happened in a turn, that is,
+ * in one iteration of the worker's loop.
  *
  * @internal
  */
@@ -78,6 +81,7 @@ final class IsolatingDispatcher implements EventDispatcherInterface
         return $event;
     }
 
+    /** Keeps the failure of a listener from losing the message, or from letting it run unprepared. */
     private function recover(object $event, mixed $listener, \Throwable $e): void
     {
         if ($event instanceof WorkerMessageReceivedEvent) {
@@ -86,25 +90,23 @@ final class IsolatingDispatcher implements EventDispatcherInterface
         if (!($event instanceof WorkerMessageFailedEvent)) {
             return;
         }
+
         $stamp = $event->getEnvelope()->last(JobStamp::class);
-        if ($stamp && $listener instanceof SendFailedMessageToFailureTransportListener) {
+        $sendsRetry = $listener instanceof SendFailedMessageForRetryListener && !$stamp?->settled;
+        $sendsFailure = $listener instanceof SendFailedMessageToFailureTransportListener;
+        if (!$sendsRetry && !$sendsFailure) {
+            return;
+        }
+
+        // Messenger could not send its copy. Only a jobqueue transport can keep the original as a dead (failed) job.
+        if (!$stamp || ($sendsRetry && $event->willRetry())) {
+            $this->keepForRedelivery($event, $e);
+        } else {
             $stamp->failure = $event->getThrowable();
-        } elseif ($stamp && !$stamp->settled && $listener instanceof SendFailedMessageForRetryListener) {
-            if ($event->willRetry()) {
-                $this->keep($event, $e);
-            } else {
-                $stamp->failure = $event->getThrowable();
-            }
-        } elseif (
-            !$stamp &&
-            ($listener instanceof SendFailedMessageForRetryListener ||
-                $listener instanceof SendFailedMessageToFailureTransportListener)
-        ) {
-            $this->keep($event, $e); // A transport of another kind has no dead jobs.
         }
     }
 
-    private function keep(WorkerMessageFailedEvent $event, \Throwable $e): void
+    private function keepForRedelivery(WorkerMessageFailedEvent $event, \Throwable $e): void
     {
         $this->retryError = $e;
         $this->unsentMessages[] = $event->getEnvelope()->getMessage();

@@ -9,8 +9,11 @@ use JobQueue\Queue;
 use Symfony\Component\Filesystem\Filesystem;
 
 /**
- * A temporary store with one job, which polls a transport of another kind, such as the Scheduler's. Polling inside a
- * job gives that transport the pool's timeout, memory limit, shutdown and restarts.
+ * Lets jobqueue:work consume a transport that is not jobqueue's, such as the Scheduler's.
+ *
+ * The process pool can only run jobs. This class gives it a temporary SQLite queue with a single job, which polls that
+ * transport and then releases itself to run again (see Pool::poll()). The transport thus gets the pool's timeout,
+ * memory limit, shutdown and restarts.
  *
  * @internal
  */
@@ -21,11 +24,11 @@ final class PollStore
 
     public readonly Queue $queue;
     private readonly string $directory;
-    private readonly int $owner;
+    private readonly int $ownerPid;
 
     public function __construct()
     {
-        $this->owner = posix_getpid();
+        $this->ownerPid = posix_getpid();
         $name = '/jobqueue-' . bin2hex(random_bytes(8));
         // A container with a read-only root file system can still write to /dev/shm.
         $this->directory = (@mkdir(sys_get_temp_dir() . $name, 0700) ? sys_get_temp_dir() : '/dev/shm') . $name;
@@ -40,7 +43,7 @@ final class PollStore
     /** Does nothing in a forked child, whose master still needs the store. */
     public function remove(): void
     {
-        if ($this->owner === posix_getpid()) {
+        if ($this->ownerPid === posix_getpid()) {
             (new Filesystem())->remove($this->directory);
         }
     }

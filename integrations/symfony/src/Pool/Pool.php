@@ -29,6 +29,9 @@ use Symfony\Component\Messenger\Exception\TransportException;
  * its process ended, or if Messenger could not finish it, for example because the store was down when it sent the
  * retry.
  *
+ * A turn is one iteration of the loop of Messenger's worker (see SteppedWorker). A pool without jobqueue transports
+ * polls one transport of another kind (see PollStore).
+ *
  * @internal
  */
 final class Pool
@@ -76,8 +79,13 @@ final class Pool
         $this->transportNames = array_combine(array_column($transports, 'queue'), array_keys($transports));
         $this->batch = new Batch($transports, $messenger, $settings, $logger);
         $this->startedAt = microtime(true);
-        $this->restartRequestedInOtherStores();
-        $store = $transports ? reset($transports)->store : ($this->pollStore = new PollStore())->queue;
+        $this->restartRequestedInOtherStores(); // The first call records the current versions.
+        if ($transports) {
+            $store = reset($transports)->store;
+        } else {
+            $this->pollStore = new PollStore();
+            $store = $this->pollStore->queue;
+        }
         $this->native = new NativeWorker(
             $store,
             // @phpstan-ignore argument.type (the extension validates the options)
@@ -130,7 +138,7 @@ final class Pool
             if ($this->restartRequested()) {
                 $this->messenger->worker->stop();
             }
-            $this->step($this->messenger->start(...));
+            $this->runTurn($this->messenger->start(...));
         } catch (\Throwable $e) {
             $this->backOff($e);
 
@@ -150,13 +158,14 @@ final class Pool
         }
         // After a failure, an idle turn shows whether the listeners also fail without a message.
         $error = $this->messenger->takeLoopError();
-        $isDue = ($this->waiting && $this->transports) || $error || isset($event->data['outage']);
+        $needsIdleTurn = ($this->waiting && $this->transports) || $error || isset($event->data['outage']);
         $this->waiting = true;
         try {
-            if ($isDue && !$this->messenger->stopped) {
-                $this->step($this->messenger->idle(...));
+            if ($needsIdleTurn && !$this->messenger->stopped) {
+                $this->runTurn($this->messenger->idle(...));
             }
-            if ($idleError = $this->messenger->takeLoopError()) {
+            $idleError = $this->messenger->takeLoopError();
+            if ($idleError) {
                 $this->backOff($idleError);
             } elseif ($error) {
                 $this->logger->error('A listener of WorkerRunningEvent failed: {error}', [
@@ -183,7 +192,7 @@ final class Pool
         }
     }
 
-    /** Returns the result of a child message. */
+    /** Handles the job's message. Returns the handler's result if another message waits for it in Steps::call(). */
     private function handleJob(Job $job): mixed
     {
         JobInternals::onInterrupt($job, $this->interrupt(...));
@@ -200,14 +209,15 @@ final class Pool
         $name = $this->transportNames[$job->queue];
         $transport = $this->transports[$name];
         try {
-            if (!($envelope = $transport->receive($job))) {
+            $envelope = $transport->receive($job);
+            if (!$envelope) {
                 return null;
             }
             $stamp = Transport::stampOf($envelope);
             $stamp->inPool = true;
-            $this->step(fn() => $this->messenger->handle($name, $envelope));
+            $this->runTurn(fn() => $this->messenger->handle($name, $envelope));
             if (!$stamp->settled) {
-                $this->step(fn() => $this->batch->complete($job, $stamp));
+                $this->runTurn(fn() => $this->batch->complete($job, $stamp));
             }
 
             return $stamp->result;
@@ -241,7 +251,7 @@ final class Pool
     private function poll(Job $job): void
     {
         try {
-            $this->step(function () use ($job): void {
+            $this->runTurn(function () use ($job): void {
                 $received = $this->messenger->poll();
                 if ($received || !$this->settings->stopWhenEmpty) {
                     $job->release($received ? 0 : $this->settings->sleep);
@@ -277,7 +287,7 @@ final class Pool
     }
 
     /** Runs a turn of Messenger's worker, and stops the whole pool if that worker stops. */
-    private function step(\Closure $turn): void
+    private function runTurn(\Closure $turn): void
     {
         $turn();
         if ($this->messenger->stopped) {

@@ -68,6 +68,9 @@ final class PoolSettings
             );
         }
 
+        [, $amount, $unit] = $memory;
+        $megabytes = (int) ceil(((float) $amount * ini_parse_quantity("1$unit")) / (1 << 20));
+
         return array_filter(
             [
                 'processes' => $this->processes,
@@ -78,7 +81,7 @@ final class PoolSettings
                 'recycleJobs' => $this->polls ? 0 : $this->limit,
                 'recycleTime' => $this->timeLimit,
                 'recycleScope' => $this->recycleScope,
-                'recycleMemory' => (int) ceil(((float) $memory[1] * ini_parse_quantity("1$memory[2]")) / (1 << 20)),
+                'recycleMemory' => $megabytes,
                 'maxMemory' => $this->maxMemory,
                 'stopWhenEmpty' => $this->stopWhenEmpty,
                 'sleep' => $this->sleep,

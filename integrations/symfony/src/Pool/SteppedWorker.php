@@ -77,7 +77,8 @@ final class SteppedWorker
         $received = false;
         $source = function (ReceiverInterface $transport) use (&$received): \Generator {
             foreach ($transport->get() as $envelope) {
-                [$received, $this->bus->failure] = [true, null];
+                $received = true;
+                $this->bus->failure = null;
                 yield $envelope;
             }
         };
@@ -95,7 +96,8 @@ final class SteppedWorker
     /** Returns and forgets the exception of a WorkerRunningEvent listener. */
     public function takeLoopError(): ?\Throwable
     {
-        [$error, $this->events->loopError] = [$this->events->loopError, null];
+        $error = $this->events->loopError;
+        $this->events->loopError = null;
 
         return $error;
     }
@@ -123,8 +125,10 @@ final class SteppedWorker
             $this->worker->run(['sleep' => 0]);
             $this->stopped = true;
         } catch (EndOfTurn) {
+            // This is the normal end of a turn.
         } finally {
-            [$error, $this->events->retryError] = [$this->events->retryError, null];
+            $error = $this->events->retryError;
+            $this->events->retryError = null;
             $this->events->unsentMessages = [];
         }
         if ($error) {

@@ -28,13 +28,15 @@ final class StopWorkersListener
 
     public function __invoke(ConsoleTerminateEvent $event): void
     {
+        if ($event->getCommand()?->getName() !== 'messenger:stop-workers') {
+            return;
+        }
+
         $restarted = [];
-        foreach (
-            $event->getCommand()?->getName() === 'messenger:stop-workers' ? $this->transports->names() : []
-            as $name
-        ) {
+        foreach ($this->transports->names() as $name) {
             try {
-                if (($transport = $this->transports->find($name)) && !isset($restarted[$transport->storeKey])) {
+                $transport = $this->transports->find($name);
+                if ($transport && !isset($restarted[$transport->storeKey])) {
                     $restarted[$transport->storeKey] = true;
                     $transport->store->restartWorkers(name: self::WORKER_NAME);
                 }

@@ -11,7 +11,8 @@ use Symfony\Component\Messenger\MessageBusInterface;
 use Symfony\Component\Messenger\Stamp\FlushBatchHandlersStamp;
 
 /**
- * The message bus of the Messenger worker in a child process.
+ * Wraps the application's bus for the Messenger worker in a child process of jobqueue:work. It fails a message if a
+ * listener of its WorkerMessageReceivedEvent has thrown, and forces batch handlers to flush when asked (see Batch).
  *
  * @internal
  */
@@ -30,7 +31,7 @@ final class WorkerBus implements MessageBusInterface
         }
         try {
             // A batch cannot outlast the job in which it was collected, so the handler may not postpone the flush.
-            return $this->bus->dispatch($envelope->with(new FlushBatchHandlersStamp(true)), [], ...$arguments);
+            return $this->bus->dispatch($envelope->with(new FlushBatchHandlersStamp(force: true)), [], ...$arguments);
         } catch (\Throwable $e) {
             // Messenger would retry the last message with a HandledStamp, so that the retry skips the handler.
             $this->logger->error('A batch handler failed: {error}', ['error' => $e->getMessage(), 'exception' => $e]);

@@ -10,8 +10,10 @@ use Symfony\Component\Messenger\Middleware\MiddlewareInterface;
 use Symfony\Component\Messenger\Middleware\StackInterface;
 
 /**
- * Stops a child message before the bus sends it. Every run of the parent dispatches it, but the step must store it only
- * once.
+ * Keeps the bus from sending a child message, which a handler passes to Steps::call() to wait for its result.
+ *
+ * The child goes through the bus only to get the stamps of the application's middleware. Steps::call() then stores it
+ * once, whereas the bus would send it again each time that the parent's handler runs.
  *
  * @internal
  */

@@ -8,7 +8,7 @@ namespace JobQueue\Symfony\Steps;
 use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;
 
 /**
- * Marks the child message of Steps::call().
+ * Marks a message that a handler has passed to Steps::call(), so that ChildMiddleware keeps the bus from sending it.
  *
  * @internal
  */

@@ -8,8 +8,10 @@ namespace JobQueue\Symfony\Steps;
 use Symfony\Component\Messenger\Stamp\StampInterface;
 
 /**
- * Links the copy of a message in a failure transport of another kind to the dead job that has its steps. Handling the
- * copy requeues that job.
+ * Links the copy of a failed message in a failure transport, such as Doctrine's, to its original job.
+ *
+ * The original stays in jobqueue as a dead (permanently failed) job, because it has the stored results of the handler's
+ * steps. When the copy is retried, StepMiddleware requeues the original instead, so that those steps do not run again.
  *
  * @internal
  */

@@ -10,8 +10,11 @@ use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\Handler\HandlersLocatorInterface;
 
 /**
- * Supplies the handlers of a message one at a time when SuspensionBoundary asks for that, and records which one is
- * running.
+ * Decorates a bus's locator of handlers, so that the handlers of a message can be called one at a time.
+ *
+ * Messenger calls all handlers in one loop, which a handler that is suspended in a step (see Steps) would end for the
+ * others too. SuspensionBoundary therefore sets `takesOneHandler` on the JobStamp before each call. This class then
+ * returns only the next handler, and keeps that one and the remaining ones on the stamp.
  *
  * @internal
  */
@@ -26,8 +29,10 @@ final class HandlerTracker implements HandlersLocatorInterface
             return $this->handlers->getHandlers($envelope, ...$arguments);
         }
         $stamp->takesOneHandler = false;
-        $stamp->nextHandlers =
-            $stamp->nextHandlers ?: iterator_to_array($this->handlers->getHandlers($envelope, ...$arguments), false);
+        if (!$stamp->nextHandlers) {
+            $handlers = $this->handlers->getHandlers($envelope, ...$arguments);
+            $stamp->nextHandlers = iterator_to_array($handlers, preserve_keys: false);
+        }
         $stamp->handler = array_shift($stamp->nextHandlers);
 
         return $stamp->handler ? [$stamp->handler] : [];

@@ -28,7 +28,9 @@ use Symfony\Component\Messenger\Stamp\FlushBatchHandlersStamp;
 use Symfony\Component\Messenger\Stamp\NoAutoAckStamp;
 
 /**
- * Makes the received message available to Steps, and suspends its job when a step or Throttled asks for that.
+ * Tells the service Steps which message is being handled, and suspends that message if its handler has to wait, for
+ * example in Steps::sleep() or after throwing Throttled. A suspended message returns to the store without using a
+ * retry, and its handler runs again later. It is also suspended to run its undos, the functions that reverse steps.
  *
  * Messenger's worker reports every message as handled or failed, unless a batch handler has taken it. This class
  * therefore presents itself as the batch handler of a suspended message. It has nothing to flush.
@@ -59,17 +61,19 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);
+        // The worker dispatches a suspended message again, to flush what it takes for a batch.
         if ($envelope->last(NoAutoAckStamp::class)?->getHandlerDescriptor()->getBatchHandler() === $this) {
             return $envelope;
         }
-        if (
-            $this->envelope ||
-            !$envelope->last(ConsumedByWorkerStamp::class) ||
-            $envelope->last(FlushBatchHandlersStamp::class)
-        ) {
+        $isNewDelivery =
+            !$this->envelope &&
+            $envelope->last(ConsumedByWorkerStamp::class) &&
+            !$envelope->last(FlushBatchHandlersStamp::class);
+        if (!$isNewDelivery) {
             return $stack->next()->handle($envelope, $stack);
         }
-        if ($dead = $envelope->last(DeadJobStamp::class)) {
+        $dead = $envelope->last(DeadJobStamp::class);
+        if ($dead) {
             $this->requeue($dead);
 
             return $envelope;
@@ -92,6 +96,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         $levels = $this->connections->nestingLevels();
         // The job owns the callback. A reference back to it would delay the end of the lease of an abandoned envelope.
         JobInternals::guardSteps($job, fn(string $step) => $this->guard($step, $levels));
+
         $throttled = null;
         try {
             $result = $stack->next()->handle($envelope, $stack);
@@ -103,13 +108,15 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
                 throw $e;
             }
             $context = ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e];
+            $isOnlyThrottled = $throttled && count($errors) === 1;
             $this->logger->log(
-                [$throttled] === array_values($errors) ? 'debug' : 'error',
+                $isOnlyThrottled ? 'debug' : 'error',
                 'A handler of the suspended message {id} failed, ' .
                     'and will run again when the message continues: {error}',
                 $context,
             );
         }
+
         $isSuspended = $job->isSuspended();
         if ($isSuspended || !$throttled) {
             // A handler that has returned without reaching its undo must not count as successful.
@@ -118,6 +125,7 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
         if (!$throttled && !$job->isSuspended() && !$stamp->endsCancelled) {
             return $result;
         }
+
         $stamp->transport->suspend($stamp, $result, $throttled);
         $this->connections->resetManagers(clear: true); // Symfony does this only after a handled or failed message.
         $this->logger->info($stamp->endsCancelled ? 'Message {id} has been undone.' : 'Message {id} is suspended.', [
@@ -130,8 +138,13 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     /** The failure of a cancelled message is reported after its undos. */
     private static function suspendIfCancelled(JobStamp $stamp, Job $job, \Throwable $error): bool
     {
-        return ($stamp->hasUndos ? $stamp->transport->isCancelled($job->id) : $job->fence > 1 && $job->isCancelled()) &&
-            JobInternals::suspendToUndo($job, $error);
+        // Job::isCancelled() may be a second behind, so the store is asked if this run has reached an undo.
+        $wasDeliveredBefore = $job->fence > 1;
+        $isCancelled = $stamp->hasUndos
+            ? $stamp->transport->isCancelled($job->id)
+            : $wasDeliveredBefore && $job->isCancelled();
+
+        return $isCancelled && JobInternals::suspendToUndo($job, $error);
     }
 
     /**
@@ -157,8 +170,8 @@ final class StepMiddleware implements MiddlewareInterface, BatchHandlerInterface
     }
 
     /**
-     * Steps belong to the job, and Messenger skips the handlers that have succeeded. A second handler would get the
-     * first one's results.
+     * Throws if a step must not be stored now. Only one handler of a message may use steps, because they belong to the
+     * job, so that a second handler would get the first one's results.
      *
      * @param array<string, int> $levels each Doctrine connection's transaction nesting level before the handlers
      */

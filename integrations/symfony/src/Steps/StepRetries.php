@@ -23,7 +23,9 @@ use Symfony\Component\Messenger\Stamp\ReceivedStamp;
 use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
 
 /**
- * Applies Messenger's rules for retrying a message to a failed step.
+ * Applies a transport's retry strategy to a step, a part of a handler that is stored and retried separately (see
+ * Steps). Messenger never sees the failure of a step that is retried, so this class asks the strategy as the worker
+ * would.
  *
  * @internal
  */
@@ -54,7 +56,8 @@ final class StepRetries
     {
         $strategy = $this->strategyOf($envelope);
         $error = new HandlerFailedException($envelope, [new AttemptAbortedException('The step was interrupted.')]);
-        for ($tries = 1, $delays = []; $tries < self::MAX_TRIES; $tries++) {
+        $delays = [];
+        for ($tries = 1; $tries < self::MAX_TRIES; $tries++) {
             $attempt = $envelope->with(new RedeliveryStamp($tries - 1));
             if (!$strategy?->isRetryable($attempt, $error)) {
                 break;
@@ -95,16 +98,20 @@ final class StepRetries
             $context,
         );
         $this->sentry?->reportStep($envelope, $error, $retry);
+
+        // Unlimited tries (0) make the extension retry the step, and a single try makes it stop.
         StepInternals::setTries($step, $retry ? 0 : 1);
         if (!$retry) {
             return $error;
         }
-        $milliseconds =
-            $error instanceof RecoverableExceptionInterface && method_exists($error, 'getRetryDelay')
-                ? $error->getRetryDelay()
-                : null;
-        $milliseconds ??=
-            $hasBackoff || $error instanceof RetryAfter ? null : $strategy?->getWaitingTime($envelope, $wrapped);
+
+        $milliseconds = null;
+        if ($error instanceof RecoverableExceptionInterface && method_exists($error, 'getRetryDelay')) {
+            $milliseconds = $error->getRetryDelay();
+        }
+        if (!$hasBackoff && !($error instanceof RetryAfter)) {
+            $milliseconds ??= $strategy?->getWaitingTime($envelope, $wrapped);
+        }
 
         return $milliseconds === null
             ? $error

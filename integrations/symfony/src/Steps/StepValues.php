@@ -11,8 +11,10 @@ use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
 
 /**
- * Stores the objects in the result of a step or child with a transport's serializer. Other values stay readable in any
- * language.
+ * Converts the result of Steps::step() or of a child message to and from the form in which it is stored.
+ *
+ * Scalars and arrays stay as they are, so that any language can read them. An object becomes [OBJECT => the output of
+ * the transport's serializer], or [UNSTORED => the reason] if it cannot be serialized.
  *
  * @internal
  */
@@ -67,7 +69,8 @@ final class StepValues
         $encoded = $value[self::OBJECT];
         $envelope = $this->serializer->decode($encoded);
         // Since Symfony 8.1, a serializer returns its error as the message.
-        if (($object = $envelope->getMessage()) instanceof MessageDecodingFailedException) {
+        $object = $envelope->getMessage();
+        if ($object instanceof MessageDecodingFailedException) {
             throw $object;
         }
 

@@ -18,9 +18,14 @@ use Symfony\Component\Messenger\Middleware\StackInterface;
 use Symfony\Component\Messenger\Middleware\StackMiddleware;
 
 /**
- * Stops a suspension at its handler, so that other handlers run and middleware sees a normal return. A suspension skips
- * catch blocks, in which middleware restores its state. This middleware precedes handle_message, and calls it once for
- * each handler. It also starts the undos of a handler that gives up.
+ * Keeps the suspension of one handler from affecting the middleware and the other handlers of its message.
+ *
+ * A step that has to wait, such as Steps::sleep(), suspends its handler: it unwinds the stack like an exception, but
+ * skips catch blocks, in which middleware restores its state. This middleware comes right before handle_message, calls
+ * it once for each handler (see HandlerTracker), and turns a suspension into a normal return.
+ *
+ * A handler gives up when it calls Steps::fail() or does not catch the failure of a step. This class then starts its
+ * undos, the functions that reverse its steps.
  *
  * @internal
  */
@@ -31,16 +36,21 @@ final class SuspensionBoundary implements MiddlewareInterface
     public function handle(Envelope $envelope, StackInterface $stack, mixed ...$arguments): Envelope
     {
         $stamp = $envelope->last(JobStamp::class);
-        [$outer, $this->current->innermost] = [$this->current->innermost, $envelope];
-        [$outerSteps, $this->current->inPlace] = [$this->current->inPlace, null];
+        // A handler may dispatch another message, which is handled inside this call.
+        $outer = $this->current->innermost;
+        $this->current->innermost = $envelope;
+        $outerSteps = $this->current->inPlace;
+        $this->current->inPlace = null;
         try {
-            if ($stamp && !$stamp->handler && $stamp === $this->current->envelope?->last(JobStamp::class)) {
+            $isWorkersMessage = $stamp && $stamp === $this->current->envelope?->last(JobStamp::class);
+            if ($isWorkersMessage && !$stamp->handler) {
                 $envelope = self::callHandlers($envelope, $stack->next(), $stamp);
             }
 
             return $this->handleInPlace($envelope, $stack);
         } finally {
-            [$this->current->innermost, $this->current->inPlace] = [$outer, $outerSteps];
+            $this->current->innermost = $outer;
+            $this->current->inPlace = $outerSteps;
         }
     }
 
@@ -49,6 +59,7 @@ final class SuspensionBoundary implements MiddlewareInterface
     {
         try {
             $result = $stack->next()->handle($envelope, $stack);
+            // Steps::fail() takes effect even if the handler has caught its exception.
             $caught = $this->current->inPlace?->failedWith;
 
             return $caught ? throw new HandlerFailedException($envelope, [$caught]) : $result;
@@ -79,15 +90,15 @@ final class SuspensionBoundary implements MiddlewareInterface
                 $envelope = $e->getEnvelope();
                 foreach ($e->getWrappedExceptions() as $handler => $error) {
                     // A retry would only replay the stored failure, or read the same ciphertext.
-                    $errors[$handler] =
-                        ($handler === $stamp->stepHandler && $error instanceof NotRetryable) ||
-                        $error instanceof InvalidSecret
-                            ? new UnrecoverableMessageHandlingException(
-                                $error->getMessage(),
-                                (int) $error->getCode(),
-                                $error,
-                            )
-                            : $error;
+                    $isFinalStepError = $handler === $stamp->stepHandler && $error instanceof NotRetryable;
+                    if ($isFinalStepError || $error instanceof InvalidSecret) {
+                        $error = new UnrecoverableMessageHandlingException(
+                            $error->getMessage(),
+                            (int) $error->getCode(),
+                            $error,
+                        );
+                    }
+                    $errors[$handler] = $error;
                 }
             }
             if ($stamp->failedWith) {
@@ -101,6 +112,8 @@ final class SuspensionBoundary implements MiddlewareInterface
     }
 
     /**
+     * If the handler has given up and has steps to undo, suspends the job and withholds the handler's error.
+     *
      * @param array<\Throwable> $errors by handler
      * @return array<\Throwable> those that Messenger has to see in this run
      */
@@ -109,7 +122,8 @@ final class SuspensionBoundary implements MiddlewareInterface
         $handler = (string) $stamp->stepHandler;
         $error = $stamp->failedWith ?? ($errors[$handler] ?? null);
         $cause = $error instanceof UnrecoverableMessageHandlingException ? $error->getPrevious() : null;
-        if (!$error || !($stamp->failedWith || $cause instanceof StepException)) {
+        $hasGivenUp = $stamp->failedWith || $cause instanceof StepException;
+        if (!$error || !$hasGivenUp) {
             return $errors;
         }
         unset($errors[$handler]);

@@ -33,7 +33,11 @@ final class MessageRunner
         foreach ($this->transports->consumable() as $name) {
             $transports[$name] = $this->transports->find($name) ?? ($this->fallback->transports[$name] ?? null);
         }
-        $stop = static fn(WorkerRunningEvent $event) => $event->isWorkerIdle() ? $event->getWorker()->stop() : null;
+        $stop = static function (WorkerRunningEvent $event): void {
+            if ($event->isWorkerIdle()) {
+                $event->getWorker()->stop();
+            }
+        };
         $this->events->addListener(WorkerRunningEvent::class, $stop);
         try {
             (new Worker(array_filter($transports), $this->bus, $this->events))->run(['sleep' => 0]);
