@@ -89,21 +89,23 @@ final class FailureLogger
             $this->log($job, LogLevel::INFO, "Queue job $job->name $job->id was cancelled", $context);
             return;
         }
-        $last = array_slice($job->history, -1)[0] ?? [];
-        $isReported =
-            in_array(
-                $job->reason,
-                ['attempts_exhausted', 'crashed', 'deadline_passed', 'not_retryable', 'timed_out'],
-                true,
-            ) &&
-            in_array($last['outcome'] ?? null, ['failed', 'timed_out', 'crashed'], true) &&
-            ($job->lastError['class'] ?? null) !== RetryAfter::class;
         $this->log(
             $job,
-            $isReported ? LogLevel::WARNING : LogLevel::ERROR,
+            self::wasLoggedAsError($job) ? LogLevel::WARNING : LogLevel::ERROR,
             "Queue job $job->name $job->id failed permanently: $cause",
             $context,
         );
+    }
+
+    /** Whether the job died of an attempt that logAttempt() has logged as an error. */
+    private static function wasLoggedAsError(JobInfo $job): bool
+    {
+        $reasons = ['attempts_exhausted', 'crashed', 'deadline_passed', 'not_retryable', 'timed_out'];
+        $lastAttempt = array_slice($job->history, -1)[0] ?? [];
+
+        return in_array($job->reason, $reasons, true) &&
+            in_array($lastAttempt['outcome'] ?? null, ['failed', 'timed_out', 'crashed'], true) &&
+            ($job->lastError['class'] ?? null) !== RetryAfter::class;
     }
 
     /**

@@ -64,7 +64,8 @@ trait InteractsWithJobs
             if ($dsn !== 'memory:' || $options) {
                 PushRecorder::skip('useJobStore()');
             }
-            PushRecorder::install($this->pushRecorder = new PushRecorder());
+            $this->pushRecorder = new PushRecorder();
+            PushRecorder::install($this->pushRecorder);
 
             return $this->jobQueue = new Queue();
         }
@@ -231,7 +232,8 @@ trait InteractsWithJobs
         if (extension_loaded('jobqueue')) {
             QueueInternals::replaceAll(null);
         } else {
-            PushRecorder::install($this->pushRecorder = null);
+            $this->pushRecorder = null;
+            PushRecorder::install(null);
         }
         $this->jobRunner = $this->jobQueue = $this->jobTransactions = null;
         $this->pushedJobs = $this->pushLabels = [];

@@ -65,7 +65,8 @@ final class JobRunner
     private function checkOutcome(): void
     {
         if ($this->started === null) {
-            if ($job = $this->findUnstartedJob()) {
+            $job = $this->findUnstartedJob();
+            if ($job) {
                 throw new JobFailed($job);
             }
 

@@ -10,7 +10,16 @@ namespace JobQueue\Testing;
 use JobQueue\Internal\QueueInternals;
 use JobQueue\Queue;
 
-/** @internal */
+/**
+ * In production, `$queue->using($pdo)->push()` is a part of that connection's transaction. A test's queue is in memory,
+ * so this class imitates that for InteractsWithJobs:
+ *
+ * 1. push() writes at once, under a new number, its label.
+ * 2. Before each use of the queue, check() asks RollbackDetector which pushes were rolled back.
+ * 3. The store undoes the writes with those labels.
+ *
+ * @internal
+ */
 final class MemoryTransactions
 {
     /** The label of the push in progress, or 0. */
@@ -29,7 +38,7 @@ final class MemoryTransactions
     }
 
     /**
-     * Calls a push method of the queue on behalf of a view.
+     * Calls a push method of the queue on behalf of the object that using() has returned.
      *
      * @param array<mixed> $arguments
      */
@@ -40,12 +49,14 @@ final class MemoryTransactions
         ?callable $inTransaction = null,
     ): mixed {
         $this->check();
-        [$outer, $label] = [$this->label, ++$this->lastLabel];
+        $outer = $this->label;
+        $label = ++$this->lastLabel;
         $this->detector->watch($connection, $inTransaction, function () use ($label): void {
             QueueInternals::undoWrites($this->queue, $label);
             $this->rolledBack[$label] = true;
         });
-        QueueInternals::labelWrites($this->queue, $this->label = $label);
+        QueueInternals::labelWrites($this->queue, $label);
+        $this->label = $label;
         try {
             // Reflection does not apply this file's strict_types.
             return (new \ReflectionMethod($this->queue, $method))->invokeArgs($this->queue, $arguments);

@@ -19,8 +19,10 @@ use JobQueue\State;
 use PHPUnit\Framework\Assert;
 
 /**
- * Answers the calls of the classes in polyfill-types.php. It has none of the store's rules, so it skips the test
- * instead of giving an answer that depends on them.
+ * Lets the assertions of InteractsWithJobs work without the extension.
+ *
+ * polyfill-types.php then declares the extension's classes, whose methods all call __invoke() here. It keeps pushed
+ * jobs in an array. If an answer would depend on the rules of a real queue, such as unique keys, it skips the test.
  *
  * @internal
  */
@@ -161,28 +163,36 @@ final class PushRecorder
     /** @param array<mixed> $arguments */
     private function push(Queue $queue, array $arguments): string
     {
-        $given = static fn(array $values) => array_filter($values, static fn($value) => $value !== null);
-        $arguments = $given($arguments);
+        $withoutNulls = static fn(array $values) => array_filter($values, static fn($value) => $value !== null);
+        $arguments = $withoutNulls($arguments);
         if (is_object($arguments['job'])) {
-            $arguments += $given(self::declaredBy($arguments['job']));
+            $arguments += $withoutNulls(self::declaredBy($arguments['job']));
         }
         $job = self::describe($arguments);
         if (isset($arguments['guard'])) {
             self::skip('A guard');
         }
-        foreach (isset($arguments['id']) || $job->unique !== null ? $this->jobs() : [] as $other) {
-            if ($other->id === $job->id || ($job->unique !== null && $other->unique === $job->unique)) {
-                self::skip('A repeated id or unique key');
-            }
+        if (isset($arguments['id']) || $job->unique !== null) {
+            $this->skipIfDuplicate($job);
         }
-        if ($using = $this->connections[$queue] ?? null) {
-            $this->rollbacks->watch($using[0], $using[1], function () use ($job): void {
+        if (isset($this->connections[$queue])) {
+            [$connection, $inTransaction] = $this->connections[$queue];
+            $this->rollbacks->watch($connection, $inTransaction, function () use ($job): void {
                 unset($this->jobs[$job->id]);
             });
         }
         $this->jobs[$job->id] = $job;
 
         return $job->id;
+    }
+
+    private function skipIfDuplicate(JobInfo $job): void
+    {
+        foreach ($this->jobs() as $other) {
+            if ($other->id === $job->id || ($job->unique !== null && $other->unique === $job->unique)) {
+                self::skip('A repeated id or unique key');
+            }
+        }
     }
 
     /** @return array<string, mixed> the name, payload and push options of a job object */
@@ -192,9 +202,12 @@ final class PushRecorder
             ((new \ReflectionObject($job))->getAttributes(AsJob::class)[0] ?? null)?->newInstance() ??
             throw new \ValueError('class ' . $job::class . ' lacks the attribute #[JobQueue\AsJob]');
         $payload = self::constructorArguments($job);
-        $key = static fn(?string $prefix, ?string $name) => is_scalar($value = $payload[$name ?? ''] ?? null)
-            ? "$prefix:$value"
-            : null;
+        // The attribute's `unique` and `group` name the argument whose value becomes the key.
+        $key = static function (?string $prefix, ?string $argument) use ($payload): ?string {
+            $value = $payload[$argument ?? ''] ?? null;
+
+            return is_scalar($value) ? "$prefix:$value" : null;
+        };
 
         return [
             'name' => $attribute->name,
@@ -232,10 +245,12 @@ final class PushRecorder
             ] +
             array_intersect_key($push, self::PROPERTIES) +
             self::PROPERTIES;
+        // The other arguments are options. The keys 0 and 1 are the job and the payload in an item of pushMany().
         $values['options'] = array_diff_key($push, $values, array_flip([0, 1, 'job', 'options', 'delay', 'at']));
         if (isset($push['tags'])) {
             $values['options']['tags'] = (array) $push['tags'];
         }
+
         $class = new \ReflectionClass(JobInfo::class);
         $info = $class->newInstanceWithoutConstructor();
         foreach ($class->getProperties() as $property) {

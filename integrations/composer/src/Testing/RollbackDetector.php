@@ -88,9 +88,12 @@ final class RollbackDetector
         if (!($connection instanceof \PDO) || !$connection->inTransaction()) {
             return false;
         }
+
+        // Drops this object's references, and restores them if the PDO survives.
         $reference = \WeakReference::create($connection);
         unset($connection, $this->connections[$key]);
-        if ($connection = $reference->get()) {
+        $connection = $reference->get();
+        if ($connection) {
             $this->connections[$key] = [$connection, $inTransaction];
         }
 
@@ -99,8 +102,11 @@ final class RollbackDetector
 
     private static function mayRollBack(\PDO|\Closure $connection, ?callable $inTransaction): bool
     {
-        if ($inTransaction || $connection instanceof \Closure) {
-            return !$inTransaction || $inTransaction() !== false;
+        if ($inTransaction) {
+            return $inTransaction() !== false;
+        }
+        if ($connection instanceof \Closure) {
+            return true;
         }
 
         return match ($connection->getAttribute(\PDO::ATTR_DRIVER_NAME)) {
