@@ -6,6 +6,10 @@ import os
 import django
 
 _test = json.loads(os.environ["TEST_SETTINGS"])
+if _test["database"]["ENGINE"].endswith("mysql"):
+    import pymysql
+
+    pymysql.install_as_MySQLdb()
 
 SECRET_KEY = "test"
 USE_TZ = _test["use_tz"]

@@ -23,6 +23,30 @@ _CLIENT_OPTIONS = {
     "server_side_binding",
 }
 
+# The OPTIONS of a MySQL database that say how to connect, and that a DSN accepts by the same name.
+_MYSQL_DSN_OPTIONS = {
+    "connect_timeout",
+    "ssl_ca",
+    "ssl_cert",
+    "ssl_key",
+    "ssl_verify_cert",
+    "ssl_verify_identity",
+    "unix_socket",
+}
+# Those that affect only Django's own session.
+_MYSQL_SESSION_OPTIONS = {
+    "autocommit",
+    "charset",
+    "collation",
+    "init_command",
+    "isolation_level",
+    "local_infile",
+    "read_timeout",
+    "sql_mode",
+    "use_unicode",
+    "write_timeout",
+}
+
 # By alias: the database that the settings named at start-up, and the DSN of the store.
 _configured: dict[str, tuple[Any, ...]] = {}
 _store_dsns: dict[str, str] = {}
@@ -67,11 +91,13 @@ def dsn_of(connection: Any) -> str:
     """Returns the DSN of a Django connection's database, or raises ImproperlyConfigured."""
     if connection.vendor == "postgresql":
         return Dsn(_postgresql_dsn(connection.settings_dict))
+    if connection.vendor == "mysql":
+        return Dsn(_mysql_dsn(connection.settings_dict))
     if connection.vendor != "sqlite":
         raise ImproperlyConfigured(
             f"jobqueue cannot derive a DSN from the {connection.vendor} database "
-            f'"{connection.alias}", only from PostgreSQL and SQLite; set "DSN" in the OPTIONS of '
-            "the task backend"
+            f'"{connection.alias}", only from PostgreSQL, MySQL and SQLite; set "DSN" in the '
+            "OPTIONS of the task backend"
         )
     if connection.is_in_memory_db():  # the default for tests
         return "memory:"
@@ -107,3 +133,41 @@ def _postgresql_dsn(settings: dict[str, Any]) -> str:
         parameters["options"] = f"{parameters.get('options', '')} -c role={role}".lstrip()
     query = urlencode({k: v for k, v in parameters.items() if v is not None}, quote_via=quote)
     return f"postgresql:///{quote(settings['NAME'] or '', safe='')}?{query}".removesuffix("?")
+
+
+def _mysql_dsn(settings: dict[str, Any]) -> str:
+    parameters = _mysql_parameters(settings["OPTIONS"])
+    host = settings["HOST"] or "localhost"
+    if host.startswith("/"):
+        parameters["socket"] = host
+        host = "localhost"
+    elif ":" in host:
+        host = f"[{host}]"
+    if host != "localhost" or settings["PORT"]:  # "localhost" alone selects the default socket
+        host += f":{settings['PORT'] or 3306}"
+
+    user, password, name = (
+        quote(settings[key] or "", safe="") for key in ("USER", "PASSWORD", "NAME")
+    )
+    query = urlencode(parameters, quote_via=quote)
+    return f"mysql://{user}:{password}@{host}/{name}?{query}".removesuffix("?")
+
+
+def _mysql_parameters(options: dict[str, Any]) -> dict[str, Any]:
+    """Rejects an unknown option, because it could select another server or require TLS."""
+    parameters = {}
+    for key, value in options.items():
+        if value is None or key in _MYSQL_SESSION_OPTIONS:
+            continue
+        if key in _MYSQL_DSN_OPTIONS:
+            parameters[key] = str(value).lower() if isinstance(value, bool) else value
+        elif key == "ssl_mode":
+            parameters["ssl-mode"] = value
+        elif key == "ssl" and isinstance(value, dict) and value.keys() <= {"ca", "cert", "key"}:
+            parameters.update(value)
+        else:
+            raise ImproperlyConfigured(
+                f'jobqueue cannot derive a DSN from a MySQL database with the option "{key}"; '
+                'set "DSN" in the OPTIONS of the task backend'
+            )
+    return parameters
