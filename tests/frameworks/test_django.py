@@ -15,6 +15,7 @@ from urllib.parse import quote, unquote, urlparse
 import django
 import psycopg
 import pytest
+from databases import empty_database
 
 HERE = Path(__file__).resolve().parent
 PRELUDE = """
@@ -93,6 +94,19 @@ def project(request, tmp_path):
             "OPTIONS": {"transaction_mode": "IMMEDIATE"},
         }
         yield Project(tmp_path, database)
+        return
+    if request.param == "mariadb":
+        with empty_database("mariadb", tmp_path) as dsn:
+            url = urlparse(dsn)
+            database = {
+                "ENGINE": "django.db.backends.mysql",
+                "NAME": url.path[1:],
+                "HOST": url.hostname,
+                "PORT": url.port,
+                "USER": url.username,
+                "OPTIONS": {"charset": "utf8mb4", "init_command": "SET sql_mode = 'TRADITIONAL'"},
+            }
+            yield Project(tmp_path, database)
         return
     server = os.environ["JOBQUEUE_TEST_POSTGRES"]
     url, name = urlparse(server), f"django_{uuid.uuid4().hex}"
@@ -318,6 +332,54 @@ def test_added_members_follow_the_transaction(project):
         backend.queue.batch([add_notes])
         work()
         assert notes() == ["committed"], notes()
+        """
+    )
+
+
+@pytest.mark.parametrize("project", ["mariadb"], indirect=True)
+def test_mariadb_needs_no_dsn(project):
+    project.run(
+        """
+        with pytest.raises(KeyError), transaction.atomic():
+            note.enqueue("rolled back")
+            raise KeyError
+        with transaction.atomic():
+            note.enqueue("committed")
+        work()
+        assert backend.in_transaction and notes() == ["committed"], notes()
+        """
+    )
+
+
+@pytest.mark.parametrize(
+    "settings, expected",
+    [
+        ({"HOST": "db", "PASSWORD": "a@/"}, "mysql://app:a%40%2F@db:3306/shop"),
+        ({"HOST": "/run/my.sock"}, "mysql://app:@localhost/shop?socket=%2Frun%2Fmy.sock"),
+        ({"HOST": "::1", "OPTIONS": {"ssl": {"ca": "a"}}}, "mysql://app:@[::1]:3306/shop?ca=a"),
+    ],
+)
+def test_mysql_settings_become_a_dsn(settings, expected):
+    from jobqueue.django._dsn import _mysql_dsn
+
+    defaults = {"NAME": "shop", "USER": "app", "PASSWORD": "", "PORT": "", "OPTIONS": {}}
+    assert _mysql_dsn(defaults | settings) == expected
+
+
+@on_sqlite
+def test_a_limit_that_leaves_the_settings_is_removed(project):
+    project.options["LIMITS"] = [
+        {"queue": "default", "tag": "kept", "rate": 1},
+        {"queue": "default", "tag": "removed", "rate": 1, "note": "for now"},
+        {"queue": "unserved", "tag": "elsewhere", "rate": 1},
+    ]
+    project.run("work(); backend.queue.limit('default', tag='manual', rate=1)")
+    del project.options["LIMITS"][1:]
+    project.run(
+        """
+        work()
+        tags = {limit["tag"] for limit in backend.queue.limits()}
+        assert tags == {"kept", "elsewhere", "manual"}, tags
         """
     )
 

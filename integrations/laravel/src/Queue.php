@@ -25,6 +25,7 @@ use JobQueue\JobInfo;
 use JobQueue\NotFound;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
+use JobQueue\Shared\ConfiguredLimits;
 use JobQueue\State;
 
 /**
@@ -47,6 +48,8 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /** Job names are this prefix and Laravel's display name, such as laravel:App\Jobs\SendInvoice. */
     public const PREFIX = 'laravel:';
+
+    private const LIMIT_NOTE = "from Laravel's configuration";
 
     /** The longest timeout that the store accepts: one year. */
     private const MAX_TIMEOUT_SECONDS = 31_536_000;
@@ -77,6 +80,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     /** The named arguments of the last createPayload(). Passing them in its JSON would make a push 2% slower. */
     private array $lastArguments = [];
+
+    /** @var array<string, true> the queues for which removeUnlistedLimits() has run */
+    private array $checkedQueues = [];
 
     private ?TracedQueue $traced = null;
     private bool $limitsStored = false;
@@ -329,10 +335,12 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function pop($queue = null, ...$arguments)
     {
         $this->container->make(TransactionGuard::class)->noteOuterTransactions();
+        $queue = $this->getQueue($queue);
+        $this->removeUnlistedLimits($queue);
         if (!$this->limitsStored) {
             $this->storeLimits();
         }
-        $job = $this->native()->reserve($this->getQueue($queue), $this->retryAfter);
+        $job = $this->native()->reserve($queue, $this->retryAfter);
         $job?->keepAlive();
 
         return $job ? new Job($this->container, $this, $job) : null;
@@ -517,7 +525,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             try {
                 $target = $store ?? $this->native();
                 if ($options) {
-                    $target->limit(...$selection, ...$options);
+                    $target->limit(...$selection, ...$options, note: self::LIMIT_NOTE);
                 } else {
                     $target->removeLimit(...$selection);
                 }
@@ -529,6 +537,21 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             }
         }
         $this->limitsStored = !$store;
+    }
+
+    /**
+     * Removes the limits of a queue that the configuration no longer lists. Only the first call has an effect.
+     *
+     * @internal
+     */
+    public function removeUnlistedLimits(string $queue): void
+    {
+        if (isset($this->checkedQueues[$queue])) {
+            return;
+        }
+        $this->checkedQueues[$queue] = true;
+        $configured = collect($this->settings['limits'] ?? [])->where('queue', $queue)->all();
+        ConfiguredLimits::removeUnlisted($this->native(), $queue, self::LIMIT_NOTE, $configured);
     }
 
     /** @internal */

@@ -85,6 +85,9 @@ final class WorkCommand extends Base
             $driver = $this->laravel['queue']->connection($connection);
             if ($driver instanceof Queue) {
                 $driver->storeLimits();
+                foreach (explode(',', $queue) as $name) {
+                    $driver->removeUnlistedLimits($driver->getQueue($name));
+                }
             }
         } catch (\InvalidArgumentException | \ValueError $e) {
             // Status 2 tells a process supervisor that a restart will not help.

@@ -185,6 +185,19 @@ def test_limits_of_the_configuration_apply(make_app, worker):
 
 
 @pytest.mark.parametrize("worker", [DRIVER, POOL])
+def test_a_limit_that_leaves_the_configuration_is_removed(make_app, worker):
+    with make_app(worker) as app:
+        limits = [{"queue": app.queue, "name": name, "rate": 1} for name in ("Kept", "Removed")]
+        store = "Queue::connection()->native()"
+        app.php(f"{store}->limit('{app.queue}', name: 'Manual', rate: 1);")
+        for configured in limits, limits[:1]:
+            app.configure({"queue.connections.tested.limits": configured})
+            app.work()
+        names = app.php(f"echo join(' ', array_column({store}->limits('{app.queue}'), 'name'));")
+        assert sorted(names.split()) == ["Kept", "Manual"]
+
+
+@pytest.mark.parametrize("worker", [DRIVER, POOL])
 def test_throttle_pauses_the_class(make_app, worker):
     with make_app(worker) as app:
         app.php("dispatch(job('a', fn ($job) => $job->job->throttle(3600)));")

@@ -127,6 +127,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->args([service('jobqueue.transports'), $config['limits'], service('logger')])
             ->tag('monolog.logger', ['channel' => 'messenger'])
             ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND])
+            ->tag('kernel.event_listener', ['event' => WorkerStartedEvent::class, 'method' => 'onWorkerStarted'])
             // By default, the application's logger drops everything below an error in production.
             ->set('jobqueue.audit_log', Logger::class)
             ->args([LogLevel::NOTICE])
@@ -191,6 +192,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 service('messenger.rate_limiter_locator')->nullOnInvalid(),
                 $config['pools'],
                 inline_service(ApplicationFiles::class)->args([service('kernel')]),
+                service('jobqueue.limits'),
             ])
             ->tag('console.command')
             ->tag('monolog.logger', ['channel' => 'messenger']);

@@ -6,9 +6,11 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use JobQueue\QueueException;
+use JobQueue\Shared\ConfiguredLimits;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Console\Event\ConsoleCommandEvent;
 use Symfony\Component\Console\Exception\InvalidArgumentException;
+use Symfony\Component\Messenger\Event\WorkerStartedEvent;
 
 /**
  * Saves the concurrency and rate limits of the setting jobqueue.limits when a worker starts. They are kept in the
@@ -19,6 +21,9 @@ use Symfony\Component\Console\Exception\InvalidArgumentException;
 final class Limits
 {
     private const COMMANDS = ['jobqueue:work', 'messenger:consume'];
+    private const NOTE = "from Symfony's configuration";
+
+    private bool $runsConsumeCommand = false;
 
     /**
      * @param list<array{
@@ -39,6 +44,8 @@ final class Limits
             return;
         }
 
+        $this->runsConsumeCommand = $command === 'messenger:consume';
+
         while (true) {
             try {
                 $this->save();
@@ -55,13 +62,40 @@ final class Limits
         }
     }
 
+    /** jobqueue:work calls removeUnlisted() itself, because each of its child processes dispatches this event. */
+    public function onWorkerStarted(WorkerStartedEvent $event): void
+    {
+        if ($this->runsConsumeCommand) {
+            /** @var list<string> $names */
+            $names = $event->getWorker()->getMetadata()->getTransportNames();
+            $this->removeUnlisted($names);
+        }
+    }
+
+    /**
+     * Removes the limits that the setting no longer lists.
+     *
+     * @param list<string> $names the transports that the worker consumes
+     */
+    public function removeUnlisted(array $names): void
+    {
+        foreach (array_filter(array_map($this->transports->find(...), $names)) as $transport) {
+            $configured = array_filter($this->limits, function (array $limit) use ($transport): bool {
+                $limited = $this->transports->get($limit['transport']);
+
+                return $limited->location === $transport->location && $limited->queue === $transport->queue;
+            });
+            ConfiguredLimits::removeUnlisted($transport->store, $transport->queue, self::NOTE, $configured);
+        }
+    }
+
     private function save(): void
     {
         foreach ($this->limits as $index => $limit) {
             try {
                 $transport = $this->transports->get($limit['transport']);
                 unset($limit['transport']);
-                $transport->store->limit($transport->queue, ...$limit);
+                $transport->store->limit($transport->queue, ...$limit, note: self::NOTE);
             } catch (\ValueError | InvalidArgumentException $e) {
                 throw new InvalidArgumentException("jobqueue.limits.$index: {$e->getMessage()}");
             }

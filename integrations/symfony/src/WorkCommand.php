@@ -66,6 +66,7 @@ final class WorkCommand
         private readonly ?ServiceProviderInterface $rateLimiters,
         private readonly array $configuredPools,
         private readonly ApplicationFiles $files,
+        private readonly Limits $limits,
         private readonly bool $hasBatchHandlers,
     ) {}
 
@@ -304,6 +305,7 @@ final class WorkCommand
         if ($settings->polls && $settings->limit !== 0) {
             $this->events->addSubscriber(new StopWorkerOnMessageLimitListener($settings->limit, $this->logger));
         }
+        $this->limits->removeUnlisted($settings->transports);
         $transports = array_filter($receivers, static fn(object $receiver) => $receiver instanceof Transport);
         $pool = new Pool(
             $transports,

@@ -148,3 +148,17 @@ def test_throttled_pauses_the_class_without_a_retry(make_app, worker):
             )
             == ["delayed", 0, ["App\\Run"]]
         )
+
+
+@pytest.mark.parametrize("worker", [TRANSPORT, POOL])
+def test_a_limit_that_has_left_the_configuration_is_removed(make_app, worker):
+    with make_app(worker) as app:
+        app.run(
+            f"""$note = "from Symfony's configuration";
+            {STORE}->limit('async', name: 'Removed', rate: 1, note: $note);
+            {STORE}->limit('async', name: 'Manual', rate: 1);
+            {STORE}->limit('failed', name: 'NotConsumed', rate: 1, note: $note)"""
+        )
+        app.work_until_empty("async")
+        names = app.run(f"return array_column({STORE}->limits(), 'name')")
+        assert sorted(names) == ["Manual", "NotConsumed"]

@@ -13,7 +13,6 @@ from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 
 from .._passwords import hide_in_settings
-from ..queue import Queue
 
 _STRING = (str, "a string")
 _STRINGS = ((list, tuple, set, frozenset), "a list of strings")
@@ -77,12 +76,3 @@ def _in_base_directory(dsn: str) -> str:
     if base is None or path == dsn or path[:1] in "/:?":
         return dsn
     return f"sqlite:{quote(os.path.abspath(base))}/{path}"
-
-
-def store_limits(queue: Queue, limits: Any) -> None:
-    """Stores the LIMITS option. Raises ImproperlyConfigured for an invalid entry."""
-    for index, limit in enumerate(limits):
-        with setting("LIMITS", index):
-            if not isinstance(limit, dict) or "queue" not in limit:
-                raise TypeError(f'expected a dict with the key "queue", got {limit!r}')
-            queue.limit(**limit)

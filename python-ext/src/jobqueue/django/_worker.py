@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from copy import copy
 from functools import partial
 from itertools import chain
@@ -25,7 +25,7 @@ from .._callbacks import is_async, is_loop_running
 from .._core import Job, drivers
 from .._tracing import sentry_scope
 from .._transactions import end_django_transactions, uncommitted
-from ..errors import RecordedError
+from ..errors import RecordedError, StoreError
 from ..pools import _read as read_pools
 from ..queue import Queue
 from ..records import Event, JobInfo
@@ -35,7 +35,8 @@ from ._api import SUCCESSFUL, normalize_json, send_robust, tasks
 from ._context import TaskContext
 from ._discovery import declared, discover
 from ._results import result_of_info, result_of_job, update
-from ._settings import setting, store_limits
+from ._limits import remove_unlisted_limits, store_limits
+from ._settings import setting
 from ._task_options import TaskOptions
 from .signals import long_wait
 
@@ -120,13 +121,17 @@ class DjangoWorker(Worker):
         self.handle(task.name, task, task.version, **options)
 
     def _run_worker(self, queues: Any, overrides: Any, output: Any) -> int:
+        queues = queues or self._queues
+        names = queues.split(",") if isinstance(queues, str) else queues
+        with suppress(StoreError):  # the worker may start before its store
+            remove_unlisted_limits(self.queue, self._limits, names)
         store_limits(self.queue, self._limits)
         _enable_health_checks()
         connection_created.connect(_enable_connection_check)
         for connection in connections.all(initialized_only=True):  # opened during an import
             if connection.connection is not None and connection.get_autocommit():
                 _enable_connection_check(connection)
-        return super()._run_worker(queues or self._queues, overrides, output)
+        return super()._run_worker(queues, overrides, output)
 
 
 def _subject(task: str, overrides: dict[str, Any]) -> AbstractContextManager[None]:
