@@ -100,6 +100,7 @@ nav:
       - Security: security.md
   - Reference:
       - Known limitations: limitations.md
+      - Stable interface: reference/interface.md
       - Options: reference/configuration.md
       - DSNs of frameworks and hosting providers: reference/dsn.md
       - Error codes: reference/errors.md

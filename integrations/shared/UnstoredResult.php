@@ -14,6 +14,8 @@ use JobQueue\InvalidStepValue;
  * is used as an array, string or function.
  *
  * @implements \IteratorAggregate<never, never>
+ *
+ * @internal
  */
 final class UnstoredResult implements \IteratorAggregate, \JsonSerializable
 {

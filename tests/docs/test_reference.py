@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Tests that the handwritten pages agree with the public headers."""
+"""Tests that the reference pages agree with the code."""
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -28,3 +29,9 @@ def test_every_job_state_is_documented(page, pattern):
     states = job_states()
     assert "ready" in states
     assert [name for name in states if not re.search(pattern.format(name), text, re.M)] == []
+
+
+def test_the_stable_interface_is_as_listed():
+    """If the change is intended, run tools/gen-interface >doc/reference/interface.md."""
+    actual = subprocess.check_output([ROOT / "tools/gen-interface"], text=True)
+    assert actual == (ROOT / "doc/reference/interface.md").read_text()

@@ -13,7 +13,11 @@ use JobQueue\Laravel\Fallback\Fallback;
 use JobQueue\OpenTelemetry\TracedQueue;
 use OpenTelemetry\API\Globals;
 
-/** Creates the driver from config/jobqueue.php, or from a connection in config/queue.php with the same keys. */
+/**
+ * Creates the driver from config/jobqueue.php, or from a connection in config/queue.php with the same keys.
+ *
+ * @internal
+ */
 final class Connector implements ConnectorInterface
 {
     /** The largest payload that the library supports. */

@@ -15,7 +15,11 @@ use Symfony\Component\Console\Input\ArgvInput;
 use Symfony\Component\Console\Output\ConsoleOutputInterface;
 use Symfony\Component\Console\Output\OutputInterface;
 
-/** `artisan jobqueue COMMAND`: the library's command line on the store of a queue connection. */
+/**
+ * `artisan jobqueue COMMAND`: the library's command line on the store of a queue connection.
+ *
+ * @internal
+ */
 #[AsCommand(name: 'jobqueue')]
 final class ConsoleCommand extends Command
 {

@@ -14,6 +14,8 @@ use JobQueue\RecordedException;
 /**
  * A job that jobqueue itself has marked as dead (permanently failed or cancelled), in the form of a job of Laravel.
  * PoolWorker lets Laravel fail it without running it, so that failed() is called and its batch and locks are updated.
+ *
+ * @internal
  */
 final class DeadJob extends Base implements JobContract
 {

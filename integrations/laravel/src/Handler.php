@@ -11,6 +11,8 @@ use JobQueue\JobInfo;
 /**
  * The handler that JobQueue\Worker calls for every Laravel job: __invoke() runs it, and failed() reports its permanent
  * failure.
+ *
+ * @internal
  */
 final class Handler
 {

@@ -13,6 +13,8 @@ use JobQueue\State;
 /**
  * The counting and listing methods of Laravel's queue drivers. The lists need Laravel 13.
  * native() returns the extension's JobQueue\Queue; `minutes: 0` skips its per-minute metrics.
+ *
+ * @internal
  */
 trait InspectsJobs
 {

@@ -12,6 +12,8 @@ use Symfony\Component\Console\Attribute\AsCommand;
 /**
  * Creates config/jobqueue.php, prepares the store and selects the drivers in .env. Running it again keeps the existing
  * file.
+ *
+ * @internal
  */
 #[AsCommand(name: 'jobqueue:install')]
 final class InstallCommand extends Command

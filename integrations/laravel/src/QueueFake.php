@@ -8,7 +8,11 @@ namespace JobQueue\Laravel;
 use Illuminate\Support\Testing\Fakes\QueueFake as Base;
 use PHPUnit\Framework\Assert;
 
-/** Adds signals to Queue::fake(), whose class accepts no macros. Call its methods through the Queue facade. */
+/**
+ * Adds signals to Queue::fake(), whose class accepts no macros. Call its methods through the Queue facade.
+ *
+ * @internal
+ */
 final class QueueFake extends Base
 {
     /** @var list<array{id: string, name: string, value: mixed}> */

@@ -12,7 +12,11 @@ use JobQueue\Laravel\Fallback\Listeners;
 use JobQueue\Pools;
 use Symfony\Component\Console\Attribute\AsCommand;
 
-/** Runs jobqueue:work once for each pool in config/jobqueue.php. The extension supervises them. */
+/**
+ * Runs jobqueue:work once for each pool in config/jobqueue.php. The extension supervises them.
+ *
+ * @internal
+ */
 #[AsCommand(name: 'jobqueue:start')]
 final class StartCommand extends Command
 {

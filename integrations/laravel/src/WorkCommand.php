@@ -18,7 +18,11 @@ use JobQueue\Laravel\Fallback\Listeners;
 use Symfony\Component\Console\Attribute\AsCommand;
 use Symfony\Component\Console\Output\BufferedOutput;
 
-/** `queue:work` on a pool of forked processes. Options, output and failed-job logging are inherited. */
+/**
+ * `queue:work` on a pool of forked processes. Options, output and failed-job logging are inherited.
+ *
+ * @internal
+ */
 #[AsCommand(name: 'jobqueue:work')]
 final class WorkCommand extends Base
 {

@@ -18,7 +18,11 @@ use Symfony\Component\Console\Input\InputOption;
 use Symfony\Component\Console\Output\ConsoleOutputInterface;
 use Symfony\Component\Console\Output\OutputInterface;
 
-/** `bin/console jobqueue COMMAND`: the library's command line on the store of a transport. */
+/**
+ * `bin/console jobqueue COMMAND`: the library's command line on the store of a transport.
+ *
+ * @internal
+ */
 #[AsCommand('jobqueue', 'Inspect and control jobs, queues and workers: status, doctor, jobs, retry and more')]
 final class ConsoleCommand extends Command
 {

@@ -25,6 +25,8 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  *
  * Messages from other kinds of transport have no dead job, so they wait in this transport's own queue. So do all failed
  * messages if this transport has the setting failure_transport itself.
+ *
+ * @internal
  */
 final class FailureView implements
     TransportInterface,

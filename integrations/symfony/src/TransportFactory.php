@@ -22,6 +22,8 @@ use Symfony\Component\Messenger\Transport\TransportFactoryInterface;
  * `doctrine://` and the name of a Doctrine connection.
  *
  * @implements TransportFactoryInterface<Transport|FailureView|FileTransport>
+ *
+ * @internal
  */
 final class TransportFactory implements TransportFactoryInterface
 {

@@ -43,6 +43,8 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
  *
  * A pool is a master process and its children, which consume the queues of one store (database or Redis server). The
  * command selects the pools from its arguments or the configuration, and runs a Pool for each.
+ *
+ * @internal
  */
 #[AsCommand('jobqueue:work', 'Consume messages in a pool of supervised processes')]
 final class WorkCommand

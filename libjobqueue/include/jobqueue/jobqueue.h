@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Umbrella header for programs that push, run or inspect jobs.
+ *
+ * The C API and ABI are experimental: any release may change them.
  */
 #ifndef JOBQUEUE_JOBQUEUE_H
 #define JOBQUEUE_JOBQUEUE_H

@@ -16,6 +16,8 @@ from ._reload import watch_loaded_modules, watch_traceback
 from .errors import QueueError
 from .worker import Worker
 
+__all__ = ["run"]
+
 
 def _usage_error(message: str) -> int:
     """Prints a usage error to stderr and returns its exit code."""

@@ -12,6 +12,8 @@ from .queue import Queue
 from .testing import JobTester, _is_django_project
 from .worker import Worker
 
+__all__ = ["empty_job_stores", "job_tester", "job_worker"]
+
 
 def _celery_application() -> Any:
     adapter = sys.modules.get("jobqueue.celery")

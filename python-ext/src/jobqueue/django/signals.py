@@ -3,6 +3,8 @@
 """Signals in addition to those of django.tasks. The sender is the class of the backend."""
 from django.dispatch import Signal
 
+__all__ = ["long_wait"]
+
 # The next job of a queue has waited longer than the worker option `long_wait`. The arguments are
 # `queue_name`, `wait` in seconds, and `backend`, the alias in TASKS. One worker sends it, once per
 # queue and period.

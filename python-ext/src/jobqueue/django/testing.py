@@ -26,6 +26,8 @@ from ..worker import Worker
 from ._api import normalize_json, tasks
 from .backend import Backend
 
+__all__ = ["EmptyStoreMixin", "job_tester"]
+
 _SQLITE_TABLES = "SELECT name FROM sqlite_master WHERE type = 'table' AND name GLOB 'jobqueue_*'"
 _POSTGRESQL_TABLES = (
     "SELECT format('jobqueue.%I', tablename) FROM pg_tables "

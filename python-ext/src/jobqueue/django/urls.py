@@ -23,6 +23,8 @@ from django.views.decorators.csrf import csrf_protect
 from ..dashboard import Dashboard
 from ._lookup import find_backend
 
+__all__ = ["urlpatterns"]
+
 _logger = logging.getLogger("jobqueue.dashboard")
 
 
