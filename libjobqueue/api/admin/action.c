@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates an action on the jobs that a user has selected (see jobqueue/filter.h), and passes it
- * to retry.c, remove.c, erase.c, delete.c or move.c.
+ * Implements jobq_queue_apply, which retries, cancels, deletes or moves jobs for an operator. The
+ * jobs are selected either by a list of ids or by a filter (jobqueue/filter.h).
+ *
+ * This file decides which job states the action covers, and rejects options that contradict each
+ * other. The jobs are then changed by retry.c, remove.c, erase.c, delete.c or move.c.
  */
 #include <jobqueue/control.h>
 #include <jobqueue/steps.h>
@@ -26,46 +29,57 @@ static bool cancels_by_id(const jobq_action *action)
     return action->kind == JOBQ_ACTION_CANCEL && action->ids;
 }
 
-static const char *find_selection_error(const jobq_action *action, const jobq_filter *f)
+/* Returns an error message unless the jobs are selected in exactly one way, by ids or by filter. */
+static const char *find_selection_error(const jobq_action *action, const jobq_filter *filter)
 {
-    const bool has_filter = action->all || f->queue || f->reason || jobq__filter_tests_jobs(f);
+    const bool has_filter =
+        action->all || filter->queue || filter->reason || jobq__filter_tests_jobs(filter);
 
     if (action->ids && action->id_count == 0)
         return "ids: the list is empty; omit it to select by a filter";
-    if (cancels_by_id(action) && (f->state || action->dry_run))
+    if (cancels_by_id(action) && (filter->state || action->dry_run))
         return "a cancellation by ids takes neither a state nor a dry run";
     if (action->ids)
         return has_filter ? "specify either ids or a filter, not both" : NULL;
     if (action->step)
         return "step needs the id of one job, and excludes fresh";
-    if (has_filter || (f->state && strcmp(f->state, "any") != 0))
+    if (has_filter || (filter->state && strcmp(filter->state, "any") != 0))
         return NULL;
     return "specify ids, a filter (queue, state, name, tag, arg, group, reason, age or search), or "
            "the option \"all\"";
 }
 
-/* Returns the states that the action needs, unless they are selected. */
+/* Returns an error message if the action cannot apply to the selected states, otherwise NULL. */
 static const char *find_state_error(const jobq_action *action, const jobq__selection *selection)
 {
     const unsigned states = selection->states;
 
-    if (action->kind == JOBQ_ACTION_MOVE)
-        return states & (JOBQ__ONLY_RESERVED | JOBQ__ONLY_DONE)
-                   ? "a move needs the state waiting, ready, delayed, blocked, retrying or dead"
-                   : NULL;
-    if (action->kind == JOBQ_ACTION_DELETE)
-        return states == JOBQ__ONLY_RESERVED ? "a deletion needs another state than running" : NULL;
-    if (action->kind == JOBQ_ACTION_CANCEL && action->hard)
-        return states & JOBQ__ONLY_RESERVED ? NULL : "hard needs the state running or any";
-    if (action->kind == JOBQ_ACTION_CANCEL)
-        return states ? NULL : "only waiting and running jobs can be cancelled";
-    if (states == JOBQ__ONLY_DELAYED)
-        return action->fresh || action->step ? "fresh and step need the state dead" : NULL;
-    return selection->filter.state && states != JOBQ__ONLY_DEAD
-               ? "a retry needs the state dead, retrying or delayed"
-               : NULL;
+    switch (action->kind) {
+    case JOBQ_ACTION_MOVE:
+        if (states & (JOBQ__ONLY_RESERVED | JOBQ__ONLY_DONE))
+            return "a move needs the state waiting, ready, delayed, blocked, retrying or dead";
+        return NULL;
+    case JOBQ_ACTION_DELETE:
+        if (states == JOBQ__ONLY_RESERVED)
+            return "a deletion needs another state than running";
+        return NULL;
+    case JOBQ_ACTION_CANCEL:
+        if (action->hard && !(states & JOBQ__ONLY_RESERVED))
+            return "hard needs the state running or any";
+        if (states == 0)
+            return "only waiting and running jobs can be cancelled";
+        return NULL;
+    default: /* JOBQ_ACTION_RETRY */
+        if (states == JOBQ__ONLY_DELAYED && (action->fresh || action->step))
+            return "fresh and step need the state dead";
+        if (selection->filter.state && states != JOBQ__ONLY_DEAD && states != JOBQ__ONLY_DELAYED)
+            return "a retry needs the state dead, retrying or delayed";
+        return NULL;
+    }
 }
 
+/* Returns the bit mask of the states that the action covers if the user names none. It covers more
+ * states with ids than with a filter, because the user has then chosen each job. */
 static unsigned default_states(const jobq_action *action)
 {
     if (action->kind == JOBQ_ACTION_CANCEL)
@@ -74,30 +88,51 @@ static unsigned default_states(const jobq_action *action)
         return JOBQ__ANY_WAITING | (action->ids ? JOBQ__ONLY_DEAD : 0);
     if (!action->ids || action->fresh || action->step)
         return JOBQ__ONLY_DEAD;
-    return JOBQ__ONLY_DEAD |
-           (action->kind == JOBQ_ACTION_RETRY ? JOBQ__ONLY_DELAYED : JOBQ__ONLY_DONE);
+    if (action->kind == JOBQ_ACTION_RETRY)
+        return JOBQ__ONLY_DEAD | JOBQ__ONLY_DELAYED;
+    return JOBQ__ONLY_DEAD | JOBQ__ONLY_DONE;
 }
 
+static void adjust_selection(const jobq_action *action, jobq__selection *selection)
+{
+    const jobq_filter *filter = &selection->filter;
+
+    /* A job that has ended cannot be cancelled, even with the state "any". */
+    if (action->kind == JOBQ_ACTION_CANCEL)
+        selection->states &= JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED;
+
+    /* A retry of "retrying" jobs ends their delay, so it skips those that are already due. */
+    if (action->kind == JOBQ_ACTION_RETRY && jobq__filter_selects_retries(filter))
+        selection->states = JOBQ__ONLY_DELAYED;
+
+    /* By default, a deletion covers dead jobs whatever the reason of their death. Cancelled jobs
+     * would otherwise never be pruned. */
+    if (action->kind == JOBQ_ACTION_DELETE && !filter->state && !filter->reason && !filter->key)
+        selection->reason = 0;
+}
+
+/* Converts the user's filter to a selection (its parsed form), and checks it against the action. */
 static int select_jobs(const jobq_filter *filter, const jobq_action *action, jobq__selection *out)
 {
-    const jobq_filter *f = &out->filter;
     const int rc = jobq__selection_parse(filter, default_states(action), out);
     const char *error;
 
     if (rc < 0)
         return rc;
-    if (action->kind == JOBQ_ACTION_CANCEL)
-        out->states &= JOBQ__ANY_WAITING | JOBQ__ONLY_RESERVED;
-    if (action->kind == JOBQ_ACTION_RETRY && jobq__filter_selects_retries(f))
-        out->states = JOBQ__ONLY_DELAYED; /* the others are due already */
-    /* Cancelled jobs would otherwise outlast every pruning. */
-    if (action->kind == JOBQ_ACTION_DELETE && !f->state && !f->reason && !f->key)
-        out->reason = 0;
-    if ((error = find_selection_error(action, f)) != NULL)
+    adjust_selection(action, out);
+
+    error = find_selection_error(action, &out->filter);
+    if (error)
         return jobq__error_set(JOBQ_EINVAL, "%s", error);
-    if ((error = find_state_error(action, out)) != NULL)
-        return jobq__error_invalid("state", "%s, got %s", error, f->state ? f->state : "none");
-    return action->kind == JOBQ_ACTION_MOVE ? jobq__move_check_target(action->to, f->queue) : 0;
+
+    error = find_state_error(action, out);
+    if (error)
+        return jobq__error_invalid("state", "%s, got %s", error,
+                                   out->filter.state ? out->filter.state : "none");
+
+    if (action->kind == JOBQ_ACTION_MOVE)
+        return jobq__move_check_target(action->to, out->filter.queue);
+    return 0;
 }
 
 /* ---- applying -------------------------------------------------------------------------------- */
@@ -118,56 +153,84 @@ static int cancel_ids(jobq_queue *queue, jobq_action *action)
     return 0;
 }
 
-static int apply_to_ids(jobq_queue *queue, jobq_action *a, unsigned states)
+static int retry_or_delete_ids(jobq_queue *queue, jobq_action *action, unsigned states)
 {
-    const unsigned flags = jobq__retry_flags(a);
+    const unsigned flags = jobq__retry_flags(action);
     int64_t count;
 
-    if (a->kind == JOBQ_ACTION_DELETE)
-        count = jobq__delete_ids(queue, a, states & ~(unsigned)JOBQ__ONLY_RESERVED);
-    else if (a->step)
-        count = jobq_queue_retry_from_step(queue, a->ids, a->id_count, a->step, flags, a->results);
+    if (action->kind == JOBQ_ACTION_DELETE)
+        count = jobq__delete_ids(queue, action, states & ~(unsigned)JOBQ__ONLY_RESERVED);
+    else if (action->step)
+        count = jobq_queue_retry_from_step(queue, action->ids, action->id_count, action->step,
+                                           flags, action->results);
     else
-        count = jobq__retry_ids(queue, a->ids, a->id_count, states, flags, a->results);
-    a->affected = count < 0 ? 0 : count;
-    return count < 0 ? (int)count : 0;
+        count =
+            jobq__retry_ids(queue, action->ids, action->id_count, states, flags, action->results);
+    if (count < 0) {
+        action->affected = 0;
+        return (int)count;
+    }
+    action->affected = count;
+    return 0;
 }
 
-/* Fixes the set of jobs by the time of their push. */
-static int set_until(jobq_queue *queue, const char *queue_name, jobq_action *action)
+static int apply_to_ids(jobq__action_run *run)
 {
-    /* Pushes that the store has deferred count as earlier ones. */
+    if (run->action->kind == JOBQ_ACTION_CANCEL)
+        return cancel_ids(run->queue, run->action);
+    if (run->action->kind == JOBQ_ACTION_MOVE)
+        return jobq__move_ids(run);
+    return retry_or_delete_ids(run->queue, run->action, run->selection.states);
+}
+
+/* Limits the action to the jobs pushed until now, so that it ends even while more are pushed. */
+static int set_cutoff_time(jobq_queue *queue, const char *queue_name, jobq_action *action)
+{
+    /* Pushes that the store has accepted but not yet applied must come before the cutoff. */
     int rc = jobq__deferred_apply(queue->store, jobq__slice_text(queue_name));
 
-    rc = rc < 0 ? rc : jobq__store_now(queue->store, &action->until_ms);
-    /* Jobs that the action causes, such as the callbacks of a flow, must get a later time. */
-    jobq__fd_wait(/* only sleep */ -1, 1);
+    if (rc >= 0)
+        rc = jobq__store_now(queue->store, &action->until_ms);
+
+    /* Sleep for 1 ms, so that the jobs that the action causes, such as the callbacks of a cancelled
+     * batch, come after the cutoff. */
+    jobq__fd_wait(/* no descriptor */ -1, 1);
     return jobq__count_if_failed(queue, rc);
+}
+
+static int apply_to_matches(jobq__action_run *run)
+{
+    jobq_action *action = run->action;
+    int rc;
+
+    /* A call that continues an earlier one keeps that call's cutoff. */
+    if (action->until_ms == 0) {
+        rc = set_cutoff_time(run->queue, run->selection.filter.queue, action);
+        if (rc < 0)
+            return rc;
+    }
+    run->selection.until_ms = action->until_ms;
+    run->is_erasure = jobq__action_is_erasure(action, &run->selection.filter);
+
+    if (action->kind == JOBQ_ACTION_RETRY)
+        rc = jobq__retry_matches(run);
+    else if (action->kind == JOBQ_ACTION_MOVE)
+        rc = jobq__move_matches(run);
+    else if (run->is_erasure) /* a deletion that includes the data derived from the jobs */
+        rc = jobq__erase_matches(run);
+    else /* a cancellation or an ordinary deletion */
+        rc = jobq__remove_matches(run);
+    return rc < 0 ? rc : jobq__action_result(action);
 }
 
 int jobq_queue_apply(jobq_queue *queue, const jobq_filter *filter, jobq_action *action)
 {
     jobq__action_run run = {.queue = queue, .action = action, .started_ms = jobq__clock_mono_ms()};
-    int rc = select_jobs(filter, action, &run.selection);
+    const int rc = select_jobs(filter, action, &run.selection);
 
     action->affected = action->skipped = action->scan.scanned = 0;
     action->skip_reason[0] = action->conflict_id[0] = '\0';
-    if (rc == 0 && cancels_by_id(action))
-        return cancel_ids(queue, action);
-    if (rc == 0 && action->ids)
-        return action->kind == JOBQ_ACTION_MOVE ? jobq__move_ids(&run)
-                                                : apply_to_ids(queue, action, run.selection.states);
-    if (rc == 0 && action->until_ms == 0)
-        rc = set_until(queue, run.selection.filter.queue, action);
     if (rc < 0)
         return rc;
-    run.selection.until_ms = action->until_ms;
-    run.is_erasure = jobq__action_is_erasure(action, &run.selection.filter);
-    if (action->kind == JOBQ_ACTION_RETRY)
-        rc = jobq__retry_matches(&run);
-    else if (action->kind == JOBQ_ACTION_MOVE)
-        rc = jobq__move_matches(&run);
-    else
-        rc = run.is_erasure ? jobq__erase_matches(&run) : jobq__remove_matches(&run);
-    return rc < 0 ? rc : jobq__action_result(action);
+    return action->ids ? apply_to_ids(&run) : apply_to_matches(&run);
 }

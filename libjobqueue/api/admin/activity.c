@@ -166,18 +166,30 @@ static int sum_names(const jobq_activity_range *range, jobq_name_metrics **list_
     return 0;
 }
 
+/* Finds the bounds of the last `minutes`. The start is rounded down to a period of the log. */
+static int find_time_span(jobq_queue *queue, int64_t minutes, int64_t *from_ms, int64_t *now_ms)
+{
+    int rc = check_count("minutes", minutes, DAY_MINUTES);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__count_if_failed(queue, jobq__store_now(queue->store, now_ms));
+    if (rc < 0)
+        return rc;
+    *from_ms = (*now_ms - minutes * MINUTE_MS) / JOBQ__NAME_PERIOD_MS * JOBQ__NAME_PERIOD_MS;
+    return 0;
+}
+
 int jobq_queue_name_metrics(jobq_queue *queue, const char *name, int64_t minutes,
                             jobq_name_metrics **list_out, size_t *count_out, int64_t *span_ms_out)
 {
     jobq_batch batch = {0};
     jobq_activity_range range = {.kind = JOBQ__ACTIVITY_NAME, .weight = ENTRIES_MAX, .out = &batch};
     int64_t now_ms = 0;
-    int rc = check_count("minutes", minutes, DAY_MINUTES);
+    int rc = find_time_span(queue, minutes, &range.from_ms, &now_ms);
 
-    rc = rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
     if (rc < 0)
         return rc;
-    range.from_ms = (now_ms - minutes * MINUTE_MS) / JOBQ__NAME_PERIOD_MS * JOBQ__NAME_PERIOD_MS;
     rc = read_entries(queue, name, &range);
     rc = rc < 0 ? rc : append_usage(queue, name, &range);
     rc = rc < 0 ? rc : sum_names(&range, list_out, count_out);
@@ -199,12 +211,10 @@ int jobq_queue_name_series(jobq_queue *queue, const char *name, const char *job_
     jobq_batch batch = {0};
     jobq_activity_range range = {.kind = JOBQ__ACTIVITY_NAME, .weight = ENTRIES_MAX, .out = &batch};
     int64_t now_ms = 0;
-    int rc = check_count("minutes", minutes, DAY_MINUTES);
+    int rc = find_time_span(queue, minutes, &range.from_ms, &now_ms);
 
-    rc = rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
     if (rc < 0)
         return rc;
-    range.from_ms = (now_ms - minutes * MINUTE_MS) / step_ms * step_ms;
     *series_out = (jobq_name_series){.first_at_ms = range.from_ms,
                                      .step_ms = step_ms,
                                      .count = (size_t)((now_ms - range.from_ms) / step_ms + 1)};
@@ -261,6 +271,8 @@ static int visit_failing(jobq_queue *queue, const jobq_name_metrics *metrics,
         entry = entry->next;
     if (!entry || entry->data.n == 0) /* its first failure came between the two reads */
         return 0;
+
+    /* The data is the id of the job, optionally followed by a NUL and the class of its error. */
     id = entry->data.p;
     failing.failed_at_ms = entry->peak;
     if (strlen(id) + 1 < entry->data.n)
@@ -309,7 +321,8 @@ int jobq_queue_failing(jobq_queue *queue, const char *name, size_t limit,
         qsort(list, count, sizeof(*list), compare_most_failures);
     for (size_t i = 0; i < count && limit > 0 && list[i].failed > 0 && rc >= 0; i++) {
         rc = visit_failing(queue, &list[i], failures, now_ms, visit, user_data);
-        limit -= rc > 0;
+        if (rc > 0)
+            limit--;
     }
     jobq_name_metrics_free(list);
     jobq__batch_free(&batch);
@@ -318,6 +331,8 @@ int jobq_queue_failing(jobq_queue *queue, const char *name, size_t limit,
 
 /* ---- backlogs -------------------------------------------------------------------------------- */
 
+/* Adds up the backlogs of all queues for each minute, or gives -1 if none is known. A sample counts
+ * until the next one of its queue, but for at most JOBQ__BACKLOG_GAP_MINUTES further minutes. */
 static int sum_backlogs(const jobq_activity_range *range, int64_t first_minute, int64_t minutes,
                         int64_t *values)
 {

@@ -1,8 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists the members of a flow. A flow stores no state for each member, so the state is derived from
- * three sources: the member's result, its node (which holds its job until that is enqueued), and
- * the job itself. Keys, names and dependencies come from the outline (flows/format.h).
+ * Implements jobq_queue_flow_members, which lists the jobs ("members") of a chain, batch or graph
+ * (a "flow") with the state of each, one page at a time.
+ *
+ * A member has no job in a queue before it is enqueued, and may have none after it has ended. Its
+ * state is therefore derived from whichever of these records exists:
+ *
+ *   before it is enqueued   its "node", which stores the job that will be pushed
+ *   while it is in a queue  the job itself
+ *   after it has ended      its result, or a marker that says that it failed or was skipped
+ *
+ * The key, job name and dependencies of a member come from the "outline", the table of contents of
+ * a chain or graph. orchestration/flows/format.h defines these records.
+ *
+ * A member has two numbers. Its position (0, 1, 2, ...) is its place in the list. Its index
+ * identifies its records, and is in a separate range if the member was added to a running flow.
  */
 #include <jobqueue/sys/array.h>
 #include <string.h>
@@ -21,9 +33,9 @@ struct jobq_flow_members {
 };
 
 typedef struct {
-    jobq__txn txn;
-    const jobq__flow_summary *summary;
-    const char *state; /* NULL = all */
+    jobq__txn txn;                     /* caches the records that were read, and records errors */
+    const jobq__flow_summary *summary; /* the state and counters of the flow */
+    const char *state;                 /* the state to list, or NULL for all */
     jobq_flow_members *out;
 } listing;
 
@@ -64,6 +76,7 @@ static void set_queue(listing *list, jobq_flow_member *member, int64_t index, jo
     member->job_id = copy_text(list, jobq__slice_text(id));
 }
 
+/* Fills in what the outline says about the member. */
 static void describe_member(listing *list, jobq_flow_member *member, int64_t index)
 {
     const jobq__outline_entry entry = read_outline(list, index);
@@ -112,6 +125,7 @@ static bool find_in_queue(listing *list, jobq_flow_member *member, int64_t index
     return is_found;
 }
 
+/* Like find_in_queue, but tries each queue of the flow if that of the member is unknown. */
 static bool find_job(listing *list, jobq_flow_member *member, int64_t index)
 {
     jobq_slice queues = list->summary->queues, queue;
@@ -124,9 +138,10 @@ static bool find_job(listing *list, jobq_flow_member *member, int64_t index)
     return false;
 }
 
-/* Decides for a member that has no job, result or node. A batch starts its members in order and
- * records no empty results. In other flows, the next round will record the member's result. */
-static bool was_started(const jobq__flow_summary *summary, int64_t position)
+/* Returns whether a member that has no job, result or node was enqueued, and so must be done. A
+ * batch enqueues its members in order and stores no empty results. In another flow that is fully
+ * stored ("sealed") and unfinished, such a member has just ended and its result will follow. */
+static bool was_enqueued(const jobq__flow_summary *summary, int64_t position)
 {
     if (summary->kind == JOBQ_FLOW_BATCH)
         return position < summary->started;
@@ -154,7 +169,7 @@ static const char *state_without_job(jobq_slice result, jobq__node node)
     return jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_SKIPPED)) ? "skipped" : NULL;
 }
 
-static void read_completion(listing *list, jobq_flow_member *member, jobq_slice result)
+static void read_name_and_run_time(listing *list, jobq_flow_member *member, jobq_slice result)
 {
     jobq__stored_result stored;
 
@@ -165,7 +180,7 @@ static void read_completion(listing *list, jobq_flow_member *member, jobq_slice 
     member->run_ms = stored.run_ms;
 }
 
-/* May leave the state NULL if it is not the selected one. */
+/* Sets the state of the member. It may stay NULL if the member is not going to be listed. */
 static void read_state(listing *list, jobq_flow_member *member)
 {
     const int64_t position = member->position;
@@ -175,23 +190,28 @@ static void read_state(listing *list, jobq_flow_member *member)
     const bool has_failed = jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_FAILED));
     const bool is_done = result.p && !has_failed;
     const jobq__node node = jobq__node_get(&list->txn, summary->id, index);
-    const bool is_held = node.push.n > 0;
+    const bool awaits_enqueue = node.push.n > 0;
+    /* The job of a done member is needed only for its queue and id. */
+    const bool needs_job = !awaits_enqueue && !(is_done && member->queue);
 
-    read_completion(list, member, result);
-    member->state = member->state ? member->state : state_without_job(result, node);
+    read_name_and_run_time(list, member, result);
+    if (!member->state)
+        member->state = state_without_job(result, node);
     if (member->state || (selects_failures(list) && !has_failed))
         return;
-    /* The job of a done member is needed only for its queue and id. */
-    if (!is_held && !(is_done && member->queue) && find_job(list, member, index))
+    if (needs_job && find_job(list, member, index))
         return;
+
+    /* A failed member whose dead job still exists was found above. */
     if (has_failed)
         member->state = "deleted";
-    else if (is_done || (!is_held && was_started(summary, position)))
+    else if (is_done || (!awaits_enqueue && was_enqueued(summary, position)))
         member->state = "done";
     else
         member->state = summary->state == JOBQ_FLOW_RUNNING ? "waiting" : "skipped";
 }
 
+/* Adds the member to the output, with copies of its strings that outlive the transaction. */
 static void append_member(listing *list, jobq_flow_member member)
 {
     const char **const strings[] = {&member.key, &member.name, &member.queue, &member.job_id,
@@ -235,7 +255,7 @@ static void read_members(listing *list, int64_t first_position, size_t count)
 }
 
 /* Results and nodes can be large, so each transaction holds those of only a few members. */
-static int read_page(jobq__txn *home, listing *list, int64_t after)
+static int read_page(jobq__txn *flow_txn, listing *list, int64_t after)
 {
     const int64_t last = list->summary->created + list->summary->added - 1;
     int rc = 0;
@@ -245,7 +265,7 @@ static int read_page(jobq__txn *home, listing *list, int64_t after)
     while (after < last && list->out->count < list->out->limit && rc == 0) {
         const int64_t count = last - after < JOBQ__OUTLINE_PAGE ? last - after : JOBQ__OUTLINE_PAGE;
 
-        jobq__txn_init(&list->txn, home->store, home->queue);
+        jobq__txn_init(&list->txn, flow_txn->store, flow_txn->queue);
         read_members(list, after + 1, (size_t)count);
         rc = list->txn.error;
         jobq__txn_free(&list->txn);
@@ -282,7 +302,8 @@ int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const c
         return jobq__error_set(JOBQ_EINVAL, "queue and members_out must not be NULL");
     if (state && strcmp(state, "running") == 0)
         state = jobq_state_name(JOBQ_RESERVED);
-    if (state && (rc = check_state(state)) < 0)
+    rc = state ? check_state(state) : 0;
+    if (rc < 0)
         return rc;
     if (after < -1)
         return jobq__error_invalid("after", "after must be the position of a member, got %lld",
@@ -290,16 +311,22 @@ int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, const c
     if (limit < 1 || limit > MAX_LIST)
         return jobq__error_invalid("limit", "limit must be 1 to %d, got %td", MAX_LIST,
                                    (ptrdiff_t)limit);
-    if ((rc = jobq__flow_find(queue, jobq__slice(id, n), &status)) < 0)
+
+    rc = jobq__flow_find(queue, jobq__slice(id, n), &status);
+    if (rc < 0)
         return rc;
     members = jobq__zalloc(sizeof(*members) + limit * sizeof(members->items[0]));
     if (!members)
         return jobq__error_nomem();
     members->limit = limit;
+
     jobq__txn_init(&txn, queue->store, jobq__slice_text(status.queue));
-    if ((rc = jobq__flow_load(&txn, jobq__slice(id, n), &summary)) == 0)
-        rc =
-            read_page(&txn, &(listing){.summary = &summary, .state = state, .out = members}, after);
+    rc = jobq__flow_load(&txn, jobq__slice(id, n), &summary);
+    if (rc == 0) {
+        listing list = {.summary = &summary, .state = state, .out = members};
+
+        rc = read_page(&txn, &list, after);
+    }
     jobq__txn_free(&txn);
     if (rc < 0) {
         jobq_flow_members_free(members);
