@@ -44,7 +44,8 @@ static int read_record(jobq__store *store, jobq_slice id, jobq__cancelled_batch_
     jobq__txn_init(&txn, store, JOBQ__INDEX_QUEUE);
     in = jobq__record_open(jobq__txn_get(&txn, jobq__txn_key(&txn, JOBQ__KEY_BATCH, id)));
     refusal = jobq__decode_text(&in);
-    if ((rc = txn.error) == 0) {
+    rc = txn.error;
+    if (rc == 0) {
         jobq__format(out->id, sizeof(out->id), "%.*s", (int)id.n, (const char *)id.p);
         jobq__format(out->refusal, sizeof(out->refusal), "%s", refusal ? refusal : "");
     }

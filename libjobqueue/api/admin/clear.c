@@ -24,7 +24,8 @@ static int clear_pages(jobq_queue *queue, jobq_slice name, jobq_action *action)
     rc = jobq__count_if_failed(queue,
                                rc < 0 ? rc : jobq__store_now(queue->store, &action->until_ms));
     while (rc == 0 && page.more) {
-        if ((rc = jobq__store_clear(queue->store, &page)) < 0)
+        rc = jobq__store_clear(queue->store, &page);
+        if (rc < 0)
             return jobq__count_if_failed(queue, rc);
         action->affected += (int64_t)page.cleared;
         rc = jobq__report_progress(action->progress, action->user_data, action->affected);

@@ -191,7 +191,8 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
         return jobq__flow_cancel(queue, jobq__slice(id, n), hard);
     if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
         return fail_not_found(id ? id : "", id ? n : 0);
-    if ((rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0))) < 0)
+    rc = jobq__deferred_apply(queue->store, jobq__slice(NULL, 0));
+    if (rc < 0)
         return jobq__count_if_failed(queue, rc);
     rc = jobq__cancel_job(queue->store, jobq__slice(NULL, 0), jobq__slice(id, n), hard,
                           queue->conf->s.keep_dead_ms, &job);

@@ -211,7 +211,11 @@ static int prepare(jobq__erasure *e)
     int rc;
 
     catch_up_queues(e);
-    if ((rc = jobq__erasure_find_undos(e)) < 0 || (rc = jobq__erasure_search_flows(e)) < 0)
+    rc = jobq__erasure_find_undos(e);
+    if (rc < 0)
+        return rc;
+    rc = jobq__erasure_search_flows(e);
+    if (rc < 0)
         return rc;
     if (e->in_flows.count > 0)
         catch_up_queues(e);

@@ -158,8 +158,8 @@ static int search_job(jobq__erasure *e, const jobq__flow_job *found)
     record.enqueued_at_ms = found->created_at_ms;
     record.stored_result = found->stored_result;
     job->record = &record;
-    if ((rc = jobq__selection_matches(&e->selection, job, NULL)) > 0 &&
-        (rc = jobq__id_set_add(&e->in_flows, record.id)) == 0)
+    rc = jobq__selection_matches(&e->selection, job, NULL);
+    if (rc > 0 && (rc = jobq__id_set_add(&e->in_flows, record.id)) == 0)
         rc = jobq__erasure_add_member(e, job);
     jobq_info_free(job);
     return rc;
@@ -321,8 +321,10 @@ int jobq__erasure_prepare_flows(jobq__erasure *e)
 {
     int rc = store_members(e);
 
-    if (rc < 0 ||
-        (rc = jobq__index_each_key(e->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW, examine_flow, e)) < 0)
+    if (rc < 0)
+        return rc;
+    rc = jobq__index_each_key(e->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW, examine_flow, e);
+    if (rc < 0)
         return rc;
     do {
         rc = discard_flows(e);

@@ -345,7 +345,8 @@ int jobq__selection_matches_push(const jobq__selection *s, const jobq_push *push
 
     if (s->filter.queue && !jobq__slice_equal(push->queue, jobq__slice_text(s->filter.queue)))
         return 0;
-    if ((job = jobq__info_from_push(push, JOBQ_DELAYED)) == NULL)
+    job = jobq__info_from_push(push, JOBQ_DELAYED);
+    if (job == NULL)
         return jobq__error_nomem();
     record = *job->record;
     record.enqueued_at_ms = pushed_at_ms;

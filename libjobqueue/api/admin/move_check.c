@@ -78,8 +78,11 @@ int jobq__move_check_group(jobq__store *store, const char *source, const char *t
 
     if (rc < 0 || !in_source.is_ordered)
         return rc;
-    if ((rc = read_rules(store, target, group, &in_target)) < 0 ||
-        (rc = is_queue_paused(store, source)) < 0)
+    rc = read_rules(store, target, group, &in_target);
+    if (rc < 0)
+        return rc;
+    rc = is_queue_paused(store, source);
+    if (rc < 0)
         return rc;
     if (!in_target.is_ordered)
         *refusal_out = "its group is ordered, but not in the target queue; set that limit there, "

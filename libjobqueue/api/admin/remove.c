@@ -291,7 +291,8 @@ static int visit_reserved(removal *r, const jobq_record *job)
         copy_id(r->running_id, job);
         return 0;
     }
-    if ((rc = load_workers(r)) < 0)
+    rc = load_workers(r);
+    if (rc < 0)
         return rc;
     worker = jobq__workers_find(r->workers, job->reserved_by);
     if (worker && jobq__worker_is_running(worker, job->id.p)) {
@@ -421,7 +422,8 @@ static int needs_another_pass(removal *r)
     if (found->changed + found->held + found->awaited == 0) {
         if (r->passes == 1)
             return 1;
-        if ((rc = load_workers(r)) < 0)
+        rc = load_workers(r);
+        if (rc < 0)
             return rc;
         return jobq_workers_count(r->workers) > 0 && ++r->empty_passes < EMPTY_PASSES &&
                r->empty_ms < EMPTY_MS;
@@ -462,7 +464,8 @@ static int run_passes(removal *r)
             skip_jobs_with_undos(r);
         if (rc != 0 || !(states & UNFINISHED))
             return rc;
-        if ((rc = needs_another_pass(r)) <= 0)
+        rc = needs_another_pass(r);
+        if (rc <= 0)
             break;
         reset_pass(r);
         if (jobq__action_is_out_of_time(r->run))
@@ -551,7 +554,8 @@ static int delete_done_jobs(removal *r)
 
     if (r->phase != PHASE_SUMMARIES) {
         r->phase = PHASE_DONE_JOBS;
-        if ((rc = scan_states(r, JOBQ__ONLY_DONE, visit_done_job)) < 0)
+        rc = scan_states(r, JOBQ__ONLY_DONE, visit_done_job);
+        if (rc < 0)
             return rc;
         if (rc == 0)
             r->phase = PHASE_SUMMARIES;
@@ -591,7 +595,8 @@ static int continue_removal(removal *r)
     int rc = 0;
 
     if (r->run->action->dry_run) {
-        if ((rc = scan_states(r, states, visit_job)) == 0)
+        rc = scan_states(r, states, visit_job);
+        if (rc == 0)
             skip_undeletable(r);
         else
             skip_jobs_with_undos(r);

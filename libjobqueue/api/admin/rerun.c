@@ -70,7 +70,10 @@ static int edit_draft(jobq_queue *queue, draft *d, const jobq_edit *edit)
         rc = jobq__editor_apply_json(&editor, jobq__slice(edit->json, edit->json_length));
     for (size_t i = 0; i < edit->assignment_count && rc == 0; i++)
         rc = jobq__editor_assign(&editor, edit->assignments[i]);
-    if (rc < 0 || (rc = jobq__editor_finish(&editor, &d->body, &d->changed_names)) < 0)
+    if (rc < 0)
+        return rc;
+    rc = jobq__editor_finish(&editor, &d->body, &d->changed_names);
+    if (rc < 0)
         return rc;
     d->header.format = JOBQ_FORMAT_MSGPACK;
     if (d->body.n > (size_t)queue->conf->s.max_payload)

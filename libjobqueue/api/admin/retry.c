@@ -180,9 +180,11 @@ static int update_jobs(jobq__store *store, jobq_update_params update, bool keeps
 
     if (keeps_undos && update.count > 0 && !update.dry_run) {
         dry_run.dry_run = true;
-        if ((rc = jobq__store_update_jobs(store, &dry_run)) < 0 || *update.results < 0)
+        rc = jobq__store_update_jobs(store, &dry_run);
+        if (rc < 0 || *update.results < 0)
             return rc;
-        if ((rc = jobq__steps_discard(store, update.ids->p, NULL, /* dry_run */ false)) < 0)
+        rc = jobq__steps_discard(store, update.ids->p, NULL, /* dry_run */ false);
+        if (rc < 0)
             return rc;
         update.fresh = false;
     }
@@ -212,7 +214,8 @@ static int retry_batch(retrier *r, candidate *jobs, size_t count)
     for (; n < count && n < JOBQ__ACTION_BATCH && shares_batch(jobs, &jobs[n]); n++)
         if (jobs[n].result == 0)
             ids[update.count++] = jobq__slice_text(jobs[n].id);
-    if ((rc = update_jobs(r->run->queue->store, update, jobs->keeps_undos)) < 0)
+    rc = update_jobs(r->run->queue->store, update, jobs->keeps_undos);
+    if (rc < 0)
         return jobq__count_if_failed(r->run->queue, rc);
     for (candidate *job = jobs; job < jobs + n; job++) {
         if (job->result == 0 && is_refusal(job->result = *update.results++))
@@ -409,7 +412,10 @@ int jobq__retry_one(jobq_queue *queue, const jobq_info *job, jobq_payload_edit e
     candidate item;
     int rc = check_candidate(&r, job, &item);
 
-    if (rc < 0 || (rc = retry_batch(&r, &item, 1)) < 0)
+    if (rc < 0)
+        return rc;
+    rc = retry_batch(&r, &item, 1);
+    if (rc < 0)
         return rc;
     jobq__error_clear();
     if (item.result == JOBQ_ENOTFOUND)
@@ -531,7 +537,10 @@ static int continue_retry(filter_retry *call)
     }
     rc = jobq__action_scan(run, &run->selection, /* has_budget */ true, call->cursor, add_match,
                            call);
-    if (rc < 0 || (rc = retry_candidates(&call->retrier, &call->ungrouped)) < 0)
+    if (rc < 0)
+        return rc;
+    rc = retry_candidates(&call->retrier, &call->ungrouped);
+    if (rc < 0)
         return rc;
     if (!run->action->after && !*call->cursor)
         return retry_grouped(call);

@@ -213,7 +213,8 @@ static void search_value(search *s, int format, const void *p, size_t n)
 
     if (s->result != 0 || !p || n == 0)
         return;
-    if ((reader = jobq_reader_new()) != NULL) {
+    reader = jobq_reader_new();
+    if (reader != NULL) {
         jobq_reader_open(reader, format, p, n);
         while ((rc = jobq_reader_next(reader, &token)) == 1 && s->result == 0)
             search_token(s, &token);

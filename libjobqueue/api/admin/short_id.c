@@ -124,7 +124,10 @@ int jobq_queue_resolve_id(jobq_queue *queue, const char *text, int64_t budget_ms
     if (rc != JOBQ_ENOTFOUND)
         return rc;
     rc = tilde ? 0 : add_jobs(&r);
-    if (rc < 0 || (rc = add_flows(&r)) < 0)
+    if (rc < 0)
+        return rc;
+    rc = add_flows(&r);
+    if (rc < 0)
         return rc;
     if (r.count > 1)
         return fail_as_ambiguous(&r);

@@ -185,7 +185,8 @@ int jobq_queue_resolve_name(jobq_queue *queue, const jobq_name_lookup *lookup,
     if (jobq__check_name(name, strlen(name)) < 0 ||
         (lookup->queue && jobq__check_queue(lookup->queue, strlen(lookup->queue)) < 0))
         return JOBQ_EINVAL;
-    if ((rc = read_sources(&s)) < 0)
+    rc = read_sources(&s);
+    if (rc < 0)
         return rc;
     if (s.count == 0 && lookup->use == JOBQ_NAME_FOR_NEW_RULE)
         return jobq__error_set(

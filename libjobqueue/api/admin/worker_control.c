@@ -174,7 +174,8 @@ static int stop_selected(jobq_queue *queue, const selection *s)
             caller = w;
             continue;
         }
-        if ((rc = send_request(queue, request, JOBQ__STOP_WORKER, w->id)) < 0)
+        rc = send_request(queue, request, JOBQ__STOP_WORKER, w->id);
+        if (rc < 0)
             return rc;
         count++;
     }

@@ -244,7 +244,8 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     /* If the settlement fails and the caller gives up, the lease must expire. */
     stop_heartbeat(res);
     jobq__reservation_decide(res, outcome, delay_ms, &disposition);
-    if ((rc = jobq__reservation_review_undos(res, res->worker_id, &outcome, &disposition)) < 0)
+    rc = jobq__reservation_review_undos(res, res->worker_id, &outcome, &disposition);
+    if (rc < 0)
         return rc;
     jobq__reservation_settlement(res, res->worker_id, outcome, &disposition, &settlement);
     rc = jobq__reservation_send(res, res->worker_id, &settlement);

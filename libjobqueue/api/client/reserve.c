@@ -222,7 +222,8 @@ static int fetch_job(reserve_context *ctx)
             mark_lease_in_doubt(queue);
         return rc;
     }
-    if ((rc = coordinate(ctx, &exchange)) < 0 || !queue->batch.first)
+    rc = coordinate(ctx, &exchange);
+    if (rc < 0 || !queue->batch.first)
         return rc;
     if (jobq__count_if_failed(queue, jobq__members_check_flows(queue->store, &queue->batch)) < 0)
         jobq__error_clear(); /* only that member is postponed */
@@ -472,7 +473,8 @@ static int fetch_deliverable_job(reserve_context *ctx)
          * then runs maintenance, which makes them ready, and fetches again. */
         if (ctx->overdue)
             return requeue_job(ctx);
-        if ((rc = deliver_or_settle(ctx)) != 0)
+        rc = deliver_or_settle(ctx);
+        if (rc != 0)
             return rc;
     }
 }

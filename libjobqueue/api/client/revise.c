@@ -62,8 +62,11 @@ int jobq_job_revise(jobq_job *job, jobq_message *message)
     jobq__error_clear();
     if (!job || !job->ops || !message)
         return jobq__error_set(JOBQ_EINVAL, "a revision needs a running job and a message");
-    if ((rc = jobq__job_check_open(job, JOBQ_EINVAL)) < 0 ||
-        (rc = jobq__message_prepare(message, job->queue.p, jobq__job_max_result(job), &item)) < 0)
+    rc = jobq__job_check_open(job, JOBQ_EINVAL);
+    if (rc < 0)
+        return rc;
+    rc = jobq__message_prepare(message, job->queue.p, jobq__job_max_result(job), &item);
+    if (rc < 0)
         return rc;
     if (!jobq__conf_is_set(message->options, priority))
         item.priority = job->priority;

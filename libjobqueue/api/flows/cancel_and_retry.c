@@ -127,7 +127,8 @@ static int update_page(dead_walk *walk, jobq__txn *txn)
         range.from =
             jobq__member_dead_key(txn, walk->id, jobq__slice(walk->last_id, sizeof(walk->last_id)));
     jobq__txn_prefetch_range(txn, &range);
-    if ((rc = jobq__txn_fetch(txn)) < 0 || range.count == 0)
+    rc = jobq__txn_fetch(txn);
+    if (rc < 0 || range.count == 0)
         return rc;
     for (size_t i = 0; i < range.count; i++) {
         const jobq_slice id = jobq__slice((const char *)range.items[i].key.p + prefix.n,

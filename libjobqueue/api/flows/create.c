@@ -305,7 +305,8 @@ static int add_summary(jobq_flow *flow, bool is_last)
         if (is_last || summary->kind != JOBQ_FLOW_BATCH) /* otherwise further members may follow */
             flow->callbacks[which]->inherited = (jobq__inherited_tags){
                 jobq__slice(flow->shared_tags, flow->shared_tags_n), .own_kind_wins = true};
-        if ((rc = prepare_job(flow, flow->callbacks[which], NULL, index, &push)) < 0)
+        rc = prepare_job(flow, flow->callbacks[which], NULL, index, &push);
+        if (rc < 0)
             return rc;
         jobq__encode_push(jobq__txn_encoder(&flow->txn), &push);
         node.push = jobq__txn_encoded(&flow->txn);
@@ -636,11 +637,18 @@ int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key, const char 
     jobq__error_clear();
     if (!m)
         return jobq__error_set(JOBQ_EINVAL, "message must not be NULL");
-    if ((rc = check_open(flow)) < 0 || (rc = check_member(flow, key, after, after_count)) < 0)
+    rc = check_open(flow);
+    if (rc < 0)
+        return rc;
+    rc = check_member(flow, key, after, after_count);
+    if (rc < 0)
         return rc;
     if (flow->summary.created == 0)
         rc = choose_home(flow, jobq_message_queue(m, flow->queue), jobq__buf_text(&m->name));
-    if (rc < 0 || (rc = prepare_job(flow, m, key, flow->summary.created, &push)) < 0)
+    if (rc < 0)
+        return rc;
+    rc = prepare_job(flow, m, key, flow->summary.created, &push);
+    if (rc < 0)
         return rc;
     if (!use_queue(flow, push.queue))
         return JOBQ_ELIMIT;
@@ -660,7 +668,8 @@ int jobq_flow_commit(jobq_flow *flow)
     int rc;
 
     jobq__error_clear();
-    if ((rc = check_open(flow)) < 0)
+    rc = check_open(flow);
+    if (rc < 0)
         return rc;
     if (flow->summary.created == 0)
         rc = choose_home(flow, jobq_queue_default(flow->queue), /* name */ "");

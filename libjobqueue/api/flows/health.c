@@ -277,7 +277,8 @@ static int report_unchecked(check *c)
     jobq__format(text, sizeof(text), "cannot check the flows of queue \"%.*s\": %s",
                  (int)c->txn.queue.n, (const char *)c->txn.queue.p,
                  jobq_error_message(jobq_error_last()));
-    if ((rc = jobq__store_now(c->txn.store, &now_ms)) < 0)
+    rc = jobq__store_now(c->txn.store, &now_ms);
+    if (rc < 0)
         return rc;
     c->problems++;
     c->found(c->user_data, &(jobq_finding){JOBQ_FINDING_PROBLEM, "flows", text,

@@ -35,7 +35,8 @@ int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result *result_
     if (index_of(job) < 0)
         return jobq__error_set(JOBQ_EINVAL,
                                "job \"%s\" is not in a flow, so it cannot read results", job->id);
-    if ((rc = jobq__job_acquire_store(job, &access)) < 0)
+    rc = jobq__job_acquire_store(job, &access);
+    if (rc < 0)
         return rc;
     jobq__txn_init(&txn, access.store, job->header.flow.home);
     rc = jobq__flow_read_result(&txn, job->header.flow.id, key, index_of(job), &job->scratch,
@@ -88,7 +89,8 @@ static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_mes
     if (!m)
         return jobq__error_set(JOBQ_EINVAL, "a message is NULL");
     jobq__member_inherit_trace(job, m);
-    if ((rc = set_origin(job, m)) < 0)
+    rc = set_origin(job, m);
+    if (rc < 0)
         return rc;
     m->inherited = (jobq__inherited_tags){job->header.tags, .own_kind_wins = true};
     rc = jobq__member_prepare(store, m, job->queue.p, job->max_result, link, /* index */ 0, push);
@@ -152,7 +154,10 @@ int jobq_job_add_members(jobq_job *job, jobq_message *const *m, size_t n)
     jobq__job_store_access access = {0};
     int rc = check_can_add(job, m, n);
 
-    if (rc < 0 || (rc = jobq__job_acquire_store(job, &access)) < 0)
+    if (rc < 0)
+        return rc;
+    rc = jobq__job_acquire_store(job, &access);
+    if (rc < 0)
         return rc;
     rc = add_members(job, access.store, m, n);
     return jobq__job_release_store(job, &access, /* for_done */ false, rc);

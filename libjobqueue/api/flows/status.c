@@ -349,7 +349,8 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
     if (key || is_step) /* the summary and the result then need only one round trip */
         jobq__txn_prefetch(txn,
                            jobq__member_result_key(txn, id, jobq__slice_text(key), reader - 1));
-    if ((rc = jobq__flow_load(txn, id, &summary)) < 0)
+    rc = jobq__flow_load(txn, id, &summary);
+    if (rc < 0)
         return rc;
     if (!key) {
         const int64_t position = (is_step ? reader : summary.created) - 1;
@@ -379,7 +380,8 @@ int jobq_queue_flow_result(jobq_queue *queue, const char *id, size_t n, const ch
     jobq__error_clear();
     if (!queue || !result_out)
         return jobq__error_set(JOBQ_EINVAL, "queue and result_out must not be NULL");
-    if ((rc = jobq__flow_find(queue, jobq__slice(id, n), &status)) < 0)
+    rc = jobq__flow_find(queue, jobq__slice(id, n), &status);
+    if (rc < 0)
         return rc;
     jobq__batch_reset(&queue->batch);
     jobq__txn_init(&txn, queue->store, jobq__slice_text(status.queue));

@@ -126,8 +126,13 @@ int jobq__schedule_prepare(const jobq_queue *queue, jobq_slice name, jobq_messag
     jobq__timing timing;
     int rc = check_name(queue, name.p, name.n);
 
-    if (rc < 0 || (rc = read_timing(conf, &schedule.timing)) < 0 ||
-        (rc = jobq__timing_load(&schedule.timing, &timing)) < 0)
+    if (rc < 0)
+        return rc;
+    rc = read_timing(conf, &schedule.timing);
+    if (rc < 0)
+        return rc;
+    rc = jobq__timing_load(&schedule.timing, &timing);
+    if (rc < 0)
         return rc;
     jobq__timing_free(&timing);
     if (!message)
@@ -244,7 +249,8 @@ static int list_runs(const jobq__timing_spec *spec, int64_t from_ms, bool is_run
     if (count < 1 || count > JOBQ_SCHEDULE_MAX_RUNS)
         return jobq__error_invalid("count", "count must be an integer from 1 to %d, got %lld",
                                    JOBQ_SCHEDULE_MAX_RUNS, (long long)count);
-    if ((rc = jobq__timing_load(spec, &timing)) < 0)
+    rc = jobq__timing_load(spec, &timing);
+    if (rc < 0)
         return rc;
     for (int64_t run_ms = is_run ? from_ms : jobq__timing_next(&timing, from_ms);
          listed < count && run_ms < JOBQ__NEVER_MS; run_ms = jobq__timing_next(&timing, run_ms))

@@ -322,7 +322,8 @@ static int resume(open_call *c, jobq_step *step_out)
         return rc;
     if (!write.awaited_value.p)
         return push_and_wait(c, step_out);
-    if ((rc = read_report(c, write.awaited_value)) < 0)
+    rc = read_report(c, write.awaited_value);
+    if (rc < 0)
         return rc;
     if (!find_child(c, JOBQ_STEP_RUNNING))
         return finish(c, JOBQ__KEY_REPORT);
@@ -415,7 +416,8 @@ static int await_children(const open_call *c, int64_t wait_ms)
 
     if (jobq__steps_get(c->job, write.awaited).p)
         write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
-    if ((rc = jobq__steps_write(c->job, c->step, &write)) == 0)
+    rc = jobq__steps_write(c->job, c->step, &write);
+    if (rc == 0)
         jobq__steps_suspend(c->job, jobq__steps_now(c->job) + wait_ms, &step);
     return rc;
 }
@@ -434,7 +436,11 @@ int jobq__call_stop(jobq_job *job, const jobq__stored_step *call, int64_t wait_m
         jobq__arena_alloc(&job->arena, (c.children.count + 1) * sizeof(jobq_step));
     if (!c.children.outcomes)
         return jobq__error_nomem();
-    if ((rc = load_children(&c)) < 0 || (rc = with_store(&c, stop_children)) < 0)
+    rc = load_children(&c);
+    if (rc < 0)
+        return rc;
+    rc = with_store(&c, stop_children);
+    if (rc < 0)
         return rc;
     jobq__error_clear();
     *failed_id_out = c.has_active_child ? NULL : c.failed_undo_id;

@@ -76,9 +76,14 @@ int jobq_job_step_checkpoint(jobq_job *job, jobq_step *step, jobq_step_value cur
     if (!write.is_repetition)
         forget_failures(&record);
     record.value = cursor;
-    if ((rc = jobq__step_check_value("step", begun->name, cursor, jobq__job_max_result(job))) < 0 ||
-        (rc = jobq__steps_write(job, begun, &write)) < 0 ||
-        (rc = keep_checkpoint(job, begun, &record)) < 0)
+    rc = jobq__step_check_value("step", begun->name, cursor, jobq__job_max_result(job));
+    if (rc < 0)
+        return rc;
+    rc = jobq__steps_write(job, begun, &write);
+    if (rc < 0)
+        return rc;
+    rc = keep_checkpoint(job, begun, &record);
+    if (rc < 0)
         return rc;
     step->failures = record.failures;
     if (jobq__steps_suspend_if_stopping(job, step))
@@ -212,7 +217,8 @@ static int store_failure(jobq_job *job, jobq__begun_step *begun, const jobq_step
         record.due_at_ms = jobq__steps_now(job) + delay_ms;
         write.awaited = jobq__slice_text(JOBQ__NEVER_WRITTEN_KEY);
     }
-    if ((rc = jobq__steps_write(job, begun, &write)) < 0)
+    rc = jobq__steps_write(job, begun, &write);
+    if (rc < 0)
         return rc;
     if (!job->suspended)
         job->suspension_error = error;

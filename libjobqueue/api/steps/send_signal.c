@@ -42,15 +42,19 @@ int jobq_queue_signal(jobq_queue *queue, const char *id, const char *name, jobq_
     jobq__error_clear();
     if (!queue || !id)
         return jobq__error_set(JOBQ_EINVAL, "queue and id must not be NULL");
-    if ((rc = jobq__step_check_name("signal", name)) < 0 ||
-        (rc = jobq__step_check_value("signal", name, value, queue->conf->s.max_payload)) < 0)
+    rc = jobq__step_check_name("signal", name);
+    if (rc < 0)
+        return rc;
+    rc = jobq__step_check_value("signal", name, value, queue->conf->s.max_payload);
+    if (rc < 0)
         return rc;
     if (key && !*key)
         return jobq__error_invalid("key", "the key of signal \"%s\" must not be empty", name);
     if (queue->parent) {
         rc = defer_signal(queue, id, name, value, token);
     } else {
-        if ((rc = jobq__deferred_await(queue->store, jobq__slice(NULL, 0))) >= 0)
+        rc = jobq__deferred_await(queue->store, jobq__slice(NULL, 0));
+        if (rc >= 0)
             rc = jobq__signal_deliver(queue->store, id, name, value, token, /* no_wait */ false);
         jobq__count_if_failed(queue, rc);
     }

@@ -48,7 +48,8 @@ int jobq_job_commit(jobq_job *job, jobq_step *step_out)
 
     if (rc < 0 || step_out->state != JOBQ_STEP_RUNNING)
         return rc;
-    if ((rc = jobq__undo_fail_if_unreached(job, "committed")) != 0) {
+    rc = jobq__undo_fail_if_unreached(job, "committed");
+    if (rc != 0) {
         step_out->state = JOBQ_STEP_SUSPENDED;
         return rc < 0 ? rc : 0;
     }
@@ -99,7 +100,8 @@ int jobq_job_call(jobq_job *job, const char *name, const jobq_call *call, jobq_s
 
     if (!call)
         return jobq__error_set(JOBQ_EINVAL, "call must not be NULL");
-    if ((rc = check_call(call, children_out)) < 0)
+    rc = check_call(call, children_out);
+    if (rc < 0)
         return rc;
     rc = jobq__step_begin(job, name, JOBQ_STEP_KIND_CALL, call->has_undo, &begun, step_out);
     return rc < 0 || !begun ? rc : jobq__call_continue(job, begun, call, step_out, children_out);
@@ -159,7 +161,8 @@ int jobq_job_sleep(jobq_job *job, const char *name, int64_t duration_ms, jobq_st
     jobq__begun_step *begun;
     int rc;
 
-    if ((rc = check_duration("duration", duration_ms, 0)) < 0 ||
+    rc = check_duration("duration", duration_ms, 0);
+    if (rc < 0 ||
         (rc = jobq__step_begin(job, name, JOBQ_STEP_KIND_SLEEP, /* has_undo */ false, &begun,
                                step_out)) < 0 ||
         !begun)
@@ -250,7 +253,8 @@ static int continue_wait(jobq_job *job, jobq__begun_step *begun, signal_wait *wa
     while ((rc = find_signal(job, wait)) == 0 && !wait->found) {
         const jobq_slice key = jobq__slice(wait->key.bytes, wait->key.n);
 
-        if ((rc = await_key(job, begun, key, timeout_ms)) < 0)
+        rc = await_key(job, begun, key, timeout_ms);
+        if (rc < 0)
             return rc;
         if (!jobq__steps_get(job, key).p)
             return is_due(job, begun) ? end_wait(job, begun, wait) : 0;

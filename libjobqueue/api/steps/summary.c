@@ -223,8 +223,8 @@ int jobq_queue_step_summary(jobq_queue *queue, const char *id, jobq_step_summary
 
     if (!owned)
         return jobq__error_nomem();
-    if ((rc = jobq__step_list_read(queue, id, &owned->list)) < 0 ||
-        (rc = summarize(queue, owned)) < 0) {
+    rc = jobq__step_list_read(queue, id, &owned->list);
+    if (rc < 0 || (rc = summarize(queue, owned)) < 0) {
         jobq_step_summary_free(&owned->summary);
         return rc;
     }

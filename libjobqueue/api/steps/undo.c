@@ -133,7 +133,8 @@ int jobq_job_suspend_to_undo(jobq_job *job, jobq_outcome outcome)
 
     if (rc <= 0 || job->undo_run || job->suspended || job->must_fail || job->settled)
         return rc < 0 ? rc : 0;
-    if ((rc = jobq__steps_undos(job, &undos)) < 0 || undos.pending == 0)
+    rc = jobq__steps_undos(job, &undos);
+    if (rc < 0 || undos.pending == 0)
         return rc;
     jobq_job_give_up(job);
     jobq__job_force_failure(job, outcome, JOBQ__REASON_NONE, job->job_error);
