@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * The budget, cursor and report of an action by filter (see action_run.h).
+ *
+ * An action retries, cancels, deletes or moves the jobs that an operator has selected (action.c).
+ * Its budget limits the work of one call, and its cursor lets the next call continue.
  */
 #include "api/admin/action_run.h"
 

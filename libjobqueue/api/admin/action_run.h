@@ -2,6 +2,9 @@
  *
  * What the actions by filter have in common: their budget, their cursor and the report of the jobs
  * that they skip.
+ *
+ * An action retries, cancels, deletes or moves the jobs that an operator has selected (action.c).
+ * Its budget limits the work of one call, and its cursor lets the next call continue.
  */
 #ifndef JOBQ_API_ADMIN_ACTION_RUN_H
 #define JOBQ_API_ADMIN_ACTION_RUN_H

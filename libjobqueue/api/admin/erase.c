@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Erases the jobs that match a filter (rule F10). A round of an erasure has three parts:
+ * Implements erasure: deletes one person's jobs in all states, with the data derived from them, for
+ * example after a GDPR request (rule F10 in doc/reference/behaviour.md). It works in rounds, each
+ * of which has three parts:
  *
  * 1. It finds the matching jobs and tells their flows (erase_flows.h). That comes first, so that no
  *    flow takes a deletion for a failure, and so that an interrupted erasure can be repeated.
@@ -39,110 +41,112 @@ bool jobq__action_is_erasure(const jobq_action *action, const jobq_filter *f)
 }
 
 /* Journals and outboxes have headers, results and whole jobs until a round has read them. */
-static void catch_up_queues(const jobq__erasure *e)
+static void catch_up_queues(const jobq__erasure *erasure)
 {
-    for (const jobq_record *r = e->queues.first; r && !e->run->action->dry_run; r = r->next)
-        jobq__coordinator_catch_up(e->store, r->queue, JOBQ__CATCH_UP_MS);
+    for (const jobq_record *r = erasure->queues.first; r && !erasure->run->action->dry_run;
+         r = r->next)
+        jobq__coordinator_catch_up(erasure->store, r->queue, JOBQ__CATCH_UP_MS);
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
 static int note_job(void *context, const jobq_info *job)
 {
-    jobq__erasure *e = context;
-    int rc = jobq__id_set_add(&e->matched, job->record->id);
+    jobq__erasure *erasure = context;
+    int rc = jobq__id_set_add(&erasure->matched, job->record->id);
 
-    rc = rc < 0 ? rc : jobq__erasure_note_arguments(e, job);
-    return rc < 0 ? rc : jobq__erasure_add_member(e, job);
+    rc = rc < 0 ? rc : jobq__erasure_note_arguments(erasure, job);
+    return rc < 0 ? rc : jobq__erasure_add_member(erasure, job);
 }
 
-static int find_jobs(jobq__erasure *e)
+static int find_jobs(jobq__erasure *erasure)
 {
     char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
-    const int rc =
-        jobq__action_scan(e->run, &e->selection, /* has_budget */ false, cursor, note_job, e);
+    const int rc = jobq__action_scan(erasure->run, &erasure->selection, /* has_budget */ false,
+                                     cursor, note_job, erasure);
 
-    jobq__id_set_sort(&e->in_flows);
-    for (size_t i = 0; i < e->in_flows.count;
+    jobq__id_set_sort(&erasure->in_flows);
+    for (size_t i = 0; i < erasure->in_flows.count;
          i++) /* the others are counted when they are deleted */
-        e->run->action->affected += !jobq__id_set_has(&e->matched, e->in_flows.ids[i]) &&
-                                    !jobq__erasure_keeps_job(e, e->in_flows.ids[i]);
+        erasure->run->action->affected +=
+            !jobq__id_set_has(&erasure->matched, erasure->in_flows.ids[i]) &&
+            !jobq__erasure_keeps_job(erasure, erasure->in_flows.ids[i]);
     return rc;
 }
 
 /* A done job may have matched by its summary or by its result in a flow. Any other job is compared
  * again, because a push may have replaced its payload. */
-static int is_selected(jobq__erasure *e, const jobq_info *job)
+static int is_selected(jobq__erasure *erasure, const jobq_info *job)
 {
     const jobq_record *record = job->record;
-    const char *queue = e->selection.filter.queue;
+    const char *queue = erasure->selection.filter.queue;
 
-    if (record->state == JOBQ_DONE ? jobq__erasure_has_job(e, record->id)
-                                   : jobq__id_set_has(&e->derived, record->id))
+    if (record->state == JOBQ_DONE ? jobq__erasure_has_job(erasure, record->id)
+                                   : jobq__id_set_has(&erasure->derived, record->id))
         return 1;
     if (queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
         return 0;
-    return jobq__selection_matches(&e->selection, job, e->store);
+    return jobq__selection_matches(&erasure->selection, job, erasure->store);
 }
 
 /* A job is examined again, because it may have been pushed or moved since all jobs were read. */
 static int must_delete(void *context, const jobq_info *job)
 {
-    jobq__erasure *e = context;
+    jobq__erasure *erasure = context;
     const jobq_slice id = job->record->id;
-    int rc = is_selected(e, job);
+    int rc = is_selected(erasure, job);
 
     if (rc <= 0)
         return rc;
-    if (!jobq__erasure_keeps_job(e, id) &&
-        (rc = jobq__erasure_examine_job(e, job, /* is_selected */ true)) < 0)
+    if (!jobq__erasure_keeps_job(erasure, id) &&
+        (rc = jobq__erasure_examine_job(erasure, job, /* is_selected */ true)) < 0)
         return rc;
-    if (!jobq__erasure_keeps_job(e, id))
+    if (!jobq__erasure_keeps_job(erasure, id))
         return 1;
-    e->keeps_selected_job = true;
+    erasure->keeps_selected_job = true;
     return 0;
 }
 
-static int delete_jobs(jobq__erasure *e)
+static int delete_jobs(jobq__erasure *erasure)
 {
     int rc;
 
-    e->run->selection =
-        (jobq__selection){.states = JOBQ_ANY_STATE, .selects = must_delete, .context = e};
-    rc = jobq__remove_matches(e->run);
-    e->run->selection = e->selection;
+    erasure->run->selection =
+        (jobq__selection){.states = JOBQ_ANY_STATE, .selects = must_delete, .context = erasure};
+    rc = jobq__remove_matches(erasure->run);
+    erasure->run->selection = erasure->selection;
     return rc;
 }
 
 /* ---- failure hooks --------------------------------------------------------------------------- */
 
-static int delete_waiting_hook(jobq__erasure *e, const jobq_record *hook, jobq_slice job_id)
+static int delete_waiting_hook(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
 {
     int result = 0;
     jobq_update_params deletion = {JOBQ_UPDATE_DELETE, JOBQ__ANY_WAITING, .ids = &hook->id,
                                    .count = 1, .results = &result};
-    const int rc = jobq__store_update_jobs(e->store, &deletion);
+    const int rc = jobq__store_update_jobs(erasure->store, &deletion);
 
-    return rc < 0 || result < 0 ? rc : jobq__id_set_add(&e->run->jobs_without_hook, job_id);
+    return rc < 0 || result < 0 ? rc : jobq__id_set_add(&erasure->run->jobs_without_hook, job_id);
 }
 
 /* The hook of a job that was deleted earlier can still match by its tags or its error message. */
-static int delete_hook(jobq__erasure *e, const jobq_record *hook, jobq_slice job_id)
+static int delete_hook(jobq__erasure *erasure, const jobq_record *hook, jobq_slice job_id)
 {
     const jobq_push push = {.id = job_id,
                             .queue = jobq__failure_hook_source_queue(hook->queue),
                             .name = hook->name,
                             .header = hook->header,
                             .body = hook->body};
-    int rc = jobq__erasure_has_job(e, job_id);
+    int rc = jobq__erasure_has_job(erasure, job_id);
 
-    if (rc == 0 && !e->selection.filter.arg && !jobq__erasure_keeps_job(e, job_id))
-        rc = jobq__selection_matches_push(&e->selection, &push, hook->enqueued_at_ms);
+    if (rc == 0 && !erasure->selection.filter.arg && !jobq__erasure_keeps_job(erasure, job_id))
+        rc = jobq__selection_matches_push(&erasure->selection, &push, hook->enqueued_at_ms);
     if (rc <= 0)
         return rc;
     if (hook->state != JOBQ_RESERVED)
-        return delete_waiting_hook(e, hook, job_id);
-    jobq__action_skip(e->run,
+        return delete_waiting_hook(erasure, hook, job_id);
+    jobq__action_skip(erasure->run,
                       "the failure hook of job \"%s\" is running; repeat this when it has ended",
                       (const char *)job_id.p);
     return 0;
@@ -163,11 +167,11 @@ static int delete_hooks_of_page(void *context, const jobq_batch *page)
     return rc;
 }
 
-static int delete_hooks(jobq__erasure *e, bool reports_running)
+static int delete_hooks(jobq__erasure *erasure, bool reports_running)
 {
     static const uint8_t states[] = {JOBQ_DELAYED, JOBQ_READY, JOBQ_RESERVED};
     jobq_batch queues = {0};
-    int rc = jobq__store_all_queues(e->store, &queues);
+    int rc = jobq__store_all_queues(erasure->store, &queues);
 
     for (const jobq_record *r = queues.first; r; r = r->next) {
         for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(states) && rc == 0; i++) {
@@ -176,7 +180,7 @@ static int delete_hooks(jobq__erasure *e, bool reports_running)
 
             if (jobq__queue_is_internal(r->queue) &&
                 (reports_running || states[i] != JOBQ_RESERVED))
-                rc = jobq__list_each_page(e->store, hooks, delete_hooks_of_page, e);
+                rc = jobq__list_each_page(erasure->store, hooks, delete_hooks_of_page, erasure);
         }
     }
     jobq__batch_free(&queues);
@@ -206,49 +210,49 @@ static int report_schedule(void *context, jobq_slice queue, jobq_kv item)
 /* ---- rounds ---------------------------------------------------------------------------------- */
 
 /* The flows are searched before the queues, because members move from the former to the latter. */
-static int prepare(jobq__erasure *e)
+static int prepare(jobq__erasure *erasure)
 {
     int rc;
 
-    catch_up_queues(e);
-    rc = jobq__erasure_find_undos(e);
+    catch_up_queues(erasure);
+    rc = jobq__erasure_find_undos(erasure);
     if (rc < 0)
         return rc;
-    rc = jobq__erasure_search_flows(e);
+    rc = jobq__erasure_search_flows(erasure);
     if (rc < 0)
         return rc;
-    if (e->in_flows.count > 0)
-        catch_up_queues(e);
-    rc = find_jobs(e);
-    rc = rc < 0 ? rc : jobq__erasure_examine_all(e);
-    return rc < 0 ? rc : jobq__erasure_prepare_flows(e);
+    if (erasure->in_flows.count > 0)
+        catch_up_queues(erasure);
+    rc = find_jobs(erasure);
+    rc = rc < 0 ? rc : jobq__erasure_examine_all(erasure);
+    return rc < 0 ? rc : jobq__erasure_prepare_flows(erasure);
 }
 
 /* Hooks are deleted before their jobs, so that none runs without its job, and again afterwards,
  * because a job may have died in between. */
-static int erase(jobq__erasure *e)
+static int erase(jobq__erasure *erasure)
 {
     bool has_remaining_jobs;
-    int rc = delete_hooks(e, /* reports_running */ false);
+    int rc = delete_hooks(erasure, /* reports_running */ false);
 
-    rc = rc < 0 ? rc : delete_jobs(e);
-    has_remaining_jobs = e->run->action->skipped > 0 || e->keeps_selected_job;
-    rc = rc < 0 ? rc : delete_hooks(e, /* reports_running */ true);
+    rc = rc < 0 ? rc : delete_jobs(erasure);
+    has_remaining_jobs = erasure->run->action->skipped > 0 || erasure->keeps_selected_job;
+    rc = rc < 0 ? rc : delete_hooks(erasure, /* reports_running */ true);
     if (rc < 0)
         return rc;
-    catch_up_queues(e);
-    return jobq__erasure_finish_flows(e, has_remaining_jobs);
+    catch_up_queues(erasure);
+    return jobq__erasure_finish_flows(erasure, has_remaining_jobs);
 }
 
-static int run_round(jobq__erasure *e)
+static int run_round(jobq__erasure *erasure)
 {
     int rc;
 
-    jobq__erasure_reset_round(e);
-    rc = jobq__store_queues(e->store, &e->queues);
-    rc = rc < 0 ? rc : prepare(e);
+    jobq__erasure_reset_round(erasure);
+    rc = jobq__store_queues(erasure->store, &erasure->queues);
+    rc = rc < 0 ? rc : prepare(erasure);
     if (rc == 0)
-        rc = e->run->action->dry_run ? delete_jobs(e) : erase(e);
+        rc = erasure->run->action->dry_run ? delete_jobs(erasure) : erase(erasure);
     return rc;
 }
 
@@ -268,54 +272,54 @@ static int needs_second_round(const jobq__action_run *run)
 }
 
 /* The remedy for a job that contains others is `forget` by its id, which leaves such a record. */
-static bool loses_external_record(jobq__erasure *e, jobq_slice id)
+static bool loses_external_record(jobq__erasure *erasure, jobq_slice id)
 {
-    return !jobq__erasure_keeps_job(e, id) ||
-           jobq__id_set_has(&e->kept[JOBQ__KEPT_EMBEDS_OTHERS], id);
+    return !jobq__erasure_keeps_job(erasure, id) ||
+           jobq__id_set_has(&erasure->kept[JOBQ__KEPT_EMBEDS_OTHERS], id);
 }
 
-static int erase_external_records(jobq__erasure *e)
+static int erase_external_records(jobq__erasure *erasure)
 {
     jobq__id_set ids = {0};
     int rc = 0;
 
-    if (e->selection.filter.search && e->selection.filter.hide_payloads) {
-        jobq__action_skip(e->run, "hidden payloads were not searched; use the command line");
+    if (erasure->selection.filter.search && erasure->selection.filter.hide_payloads) {
+        jobq__action_skip(erasure->run, "hidden payloads were not searched; use the command line");
         return 0;
     }
-    for (size_t i = 0; i < e->derived.count && rc == 0; i++)
-        rc = jobq__id_set_add(&ids, e->derived.ids[i]);
-    for (size_t i = 0; i < e->failed_with_match.count && rc == 0; i++)
-        rc = jobq__id_set_add(&ids, e->failed_with_match.ids[i]);
-    for (size_t i = 0; i < e->matched.count && rc == 0; i++)
-        if (loses_external_record(e, e->matched.ids[i]))
-            rc = jobq__id_set_add(&ids, e->matched.ids[i]);
-    rc = rc < 0 ? rc : jobq__external_records_erase(e->run, &ids);
+    for (size_t i = 0; i < erasure->derived.count && rc == 0; i++)
+        rc = jobq__id_set_add(&ids, erasure->derived.ids[i]);
+    for (size_t i = 0; i < erasure->failed_with_match.count && rc == 0; i++)
+        rc = jobq__id_set_add(&ids, erasure->failed_with_match.ids[i]);
+    for (size_t i = 0; i < erasure->matched.count && rc == 0; i++)
+        if (loses_external_record(erasure, erasure->matched.ids[i]))
+            rc = jobq__id_set_add(&ids, erasure->matched.ids[i]);
+    rc = rc < 0 ? rc : jobq__external_records_erase(erasure->run, &ids);
     jobq__id_set_free(&ids);
     return rc;
 }
 
 int jobq__erase_matches(jobq__action_run *run)
 {
-    jobq__erasure e = {.run = run, .store = run->queue->store, .selection = run->selection};
+    jobq__erasure erasure = {.run = run, .store = run->queue->store, .selection = run->selection};
     const int64_t budget_ms = run->action->budget_ms;
     int rc;
 
-    e.selection.includes_late_members = e.selection.follows_origins = true;
+    erasure.selection.includes_late_members = erasure.selection.follows_origins = true;
     run->action->budget_ms = 0; /* the ids that a round has found would not fit into a cursor */
     jobq__queue_flush_metrics(run->queue);
-    rc = run_round(&e);
+    rc = run_round(&erasure);
     if (rc == 0 && (rc = needs_second_round(run)) > 0) {
         jobq__fd_wait(/* only sleep */ -1, SUMMARY_DELAY_MS);
-        rc = run_round(&e);
+        rc = run_round(&erasure);
     }
     run->action->budget_ms = budget_ms;
-    jobq__erasure_report_related(&e);
+    jobq__erasure_report_related(&erasure);
     if (rc == 0)
-        rc = jobq__index_each_key(e.store, JOBQ__KEY_SCHEDULE, JOBQ__KEY_SCHEDULE, report_schedule,
-                                  run);
-    rc = rc < 0 ? rc : erase_external_records(&e);
-    jobq__erasure_free(&e);
+        rc = jobq__index_each_key(erasure.store, JOBQ__KEY_SCHEDULE, JOBQ__KEY_SCHEDULE,
+                                  report_schedule, run);
+    rc = rc < 0 ? rc : erase_external_records(&erasure);
+    jobq__erasure_free(&erasure);
     jobq__id_set_free(&run->jobs_without_hook);
     return rc;
 }

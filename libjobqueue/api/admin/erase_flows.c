@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Erases members from their flows, and deletes the flows that have no others (see erase_flows.h).
+ *
+ * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c). A
+ * flow is a chain, batch or graph of jobs, which are its "members".
  */
 #include "api/admin/erase_flows.h"
 
@@ -33,36 +36,38 @@ typedef struct jobq__examined_flow {
 } examined_flow;
 
 /* Makes the slice point to a copy, unless it is absent. Returns false if out of memory. */
-static bool keep(jobq__erasure *e, jobq_slice *bytes)
+static bool keep(jobq__erasure *erasure, jobq_slice *bytes)
 {
     if (!bytes->p)
         return true;
-    *bytes = jobq__arena_slice(&e->arena, bytes->p, bytes->n);
+    *bytes = jobq__arena_slice(&erasure->arena, bytes->p, bytes->n);
     return bytes->p != NULL;
 }
 
 /* ---- members --------------------------------------------------------------------------------- */
 
-int jobq__erasure_add_member(jobq__erasure *e, const jobq_info *job)
+int jobq__erasure_add_member(jobq__erasure *erasure, const jobq_info *job)
 {
     const char *flow = jobq_info_text(job, JOBQ_INFO_FLOW_ID, NULL);
     const int64_t index = flow ? jobq__member_index(jobq__slice_text(flow), job->record->id) : -1;
-    const int stays = jobq__erasure_keep_for_undos(e, job);
+    const int stays = jobq__erasure_keep_for_undos(erasure, job);
     erased_member *m;
 
     if (stays < 0)
         return stays;
-    if (stays || index < 0 || e->run->action->dry_run)
+    if (stays || index < 0 || erasure->run->action->dry_run)
         return 0;
-    if (!(m = jobq__arena_alloc(&e->arena, sizeof(*m))))
+    if (!(m = jobq__arena_alloc(&erasure->arena, sizeof(*m))))
         return jobq__error_nomem();
-    *m = (erased_member){
-        .next = e->members, .job_id = job->record->id, .flow = job->header.flow, .index = index};
-    if (!keep(e, &m->job_id) || !keep(e, &m->flow.id) || !keep(e, &m->flow.home) ||
-        !keep(e, &m->flow.key))
+    *m = (erased_member){.next = erasure->members,
+                         .job_id = job->record->id,
+                         .flow = job->header.flow,
+                         .index = index};
+    if (!keep(erasure, &m->job_id) || !keep(erasure, &m->flow.id) ||
+        !keep(erasure, &m->flow.home) || !keep(erasure, &m->flow.key))
         return jobq__error_nomem();
-    e->members = m;
-    return jobq__id_set_add(&e->changed_flows, m->flow.id);
+    erasure->members = m;
+    return jobq__id_set_add(&erasure->changed_flows, m->flow.id);
 }
 
 static void erase_member(jobq__txn *txn, erased_member *m)
@@ -114,38 +119,38 @@ static void erase_members(jobq__txn *txn, void *first)
 }
 
 /* A flow does not record the queue of a callback, on which its id depends. */
-static int add_callback_ids(jobq__erasure *e, jobq_slice flow, int which)
+static int add_callback_ids(jobq__erasure *erasure, jobq_slice flow, int which)
 {
     char id[JOBQ__MEMBER_ID_SIZE];
     int rc = 0;
 
-    for (const jobq_record *r = e->queues.first; r && rc == 0; r = r->next) {
+    for (const jobq_record *r = erasure->queues.first; r && rc == 0; r = r->next) {
         jobq__member_id(flow, JOBQ__FIRST_CALLBACK_INDEX + which, r->queue, id);
-        rc = jobq__id_set_add(&e->derived, jobq__slice_text(id));
+        rc = jobq__id_set_add(&erasure->derived, jobq__slice_text(id));
     }
     return rc;
 }
 
-static int store_members(jobq__erasure *e)
+static int store_members(jobq__erasure *erasure)
 {
     int rc = 0;
 
-    for (erased_member *m = e->members; m && !m->is_stored && rc == 0;) {
+    for (erased_member *m = erasure->members; m && !m->is_stored && rc == 0;) {
         const erased_member *end = find_end_of_commit(m);
 
-        rc = jobq__txn_run(e->store, m->flow.home, erase_members, m);
+        rc = jobq__txn_run(erasure->store, m->flow.home, erase_members, m);
         for (; m != end && rc == 0; m = m->next) {
             m->is_stored = true;
             if (m->is_first_failure)
-                rc = add_callback_ids(e, m->flow.id, JOBQ_FLOW_CATCH);
+                rc = add_callback_ids(erasure, m->flow.id, JOBQ_FLOW_CATCH);
         }
     }
     return rc;
 }
 
-static int search_job(jobq__erasure *e, const jobq__flow_job *found)
+static int search_job(jobq__erasure *erasure, const jobq__flow_job *found)
 {
-    const char *queue = e->selection.filter.queue;
+    const char *queue = erasure->selection.filter.queue;
     jobq_record record;
     jobq_info *job;
     int rc;
@@ -158,9 +163,9 @@ static int search_job(jobq__erasure *e, const jobq__flow_job *found)
     record.enqueued_at_ms = found->created_at_ms;
     record.stored_result = found->stored_result;
     job->record = &record;
-    rc = jobq__selection_matches(&e->selection, job, NULL);
-    if (rc > 0 && (rc = jobq__id_set_add(&e->in_flows, record.id)) == 0)
-        rc = jobq__erasure_add_member(e, job);
+    rc = jobq__selection_matches(&erasure->selection, job, NULL);
+    if (rc > 0 && (rc = jobq__id_set_add(&erasure->in_flows, record.id)) == 0)
+        rc = jobq__erasure_add_member(erasure, job);
     jobq_info_free(job);
     return rc;
 }
@@ -178,12 +183,12 @@ static int search_key(void *context, jobq_slice home, jobq_kv item)
     return rc;
 }
 
-int jobq__erasure_search_flows(jobq__erasure *e)
+int jobq__erasure_search_flows(jobq__erasure *erasure)
 {
-    const int rc =
-        jobq__index_each_key(e->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW_DATA, search_key, e);
+    const int rc = jobq__index_each_key(erasure->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW_DATA,
+                                        search_key, erasure);
 
-    return rc < 0 ? rc : store_members(e);
+    return rc < 0 ? rc : store_members(erasure);
 }
 
 /* ---- discarding flows ------------------------------------------------------------------------ */
@@ -204,7 +209,7 @@ static int count_if_gone(void *count, jobq_slice home, jobq_kv item)
     return 0;
 }
 
-static int check_for_other_members(jobq__erasure *e, examined_flow *flow)
+static int check_for_other_members(jobq__erasure *erasure, examined_flow *flow)
 {
     const jobq__flow_summary *summary = &flow->summary;
     int64_t gone = 0;
@@ -212,10 +217,10 @@ static int check_for_other_members(jobq__erasure *e, examined_flow *flow)
     jobq__txn txn;
     int rc;
 
-    jobq__txn_init(&txn, e->store, flow->home);
+    jobq__txn_init(&txn, erasure->store, flow->home);
     results = jobq__member_result_key(&txn, summary->id, jobq__slice_text(""), 0);
-    rc =
-        txn.error ? txn.error : jobq__each_key(e->store, flow->home, results, count_if_gone, &gone);
+    rc = txn.error ? txn.error
+                   : jobq__each_key(erasure->store, flow->home, results, count_if_gone, &gone);
     flow->must_discard = summary->is_sealed && gone >= summary->created + summary->added;
     jobq__txn_free(&txn);
     return rc;
@@ -223,7 +228,7 @@ static int check_for_other_members(jobq__erasure *e, examined_flow *flow)
 
 static int examine_flow(void *context, jobq_slice home, jobq_kv item)
 {
-    jobq__erasure *e = context;
+    jobq__erasure *erasure = context;
     char id[JOBQ_FLOW_ID_SIZE];
     jobq__flow_summary summary;
     examined_flow *flow;
@@ -233,15 +238,16 @@ static int examine_flow(void *context, jobq_slice home, jobq_kv item)
         summary.kind == JOBQ_FLOW_UNKNOWN)
         return 0;
     if (!summary.parent.p && !summary.is_discarded &&
-        !jobq__id_set_has(&e->changed_flows, summary.id))
+        !jobq__id_set_has(&erasure->changed_flows, summary.id))
         return 0;
-    flow = jobq__arena_alloc(&e->arena, sizeof(*flow));
-    if (!flow || !keep(e, &home) || !keep(e, &item.value))
+    flow = jobq__arena_alloc(&erasure->arena, sizeof(*flow));
+    if (!flow || !keep(erasure, &home) || !keep(erasure, &item.value))
         return jobq__error_nomem();
-    *flow = (examined_flow){.next = e->flows, .home = home, .must_discard = summary.is_discarded};
+    *flow =
+        (examined_flow){.next = erasure->flows, .home = home, .must_discard = summary.is_discarded};
     jobq__flow_summary_decode(summary.id, item.value, &flow->summary);
-    e->flows = flow;
-    return summary.parent.p || summary.is_discarded ? 0 : check_for_other_members(e, flow);
+    erasure->flows = flow;
+    return summary.parent.p || summary.is_discarded ? 0 : check_for_other_members(erasure, flow);
 }
 
 /* The flow has ended, triggers no callback, and neither wakes its parent nor cancels its members,
@@ -271,7 +277,7 @@ static void store_discarded(jobq__txn *txn, void *user_data)
                                                       .finished_at_ms = txn->now_ms});
 }
 
-static int add_child_ids(jobq__erasure *e, const jobq__flow_summary *summary)
+static int add_child_ids(jobq__erasure *erasure, const jobq__flow_summary *summary)
 {
     jobq_slice queues = summary->queues, queue;
     char id[JOBQ__MEMBER_ID_SIZE];
@@ -280,36 +286,37 @@ static int add_child_ids(jobq__erasure *e, const jobq__flow_summary *summary)
     while (jobq__flow_next_queue(&queues, &queue)) {
         for (int64_t i = 0; i < summary->created + summary->added && rc == 0; i++) {
             jobq__member_id(summary->id, jobq__member_index_at(summary, i), queue, id);
-            rc = jobq__id_set_add(&e->derived, jobq__slice_text(id));
+            rc = jobq__id_set_add(&erasure->derived, jobq__slice_text(id));
         }
     }
     return rc;
 }
 
-static int discard_flow(jobq__erasure *e, examined_flow *flow)
+static int discard_flow(jobq__erasure *erasure, examined_flow *flow)
 {
-    int rc =
-        e->run->action->dry_run ? 0 : jobq__txn_run(e->store, flow->home, store_discarded, flow);
+    int rc = erasure->run->action->dry_run
+                 ? 0
+                 : jobq__txn_run(erasure->store, flow->home, store_discarded, flow);
 
     flow->is_discarded = true;
     if (rc == 0 && flow->summary.parent.p)
-        return add_child_ids(e, &flow->summary);
+        return add_child_ids(erasure, &flow->summary);
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS && rc == 0; which++)
-        rc = add_callback_ids(e, flow->summary.id, which);
+        rc = add_callback_ids(erasure, flow->summary.id, which);
     return rc;
 }
 
 /* Goes down one level of child jobs. Returns 1 if it has discarded a flow, 0 or an error code. */
-static int discard_flows(jobq__erasure *e)
+static int discard_flows(jobq__erasure *erasure)
 {
     int result = 0;
 
-    for (examined_flow *flow = e->flows; flow; flow = flow->next)
+    for (examined_flow *flow = erasure->flows; flow; flow = flow->next)
         flow->must_discard |=
-            flow->summary.parent.p && jobq__erasure_has_job(e, flow->summary.parent);
-    for (examined_flow *flow = e->flows; flow && result >= 0; flow = flow->next) {
+            flow->summary.parent.p && jobq__erasure_has_job(erasure, flow->summary.parent);
+    for (examined_flow *flow = erasure->flows; flow && result >= 0; flow = flow->next) {
         if (flow->must_discard && !flow->is_discarded) {
-            const int rc = discard_flow(e, flow);
+            const int rc = discard_flow(erasure, flow);
 
             result = rc < 0 ? rc : 1;
         }
@@ -317,17 +324,18 @@ static int discard_flows(jobq__erasure *e)
     return result;
 }
 
-int jobq__erasure_prepare_flows(jobq__erasure *e)
+int jobq__erasure_prepare_flows(jobq__erasure *erasure)
 {
-    int rc = store_members(e);
+    int rc = store_members(erasure);
 
     if (rc < 0)
         return rc;
-    rc = jobq__index_each_key(e->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW, examine_flow, e);
+    rc =
+        jobq__index_each_key(erasure->store, JOBQ__KEY_FLOW, JOBQ__KEY_FLOW, examine_flow, erasure);
     if (rc < 0)
         return rc;
     do {
-        rc = discard_flows(e);
+        rc = discard_flows(erasure);
     } while (rc > 0);
     return rc;
 }
@@ -376,13 +384,13 @@ static bool has_waiting_dependent(jobq__txn *txn, const erased_member *m)
     return false;
 }
 
-static int report_parent(jobq__erasure *e, const examined_flow *flow)
+static int report_parent(jobq__erasure *erasure, const examined_flow *flow)
 {
     jobq_batch found = {0};
-    const int rc = jobq__store_find(e->store, flow->home, flow->summary.parent, &found);
+    const int rc = jobq__store_find(erasure->store, flow->home, flow->summary.parent, &found);
 
     if (rc == 0 && found.first && found.first->has_attachments)
-        jobq__action_skip(e->run,
+        jobq__action_skip(erasure->run,
                           "job \"%s\" does not match, but its steps have the outcome of a deleted "
                           "child job; forget it by its id, or let it finish",
                           (const char *)found.first->id.p);
@@ -390,7 +398,7 @@ static int report_parent(jobq__erasure *e, const examined_flow *flow)
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
 }
 
-static bool follows_erased_member(jobq__erasure *e, jobq__txn *txn, jobq_slice flow,
+static bool follows_erased_member(jobq__erasure *erasure, jobq__txn *txn, jobq_slice flow,
                                   jobq__outline_entry member)
 {
     char id[JOBQ__MEMBER_ID_SIZE];
@@ -399,7 +407,7 @@ static bool follows_erased_member(jobq__erasure *e, jobq__txn *txn, jobq_slice f
         const int64_t index = jobq__decode_int(&in);
 
         jobq__member_id(flow, index, jobq__outline_get(txn, flow, index).queue, id);
-        if (jobq__erasure_has_job(e, jobq__slice_text(id)))
+        if (jobq__erasure_has_job(erasure, jobq__slice_text(id)))
             return true;
     }
     return false;
@@ -407,24 +415,24 @@ static bool follows_erased_member(jobq__erasure *e, jobq__txn *txn, jobq_slice f
 
 /* A completed member has no node any more, so only the outline knows its dependents. These have
  * inherited the person's tag unless they belong to someone else. */
-static void report_enqueued_dependents(jobq__erasure *e, jobq__txn *txn,
+static void report_enqueued_dependents(jobq__erasure *erasure, jobq__txn *txn,
                                        const jobq__flow_summary *summary)
 {
     const jobq_slice flow = summary->id;
     char id[JOBQ__MEMBER_ID_SIZE];
 
-    if (e->selection.filter.tag || summary->kind == JOBQ_FLOW_BATCH)
+    if (erasure->selection.filter.tag || summary->kind == JOBQ_FLOW_BATCH)
         return;
     for (int64_t i = 0; i < summary->created && !txn->error; i++) {
         const jobq__outline_entry member = jobq__outline_get(txn, flow, i);
 
-        if (!follows_erased_member(e, txn, flow, member) ||
+        if (!follows_erased_member(erasure, txn, flow, member) ||
             is_gone(
                 jobq__member_result_get(txn, jobq__member_result_key(txn, flow, member.key, i))))
             continue;
         jobq__member_id(flow, i, member.queue, id);
         jobq__action_skip(
-            e->run,
+            erasure->run,
             "job \"%s\" of flow \"%.*s\" does not match, but followed a deleted job; if it "
             "belongs to the same person, cancel and forget the flow and its jobs by their ids",
             id, (int)flow.n, (const char *)flow.p);
@@ -432,43 +440,43 @@ static void report_enqueued_dependents(jobq__erasure *e, jobq__txn *txn,
 }
 
 /* Only the user can know whether the jobs that do not match belong to the same person. */
-static int report_flow(jobq__erasure *e, const examined_flow *flow)
+static int report_flow(jobq__erasure *erasure, const examined_flow *flow)
 {
     const jobq_slice id = flow->summary.id;
     bool has_stuck_jobs, is_reported = false;
     jobq__txn txn;
     int rc;
 
-    jobq__txn_init(&txn, e->store, flow->home);
+    jobq__txn_init(&txn, erasure->store, flow->home);
     has_stuck_jobs = has_withheld_callback(&txn, id);
-    for (const erased_member *m = e->members; m && !has_stuck_jobs; m = m->next) {
+    for (const erased_member *m = erasure->members; m && !has_stuck_jobs; m = m->next) {
         if (jobq__slice_equal(m->flow.id, id)) {
             is_reported |= m->is_reported;
             has_stuck_jobs = m->has_dependents && has_waiting_dependent(&txn, m);
         }
     }
     if (!has_stuck_jobs)
-        report_enqueued_dependents(e, &txn, &flow->summary);
+        report_enqueued_dependents(erasure, &txn, &flow->summary);
     rc = txn.error;
     jobq__txn_free(&txn);
     if (has_stuck_jobs)
-        jobq__action_skip(e->run,
+        jobq__action_skip(erasure->run,
                           "flow \"%.*s\" keeps members or callbacks that do not match, but waited "
                           "for a deleted job and will not run; forget the flow by its id when it "
                           "has ended",
                           (int)id.n, (const char *)id.p);
-    return rc == 0 && is_reported ? report_parent(e, flow) : rc;
+    return rc == 0 && is_reported ? report_parent(erasure, flow) : rc;
 }
 
-int jobq__erasure_finish_flows(jobq__erasure *e, bool has_remaining_jobs)
+int jobq__erasure_finish_flows(jobq__erasure *erasure, bool has_remaining_jobs)
 {
     int rc = 0;
 
-    for (examined_flow *flow = e->flows; flow && rc == 0; flow = flow->next) {
-        if (!flow->is_discarded && jobq__id_set_has(&e->changed_flows, flow->summary.id))
-            rc = report_flow(e, flow);
+    for (examined_flow *flow = erasure->flows; flow && rc == 0; flow = flow->next) {
+        if (!flow->is_discarded && jobq__id_set_has(&erasure->changed_flows, flow->summary.id))
+            rc = report_flow(erasure, flow);
         while (flow->is_discarded && !has_remaining_jobs && !flow->is_deleted && rc == 0)
-            rc = jobq__txn_run(e->store, flow->home, delete_page, flow);
+            rc = jobq__txn_run(erasure->store, flow->home, delete_page, flow);
     }
     return rc;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Finds the jobs that an erasure must keep or name (see erase_related.h).
+ *
+ * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c).
  */
 #include "api/admin/erase_related.h"
 
@@ -27,36 +29,36 @@ static jobq_slice arguments_of(const jobq_info *job)
 
 static int note_name_if_searched(void *context, jobq_slice name, jobq_slice value)
 {
-    jobq__erasure *e = context;
+    jobq__erasure *erasure = context;
 
-    if (!jobq__slice_equal(value, jobq__slice_text(e->selection.filter.search)) ||
-        jobq__id_set_has(&e->argument_names, name))
+    if (!jobq__slice_equal(value, jobq__slice_text(erasure->selection.filter.search)) ||
+        jobq__id_set_has(&erasure->argument_names, name))
         return 0;
-    return jobq__id_set_add(&e->argument_names, name);
+    return jobq__id_set_add(&erasure->argument_names, name);
 }
 
-int jobq__erasure_note_arguments(jobq__erasure *e, const jobq_info *job)
+int jobq__erasure_note_arguments(jobq__erasure *erasure, const jobq_info *job)
 {
-    return e->selection.filter.search
-               ? jobq__arguments_each(arguments_of(job), note_name_if_searched, e)
+    return erasure->selection.filter.search
+               ? jobq__arguments_each(arguments_of(job), note_name_if_searched, erasure)
                : 0;
 }
 
 static int has_other_value(void *context, jobq_slice name, jobq_slice value)
 {
-    jobq__erasure *e = context;
-    const jobq_filter *f = &e->selection.filter;
+    jobq__erasure *erasure = context;
+    const jobq_filter *f = &erasure->selection.filter;
 
     if (f->arg)
         return jobq__slice_equal(name, jobq__slice(f->arg, strcspn(f->arg, "="))) &&
                !jobq__slice_equal(value, jobq__slice_text(strchr(f->arg, '=') + 1));
-    return jobq__id_set_has(&e->argument_names, name) &&
+    return jobq__id_set_has(&erasure->argument_names, name) &&
            !jobq__slice_equal(value, jobq__slice_text(f->search));
 }
 
-static bool names_someone_else(jobq__erasure *e, const jobq_info *job)
+static bool names_someone_else(jobq__erasure *erasure, const jobq_info *job)
 {
-    return jobq__arguments_each(arguments_of(job), has_other_value, e);
+    return jobq__arguments_each(arguments_of(job), has_other_value, erasure);
 }
 
 /* ---- embedded jobs --------------------------------------------------------------------------- */
@@ -112,37 +114,37 @@ void jobq_embedded_jobs_add(jobq_embedded_jobs *jobs, jobq_message *message)
         jobs->error = compare_embedded_job(jobs, message);
 }
 
-static int keep(jobq__erasure *e, jobq_slice id, jobq__kept_reason reason)
+static int keep(jobq__erasure *erasure, jobq_slice id, jobq__kept_reason reason)
 {
-    return jobq__id_set_add(&e->kept[reason], id);
+    return jobq__id_set_add(&erasure->kept[reason], id);
 }
 
 /* A search also finds a job by the text of an embedded one, which does not make it the person's. */
-static int judge_holder(jobq__erasure *e, const jobq_embedded_jobs *jobs, bool is_selected)
+static int judge_holder(jobq__erasure *erasure, const jobq_embedded_jobs *jobs, bool is_selected)
 {
     const jobq_record *holder = jobs->holder->record;
     const bool is_container = jobq__info_context(jobs->holder, JOBQ__CONTEXT_CONTAINER).p != NULL;
 
     if (is_container && jobs->has_match && (!jobs->has_other || holder->state == JOBQ_DONE))
-        return is_selected ? 0 : jobq__id_set_add(&e->derived, holder->id);
-    if (jobs->has_match &&
-        (!is_selected || (e->selection.filter.search && names_someone_else(e, jobs->holder))))
-        return keep(e, holder->id, JOBQ__KEPT_EMBEDS_MATCH);
+        return is_selected ? 0 : jobq__id_set_add(&erasure->derived, holder->id);
+    if (jobs->has_match && (!is_selected || (erasure->selection.filter.search &&
+                                             names_someone_else(erasure, jobs->holder))))
+        return keep(erasure, holder->id, JOBQ__KEPT_EMBEDS_MATCH);
     if (is_selected && jobs->has_other && holder->state != JOBQ_DONE)
-        return keep(e, holder->id, JOBQ__KEPT_EMBEDS_OTHERS);
+        return keep(erasure, holder->id, JOBQ__KEPT_EMBEDS_OTHERS);
     return 0;
 }
 
-static int examine_embedded_jobs(jobq__erasure *e, const jobq_info *job, bool is_selected)
+static int examine_embedded_jobs(jobq__erasure *erasure, const jobq_info *job, bool is_selected)
 {
-    const jobq_eraser *eraser = &e->run->queue->eraser;
+    const jobq_eraser *eraser = &erasure->run->queue->eraser;
     const jobq_slice chord = jobq__info_context(job, JOBQ__CONTEXT_CHORD);
-    jobq_embedded_jobs jobs = {.erasure = e, .holder = job, .selection = e->selection};
+    jobq_embedded_jobs jobs = {.erasure = erasure, .holder = job, .selection = erasure->selection};
     char problem[JOBQ_SKIP_REASON_SIZE] = "";
 
     jobs.share_error = is_selected && job->record->state == JOBQ_DEAD;
     if (jobs.share_error && chord.p)
-        jobs.error = jobq__id_set_add(&e->failed_with_match, chord);
+        jobs.error = jobq__id_set_add(&erasure->failed_with_match, chord);
     jobs.selection.until_ms = 0;
     if (is_selected)
         jobs.selection.filter.name = NULL;
@@ -153,25 +155,25 @@ static int examine_embedded_jobs(jobq__erasure *e, const jobq_info *job, bool is
         eraser->list_embedded(eraser->user_data, job, &jobs, problem);
     jobq__buf_free(&jobs.origin);
     if (*problem) {
-        memcpy(e->eraser_problem, problem, sizeof(problem));
-        return keep(e, job->record->id, JOBQ__KEPT_NEEDS_ERASER);
+        memcpy(erasure->eraser_problem, problem, sizeof(problem));
+        return keep(erasure, job->record->id, JOBQ__KEPT_NEEDS_ERASER);
     }
-    return jobs.error < 0 ? jobs.error : judge_holder(e, &jobs, is_selected);
+    return jobs.error < 0 ? jobs.error : judge_holder(erasure, &jobs, is_selected);
 }
 
-int jobq__erasure_examine_job(jobq__erasure *e, const jobq_info *job, bool is_selected)
+int jobq__erasure_examine_job(jobq__erasure *erasure, const jobq_info *job, bool is_selected)
 {
     const jobq_record *record = job->record;
-    const char *queue = e->selection.filter.queue;
+    const char *queue = erasure->selection.filter.queue;
     const bool has_payload = record->body.n > 0;
 
     if (!jobq__info_context(job, JOBQ__CONTEXT_ERASER).p)
         return 0;
     if (!is_selected && queue && !jobq__slice_equal(record->queue, jobq__slice_text(queue)))
         return 0;
-    if (jobq__eraser_handles_job(e->run, job))
-        return has_payload ? examine_embedded_jobs(e, job, is_selected) : 0;
-    return is_selected || has_payload ? keep(e, record->id, JOBQ__KEPT_NEEDS_ERASER) : 0;
+    if (jobq__eraser_handles_job(erasure->run, job))
+        return has_payload ? examine_embedded_jobs(erasure, job, is_selected) : 0;
+    return is_selected || has_payload ? keep(erasure, record->id, JOBQ__KEPT_NEEDS_ERASER) : 0;
 }
 
 /* ---- origins and chords ---------------------------------------------------------------------- */
@@ -189,31 +191,31 @@ typedef struct {
     related_job *first;
 } related_list;
 
-static jobq_slice copy_id(jobq__erasure *e, jobq_slice id)
+static jobq_slice copy_id(jobq__erasure *erasure, jobq_slice id)
 {
-    return id.n > 0 ? jobq__arena_slice(&e->arena, id.p, id.n) : jobq__slice_text("");
+    return id.n > 0 ? jobq__arena_slice(&erasure->arena, id.p, id.n) : jobq__slice_text("");
 }
 
 static int visit_job(void *context, const jobq_info *job)
 {
     related_list *list = context;
-    jobq__erasure *e = list->erasure;
+    jobq__erasure *erasure = list->erasure;
     const jobq_slice origin = jobq__origin_id(jobq__info_context(job, JOBQ__CONTEXT_ORIGIN));
     const jobq_slice chord = jobq__info_context(job, JOBQ__CONTEXT_CHORD);
-    const int rc =
-        jobq__erasure_examine_job(e, job, jobq__id_set_has(&e->matched, job->record->id));
+    const int rc = jobq__erasure_examine_job(erasure, job,
+                                             jobq__id_set_has(&erasure->matched, job->record->id));
     related_job *related;
 
     if (rc < 0 || (!origin.p && !chord.p))
         return rc;
-    if (!(related = jobq__arena_alloc(&e->arena, sizeof(*related))))
+    if (!(related = jobq__arena_alloc(&erasure->arena, sizeof(*related))))
         return jobq__error_nomem();
     *related = (related_job){.next = list->first,
-                             .id = copy_id(e, job->record->id),
-                             .origin = copy_id(e, origin),
-                             .chord = copy_id(e, chord),
+                             .id = copy_id(erasure, job->record->id),
+                             .origin = copy_id(erasure, origin),
+                             .chord = copy_id(erasure, chord),
                              .state = job->record->state,
-                             .names_someone_else = names_someone_else(e, job)};
+                             .names_someone_else = names_someone_else(erasure, job)};
     list->first = related;
     return related->id.p && related->origin.p && related->chord.p ? 0 : jobq__error_nomem();
 }
@@ -235,24 +237,25 @@ static int find_chords_in_use(const related_job *first, jobq__id_set *out)
 }
 
 /* A body that has completed is erased with any member, whose result it may have passed on. */
-static int examine_chords(jobq__erasure *e, related_job *first)
+static int examine_chords(jobq__erasure *erasure, related_job *first)
 {
     jobq__id_set in_use = {0}, erased = {0};
     int rc;
 
     /* The lookups come first, because each one that follows an addition sorts the set. */
     for (related_job *job = first; job; job = job->next)
-        job->is_erased = jobq__erasure_has_job(e, job->id);
+        job->is_erased = jobq__erasure_has_job(erasure, job->id);
     rc = find_chords_in_use(first, &in_use);
     for (const related_job *job = first; job && rc == 0; job = job->next)
         if (job->is_erased && job->chord.n > 0)
-            rc = jobq__id_set_has(&in_use, job->chord) ? keep(e, job->id, JOBQ__KEPT_SHARES_CHORD)
-                                                       : jobq__id_set_add(&erased, job->chord);
+            rc = jobq__id_set_has(&in_use, job->chord)
+                     ? keep(erasure, job->id, JOBQ__KEPT_SHARES_CHORD)
+                     : jobq__id_set_add(&erased, job->chord);
     for (const related_job *job = first; job && rc == 0; job = job->next)
         if (jobq__id_set_has(&erased, job->origin))
-            rc = jobq__id_set_add(&e->derived, job->id);
+            rc = jobq__id_set_add(&erasure->derived, job->id);
     for (size_t i = 0; i < erased.count && rc == 0; i++)
-        rc = jobq__id_set_add(&e->derived, erased.ids[i]);
+        rc = jobq__id_set_add(&erasure->derived, erased.ids[i]);
     jobq__id_set_free(&erased);
     jobq__id_set_free(&in_use);
     return rc;
@@ -260,17 +263,18 @@ static int examine_chords(jobq__erasure *e, related_job *first)
 
 /* A job that only mentions the person, for example in a list, may have pushed anyone's jobs. With a
  * tag, there is no doubt: a job inherits it unless it has another of its kind. */
-static int find_undecided(jobq__erasure *e, const related_job *first)
+static int find_undecided(jobq__erasure *erasure, const related_job *first)
 {
-    const jobq_filter *f = &e->selection.filter;
+    const jobq_filter *f = &erasure->selection.filter;
     int rc = 0;
 
     if (f->tag || (!f->arg && !f->search))
         return 0;
     for (const related_job *job = first; job && rc == 0; job = job->next)
         if (!job->is_erased && !job->names_someone_else &&
-            jobq__id_set_has(&e->matched, job->origin) && !jobq__erasure_keeps_job(e, job->id))
-            rc = jobq__id_set_add(&e->undecided, job->id);
+            jobq__id_set_has(&erasure->matched, job->origin) &&
+            !jobq__erasure_keeps_job(erasure, job->id))
+            rc = jobq__id_set_add(&erasure->undecided, job->id);
     return rc;
 }
 
@@ -283,14 +287,14 @@ static int scan(related_list *list, jobq__selection selection)
 }
 
 /* A single scan would return a retained done job only as its summary, without the payload. */
-int jobq__erasure_examine_all(jobq__erasure *e)
+int jobq__erasure_examine_all(jobq__erasure *erasure)
 {
-    related_list list = {.erasure = e};
+    related_list list = {.erasure = erasure};
     int rc = scan(&list, (jobq__selection){.states = JOBQ_ANY_STATE, .omits_summaries = true});
 
     rc = rc < 0 ? rc : scan(&list, (jobq__selection){.states = JOBQ__ONLY_DONE});
-    rc = rc < 0 ? rc : examine_chords(e, list.first);
-    return rc < 0 ? rc : find_undecided(e, list.first);
+    rc = rc < 0 ? rc : examine_chords(erasure, list.first);
+    return rc < 0 ? rc : find_undecided(erasure, list.first);
 }
 
 /* ---- the report ------------------------------------------------------------------------------ */
@@ -312,27 +316,27 @@ static void report(jobq__action_run *run, jobq__id_set *jobs, const char *reason
     jobq__buf_free(&ids);
 }
 
-void jobq__erasure_report_related(jobq__erasure *e)
+void jobq__erasure_report_related(jobq__erasure *erasure)
 {
-    report(e->run, &e->kept[JOBQ__KEPT_HAS_UNDOS], JOBQ__PENDING_UNDOS_TEXT);
-    report(e->run, &e->kept[JOBQ__KEPT_NEEDED_BY_UNDOS],
+    report(erasure->run, &erasure->kept[JOBQ__KEPT_HAS_UNDOS], JOBQ__PENDING_UNDOS_TEXT);
+    report(erasure->run, &erasure->kept[JOBQ__KEPT_NEEDED_BY_UNDOS],
            "their parents and child jobs stay until then");
-    report(e->run, &e->kept[JOBQ__KEPT_NEEDS_ERASER],
-           *e->eraser_problem
-               ? e->eraser_problem
+    report(erasure->run, &erasure->kept[JOBQ__KEPT_NEEDS_ERASER],
+           *erasure->eraser_problem
+               ? erasure->eraser_problem
                : "only the application can examine jobs that have a chain, a batch or a lock; "
                  "repeat this without an age, with \"php artisan jobqueue forget\" in Laravel or "
                  "\"python -m jobqueue forget --app=MODULE:ATTR\" in Celery");
-    report(e->run, &e->kept[JOBQ__KEPT_EMBEDS_OTHERS],
+    report(erasure->run, &erasure->kept[JOBQ__KEPT_EMBEDS_OTHERS],
            "matching jobs contain later jobs that may be someone else's; let them finish and "
            "repeat this, or forget them by their ids, which deletes those too");
-    report(e->run, &e->kept[JOBQ__KEPT_EMBEDS_MATCH],
+    report(erasure->run, &erasure->kept[JOBQ__KEPT_EMBEDS_MATCH],
            "other jobs contain a later job that matches; let them finish and repeat this, or "
            "forget them by their ids");
-    report(e->run, &e->kept[JOBQ__KEPT_SHARES_CHORD],
+    report(erasure->run, &erasure->kept[JOBQ__KEPT_SHARES_CHORD],
            "matching jobs share a chord with others; repeat this when its body has completed or "
            "has been deleted");
-    report(e->run, &e->undecided,
+    report(erasure->run, &erasure->undecided,
            "jobs do not match, but were pushed by a job that mentions the person; forget them by "
            "their ids if they belong to that person");
 }

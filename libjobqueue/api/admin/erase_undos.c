@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Finds the jobs that an erasure must keep because of pending undos (see erase_undos.h).
+ *
+ * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c). An
+ * undo is a function that reverses a step when its job gives up, like a compensation in a saga. It
+ * is "pending" from the start of its step until it has succeeded, or the job commits or completes.
  */
 #include "api/admin/erase_undos.h"
 
@@ -39,18 +43,18 @@ static int read_parent_id(jobq__store *store, const jobq_info *job, char id_out[
     return rc;
 }
 
-static int find_root(const jobq__erasure *e, const jobq_info *job, char id_out[JOBQ_ID_SIZE])
+static int find_root(const jobq__erasure *erasure, const jobq_info *job, char id_out[JOBQ_ID_SIZE])
 {
     int rc;
 
     jobq__format(id_out, JOBQ_ID_SIZE, "%.*s", (int)job->record->id.n,
                  (const char *)job->record->id.p);
-    rc = read_parent_id(e->store, job, id_out);
+    rc = read_parent_id(erasure->store, job, id_out);
     for (int depth = 0; rc == 0 && depth < MAX_DEPTH; depth++) {
         jobq_info *parent = NULL;
 
-        rc = jobq_queue_find(e->run->queue, id_out, strlen(id_out), &parent);
-        rc = rc < 0 ? rc : read_parent_id(e->store, parent, id_out);
+        rc = jobq_queue_find(erasure->run->queue, id_out, strlen(id_out), &parent);
+        rc = rc < 0 ? rc : read_parent_id(erasure->store, parent, id_out);
         jobq_info_free(parent);
     }
     return rc == JOBQ_ENOTFOUND ? 0 : rc;
@@ -58,47 +62,48 @@ static int find_root(const jobq__erasure *e, const jobq_info *job, char id_out[J
 
 static int note_undos(void *context, const jobq_info *job)
 {
-    jobq__erasure *e = context;
+    jobq__erasure *erasure = context;
     jobq_batch attachments = {0};
     jobq__undos undos;
     job_with_undos *found;
-    const int rc = jobq__undos_read(e->store, job->record, &attachments, &undos);
+    const int rc = jobq__undos_read(erasure->store, job->record, &attachments, &undos);
 
     jobq__batch_free(&attachments);
     if (rc < 0 || undos.pending == 0)
         return rc;
-    if (!(found = jobq__arena_alloc(&e->arena, sizeof(*found))))
+    if (!(found = jobq__arena_alloc(&erasure->arena, sizeof(*found))))
         return jobq__error_nomem();
     jobq__format(found->id, sizeof(found->id), "%s", (const char *)job->record->id.p);
-    found->next = e->with_undos;
-    e->with_undos = found;
-    return find_root(e, job, found->root);
+    found->next = erasure->with_undos;
+    erasure->with_undos = found;
+    return find_root(erasure, job, found->root);
 }
 
-int jobq__erasure_find_undos(jobq__erasure *e)
+int jobq__erasure_find_undos(jobq__erasure *erasure)
 {
     const jobq__selection all = {.states = JOBQ_ANY_STATE & ~(unsigned)JOBQ__ONLY_DONE};
     char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
 
-    if (e->run->action->without_undo)
+    if (erasure->run->action->without_undo)
         return 0;
-    return jobq__action_scan(e->run, &all, /* has_budget */ false, cursor, note_undos, e);
+    return jobq__action_scan(erasure->run, &all, /* has_budget */ false, cursor, note_undos,
+                             erasure);
 }
 
-int jobq__erasure_keep_for_undos(jobq__erasure *e, const jobq_info *job)
+int jobq__erasure_keep_for_undos(jobq__erasure *erasure, const jobq_info *job)
 {
-    jobq__id_set *with_undos = &e->kept[JOBQ__KEPT_HAS_UNDOS];
+    jobq__id_set *with_undos = &erasure->kept[JOBQ__KEPT_HAS_UNDOS];
     char root[JOBQ_ID_SIZE] = "";
     bool must_stay = false;
-    int rc = e->with_undos ? find_root(e, job, root) : 0;
+    int rc = erasure->with_undos ? find_root(erasure, job, root) : 0;
 
-    for (const job_with_undos *other = e->with_undos; other && rc == 0; other = other->next)
+    for (const job_with_undos *other = erasure->with_undos; other && rc == 0; other = other->next)
         if (strcmp(other->root, root) == 0) {
             must_stay = true;
             if (!jobq__id_set_has(with_undos, jobq__slice_text(other->id)))
                 rc = jobq__id_set_add(with_undos, jobq__slice_text(other->id));
         }
     if (rc == 0 && must_stay && !jobq__id_set_has(with_undos, job->record->id))
-        rc = jobq__id_set_add(&e->kept[JOBQ__KEPT_NEEDED_BY_UNDOS], job->record->id);
+        rc = jobq__id_set_add(&erasure->kept[JOBQ__KEPT_NEEDED_BY_UNDOS], job->record->id);
     return rc < 0 ? rc : must_stay;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The state of an erasure, which its parts share (see erase.c).
+ *
+ * An erasure deletes one person's jobs in all states, with the data derived from them (erase.c).
  */
 #ifndef JOBQ_API_ADMIN_ERASURE_H
 #define JOBQ_API_ADMIN_ERASURE_H
@@ -43,11 +45,11 @@ typedef struct {
     jobq__arena arena;
 } jobq__erasure;
 
-bool jobq__erasure_keeps_job(jobq__erasure *e, jobq_slice id);
+bool jobq__erasure_keeps_job(jobq__erasure *erasure, jobq_slice id);
 /* Whether the id is in `matched`, `derived` or `in_flows`, and the job is not kept. */
-bool jobq__erasure_has_job(jobq__erasure *e, jobq_slice id);
+bool jobq__erasure_has_job(jobq__erasure *erasure, jobq_slice id);
 /* Frees the data of the latest round. */
-void jobq__erasure_reset_round(jobq__erasure *e);
-void jobq__erasure_free(jobq__erasure *e);
+void jobq__erasure_reset_round(jobq__erasure *erasure);
+void jobq__erasure_free(jobq__erasure *erasure);
 
 #endif

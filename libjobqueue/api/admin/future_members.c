@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Compares the members that running flows have not enqueued yet with an action's filter.
+ *
+ * A flow is a chain, batch or graph of jobs, which are its "members". An action retries, cancels,
+ * deletes or moves the jobs that an operator has selected (action.c).
  */
 #include "api/admin/future_members.h"
 

@@ -2,6 +2,9 @@
  *
  * Retries of dead jobs with steps (rule S16): refuses one that would have no effect, and continues
  * a job from a step that the operator names.
+ *
+ * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
+ * not repeat it.
  */
 #include "api/admin/retry_steps.h"
 

@@ -2,6 +2,9 @@
  *
  * Cancels and deletes flows, and retries or deletes their dead jobs. These calls also run the
  * coordinator, so that their effect is visible when they return, even if no worker is running.
+ *
+ * A flow is a chain, batch or graph of jobs, which are its "members". The coordinator is the code
+ * that advances flows, normally in a worker.
  */
 #include <jobqueue/control.h>
 

@@ -6,6 +6,9 @@
  * the coordinator), so a web request never waits for a worker. The exception is the first chunk of
  * a flow with the option `id`, which must find that id unused.
  *
+ * A flow is a chain, batch or graph of jobs, which are its "members". The coordinator is the code
+ * that advances flows, normally in a worker.
+ *
  * Through a view (view.c), all chunks are part of the application's transaction. No round can see
  * them yet, so the members for other queues are pushed directly instead of being forwarded.
  */

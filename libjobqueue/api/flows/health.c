@@ -2,6 +2,8 @@
  *
  * Finds the flows that need attention: those that are stalled, unreadable or overdue for deletion.
  * The cost depends on the number of queues, and not on the number of flows or members.
+ *
+ * A flow is a chain, batch or graph of jobs, which are its "members".
  */
 #include <stdarg.h>
 

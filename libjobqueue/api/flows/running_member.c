@@ -2,6 +2,8 @@
  *
  * What a running member or callback can do with its flow: read results and add members. These calls
  * use the store connection of the job's owner.
+ *
+ * A flow is a chain, batch or graph of jobs, which are its "members".
  */
 #include <jobqueue/sys/view.h>
 #include <string.h>

@@ -2,6 +2,8 @@
  *
  * Reads the status and results of flows. A flow's summary (its state and counters) is a key of its
  * home queue, which is the queue of its first member.
+ *
+ * A flow is a chain, batch or graph of jobs, which are its "members".
  */
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The public functions that create, control and preview schedules. They validate their arguments
- * and leave the rest to the parent directory.
+ * and leave the rest to orchestration/schedules/.
  */
 #include "api/schedules/manage.h"
 

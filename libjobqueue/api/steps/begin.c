@@ -2,6 +2,10 @@
  *
  * Begins a step of any kind. A run that undoes its job first stops the child jobs, and then only
  * replays the stored steps up to the newest one whose undo is pending.
+ *
+ * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
+ * not repeat it. An undo is a function that reverses a step when its job gives up, like a
+ * compensation in a saga.
  */
 #include "api/steps/begin.h"
 

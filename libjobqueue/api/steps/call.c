@@ -3,6 +3,9 @@
  * Calls of child jobs (doc/internals/steps.md). The record of a call has the outcome of each child.
  * The results are kept apart from these, as the list that is the record's value. The children
  * are the members of one flow for life. A retry of the parent reopens that flow.
+ *
+ * A "call" is a step that pushes other jobs, its children, and waits for them. A flow is a chain,
+ * batch or graph of jobs, which are its "members".
  */
 #include "api/steps/call.h"
 

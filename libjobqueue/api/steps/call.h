@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Continues a call of child jobs, or stops them because their parent is being undone.
+ *
+ * A "call" is a step that pushes other jobs, its children, and waits for them.
  */
 #ifndef JOBQ_API_STEPS_CALL_H
 #define JOBQ_API_STEPS_CALL_H

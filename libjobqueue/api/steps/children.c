@@ -3,6 +3,9 @@
  * Creates the flow of a call. A worker that has lost the parent's lease may do so at the same time
  * as its successor. Each chunk is therefore stored with the claim, and continues from the number of
  * started members in the summary.
+ *
+ * A "call" is a step that pushes other jobs, its children, and waits for them. A flow is a chain,
+ * batch or graph of jobs, which are its "members".
  */
 #include "api/steps/children.h"
 

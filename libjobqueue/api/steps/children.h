@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Creates and reopens the flow whose members are the children of a call (flows/parent.h).
+ *
+ * A "call" is a step that pushes other jobs, its children, and waits for them. A flow is a chain,
+ * batch or graph of jobs, which are its "members".
  */
 #ifndef JOBQ_API_STEPS_CHILDREN_H
 #define JOBQ_API_STEPS_CHILDREN_H

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Stores the tries of a step's function or undo: their starts, checkpoints, results and failures.
+ *
+ * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
+ * not repeat it. An undo is a function that reverses a step when its job gives up, like a
+ * compensation in a saga.
  */
 #include "api/steps/function.h"
 

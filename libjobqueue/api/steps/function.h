@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Starts the function or undo of a step that has begun.
+ *
+ * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
+ * not repeat it. An undo is a function that reverses a step when its job gives up, like a
+ * compensation in a saga.
  */
 #ifndef JOBQ_API_STEPS_FUNCTION_H
 #define JOBQ_API_STEPS_FUNCTION_H

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Lists a job's steps and unused signals, from outside its handler.
+ *
+ * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
+ * not repeat it.
  */
 #include "api/steps/list.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sends a signal to a job, at once or through a view.
+ * Sends a signal: a named value that a job's handler can wait for, such as an approval. It is sent
+ * at once, or through a view (a handle that writes within the application's database transaction).
  */
 #include "orchestration/steps/deliver_signal.h"
 

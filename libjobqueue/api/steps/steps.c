@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * The steps that a handler can take: functions, commits, calls, sleeps and waits for a signal.
+ *
+ * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
+ * not repeat it.
  */
 #include <jobqueue/steps.h>
 #include <string.h>

@@ -2,6 +2,10 @@
  *
  * Works out what a job's steps and undos are doing now. A step's record does not tell that, because
  * it stays as it is when the job dies or is undone, and a running step may have none.
+ *
+ * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
+ * not repeat it. An undo is a function that reverses a step when its job gives up, like a
+ * compensation in a saga.
  */
 #include <jobqueue/sys/step_summary.h>
 #include <stdlib.h>

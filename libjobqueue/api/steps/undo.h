@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * The beginning and the end of a run that undoes its job.
+ *
+ * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
+ * not repeat it. An undo is a function that reverses a step when its job gives up, like a
+ * compensation in a saga.
  */
 #ifndef JOBQ_API_STEPS_UNDO_H
 #define JOBQ_API_STEPS_UNDO_H
