@@ -71,7 +71,8 @@ static int note_undos(void *context, const jobq_info *job)
     jobq__batch_free(&attachments);
     if (rc < 0 || undos.pending == 0)
         return rc;
-    if (!(found = jobq__arena_alloc(&erasure->arena, sizeof(*found))))
+    found = jobq__arena_alloc(&erasure->arena, sizeof(*found));
+    if (!found)
         return jobq__error_nomem();
     jobq__format(found->id, sizeof(found->id), "%s", (const char *)job->record->id.p);
     found->next = erasure->with_undos;

@@ -52,7 +52,7 @@ typedef struct {
     jobq__id_set partial_groups; /* those that have a job which must stay */
     int64_t room;                /* in the target */
     int64_t moved, held;
-} pass;
+} move_pass;
 
 int jobq__move_check_target(const char *target, const char *source)
 {
@@ -66,9 +66,9 @@ int jobq__move_check_target(const char *target, const char *source)
 
 /* ---- candidates ------------------------------------------------------------------------------ */
 
-static candidate *candidates_of(const pass *p)
+static candidate *candidates_of(const move_pass *pass)
 {
-    return (void *)p->candidates.p;
+    return (void *)pass->candidates.p;
 }
 
 /* An admission has replaced the job's due time, and the target does not let it go first. The time
@@ -80,26 +80,27 @@ static int64_t position_time(const jobq_record *job)
     return is_ahead ? job->enqueued_at_ms : job->available_at_ms;
 }
 
-static int add_candidate(pass *p, const jobq_info *info)
+static int add_candidate(move_pass *pass, const jobq_info *info)
 {
     const jobq_record *job = info->record;
     const bool is_dead = job->state == JOBQ_DEAD;
     const jobq_slice group = info->group.p && !is_dead ? info->group : jobq__slice_text("");
-    candidate item = {.id = jobq__arena_copy(&p->strings, job->id.p, job->id.n),
-                      .queue = jobq__arena_copy(&p->strings, job->queue.p, job->queue.n),
-                      .group = jobq__arena_copy(&p->strings, group.p, group.n),
+    candidate item = {.id = jobq__arena_copy(&pass->strings, job->id.p, job->id.n),
+                      .queue = jobq__arena_copy(&pass->strings, job->queue.p, job->queue.n),
+                      .group = jobq__arena_copy(&pass->strings, group.p, group.n),
                       .available_at_ms = position_time(job),
                       .sequence = job->sequence,
                       .fence = job->fence,
-                      .number = p->count++,
+                      .number = pass->count++,
                       .is_dead = is_dead,
                       .is_cancelled = is_dead && job->reason == JOBQ_REASON_CANCELLED,
                       .has_key = job->unique.p != NULL,
                       .has_lane = job->group.p != NULL};
-    const int rc = jobq__move_check_job(p->store, job, &item.refusal);
+    const int rc = jobq__move_check_job(pass->store, job, &item.refusal);
 
-    jobq__buf_add(&p->candidates, &item, sizeof(item));
-    return item.id && item.queue && item.group && !p->candidates.failed ? rc : jobq__error_nomem();
+    jobq__buf_add(&pass->candidates, &item, sizeof(item));
+    return item.id && item.queue && item.group && !pass->candidates.failed ? rc
+                                                                           : jobq__error_nomem();
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -127,29 +128,29 @@ static int compare_positions(const void *left, const void *right)
 }
 
 /* A job that changes its state can be listed twice. */
-static void remove_duplicates(pass *p)
+static void remove_duplicates(move_pass *pass)
 {
-    candidate *jobs = candidates_of(p);
+    candidate *jobs = candidates_of(pass);
     size_t count = 1;
 
-    qsort(jobs, p->count, sizeof(*jobs), compare_ids);
-    for (size_t i = 1; i < p->count; i++)
+    qsort(jobs, pass->count, sizeof(*jobs), compare_ids);
+    for (size_t i = 1; i < pass->count; i++)
         if (compare_ids(&jobs[i], &jobs[count - 1]) != 0)
             jobs[count++] = jobs[i];
-    p->count = count;
+    pass->count = count;
 }
 
 /* Checks the first `count` jobs, which are those of one group. */
-static int check_group(pass *p, candidate *jobs, size_t count)
+static int check_group(move_pass *pass, candidate *jobs, size_t count)
 {
     const jobq_slice group = jobq__slice_text(jobs->group);
-    bool is_whole = p->sees_whole_groups && !jobq__id_set_has(&p->partial_groups, group);
+    bool is_whole = pass->sees_whole_groups && !jobq__id_set_has(&pass->partial_groups, group);
     const char *refusal = NULL;
     int rc;
 
     for (size_t i = 0; i < count; i++)
         is_whole &= !jobs[i].refusal;
-    rc = jobq__move_check_group(p->store, jobs->queue, p->run->action->to, group, is_whole,
+    rc = jobq__move_check_group(pass->store, jobs->queue, pass->run->action->to, group, is_whole,
                                 &refusal);
     for (size_t i = 0; i < count; i++)
         if (!jobs[i].refusal)
@@ -157,17 +158,17 @@ static int check_group(pass *p, candidate *jobs, size_t count)
     return rc;
 }
 
-static int check_groups(pass *p)
+static int check_groups(move_pass *pass)
 {
-    candidate *jobs = candidates_of(p);
+    candidate *jobs = candidates_of(pass);
     int rc = 0;
 
-    qsort(jobs, p->count, sizeof(*jobs), compare_groups);
-    for (size_t first = 0, end = 0; first < p->count && rc == 0; first = end) {
-        while (end < p->count && compare_groups(&jobs[first], &jobs[end]) == 0)
+    qsort(jobs, pass->count, sizeof(*jobs), compare_groups);
+    for (size_t first = 0, end = 0; first < pass->count && rc == 0; first = end) {
+        while (end < pass->count && compare_groups(&jobs[first], &jobs[end]) == 0)
             end++;
         if (*jobs[first].group)
-            rc = check_group(p, jobs + first, end - first);
+            rc = check_group(pass, jobs + first, end - first);
     }
     return rc;
 }
@@ -177,17 +178,17 @@ static void skip(jobq__action_run *run, const char *id, const char *reason)
     jobq__action_skip(run, "cannot move job \"%.200s\": %s", id, reason);
 }
 
-static void end_pass(pass *p, bool reports_refusals)
+static void end_pass(move_pass *pass, bool reports_refusals)
 {
-    const candidate *jobs = candidates_of(p);
+    const candidate *jobs = candidates_of(pass);
 
-    for (size_t i = 0; reports_refusals && i < p->count; i++)
+    for (size_t i = 0; reports_refusals && i < pass->count; i++)
         if (jobs[i].refusal)
-            skip(p->run, jobs[i].id, jobs[i].refusal);
-    jobq__buf_free(&p->candidates);
-    jobq__arena_free(&p->strings);
-    jobq__id_set_free(&p->partial_groups);
-    jobq_workers_free(p->workers);
+            skip(pass->run, jobs[i].id, jobs[i].refusal);
+    jobq__buf_free(&pass->candidates);
+    jobq__arena_free(&pass->strings);
+    jobq__id_set_free(&pass->partial_groups);
+    jobq_workers_free(pass->workers);
 }
 
 /* ---- moving ---------------------------------------------------------------------------------- */
@@ -204,13 +205,13 @@ static const char *explain_result(int result)
 }
 
 /* Takes jobs from *next on, until one needs another store call. Returns their number. */
-static size_t fill_batch(pass *p, size_t *next, candidate *batch[BATCH])
+static size_t fill_batch(move_pass *pass, size_t *next, candidate *batch[BATCH])
 {
     size_t n = 0;
 
-    for (; *next < p->count && n < BATCH; ++*next) {
-        candidate *job = &candidates_of(p)[*next];
-        const bool fits = job->is_cancelled || (int64_t)n < p->room;
+    for (; *next < pass->count && n < BATCH; ++*next) {
+        candidate *job = &candidates_of(pass)[*next];
+        const bool fits = job->is_cancelled || (int64_t)n < pass->room;
 
         if (job->refusal)
             continue;
@@ -225,23 +226,23 @@ static size_t fill_batch(pass *p, size_t *next, candidate *batch[BATCH])
     return n;
 }
 
-static int move_batch(pass *p, candidate *const *batch, size_t n)
+static int move_batch(move_pass *pass, candidate *const *batch, size_t n)
 {
-    const int64_t moved_before = p->moved;
+    const int64_t moved_before = pass->moved;
     jobq_slice ids[BATCH];
     int64_t fences[BATCH], times[BATCH];
     int results[BATCH] = {0}, rc;
     jobq_queue_change change = {.source = jobq__slice_text(batch[0]->queue),
-                                .target = jobq__slice_text(p->run->action->to),
+                                .target = jobq__slice_text(pass->run->action->to),
                                 .dead = batch[0]->is_dead,
-                                .dry_run = p->run->action->dry_run,
+                                .dry_run = pass->run->action->dry_run,
                                 .count = n,
                                 .ids = ids,
                                 .fences = fences,
                                 .available_at_ms = times,
                                 .results = results};
     /* A dry run asks only whether the store can move jobs, and whether their keys are free. */
-    bool needs_store = !change.dry_run || p->moved == 0;
+    bool needs_store = !change.dry_run || pass->moved == 0;
 
     for (size_t i = 0; i < n; i++) {
         ids[i] = jobq__slice_text(batch[i]->id);
@@ -249,75 +250,75 @@ static int move_batch(pass *p, candidate *const *batch, size_t n)
         times[i] = batch[i]->available_at_ms;
         needs_store |= batch[i]->has_key;
     }
-    if (needs_store && (rc = jobq__store_change_queue(p->store, &change)) < 0)
-        return jobq__count_if_failed(p->run->queue, rc);
+    if (needs_store && (rc = jobq__store_change_queue(pass->store, &change)) < 0)
+        return jobq__count_if_failed(pass->run->queue, rc);
     for (size_t i = 0; i < n; i++) {
         /* Otherwise a dry run would report the jobs that workers have just taken. */
         if (results[i] != JOBQ_ENOTFOUND || !change.dry_run)
             batch[i]->refusal = explain_result(results[i]);
-        p->held += results[i] == JOBQ_ENOTFOUND;
-        p->moved += results[i] == 0;
-        p->room -= results[i] == 0 && !batch[i]->is_cancelled;
+        pass->held += results[i] == JOBQ_ENOTFOUND;
+        pass->moved += results[i] == 0;
+        pass->room -= results[i] == 0 && !batch[i]->is_cancelled;
     }
-    return jobq__action_count(p->run, p->moved - moved_before);
+    return jobq__action_count(pass->run, pass->moved - moved_before);
 }
 
 /* A source may have no worker to find out that the jobs of its groups have left. */
-static void update_sources(const pass *p)
+static void update_sources(const move_pass *pass)
 {
-    const candidate *jobs = candidates_of(p);
+    const candidate *jobs = candidates_of(pass);
     const char *updated = "";
 
-    for (size_t i = 0; i < p->count; i++)
+    for (size_t i = 0; i < pass->count; i++)
         if (jobs[i].has_lane && !jobs[i].refusal && strcmp(jobs[i].queue, updated) != 0) {
             updated = jobs[i].queue;
-            jobq__coordinator_drop_empty_groups(p->store, jobq__slice_text(updated));
+            jobq__coordinator_drop_empty_groups(pass->store, jobq__slice_text(updated));
         }
 }
 
 /* Despite a budget, this works for as long as the call has taken to find the jobs, so that reading
  * them again takes at most half of the time. */
-static int move_candidates(pass *p)
+static int move_candidates(move_pass *pass)
 {
-    const jobq_action *action = p->run->action;
+    const jobq_action *action = pass->run->action;
     const bool may_stop = !action->dry_run && !action->ids;
     int64_t earliest_end_ms;
     int rc;
 
-    if (p->count == 0)
+    if (pass->count == 0)
         return 0;
-    remove_duplicates(p);
-    rc = check_groups(p);
-    rc = rc < 0 ? rc : jobq__capacity_room(p->store, jobq__slice_text(action->to), &p->room);
-    p->room -= action->dry_run ? action->affected : 0;
-    qsort(p->candidates.p, p->count, sizeof(candidate), compare_positions);
-    earliest_end_ms = 2 * jobq__clock_mono_ms() - p->run->started_ms;
-    for (size_t next = 0; next < p->count && rc == 0;) {
+    remove_duplicates(pass);
+    rc = check_groups(pass);
+    rc = rc < 0 ? rc : jobq__capacity_room(pass->store, jobq__slice_text(action->to), &pass->room);
+    pass->room -= action->dry_run ? action->affected : 0;
+    qsort(pass->candidates.p, pass->count, sizeof(candidate), compare_positions);
+    earliest_end_ms = 2 * jobq__clock_mono_ms() - pass->run->started_ms;
+    for (size_t next = 0; next < pass->count && rc == 0;) {
         candidate *batch[BATCH];
-        const size_t n = fill_batch(p, &next, batch);
+        const size_t n = fill_batch(pass, &next, batch);
 
-        rc = n > 0 ? move_batch(p, batch, n) : 0;
-        if (may_stop && p->moved > 0 && jobq__action_is_out_of_time(p->run) &&
+        rc = n > 0 ? move_batch(pass, batch, n) : 0;
+        if (may_stop && pass->moved > 0 && jobq__action_is_out_of_time(pass->run) &&
             jobq__clock_mono_ms() >= earliest_end_ms)
             break;
     }
     return rc;
 }
 
-static int apply_pass(pass *p)
+static int apply_pass(move_pass *pass)
 {
-    const int rc = move_candidates(p);
+    const int rc = move_candidates(pass);
 
-    if (rc == 0 && !p->run->action->dry_run)
-        update_sources(p);
+    if (rc == 0 && !pass->run->action->dry_run)
+        update_sources(pass);
     return rc;
 }
 
 /* ---- by id ----------------------------------------------------------------------------------- */
 
-static int add_by_id(pass *p, const char *id)
+static int add_by_id(move_pass *pass, const char *id)
 {
-    jobq__action_run *run = p->run;
+    jobq__action_run *run = pass->run;
     jobq_info *job = NULL;
     int rc = jobq__info_find(run->queue, jobq__slice(NULL, 0), id, strlen(id), &job);
 
@@ -331,7 +332,7 @@ static int add_by_id(pass *p, const char *id)
     else if (strcmp(job->record->queue.p, run->action->to) == 0)
         skip(run, id, "it is in the target queue already");
     else
-        rc = add_candidate(p, job);
+        rc = add_candidate(pass, job);
     jobq_info_free(job);
     return rc;
 }
@@ -339,13 +340,13 @@ static int add_by_id(pass *p, const char *id)
 int jobq__move_ids(jobq__action_run *run)
 {
     const jobq_action *action = run->action;
-    pass p = {.run = run, .store = run->queue->store};
+    move_pass pass = {.run = run, .store = run->queue->store};
     int rc = 0;
 
     for (size_t i = 0; i < action->id_count && rc == 0; i++)
-        rc = add_by_id(&p, action->ids[i] ? action->ids[i] : "");
-    rc = rc < 0 ? rc : apply_pass(&p);
-    end_pass(&p, /* reports_refusals */ rc == 0);
+        rc = add_by_id(&pass, action->ids[i] ? action->ids[i] : "");
+    rc = rc < 0 ? rc : apply_pass(&pass);
+    end_pass(&pass, /* reports_refusals */ rc == 0);
     return rc < 0 ? rc : jobq__action_result(action);
 }
 
@@ -360,14 +361,14 @@ typedef struct {
 /* Applies the filter, and notes the groups of the jobs that must stay. */
 static int select_job(void *context, const jobq_info *info)
 {
-    pass *p = context;
+    move_pass *pass = context;
     const jobq_record *job = info->record;
-    const int matches = jobq__selection_matches(&p->run->selection, info, p->store);
+    const int matches = jobq__selection_matches(&pass->run->selection, info, pass->store);
     const bool has_turn = job->state == JOBQ_RESERVED || job->admission == JOBQ_ADMISSION_ORDERED;
-    const bool is_left = !matches && job->enqueued_at_ms <= p->run->selection.until_ms;
+    const bool is_left = !matches && job->enqueued_at_ms <= pass->run->selection.until_ms;
 
     if (info->group.p && (has_turn || is_left) &&
-        jobq__id_set_add(&p->partial_groups, info->group) < 0)
+        jobq__id_set_add(&pass->partial_groups, info->group) < 0)
         return JOBQ_ENOMEM;
     return matches;
 }
@@ -376,44 +377,45 @@ static int select_job(void *context, const jobq_info *info)
  * more jobs than it can report is assumed to run this one. */
 static int visit_job(void *context, const jobq_info *job)
 {
-    pass *p = context;
+    move_pass *pass = context;
     const jobq_worker_info *worker;
     int rc;
 
     if (job->record->state != JOBQ_RESERVED)
-        return add_candidate(p, job);
-    if (!p->workers && (rc = jobq_queue_workers(p->run->queue, &p->workers)) < 0)
+        return add_candidate(pass, job);
+    if (!pass->workers && (rc = jobq_queue_workers(pass->run->queue, &pass->workers)) < 0)
         return rc;
-    worker = jobq__workers_find(p->workers, job->record->reserved_by);
+    worker = jobq__workers_find(pass->workers, job->record->reserved_by);
     if (worker && (worker->job_count == JOBQ_MAX_RUNNING_JOBS ||
                    jobq__worker_is_running(worker, job->record->id.p)))
         return 0;
-    return add_candidate(p, job);
+    return add_candidate(pass, job);
 }
 
-static int collect_matches(pass *p, const char *queue)
+static int collect_matches(move_pass *pass, const char *queue)
 {
-    jobq__selection selection = p->run->selection;
+    jobq__selection selection = pass->run->selection;
     char cursor[JOBQ_SCAN_CURSOR_SIZE] = "";
 
-    p->sees_whole_groups = selection.states == JOBQ__ANY_WAITING;
+    pass->sees_whole_groups = selection.states == JOBQ__ANY_WAITING;
     if (selection.states & (JOBQ_STATE_BIT(JOBQ_READY) | JOBQ_STATE_BIT(JOBQ_BLOCKED)))
         selection.states |= JOBQ__ONLY_RESERVED;
     selection.filter.queue = queue;
     selection.needs_only_ids = true;
     selection.selects = select_job;
-    selection.context = p;
-    return jobq__action_scan(p->run, &selection, /* has_budget */ false, cursor, visit_job, p);
+    selection.context = pass;
+    return jobq__action_scan(pass->run, &selection, /* has_budget */ false, cursor, visit_job,
+                             pass);
 }
 
-static bool needs_another_pass(const pass *p, progress *at, int64_t started_ms)
+static bool needs_another_pass(const move_pass *pass, progress *at, int64_t started_ms)
 {
-    if (p->run->action->dry_run)
+    if (pass->run->action->dry_run)
         return false;
-    if (p->moved + p->held == 0)
+    if (pass->moved + pass->held == 0)
         return ++at->empty_passes < EMPTY_PASSES;
     at->empty_passes = 0;
-    if (p->moved > 0) {
+    if (pass->moved > 0) {
         at->waited_ms = 0;
         return true;
     }
@@ -431,12 +433,12 @@ static int move_from_queue(jobq__action_run *run, progress *at)
 
     do {
         const int64_t started_ms = jobq__clock_mono_ms();
-        pass p = {.run = run, .store = run->queue->store};
+        move_pass pass = {.run = run, .store = run->queue->store};
 
-        rc = collect_matches(&p, at->queue);
-        rc = rc < 0 ? rc : apply_pass(&p);
-        rc = rc < 0 ? rc : needs_another_pass(&p, at, started_ms);
-        end_pass(&p, /* reports_refusals */ rc == 0);
+        rc = collect_matches(&pass, at->queue);
+        rc = rc < 0 ? rc : apply_pass(&pass);
+        rc = rc < 0 ? rc : needs_another_pass(&pass, at, started_ms);
+        end_pass(&pass, /* reports_refusals */ rc == 0);
     } while (rc > 0 && !jobq__action_is_out_of_time(run));
     if (rc == 0)
         at->empty_passes = at->waited_ms = 0;

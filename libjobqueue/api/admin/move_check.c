@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the jobs that cannot be moved (see move_check.h).
+ * Finds the jobs that cannot be moved to another queue, for move.c: members of a chain, batch or
+ * graph, parent and child jobs, and jobs whose group must run in order (see move_check.h).
  */
 #include "api/admin/move_check.h"
 
@@ -74,6 +75,7 @@ int jobq__move_check_group(jobq__store *store, const char *source, const char *t
                            jobq_slice group, bool is_whole, const char **refusal_out)
 {
     group_rules in_source, in_target;
+    bool is_source_paused;
     int rc = read_rules(store, source, group, &in_source);
 
     if (rc < 0 || !in_source.is_ordered)
@@ -84,10 +86,12 @@ int jobq__move_check_group(jobq__store *store, const char *source, const char *t
     rc = is_queue_paused(store, source);
     if (rc < 0)
         return rc;
+    is_source_paused = rc > 0 || in_source.is_paused;
+
     if (!in_target.is_ordered)
         *refusal_out = "its group is ordered, but not in the target queue; set that limit there, "
                        "and pause the group in its present queue";
-    else if (!in_source.is_paused && !rc)
+    else if (!is_source_paused)
         *refusal_out = "its group is ordered, and would run in both queues; pause the group in its "
                        "present queue first";
     else if (!is_whole)

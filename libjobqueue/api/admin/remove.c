@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Cancels or deletes the jobs that match a filter (rule F7).
+ * Cancels or deletes the jobs that match a filter, for action.c, while workers keep running.
  *
- * A pass reads one state after another, so it misses a job that moves to a place that it has
- * already read. The passes are therefore repeated until they find nothing. Jobs that were pushed
- * later do not match, so the set only shrinks.
+ * A "pass" is one scan of the selected states, one after another. It misses a job that moves to a
+ * place that it has already read. The passes are therefore repeated until they find nothing. Jobs
+ * that were pushed later do not match, so the set only shrinks.
  *
  * A reserved job is not necessarily running: its worker may have prefetched it, or may be about to
  * block it. Such a job is "held". The passes continue until it has returned, has ended, or is
@@ -14,7 +14,11 @@
  * passes, the action reports those that are not enqueued yet (future_members.h). If there are none,
  * further passes find those that were enqueued in between.
  *
- * Done jobs do not move, so one scan after the last pass deletes them.
+ * Done jobs do not move, so one scan after the last pass deletes them. Their "summaries" (the
+ * entries in the history of finished jobs) are deleted too.
+ *
+ * When a call has used up its time or scan limit (its "budget"), it saves its progress in a cursor,
+ * from which the next call continues.
  */
 #include "api/admin/remove.h"
 
@@ -89,7 +93,7 @@ typedef struct {
     int64_t phase, passes, empty_passes, empty_ms, waited_ms;
     pass_counts found;
     char cursor[JOBQ_SCAN_CURSOR_SIZE];
-} removal;
+} removal_state;
 
 /* ---- batches --------------------------------------------------------------------------------- */
 
@@ -103,34 +107,35 @@ static void catch_up_flows(jobq__store *store, jobq__buf *queues)
 }
 
 /* This and the next two functions return the number of affected jobs or an error code. */
-static int64_t cancel_batch(removal *r)
+static int64_t cancel_batch(removal_state *removal)
 {
-    job_batch *b = &r->batch;
-    const int rc = jobq__cancel_prepared(r->run->queue->store, b->cancellations, b->count);
+    job_batch *b = &removal->batch;
+    const int rc = jobq__cancel_prepared(removal->run->queue->store, b->cancellations, b->count);
     int64_t affected = 0;
 
     if (rc < 0)
-        return jobq__count_if_failed(r->run->queue, rc);
+        return jobq__count_if_failed(removal->run->queue, rc);
     for (size_t i = 0; i < b->count; i++) {
         const int result = b->cancellations[i].result;
 
-        if (result == JOBQ_ENOTFOUND || (result == JOBQ_EEXISTS && !r->selects_reserved))
-            r->found.held++;
+        if (result == JOBQ_ENOTFOUND || (result == JOBQ_EEXISTS && !removal->selects_reserved))
+            removal->found.held++;
         else if (!b->was_requested[i]) /* otherwise it was counted with the request */
             affected++;
     }
-    catch_up_flows(r->run->queue->store, &b->flow_queues);
+    catch_up_flows(removal->run->queue->store, &b->flow_queues);
     return affected;
 }
 
-static int64_t delete_jobs(removal *r, const char *const *ids, size_t n, unsigned states)
+static int64_t delete_jobs(removal_state *removal, const char *const *ids, size_t n,
+                           unsigned states)
 {
     int results[JOBQ__ACTION_BATCH];
     const jobq_action deletion = {.ids = ids,
                                   .id_count = n,
                                   .results = results,
-                                  .without_undo = r->run->action->without_undo};
-    const int64_t affected = jobq__delete_stored(r->run->queue, &deletion, states);
+                                  .without_undo = removal->run->action->without_undo};
+    const int64_t affected = jobq__delete_stored(removal->run->queue, &deletion, states);
     int64_t deletable = (int64_t)n;
 
     if (affected < 0)
@@ -138,137 +143,149 @@ static int64_t delete_jobs(removal *r, const char *const *ids, size_t n, unsigne
     for (size_t i = 0; i < n; i++)
         if (results[i] == JOBQ_EINCOMPLETE) {
             deletable--;
-            r->found.with_undos++;
-            jobq__format(r->with_undos_id, JOBQ_ID_SIZE, "%s", ids[i]);
+            removal->found.with_undos++;
+            jobq__format(removal->with_undos_id, JOBQ_ID_SIZE, "%s", ids[i]);
         }
-    r->found.held += deletable - affected;
+    removal->found.held += deletable - affected;
     return affected;
 }
 
-static int64_t delete_batch(removal *r)
+static int64_t delete_batch(removal_state *removal)
 {
     const unsigned states =
-        r->phase == PHASE_DONE_JOBS ? JOBQ__ONLY_DONE : JOBQ__ANY_WAITING | JOBQ__ONLY_DEAD;
+        removal->phase == PHASE_DONE_JOBS ? JOBQ__ONLY_DONE : JOBQ__ANY_WAITING | JOBQ__ONLY_DEAD;
 
-    return delete_jobs(r, r->batch.ids, r->batch.count, states & r->run->selection.states);
+    return delete_jobs(removal, removal->batch.ids, removal->batch.count,
+                       states & removal->run->selection.states);
 }
 
-static int flush(removal *r)
+static int flush(removal_state *removal)
 {
-    int64_t affected = (int64_t)r->batch.count;
+    int64_t affected = (int64_t)removal->batch.count;
 
     if (affected == 0)
         return 0;
-    if (!r->run->action->dry_run)
-        affected = r->cancels ? cancel_batch(r) : delete_batch(r);
-    r->batch.count = r->batch.bytes = 0;
-    jobq__arena_reset(&r->batch.arena);
+    if (!removal->run->action->dry_run)
+        affected = removal->cancels ? cancel_batch(removal) : delete_batch(removal);
+    removal->batch.count = removal->batch.bytes = 0;
+    jobq__arena_reset(&removal->batch.arena);
     if (affected < 0)
         return (int)affected;
-    r->found.changed += affected;
-    return jobq__action_count(r->run, affected);
+    removal->found.changed += affected;
+    return jobq__action_count(removal->run, affected);
 }
 
-static bool has_request(const removal *r, const jobq_record *job)
+static bool has_cancel_request(const removal_state *removal, const jobq_record *job)
 {
-    return r->cancels && r->selects_reserved &&
-           job->cancel >= (r->run->action->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
+    return removal->cancels && removal->selects_reserved &&
+           job->cancel >= (removal->run->action->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
 }
 
 /* The calls of a parent are withdrawn first, so that a child job in the same batch counts as
  * cancelled with its parent (rule S12). A parent that starts in between reopens them. */
-static int prepare_cancellation(removal *r, const jobq_record *job)
+static int prepare_cancellation(removal_state *removal, const jobq_record *job)
 {
-    const jobq_queue *queue = r->run->queue;
+    const jobq_queue *queue = removal->run->queue;
     const jobq__cancelled_job summary = jobq__cancelled_job_of(job);
-    const bool hard = r->run->action->hard;
+    const bool hard = removal->run->action->hard;
     const bool has_children =
         job->has_attachments && jobq__calls_withdraw(queue->store, &summary, job->id, hard);
-    job_batch *b = &r->batch;
+    job_batch *b = &removal->batch;
 
     if ((has_children || job->journaled) &&
         !jobq__lines_contain(jobq__slice(b->flow_queues.p, b->flow_queues.n), job->queue.p,
                              job->queue.n))
         jobq__buf_addf(&b->flow_queues, "%s\n", summary.queue);
-    b->was_requested[b->count] = has_request(r, job);
+    b->was_requested[b->count] = has_cancel_request(removal, job);
     b->cancellations[b->count] = (jobq_cancel_params){
-        .hard = hard, .skip_locked = true, .only_waiting = !r->selects_reserved};
+        .hard = hard, .skip_locked = true, .only_waiting = !removal->selects_reserved};
     return jobq__cancel_prepare(job, queue->conf->s.keep_dead_ms, &b->arena,
                                 &b->cancellations[b->count]);
 }
 
 /* Returns 1 if the job has pending undos, and so is not cancelled with its batch. Otherwise returns
  * 0 or an error code. */
-static int cancel_by_undoing(removal *r, const jobq_record *job)
+static int cancel_by_undoing(removal_state *removal, const jobq_record *job)
 {
-    int rc = jobq__cancel_by_undoing(r->run->queue->store, job, r->run->action->hard,
+    int rc = jobq__cancel_by_undoing(removal->run->queue->store, job, removal->run->action->hard,
                                      /* no_wait */ true);
 
     if (rc == JOBQ_EBUSY) {
         jobq__error_clear();
-        r->found.held++;
+        removal->found.held++;
         return 1;
     }
     if (rc != JOBQ__UNDO_REQUESTED)
-        return rc < 0 ? jobq__count_if_failed(r->run->queue, rc) : rc == JOBQ__UNDO_IN_PROGRESS;
-    catch_up_flows(r->run->queue->store, &r->batch.flow_queues);
-    r->found.changed++;
-    rc = jobq__action_count(r->run, 1);
+        return rc < 0 ? jobq__count_if_failed(removal->run->queue, rc)
+                      : rc == JOBQ__UNDO_IN_PROGRESS;
+    catch_up_flows(removal->run->queue->store, &removal->batch.flow_queues);
+    removal->found.changed++;
+    rc = jobq__action_count(removal->run, 1);
     return rc < 0 ? rc : 1;
 }
 
 /* Returns 0 if the job is to be added to the batch, 1 if not, or an error code. */
-static int begin_cancellation(removal *r, const jobq_record *job)
+static int begin_cancellation(removal_state *removal, const jobq_record *job)
 {
-    const job_batch *b = &r->batch;
+    const job_batch *b = &removal->batch;
     int rc = 0;
 
     /* The cancellations of one call share their conditions. */
     if (b->count > 0 && b->cancellations->skip_with_attachments == job->has_attachments)
-        rc = flush(r);
-    rc = rc < 0 ? rc : prepare_cancellation(r, job);
-    return rc < 0 ? rc : cancel_by_undoing(r, job);
+        rc = flush(removal);
+    rc = rc < 0 ? rc : prepare_cancellation(removal, job);
+    return rc < 0 ? rc : cancel_by_undoing(removal, job);
 }
 
-static int add_to_batch(removal *r, const jobq_record *job)
+static int add_to_batch(removal_state *removal, const jobq_record *job)
 {
-    const bool cancels = r->cancels && !r->run->action->dry_run;
+    const bool cancels = removal->cancels && !removal->run->action->dry_run;
     /* The job could begin a step with an undo while the batch fills. */
     const bool is_urgent = cancels && job->has_attachments && job->state != JOBQ_DELAYED;
-    job_batch *b = &r->batch;
+    job_batch *b = &removal->batch;
     int rc;
 
     for (size_t i = 0; i < b->count; i++) /* a job that moves can be listed twice */
         if (strcmp(b->ids[i], job->id.p) == 0)
             return 0;
-    if (cancels && (rc = begin_cancellation(r, job)) != 0)
+
+    rc = cancels ? begin_cancellation(removal, job) : 0;
+    if (rc != 0)
         return rc < 0 ? rc : 0;
-    if (!(b->ids[b->count] = jobq__arena_copy(&b->arena, job->id.p, job->id.n)))
+
+    b->ids[b->count] = jobq__arena_copy(&b->arena, job->id.p, job->id.n);
+    if (!b->ids[b->count])
         return jobq__error_nomem();
     b->bytes += job->body.n + job->omitted_bytes;
-    return ++b->count == JOBQ__ACTION_BATCH || b->bytes >= BATCH_BYTES || is_urgent ? flush(r) : 0;
+    b->count++;
+
+    if (is_urgent || b->count == JOBQ__ACTION_BATCH || b->bytes >= BATCH_BYTES)
+        return flush(removal);
+    return 0;
 }
 
 /* Returns 1 if the budget has ended the scan, 0 or an error code. */
-static int scan_states(removal *r, unsigned states, int (*visit)(void *, const jobq_info *))
+static int scan_states(removal_state *removal, unsigned states,
+                       int (*visit)(void *, const jobq_info *))
 {
-    jobq__selection selection = r->run->selection;
+    jobq__selection selection = removal->run->selection;
     int rc;
 
     selection.states = states;
     selection.needs_only_ids = !selection.includes_late_members && !selection.selects &&
-                               (!r->cancels || r->run->action->dry_run);
-    selection.omits_summaries = !r->run->action->dry_run;
-    rc = jobq__action_scan(r->run, &selection, /* has_budget */ true, r->cursor, visit, r);
-    rc = rc < 0 ? rc : flush(r);
-    return rc < 0 ? rc : *r->cursor != '\0';
+                               (!removal->cancels || removal->run->action->dry_run);
+    selection.omits_summaries = !removal->run->action->dry_run;
+    rc = jobq__action_scan(removal->run, &selection, /* has_budget */ true, removal->cursor, visit,
+                           removal);
+    rc = rc < 0 ? rc : flush(removal);
+    return rc < 0 ? rc : *removal->cursor != '\0';
 }
 
 /* ---- reserved jobs --------------------------------------------------------------------------- */
 
-static int load_workers(removal *r)
+static int load_workers(removal_state *removal)
 {
-    return r->workers ? 0 : jobq_queue_workers(r->run->queue, &r->workers);
+    return removal->workers ? 0 : jobq_queue_workers(removal->run->queue, &removal->workers);
 }
 
 static void copy_id(char out[JOBQ_ID_SIZE], const jobq_record *job)
@@ -278,32 +295,32 @@ static void copy_id(char out[JOBQ_ID_SIZE], const jobq_record *job)
 
 /* A job with a cancel request is awaited because its worker may block it before it sees the
  * request. If a worker runs more jobs than it can report, one that stays reserved is running. */
-static int visit_reserved(removal *r, const jobq_record *job)
+static int visit_reserved(removal_state *removal, const jobq_record *job)
 {
-    const bool must_delete = !r->cancels && r->selects_reserved;
+    const bool must_delete = !removal->cancels && removal->selects_reserved;
     const jobq_worker_info *worker;
     int rc;
 
-    if (r->cancels && r->selects_reserved && !has_request(r, job))
-        return add_to_batch(r, job);
-    if (r->run->action->dry_run || r->run->selection.states == JOBQ__ONLY_RESERVED) {
-        r->found.running += must_delete;
-        copy_id(r->running_id, job);
+    if (removal->cancels && removal->selects_reserved && !has_cancel_request(removal, job))
+        return add_to_batch(removal, job);
+    if (removal->run->action->dry_run || removal->run->selection.states == JOBQ__ONLY_RESERVED) {
+        removal->found.running += must_delete;
+        copy_id(removal->running_id, job);
         return 0;
     }
-    rc = load_workers(r);
+    rc = load_workers(removal);
     if (rc < 0)
         return rc;
-    worker = jobq__workers_find(r->workers, job->reserved_by);
+    worker = jobq__workers_find(removal->workers, job->reserved_by);
     if (worker && jobq__worker_is_running(worker, job->id.p)) {
-        r->found.running += must_delete;
-        copy_id(r->running_id, job);
-    } else if (has_request(r, job) ||
+        removal->found.running += must_delete;
+        copy_id(removal->running_id, job);
+    } else if (has_cancel_request(removal, job) ||
                (!must_delete && worker && worker->job_count == JOBQ_MAX_RUNNING_JOBS)) {
-        r->found.awaited++;
+        removal->found.awaited++;
     } else {
-        r->found.held++;
-        copy_id(r->held_id, job);
+        removal->found.held++;
+        copy_id(removal->held_id, job);
     }
     return 0;
 }
@@ -311,172 +328,175 @@ static int visit_reserved(removal *r, const jobq_record *job)
 /* ---- passes ---------------------------------------------------------------------------------- */
 
 /* The job is deleted alone, because its framework must not be told if a worker was faster. */
-static int delete_and_notify(removal *r, const jobq_info *job)
+static int delete_and_notify(removal_state *removal, const jobq_info *job)
 {
     const char *id = job->record->id.p;
     const unsigned states = job->record->state == JOBQ_DEAD ? JOBQ__ONLY_DEAD : JOBQ__ANY_WAITING;
-    const int64_t deleted = delete_jobs(r, &id, 1, states);
+    const int64_t deleted = delete_jobs(removal, &id, 1, states);
 
     if (deleted <= 0)
         return (int)deleted;
-    r->found.changed++;
-    jobq__eraser_notify(r->run, job);
-    return jobq__action_count(r->run, deleted);
+    removal->found.changed++;
+    jobq__eraser_notify(removal->run, job);
+    return jobq__action_count(removal->run, deleted);
 }
 
-static int preview_deletion(removal *r, const jobq_record *job)
+static int preview_deletion(removal_state *removal, const jobq_record *job)
 {
     jobq_batch attachments = {0};
     jobq__undos undos = {0};
     int rc = 0;
 
-    if (job->state != JOBQ_DONE && !r->run->action->without_undo)
-        rc = jobq__undos_read(r->run->queue->store, job, &attachments, &undos);
+    if (job->state != JOBQ_DONE && !removal->run->action->without_undo)
+        rc = jobq__undos_read(removal->run->queue->store, job, &attachments, &undos);
     jobq__batch_free(&attachments);
     if (rc < 0)
-        return jobq__count_if_failed(r->run->queue, rc);
+        return jobq__count_if_failed(removal->run->queue, rc);
     if (undos.pending == 0)
-        return add_to_batch(r, job);
-    r->found.with_undos++;
-    copy_id(r->with_undos_id, job);
+        return add_to_batch(removal, job);
+    removal->found.with_undos++;
+    copy_id(removal->with_undos_id, job);
     return 0;
 }
 
 /* An earlier cancellation may have failed after storing its request. */
-static int repeat_wake_up(removal *r, const jobq_record *job)
+static int repeat_wake_up(removal_state *removal, const jobq_record *job)
 {
-    const bool may_wait = job->state == JOBQ_DELAYED && !r->run->action->dry_run;
-    const int rc = may_wait ? cancel_by_undoing(r, job) : 0;
+    const bool may_wait = job->state == JOBQ_DELAYED && !removal->run->action->dry_run;
+    const int rc = may_wait ? cancel_by_undoing(removal, job) : 0;
 
     return rc < 0 ? rc : 0;
 }
 
 static int visit_job(void *context, const jobq_info *job)
 {
-    removal *r = context;
+    removal_state *removal = context;
 
     /* A job that is being undone has been cancelled, or is about to end anyway. */
-    if (r->cancels && !(r->run->action->hard && job->record->cancel == JOBQ_CANCEL_SOFT)) {
-        const int rc = jobq__job_is_being_undone(r->run->queue->store, job->record);
+    if (removal->cancels &&
+        !(removal->run->action->hard && job->record->cancel == JOBQ_CANCEL_SOFT)) {
+        const int rc = jobq__job_is_being_undone(removal->run->queue->store, job->record);
 
         if (rc < 0)
-            return jobq__count_if_failed(r->run->queue, rc);
+            return jobq__count_if_failed(removal->run->queue, rc);
         if (rc > 0)
-            return repeat_wake_up(r, job->record);
+            return repeat_wake_up(removal, job->record);
     }
     if (job->record->state == JOBQ_RESERVED)
-        return visit_reserved(r, job->record);
-    if (!r->cancels && r->run->action->dry_run)
-        return preview_deletion(r, job->record);
-    if (r->run->is_erasure && jobq__eraser_needs_notice(r->run, job))
-        return delete_and_notify(r, job);
-    return add_to_batch(r, job->record);
+        return visit_reserved(removal, job->record);
+    if (!removal->cancels && removal->run->action->dry_run)
+        return preview_deletion(removal, job->record);
+    if (removal->run->is_erasure && jobq__eraser_needs_notice(removal->run, job))
+        return delete_and_notify(removal, job);
+    return add_to_batch(removal, job->record);
 }
 
-static void skip(removal *r, int64_t count, const char *reason)
+static void skip(removal_state *removal, int64_t count, const char *reason)
 {
-    r->run->action->skipped += count;
+    removal->run->action->skipped += count;
     if (count > 0)
-        jobq__action_explain_skip(r->run, reason);
+        jobq__action_explain_skip(removal->run, reason);
 }
 
 /* `id` is empty if an earlier call has seen the jobs. */
-static void skip_named(removal *r, int64_t count, const char *id, const char *reason)
+static void skip_named(removal_state *removal, int64_t count, const char *id, const char *reason)
 {
     char named[JOBQ_SKIP_REASON_SIZE];
 
     jobq__format(named, sizeof(named), "%s (job \"%s\"%s)", reason, id,
                  count > 1 ? " and others" : "");
-    skip(r, count, *id ? named : reason);
+    skip(removal, count, *id ? named : reason);
 }
 
-static void skip_jobs_with_undos(removal *r)
+static void skip_jobs_with_undos(removal_state *removal)
 {
-    skip_named(r, r->found.with_undos, r->with_undos_id, JOBQ__PENDING_UNDOS_TEXT);
-    r->found.with_undos = 0;
+    skip_named(removal, removal->found.with_undos, removal->with_undos_id,
+               JOBQ__PENDING_UNDOS_TEXT);
+    removal->found.with_undos = 0;
 }
 
-static void skip_undeletable(removal *r)
+static void skip_undeletable(removal_state *removal)
 {
-    skip_jobs_with_undos(r);
-    skip_named(r, r->found.running, r->running_id,
+    skip_jobs_with_undos(removal);
+    skip_named(removal, removal->found.running, removal->running_id,
                "running jobs cannot be deleted; cancel them, or repeat this when they have ended");
 }
 
-static void add_elapsed_time(removal *r)
+static void add_elapsed_time(removal_state *removal)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
 
-    r->waited_ms += now_ms - r->clock_ms;
-    r->empty_ms += now_ms - r->clock_ms;
-    r->clock_ms = now_ms;
+    removal->waited_ms += now_ms - removal->clock_ms;
+    removal->empty_ms += now_ms - removal->clock_ms;
+    removal->clock_ms = now_ms;
 }
 
 /* Ends a pass. Returns 1 if another must follow, 0 or an error code. */
-static int needs_another_pass(removal *r)
+static int needs_another_pass(removal_state *removal)
 {
-    const pass_counts *found = &r->found;
+    const pass_counts *found = &removal->found;
     int rc;
 
-    r->passes++;
+    removal->passes++;
     if (found->changed + found->held + found->awaited == 0) {
-        if (r->passes == 1)
+        if (removal->passes == 1)
             return 1;
-        rc = load_workers(r);
+        rc = load_workers(removal);
         if (rc < 0)
             return rc;
-        return jobq_workers_count(r->workers) > 0 && ++r->empty_passes < EMPTY_PASSES &&
-               r->empty_ms < EMPTY_MS;
+        return jobq_workers_count(removal->workers) > 0 && ++removal->empty_passes < EMPTY_PASSES &&
+               removal->empty_ms < EMPTY_MS;
     }
-    r->empty_passes = r->empty_ms = 0;
-    if (found->changed || r->passes == 1) {
-        r->waited_ms = 0;
-        return r->passes < MAX_PASSES;
+    removal->empty_passes = removal->empty_ms = 0;
+    if (found->changed || removal->passes == 1) {
+        removal->waited_ms = 0;
+        return removal->passes < MAX_PASSES;
     }
-    if (r->waited_ms >= MAX_WAIT_MS)
+    if (removal->waited_ms >= MAX_WAIT_MS)
         return 0;
     jobq__fd_wait(/* only sleep */ -1, POLL_MS);
-    r->waited_ms += POLL_MS;
-    r->clock_ms = jobq__clock_mono_ms();
+    removal->waited_ms += POLL_MS;
+    removal->clock_ms = jobq__clock_mono_ms();
     return 1;
 }
 
-static void reset_pass(removal *r)
+static void reset_pass(removal_state *removal)
 {
-    r->found = (pass_counts){0};
-    r->running_id[0] = r->held_id[0] = r->with_undos_id[0] = '\0';
-    jobq_workers_free(r->workers);
-    r->workers = NULL;
+    removal->found = (pass_counts){0};
+    removal->running_id[0] = removal->held_id[0] = removal->with_undos_id[0] = '\0';
+    jobq_workers_free(removal->workers);
+    removal->workers = NULL;
 }
 
 /* Returns 1 if another call must follow, 0 or an error code. */
-static int run_passes(removal *r)
+static int run_passes(removal_state *removal)
 {
-    unsigned states = r->run->selection.states & ~(unsigned)JOBQ__ONLY_DONE;
+    unsigned states = removal->run->selection.states & ~(unsigned)JOBQ__ONLY_DONE;
     int rc;
 
     if (states & (JOBQ_STATE_BIT(JOBQ_READY) | JOBQ_STATE_BIT(JOBQ_BLOCKED)))
         states |= JOBQ__ONLY_RESERVED;
     for (;;) {
-        rc = scan_states(r, states, visit_job);
-        add_elapsed_time(r);
+        rc = scan_states(removal, states, visit_job);
+        add_elapsed_time(removal);
         if (!(states & UNFINISHED)) /* no later pass will see these jobs again */
-            skip_jobs_with_undos(r);
+            skip_jobs_with_undos(removal);
         if (rc != 0 || !(states & UNFINISHED))
             return rc;
-        rc = needs_another_pass(r);
+        rc = needs_another_pass(removal);
         if (rc <= 0)
             break;
-        reset_pass(r);
-        if (jobq__action_is_out_of_time(r->run))
+        reset_pass(removal);
+        if (jobq__action_is_out_of_time(removal->run))
             return 1;
     }
-    skip_undeletable(r);
+    skip_undeletable(removal);
     skip_named(
-        r, r->found.held, r->held_id,
+        removal, removal->found.held, removal->held_id,
         "jobs are reserved by a worker that has not reported their start, or locked by a "
         "transaction; if the worker has died, repeat this when another one has rescued them");
-    skip(r, r->found.changed, "jobs keep returning; stop whatever retries them, and repeat this");
+    skip(removal, removal->found.changed,
+         "jobs keep returning; stop whatever retries them, and repeat this");
     return rc;
 }
 
@@ -493,157 +513,168 @@ static int compare_with_string(const void *id, const void *string)
                                jobq__slice_text(*(const char *const *)string));
 }
 
-static size_t count_done_ids(const removal *r)
+static size_t count_done_ids(const removal_state *removal)
 {
-    return r->done_ids.n / sizeof(char *);
+    return removal->done_ids.n / sizeof(char *);
 }
 
 static int select_summary(void *context, const jobq__ended_attempt *summary)
 {
-    removal *r = context;
+    removal_state *removal = context;
     int rc;
 
-    if (r->done_ids.n > 0 && bsearch(&summary->id, r->done_ids.p, count_done_ids(r), sizeof(char *),
-                                     compare_with_string))
+    if (removal->done_ids.n > 0 &&
+        bsearch(&summary->id, removal->done_ids.p, count_done_ids(removal), sizeof(char *),
+                compare_with_string))
         return 1; /* it was counted with the retained job */
-    rc = r->phase == PHASE_SUMMARIES ? jobq__summary_matches(&r->run->selection, summary) : 0;
-    r->run->action->affected += rc > 0;
+    rc = removal->phase == PHASE_SUMMARIES
+             ? jobq__summary_matches(&removal->run->selection, summary)
+             : 0;
+    removal->run->action->affected += rc > 0;
     return rc;
 }
 
 /* Leaves where to continue in `summaries_before_ms`, or 0 at the end. The ids of retained jobs do
  * not fit into a cursor, so the budget applies only without them. */
-static int delete_summaries(removal *r)
+static int delete_summaries(removal_state *removal)
 {
-    jobq_queue *queue = r->run->queue;
+    jobq_queue *queue = removal->run->queue;
     jobq__history_reader reader = {.store = queue->store,
-                                   .queue = jobq__slice_text(r->run->selection.filter.queue),
-                                   .before_ms = r->summaries_before_ms};
+                                   .queue = jobq__slice_text(removal->run->selection.filter.queue),
+                                   .before_ms = removal->summaries_before_ms};
     int rc;
 
-    if (r->done_ids.n > 0)
-        qsort(r->done_ids.p, count_done_ids(r), sizeof(char *), compare_strings);
-    else if (r->phase != PHASE_SUMMARIES)
+    if (removal->done_ids.n > 0)
+        qsort(removal->done_ids.p, count_done_ids(removal), sizeof(char *), compare_strings);
+    else if (removal->phase != PHASE_SUMMARIES)
         return 0;
     do {
-        rc = jobq__summaries_delete_page(&reader, select_summary, r);
+        rc = jobq__summaries_delete_page(&reader, select_summary, removal);
     } while (rc == 0 && !reader.is_at_end &&
-             (r->done_ids.n > 0 || !jobq__action_is_out_of_time(r->run)));
-    r->summaries_before_ms = reader.is_at_end ? 0 : reader.before_ms;
+             (removal->done_ids.n > 0 || !jobq__action_is_out_of_time(removal->run)));
+    removal->summaries_before_ms = reader.is_at_end ? 0 : reader.before_ms;
     jobq__batch_free(&reader.memory);
-    jobq__buf_reset(&r->done_ids);
-    jobq__arena_reset(&r->done_arena);
+    jobq__buf_reset(&removal->done_ids);
+    jobq__arena_reset(&removal->done_arena);
     return jobq__count_if_failed(queue, rc);
 }
 
 static int visit_done_job(void *context, const jobq_info *job)
 {
-    removal *r = context;
-    const char *id = jobq__arena_copy(&r->done_arena, job->record->id.p, job->record->id.n);
+    removal_state *removal = context;
+    const char *id = jobq__arena_copy(&removal->done_arena, job->record->id.p, job->record->id.n);
     int rc;
 
-    jobq__buf_add(&r->done_ids, &id, sizeof(id));
-    rc = id && !r->done_ids.failed ? add_to_batch(r, job->record) : jobq__error_nomem();
-    return rc == 0 && count_done_ids(r) == MAX_DONE_IDS ? delete_summaries(r) : rc;
+    jobq__buf_add(&removal->done_ids, &id, sizeof(id));
+    rc = id && !removal->done_ids.failed ? add_to_batch(removal, job->record) : jobq__error_nomem();
+    return rc == 0 && count_done_ids(removal) == MAX_DONE_IDS ? delete_summaries(removal) : rc;
 }
 
 /* Returns 1 if another call must follow, 0 or an error code. */
-static int delete_done_jobs(removal *r)
+static int delete_done_jobs(removal_state *removal)
 {
     int rc;
 
-    if (r->phase != PHASE_SUMMARIES) {
-        r->phase = PHASE_DONE_JOBS;
-        rc = scan_states(r, JOBQ__ONLY_DONE, visit_done_job);
+    if (removal->phase != PHASE_SUMMARIES) {
+        removal->phase = PHASE_DONE_JOBS;
+        rc = scan_states(removal, JOBQ__ONLY_DONE, visit_done_job);
         if (rc < 0)
             return rc;
         if (rc == 0)
-            r->phase = PHASE_SUMMARIES;
+            removal->phase = PHASE_SUMMARIES;
     }
-    rc = delete_summaries(r);
-    return rc < 0 ? rc : r->phase == PHASE_DONE_JOBS || r->summaries_before_ms != 0;
+    rc = delete_summaries(removal);
+    return rc < 0 ? rc : removal->phase == PHASE_DONE_JOBS || removal->summaries_before_ms != 0;
 }
 
 /* ---- the action ------------------------------------------------------------------------------ */
 
 /* Emptying a queue, as `clear` does, concerns only the jobs that are in it. */
-static bool concerns_future_members(const removal *r)
+static bool concerns_future_members(const removal_state *removal)
 {
-    const jobq__selection *selection = &r->run->selection;
+    const jobq__selection *selection = &removal->run->selection;
 
     return (selection->states & JOBQ__ANY_WAITING) == JOBQ__ANY_WAITING &&
-           (r->cancels || jobq__filter_tests_jobs(&selection->filter));
+           (removal->cancels || jobq__filter_tests_jobs(&selection->filter));
 }
 
-static int check_future_members(removal *r)
+static int check_future_members(removal_state *removal)
 {
     bool has_flows;
-    const int rc = jobq__skip_future_members(r->run, &has_flows);
+    const int rc = jobq__skip_future_members(removal->run, &has_flows);
 
-    if (has_flows && r->run->action->skipped == 0) {
-        r->phase = PHASE_LATE_MEMBERS;
-        r->empty_passes = r->empty_ms = r->waited_ms = 0;
-        reset_pass(r);
+    if (has_flows && removal->run->action->skipped == 0) {
+        removal->phase = PHASE_LATE_MEMBERS;
+        removal->empty_passes = removal->empty_ms = removal->waited_ms = 0;
+        reset_pass(removal);
     }
     return rc;
 }
 
 /* Returns 1 if another call must follow, 0 or an error code. */
-static int continue_removal(removal *r)
+static int continue_removal(removal_state *removal)
 {
-    const unsigned states = r->run->selection.states;
+    const unsigned states = removal->run->selection.states;
     int rc = 0;
 
-    if (r->run->action->dry_run) {
-        rc = scan_states(r, states, visit_job);
+    if (removal->run->action->dry_run) {
+        rc = scan_states(removal, states, visit_job);
         if (rc == 0)
-            skip_undeletable(r);
+            skip_undeletable(removal);
         else
-            skip_jobs_with_undos(r);
+            skip_jobs_with_undos(removal);
         return rc;
     }
-    r->run->selection.includes_late_members = concerns_future_members(r);
-    if (r->phase == PHASE_PASSES) {
-        rc = run_passes(r);
-        if (rc == 0 && concerns_future_members(r))
-            rc = check_future_members(r);
+    removal->run->selection.includes_late_members = concerns_future_members(removal);
+    if (removal->phase == PHASE_PASSES) {
+        rc = run_passes(removal);
+        if (rc == 0 && concerns_future_members(removal))
+            rc = check_future_members(removal);
     }
-    if (rc == 0 && r->phase == PHASE_LATE_MEMBERS)
-        rc = run_passes(r);
-    return rc == 0 && states & JOBQ__ONLY_DONE ? delete_done_jobs(r) : rc;
+    if (rc == 0 && removal->phase == PHASE_LATE_MEMBERS)
+        rc = run_passes(removal);
+    return rc == 0 && states & JOBQ__ONLY_DONE ? delete_done_jobs(removal) : rc;
 }
 
-static int continue_at_cursor(removal *r)
+static int continue_at_cursor(removal_state *removal)
 {
-    int64_t *const position[] = {
-        &r->phase,         &r->passes,           &r->empty_passes,       &r->empty_ms,
-        &r->waited_ms,     &r->found.changed,    &r->found.held,         &r->found.awaited,
-        &r->found.running, &r->found.with_undos, &r->summaries_before_ms};
-    int rc = jobq__action_restore(r->run, position, JOBQ_ARRAY_LENGTH(position), r->cursor);
+    int64_t *const position[] = {&removal->phase,
+                                 &removal->passes,
+                                 &removal->empty_passes,
+                                 &removal->empty_ms,
+                                 &removal->waited_ms,
+                                 &removal->found.changed,
+                                 &removal->found.held,
+                                 &removal->found.awaited,
+                                 &removal->found.running,
+                                 &removal->found.with_undos,
+                                 &removal->summaries_before_ms};
+    int rc =
+        jobq__action_restore(removal->run, position, JOBQ_ARRAY_LENGTH(position), removal->cursor);
 
-    rc = rc < 0 ? rc : continue_removal(r);
+    rc = rc < 0 ? rc : continue_removal(removal);
     if (rc > 0)
-        jobq__action_save(r->run, position, JOBQ_ARRAY_LENGTH(position), r->cursor);
+        jobq__action_save(removal->run, position, JOBQ_ARRAY_LENGTH(position), removal->cursor);
     return rc < 0 ? rc : 0;
 }
 
 int jobq__remove_matches(jobq__action_run *run)
 {
-    removal *r = jobq__zalloc(sizeof(*r));
+    removal_state *removal = jobq__zalloc(sizeof(*removal));
     int rc;
 
-    if (!r)
+    if (!removal)
         return jobq__error_nomem();
-    r->run = run;
-    r->cancels = run->action->kind == JOBQ_ACTION_CANCEL;
-    r->selects_reserved = run->selection.states & JOBQ__ONLY_RESERVED;
-    r->clock_ms = jobq__clock_mono_ms();
-    rc = continue_at_cursor(r);
-    jobq_workers_free(r->workers);
-    jobq__buf_free(&r->batch.flow_queues);
-    jobq__arena_free(&r->batch.arena);
-    jobq__buf_free(&r->done_ids);
-    jobq__arena_free(&r->done_arena);
-    jobq__free(r);
+    removal->run = run;
+    removal->cancels = run->action->kind == JOBQ_ACTION_CANCEL;
+    removal->selects_reserved = run->selection.states & JOBQ__ONLY_RESERVED;
+    removal->clock_ms = jobq__clock_mono_ms();
+    rc = continue_at_cursor(removal);
+    jobq_workers_free(removal->workers);
+    jobq__buf_free(&removal->batch.flow_queues);
+    jobq__arena_free(&removal->batch.arena);
+    jobq__buf_free(&removal->done_ids);
+    jobq__arena_free(&removal->done_arena);
+    jobq__free(removal);
     return rc;
 }

@@ -29,7 +29,7 @@ typedef struct {
     jobq__buf encoded_header;
     jobq_slice body;
     jobq_slice changed_names; /* empty if the body is the old one */
-} draft;
+} job_draft;
 
 static int refuse(const char *cause)
 {
@@ -61,10 +61,10 @@ static int check_payload(const jobq_info *job)
 
 /* ---- drafts ---------------------------------------------------------------------------------- */
 
-static int edit_draft(jobq_queue *queue, draft *d, const jobq_edit *edit)
+static int edit_draft(jobq_queue *queue, job_draft *draft, const jobq_edit *edit)
 {
     jobq__editor editor;
-    int rc = jobq__editor_open(&editor, &d->arena, &d->header, d->body);
+    int rc = jobq__editor_open(&editor, &draft->arena, &draft->header, draft->body);
 
     if (rc == 0 && edit->json)
         rc = jobq__editor_apply_json(&editor, jobq__slice(edit->json, edit->json_length));
@@ -72,36 +72,39 @@ static int edit_draft(jobq_queue *queue, draft *d, const jobq_edit *edit)
         rc = jobq__editor_assign(&editor, edit->assignments[i]);
     if (rc < 0)
         return rc;
-    rc = jobq__editor_finish(&editor, &d->body, &d->changed_names);
+    rc = jobq__editor_finish(&editor, &draft->body, &draft->changed_names);
     if (rc < 0)
         return rc;
-    d->header.format = JOBQ_FORMAT_MSGPACK;
-    if (d->body.n > (size_t)queue->conf->s.max_payload)
+    draft->header.format = JOBQ_FORMAT_MSGPACK;
+    if (draft->body.n > (size_t)queue->conf->s.max_payload)
         return jobq__error_set(JOBQ_EINVAL, "the payload has %zu bytes, max_payload allows %lld",
-                               d->body.n, (long long)queue->conf->s.max_payload);
-    return jobq_payload_check(JOBQ_FORMAT_MSGPACK, d->body.p, d->body.n); /* for the depth */
+                               draft->body.n, (long long)queue->conf->s.max_payload);
+    return jobq_payload_check(JOBQ_FORMAT_MSGPACK, draft->body.p,
+                              draft->body.n); /* for the depth */
 }
 
-static int begin_draft(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit, draft *d)
+static int begin_draft(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
+                       job_draft *draft)
 {
-    const int rc = jobq__header_read(job->record->header, &d->arena, &d->header);
+    const int rc = jobq__header_read(job->record->header, &draft->arena, &draft->header);
 
-    d->body = job->record->body;
-    return rc == 0 && (edit->json || edit->assignment_count) ? edit_draft(queue, d, edit) : rc;
+    draft->body = job->record->body;
+    return rc == 0 && (edit->json || edit->assignment_count) ? edit_draft(queue, draft, edit) : rc;
 }
 
-static int encode_header(draft *d, jobq_slice *out)
+static int encode_header(job_draft *draft, jobq_slice *out)
 {
-    const int rc = jobq__header_write_for_body(&d->encoded_header, &d->header, d->body);
+    const int rc = jobq__header_write_for_body(&draft->encoded_header, &draft->header, draft->body);
 
-    *out = jobq__slice(d->encoded_header.n ? d->encoded_header.p : NULL, d->encoded_header.n);
+    *out = jobq__slice(draft->encoded_header.n ? draft->encoded_header.p : NULL,
+                       draft->encoded_header.n);
     return rc;
 }
 
-static void free_draft(draft *d)
+static void free_draft(job_draft *draft)
 {
-    jobq__buf_free(&d->encoded_header);
-    jobq__arena_free(&d->arena);
+    jobq__buf_free(&draft->encoded_header);
+    jobq__arena_free(&draft->arena);
 }
 
 /* ---- reruns ---------------------------------------------------------------------------------- */
@@ -138,21 +141,21 @@ int jobq_info_check_rerun(const jobq_info *job)
     return describe_error(check_rerun(job), "rerun", job);
 }
 
-static int link_to(draft *d, jobq_slice id)
+static int link_to(job_draft *draft, jobq_slice id)
 {
     const jobq_slice key = jobq__slice_text(JOBQ__CONTEXT_RERUN_OF);
     jobq__pair *context =
-        jobq__arena_alloc(&d->arena, (d->header.context_count + 1) * sizeof(*context));
+        jobq__arena_alloc(&draft->arena, (draft->header.context_count + 1) * sizeof(*context));
     size_t count = 0;
 
     if (!context)
         return jobq__error_nomem();
-    for (size_t i = 0; i < d->header.context_count; i++)
-        if (!jobq__slice_equal(d->header.context[i].key, key))
-            context[count++] = d->header.context[i];
+    for (size_t i = 0; i < draft->header.context_count; i++)
+        if (!jobq__slice_equal(draft->header.context[i].key, key))
+            context[count++] = draft->header.context[i];
     context[count++] = (jobq__pair){key, id};
-    d->header.context = context;
-    d->header.context_count = count;
+    draft->header.context = context;
+    draft->header.context_count = count;
     return 0;
 }
 
@@ -174,19 +177,20 @@ static int renew_limits(jobq_queue *queue, const jobq_record *old, jobq__header 
     return rc;
 }
 
-static int push_copy(jobq_queue *queue, const jobq_info *job, draft *d, char id[JOBQ_ID_SIZE])
+static int push_copy(jobq_queue *queue, const jobq_info *job, job_draft *draft,
+                     char id[JOBQ_ID_SIZE])
 {
     const jobq_record *old = job->record;
     jobq_push item = {.queue = old->queue,
                       .name = old->name,
-                      .body = d->body,
+                      .body = draft->body,
                       .unique = old->unique,
                       .version = old->version,
                       .priority = old->priority,
                       .tracked = old->tracked,
                       .fresh_id = true,
                       .group = job->group};
-    int rc = encode_header(d, &item.header);
+    int rc = encode_header(draft, &item.header);
 
     jobq__id_new_job(id);
     jobq__queue_tag(item.queue, id + JOBQ__TAG_OFFSET);
@@ -208,14 +212,14 @@ static int push_copy(jobq_queue *queue, const jobq_info *job, draft *d, char id[
 int jobq_queue_rerun(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
                      char id_out[JOBQ_ID_SIZE])
 {
-    draft d = {0};
+    job_draft draft = {0};
     int rc = check_rerun(job);
 
-    rc = rc < 0 ? rc : begin_draft(queue, job, edit, &d);
-    rc = rc < 0 ? rc : link_to(&d, job->record->id);
-    rc = rc < 0 ? rc : renew_limits(queue, job->record, &d.header);
-    rc = rc < 0 ? rc : push_copy(queue, job, &d, id_out);
-    free_draft(&d);
+    rc = rc < 0 ? rc : begin_draft(queue, job, edit, &draft);
+    rc = rc < 0 ? rc : link_to(&draft, job->record->id);
+    rc = rc < 0 ? rc : renew_limits(queue, job->record, &draft.header);
+    rc = rc < 0 ? rc : push_copy(queue, job, &draft, id_out);
+    free_draft(&draft);
     return describe_error(rc, "rerun", job);
 }
 
@@ -270,18 +274,18 @@ static int check_steps(jobq_queue *queue, const jobq_record *job, unsigned flags
 }
 
 /* The history names the arguments but omits their values, which may be personal data. */
-static int encode_edit(draft *d, jobq__buf *history, jobq_payload_edit *out)
+static int encode_edit(job_draft *draft, jobq__buf *history, jobq_payload_edit *out)
 {
     char message[JOBQ__HISTORY_MESSAGE_MAX];
     jobq__history_entry entry = {.outcome = jobq__slice_text("edited")};
 
-    jobq__format(message, sizeof(message), "changed %s", (const char *)d->changed_names.p);
+    jobq__format(message, sizeof(message), "changed %s", (const char *)draft->changed_names.p);
     entry.message = jobq__slice_text(message);
     entry.started_at_ms = entry.ended_at_ms = jobq__clock_wall_ms();
     jobq__history_entry_write(history, &entry);
     out->history = jobq__slice(history->p, history->n);
-    out->body = d->body;
-    return history->failed ? jobq__error_nomem() : encode_header(d, &out->header);
+    out->body = draft->body;
+    return history->failed ? jobq__error_nomem() : encode_header(draft, &out->header);
 }
 
 int jobq_queue_retry_edited(jobq_queue *queue, const jobq_info *job, const jobq_edit *edit,
@@ -289,15 +293,15 @@ int jobq_queue_retry_edited(jobq_queue *queue, const jobq_info *job, const jobq_
 {
     jobq_payload_edit encoded = {0};
     jobq__buf history = {0};
-    draft d = {0};
+    job_draft draft = {0};
     int rc = check_payload(job);
 
-    rc = rc < 0 ? rc : begin_draft(queue, job, edit, &d);
+    rc = rc < 0 ? rc : begin_draft(queue, job, edit, &draft);
     rc = rc < 0 ? rc : check_state(job->record, flags);
-    if (rc == 0 && d.changed_names.n > 0 && (rc = check_steps(queue, job->record, flags)) == 0)
-        rc = encode_edit(&d, &history, &encoded);
+    if (rc == 0 && draft.changed_names.n > 0 && (rc = check_steps(queue, job->record, flags)) == 0)
+        rc = encode_edit(&draft, &history, &encoded);
     rc = rc < 0 ? describe_error(rc, "edit", job) : jobq__retry_one(queue, job, encoded, flags);
     jobq__buf_free(&history);
-    free_draft(&d);
+    free_draft(&draft);
     return rc;
 }

@@ -46,7 +46,7 @@ typedef struct {
     /* Only for a single job; see jobq_update_params: */
     jobq_payload_edit edit;
     const int64_t *fence;
-} retrier;
+} retry_state;
 
 unsigned jobq__retry_flags(const jobq_action *action)
 {
@@ -72,17 +72,17 @@ static int compare_push_order(const void *left, const void *right)
 }
 
 /* The candidate's strings are borrowed until the next check. */
-static int check_candidate(retrier *r, const jobq_info *job, candidate *out)
+static int check_candidate(retry_state *retrier, const jobq_info *job, candidate *out)
 {
     *out = candidate_of(job->record);
-    out->result = jobq__retry_check(&r->checker, job);
+    out->result = jobq__retry_check(&retrier->checker, job);
     if (out->result == JOBQ_EINVAL) {
-        jobq__action_explain_skip(r->run, jobq_error_message(jobq_error_last()));
+        jobq__action_explain_skip(retrier->run, jobq_error_message(jobq_error_last()));
         return 0;
     }
-    out->keeps_undos = r->checker.keeps_undos;
-    if (*r->checker.keyed_ancestor && !(r->checker.flags & JOBQ_RETRY_DRY_RUN))
-        out->keyed_ancestor = r->checker.keyed_ancestor;
+    out->keeps_undos = retrier->checker.keeps_undos;
+    if (*retrier->checker.keyed_ancestor && !(retrier->checker.flags & JOBQ_RETRY_DRY_RUN))
+        out->keyed_ancestor = retrier->checker.keyed_ancestor;
     return out->result;
 }
 
@@ -100,10 +100,11 @@ static int append_candidate(candidate_list *list, candidate item)
     return 0;
 }
 
-static int add_candidate(retrier *r, candidate_list *list, const jobq_info *job, int *result_out)
+static int add_candidate(retry_state *retrier, candidate_list *list, const jobq_info *job,
+                         int *result_out)
 {
     candidate item;
-    const int rc = check_candidate(r, job, &item);
+    const int rc = check_candidate(retrier, job, &item);
 
     item.result_out = result_out;
     return rc < 0 ? rc : append_candidate(list, item);
@@ -123,7 +124,7 @@ static void clear_candidates(candidate_list *list)
     *list = (candidate_list){0};
 }
 
-static void explain_store_refusal(retrier *r, const candidate *job)
+static void explain_store_refusal(retry_state *retrier, const candidate *job)
 {
     const char *reason = "a step has suspended it; `jobqueue show ID` tells what it waits for";
     const bool is_dead = job->state == JOBQ_DEAD;
@@ -133,11 +134,11 @@ static void explain_store_refusal(retrier *r, const candidate *job)
         reason = "its retention (keep_dead) has expired; push a new job instead";
     if (job->result == JOBQ_EEXISTS)
         reason = "another job has its unique key; repeat this when that job has ended";
-    if (job->result == JOBQ_EEXISTS && is_dead && r->conflicts++ == 0)
-        jobq__format(r->run->action->conflict_id, JOBQ_ID_SIZE, "%s", job->id);
+    if (job->result == JOBQ_EEXISTS && is_dead && retrier->conflicts++ == 0)
+        jobq__format(retrier->run->action->conflict_id, JOBQ_ID_SIZE, "%s", job->id);
     jobq__format(message, sizeof(message), "cannot %s job \"%s\"%s: %s", is_dead ? "retry" : "run",
                  job->id, is_dead ? "" : " now", reason);
-    jobq__action_explain_skip(r->run, message);
+    jobq__action_explain_skip(retrier->run, message);
 }
 
 /* JOBQ_ENOTFOUND means that the job no longer matches. */
@@ -147,11 +148,11 @@ static bool is_refusal(int result)
 }
 
 /* An ancestor was pushed earlier, so the store has already retried or refused it. */
-static int check_keyed_ancestor(retrier *r, candidate *job)
+static int check_keyed_ancestor(retry_state *retrier, candidate *job)
 {
     char message[JOBQ_SKIP_REASON_SIZE];
     jobq_batch found = {0};
-    const int rc = jobq__store_find(r->run->queue->store, jobq__slice(NULL, 0),
+    const int rc = jobq__store_find(retrier->run->queue->store, jobq__slice(NULL, 0),
                                     jobq__slice_text(job->keyed_ancestor), &found);
 
     if (rc == 0 && found.first && found.first->state == JOBQ_DEAD) {
@@ -159,10 +160,10 @@ static int check_keyed_ancestor(retrier *r, candidate *job)
         jobq__format(message, sizeof(message),
                      "cannot retry job \"%s\" without its ancestor \"%s\"; retry that job", job->id,
                      job->keyed_ancestor);
-        jobq__action_explain_skip(r->run, message);
+        jobq__action_explain_skip(retrier->run, message);
     }
     jobq__batch_free(&found);
-    return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(r->run->queue, rc);
+    return rc == JOBQ_ENOTFOUND ? 0 : jobq__count_if_failed(retrier->run->queue, rc);
 }
 
 static bool shares_batch(const candidate *first, const candidate *job)
@@ -193,50 +194,50 @@ static int update_jobs(jobq__store *store, jobq_update_params update, bool keeps
 
 /* Passes as many of the `count` jobs to the store as one call takes. Returns their number or an
  * error code. */
-static int retry_batch(retrier *r, candidate *jobs, size_t count)
+static int retry_batch(retry_state *retrier, candidate *jobs, size_t count)
 {
     jobq_slice ids[JOBQ__ACTION_BATCH];
     int results[JOBQ__ACTION_BATCH];
     jobq_update_params update = {.action = jobs->state == JOBQ_DEAD ? JOBQ_UPDATE_RETRY
                                                                     : JOBQ_UPDATE_RUN_NOW,
-                                 .dry_run = r->checker.flags & JOBQ_RETRY_DRY_RUN,
-                                 .fresh = r->checker.flags & JOBQ_RETRY_FRESH,
+                                 .dry_run = retrier->checker.flags & JOBQ_RETRY_DRY_RUN,
+                                 .fresh = retrier->checker.flags & JOBQ_RETRY_FRESH,
                                  .ids = ids,
-                                 .fences = r->fence,
-                                 .edit = r->edit,
+                                 .fences = retrier->fence,
+                                 .edit = retrier->edit,
                                  .results = results};
     int64_t affected = 0;
     size_t n = 0;
     int rc;
 
-    if (jobs->keyed_ancestor && (rc = check_keyed_ancestor(r, jobs)) < 0)
+    if (jobs->keyed_ancestor && (rc = check_keyed_ancestor(retrier, jobs)) < 0)
         return rc;
     for (; n < count && n < JOBQ__ACTION_BATCH && shares_batch(jobs, &jobs[n]); n++)
         if (jobs[n].result == 0)
             ids[update.count++] = jobq__slice_text(jobs[n].id);
-    rc = update_jobs(r->run->queue->store, update, jobs->keeps_undos);
+    rc = update_jobs(retrier->run->queue->store, update, jobs->keeps_undos);
     if (rc < 0)
-        return jobq__count_if_failed(r->run->queue, rc);
+        return jobq__count_if_failed(retrier->run->queue, rc);
     for (candidate *job = jobs; job < jobs + n; job++) {
         if (job->result == 0 && is_refusal(job->result = *update.results++))
-            explain_store_refusal(r, job);
+            explain_store_refusal(retrier, job);
         affected += job->result == 0;
-        r->run->action->skipped += is_refusal(job->result);
+        retrier->run->action->skipped += is_refusal(job->result);
         if (job->result_out)
             *job->result_out = job->result;
     }
-    rc = jobq__action_count(r->run, affected);
+    rc = jobq__action_count(retrier->run, affected);
     return rc < 0 ? rc : (int)n;
 }
 
 /* Also empties the list. */
-static int retry_candidates(retrier *r, candidate_list *list)
+static int retry_candidates(retry_state *retrier, candidate_list *list)
 {
     candidate *jobs = sort_candidates(list);
     int rc = 0;
 
     for (size_t done = 0; done < list->count; done += (size_t)rc)
-        if ((rc = retry_batch(r, jobs + done, list->count - done)) < 0)
+        if ((rc = retry_batch(retrier, jobs + done, list->count - done)) < 0)
             break;
     clear_candidates(list);
     return rc < 0 ? rc : 0;
@@ -250,7 +251,7 @@ typedef struct {
 } target;
 
 typedef struct {
-    retrier retrier;
+    retry_state retrier;
     unsigned states;
     target *targets; /* sorted by id, and then by their position in the caller's list */
     size_t count;
@@ -405,16 +406,16 @@ int jobq__retry_one(jobq_queue *queue, const jobq_info *job, jobq_payload_edit e
 {
     jobq_action action = {0};
     jobq__action_run run = {.queue = queue, .action = &action};
-    retrier r = {.run = &run,
-                 .checker = {queue, flags, .is_selected = is_never_selected},
-                 .edit = edit,
-                 .fence = &job->record->fence};
+    retry_state retrier = {.run = &run,
+                           .checker = {queue, flags, .is_selected = is_never_selected},
+                           .edit = edit,
+                           .fence = &job->record->fence};
     candidate item;
-    int rc = check_candidate(&r, job, &item);
+    int rc = check_candidate(&retrier, job, &item);
 
     if (rc < 0)
         return rc;
-    rc = retry_batch(&r, &item, 1);
+    rc = retry_batch(&retrier, &item, 1);
     if (rc < 0)
         return rc;
     jobq__error_clear();
@@ -449,7 +450,7 @@ enum {
 };
 
 typedef struct {
-    retrier retrier;
+    retry_state retrier;
     candidate_list grouped, ungrouped;
     int64_t phase;
     candidate last;                     /* in PHASE_GROUPS, the last job of the previous call */

@@ -32,11 +32,11 @@ typedef struct {
     void (*found)(void *user_data, const jobq_finding *finding);
     void *user_data;
     int problems;
-} check;
+} health_check;
 
 JOBQ_PRINTF(5, 6)
-static void report(check *c, jobq_finding_severity severity, jobq_slice id, const char *advice,
-                   const char *fmt, ...)
+static void report(health_check *check, jobq_finding_severity severity, jobq_slice id,
+                   const char *advice, const char *fmt, ...)
 {
     char cause[400], text[700];
     va_list args;
@@ -45,9 +45,10 @@ static void report(check *c, jobq_finding_severity severity, jobq_slice id, cons
     jobq__vformat(cause, sizeof(cause), fmt, args);
     va_end(args);
     jobq__format(text, sizeof(text), "flow \"%.*s\" in queue \"%.*s\" %s", (int)id.n,
-                 (const char *)id.p, (int)c->txn.queue.n, (const char *)c->txn.queue.p, cause);
-    c->problems += severity == JOBQ_FINDING_PROBLEM;
-    c->found(c->user_data, &(jobq_finding){severity, "flows", text, advice});
+                 (const char *)id.p, (int)check->txn.queue.n, (const char *)check->txn.queue.p,
+                 cause);
+    check->problems += severity == JOBQ_FINDING_PROBLEM;
+    check->found(check->user_data, &(jobq_finding){severity, "flows", text, advice});
 }
 
 /* Reads a page of keys that consist of `kind` and a flow's id. The keys are reduced to the ids. */
@@ -100,12 +101,12 @@ static jobq_counts probe_jobs(jobq__txn *txn, jobq_slice queue)
 
 /* A job that ends leaves a journal entry, so the journal is read after the counts. Returns NULL
  * after an error. */
-static const queue_state *read_queue(check *c, jobq_slice name)
+static const queue_state *read_queue(health_check *check, jobq_slice name)
 {
-    jobq__txn *txn = &c->txn;
+    jobq__txn *txn = &check->txn;
     jobq_kv_read read = {.queue = name, .max_entries = 1, .max_bytes = 1, .out = &txn->batch};
     jobq_counts counts;
-    queue_state *state = c->queues;
+    queue_state *state = check->queues;
 
     while (state && !jobq__slice_equal(state->name, name))
         state = state->next;
@@ -117,25 +118,26 @@ static const queue_state *read_queue(check *c, jobq_slice name)
     if (txn->error || !(state = jobq__txn_alloc(txn, sizeof(*state))))
         return NULL;
     *state = (queue_state){
-        .next = c->queues,
+        .next = check->queues,
         .name = name,
-        .is_served = jobq__is_served(c->workers, name, counts.reserved > 0),
+        .is_served = jobq__is_served(check->workers, name, counts.reserved > 0),
         .has_jobs = counts.ready + counts.delayed + counts.blocked + counts.reserved > 0,
         .has_entries = read.entry_count > 0,
         .is_due = read.wake_at_ms > 0 && read.wake_at_ms <= read.now_ms + SOON_MS};
-    return c->queues = state;
+    return check->queues = state;
 }
 
 /* Returns whether the flow is stalled. *waits_for_out is then the queue that needs a worker, or
  * absent if no worker could advance the flow. */
-static bool is_stalled(check *c, const jobq__flow_summary *summary, jobq_slice *waits_for_out)
+static bool is_stalled(health_check *check, const jobq__flow_summary *summary,
+                       jobq_slice *waits_for_out)
 {
-    jobq_slice names = summary->queues, name = c->txn.queue;
+    jobq_slice names = summary->queues, name = check->txn.queue;
     bool has_jobs = false, needs_round = false;
 
     *waits_for_out = jobq__slice(NULL, 0);
     do {
-        const queue_state *state = read_queue(c, name);
+        const queue_state *state = read_queue(check, name);
 
         if (!state)
             return false;
@@ -155,12 +157,12 @@ typedef struct {
 } suspect;
 
 /* The queues were read after the summaries, so a flow that has changed since is not stalled. */
-static void report_unchanged(check *c, const suspect *suspects, size_t count)
+static void report_unchanged(health_check *check, const suspect *suspects, size_t count)
 {
     jobq__flow_summary summary;
     jobq__txn again;
 
-    jobq__txn_init(&again, c->txn.store, c->txn.queue);
+    jobq__txn_init(&again, check->txn.store, check->txn.queue);
     for (size_t i = 0; i < count; i++)
         jobq__txn_prefetch(&again, jobq__flow_summary_key(&again, suspects[i].id));
     for (const suspect *s = suspects; s < suspects + count; s++) {
@@ -168,23 +170,23 @@ static void report_unchanged(check *c, const suspect *suspects, size_t count)
             summary.changed_at_ms != s->changed_at_ms)
             continue;
         if (s->waits_for.p)
-            report(c, JOBQ_FINDING_PROBLEM, s->id,
+            report(check, JOBQ_FINDING_PROBLEM, s->id,
                    "start a worker for that queue, or cancel the flow",
                    "is stalled: queue \"%.*s\" has changes to process and no live worker",
                    (int)s->waits_for.n, (const char *)s->waits_for.p);
         else
-            report(c, JOBQ_FINDING_PROBLEM, s->id,
+            report(check, JOBQ_FINDING_PROBLEM, s->id,
                    "the store may have lost writes; list the members with \"jobqueue jobs ID\", "
                    "and cancel the flow",
                    "is stalled: it is unfinished, but its queues have no jobs");
     }
-    jobq__txn_fail(&c->txn, again.error);
+    jobq__txn_fail(&check->txn, again.error);
     jobq__txn_free(&again);
 }
 
-static void check_unfinished(check *c)
+static void check_unfinished(health_check *check)
 {
-    jobq__txn *txn = &c->txn;
+    jobq__txn *txn = &check->txn;
     const jobq_kv_range page = read_ids(txn, JOBQ__KEY_UNFINISHED_FLOW);
     suspect *suspects = jobq__txn_alloc(txn, page.count * sizeof(*suspects));
     size_t count = 0;
@@ -198,29 +200,29 @@ static void check_unfinished(check *c)
 
         if (jobq__flow_summary_get(txn, id, &s)) {
             if (txn->now_ms - (s.changed_at_ms ? s.changed_at_ms : s.created_at_ms) > IDLE_MS &&
-                s.finished_at_ms == 0 && is_stalled(c, &s, &waits_for))
+                s.finished_at_ms == 0 && is_stalled(check, &s, &waits_for))
                 suspects[count++] = (suspect){id, waits_for, s.changed_at_ms};
         } else if (jobq__flow_exists(txn, id)) {
-            report(c, JOBQ_FINDING_PROBLEM, id, "upgrade, or cancel the flow",
+            report(check, JOBQ_FINDING_PROBLEM, id, "upgrade, or cancel the flow",
                    "is damaged or was written by a later version");
         }
     }
     if (count > 0)
-        report_unchanged(c, suspects, count);
+        report_unchanged(check, suspects, count);
 }
 
 /* ---- damaged and expired flows --------------------------------------------------------------- */
 
-static void check_damaged(check *c)
+static void check_damaged(health_check *check)
 {
-    const jobq_kv_range page = read_ids(&c->txn, JOBQ__KEY_DAMAGED_FLOW);
+    const jobq_kv_range page = read_ids(&check->txn, JOBQ__KEY_DAMAGED_FLOW);
 
     for (size_t i = 0; i < page.count; i++) {
         jobq__decoder in = jobq__record_open(page.items[i].value);
         jobq_slice record = jobq__decode_rest(&in);
 
         record = in.failed ? jobq__slice_text("a record") : record;
-        report(c, JOBQ_FINDING_PROBLEM, page.items[i].key,
+        report(check, JOBQ_FINDING_PROBLEM, page.items[i].key,
                "push the jobs that did not run again, and find out what changed the store's data",
                "cannot complete: %.*s is damaged", (int)record.n, (const char *)record.p);
     }
@@ -240,12 +242,12 @@ static jobq_slice find_expired(jobq__txn *txn, int64_t margin_ms)
     return jobq__slice(NULL, 0);
 }
 
-static void check_expired(check *c)
+static void check_expired(health_check *check)
 {
-    const jobq_slice id = find_expired(&c->txn, IDLE_MS);
+    const jobq_slice id = find_expired(&check->txn, IDLE_MS);
 
     if (id.p)
-        report(c, JOBQ_FINDING_NOTE, id, "start a worker for this queue",
+        report(check, JOBQ_FINDING_NOTE, id, "start a worker for this queue",
                "has expired, but no worker has deleted it");
 }
 
@@ -270,21 +272,21 @@ int jobq__flows_prune(jobq__store *store)
 /* ---- entry point ----------------------------------------------------------------------------- */
 
 /* One queue that cannot be read must not hide the others. Fails if the store is down. */
-static int report_unchecked(check *c)
+static int report_unchecked(health_check *check)
 {
     char text[1024];
     int64_t now_ms;
     int rc;
 
     jobq__format(text, sizeof(text), "cannot check the flows of queue \"%.*s\": %s",
-                 (int)c->txn.queue.n, (const char *)c->txn.queue.p,
+                 (int)check->txn.queue.n, (const char *)check->txn.queue.p,
                  jobq_error_message(jobq_error_last()));
-    rc = jobq__store_now(c->txn.store, &now_ms);
+    rc = jobq__store_now(check->txn.store, &now_ms);
     if (rc < 0)
         return rc;
-    c->problems++;
-    c->found(c->user_data, &(jobq_finding){JOBQ_FINDING_PROBLEM, "flows", text,
-                                           "remove the cause, then run doctor again"});
+    check->problems++;
+    check->found(check->user_data, &(jobq_finding){JOBQ_FINDING_PROBLEM, "flows", text,
+                                                   "remove the cause, then run doctor again"});
     return 0;
 }
 
@@ -303,16 +305,16 @@ int jobq_queue_check_flows(jobq_queue *queue,
     if (rc == 0 && homes.first)
         rc = jobq_queue_workers(queue, &workers);
     for (const jobq_record *home = homes.first; home && rc == 0; home = home->next) {
-        check c = {.workers = workers, .found = found, .user_data = user_data};
+        health_check check = {.workers = workers, .found = found, .user_data = user_data};
 
-        jobq__txn_init(&c.txn, queue->store, home->queue);
-        check_unfinished(&c);
-        check_damaged(&c);
-        check_expired(&c);
-        if (c.txn.error)
-            rc = report_unchecked(&c);
-        problems += c.problems;
-        jobq__txn_free(&c.txn);
+        jobq__txn_init(&check.txn, queue->store, home->queue);
+        check_unfinished(&check);
+        check_damaged(&check);
+        check_expired(&check);
+        if (check.txn.error)
+            rc = report_unchecked(&check);
+        problems += check.problems;
+        jobq__txn_free(&check.txn);
     }
     jobq_workers_free(workers);
     jobq__batch_free(&homes);

@@ -65,20 +65,24 @@ static int replay(jobq_job *job, const char *name, jobq_step_kind kind, bool has
 {
     struct jobq__undo_run *run = job->undo_run;
     jobq__begun_step *step;
-    bool is_next;
+    bool is_next_to_undo;
     int rc = run->is_prepared ? 0 : prepare_run(job);
 
-    if (rc < 0 || job->suspended || (rc = jobq__steps_replay(job, name, kind, &step)) < 0)
+    if (rc < 0 || job->suspended)
         return rc;
-    is_next =
+    rc = jobq__steps_replay(job, name, kind, &step);
+    if (rc < 0)
+        return rc;
+
+    is_next_to_undo =
         step->occurrence == run->undos.next.occurrence && strcmp(name, run->undos.next.name) == 0;
-    if (is_next && !has_undo) {
+    if (is_next_to_undo && !has_undo) {
         jobq__undo_refuse(
             job, "the handler no longer gives it an undo; restore that, and retry the job");
-    } else if (is_next || jobq__step_has_ended(&step->record, jobq__steps_now(job))) {
+    } else if (is_next_to_undo || jobq__step_has_ended(&step->record, jobq__steps_now(job))) {
         *begun_out = step;
         jobq__step_show(step, step_out);
-        if (is_next)
+        if (is_next_to_undo)
             step_out->state = JOBQ_STEP_UNDO;
     } else {
         step_out->state = JOBQ_STEP_SKIPPED;

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates the flow of a call. A worker that has lost the parent's lease may do so at the same time
- * as its successor. Each chunk is therefore stored with the claim, and continues from the number of
- * started members in the summary.
+ * Pushes the child jobs that a handler calls and waits for (call.c). They are stored as the members
+ * of a batch, one kind of "flow", whose "summary" record counts how many have been pushed.
  *
- * A "call" is a step that pushes other jobs, its children, and waits for them. A flow is a chain,
- * batch or graph of jobs, which are its "members".
+ * The children are pushed in chunks, and the last chunk marks the flow as complete ("sealed"). A
+ * worker that has lost the parent's lease may still be pushing while its successor does the same.
+ * Each chunk is therefore stored under the queue's coordinator lock, and continues from the count
+ * in the summary, so that no child is pushed twice.
  */
 #include "api/steps/children.h"
 
