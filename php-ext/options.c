@@ -151,16 +151,9 @@ jobq_conf *php_jobq_conf_of_arguments(int scope, const char *const *names, zval 
     return conf;
 }
 
-/* A positive duration is never rounded to zero, which would mean "off" or "forever". */
 zend_result php_jobq_seconds(double seconds, const char *name, int64_t *ms_out)
 {
-    if (!(seconds >= 0) || seconds > 1e12) {
-        return php_jobq_throw_usage("%s must be a number of seconds, 0 or more", name);
-    }
-    *ms_out = (int64_t)(seconds * 1000.0 + 0.5);
-    if (*ms_out == 0 && seconds > 0)
-        *ms_out = 1;
-    return SUCCESS;
+    return php_jobq_check(jobq_seconds_to_ms(seconds, name, ms_out));
 }
 
 zend_result php_jobq_strings_read(php_jobq_names *names, HashTable *list, const char *argument)

@@ -27,8 +27,7 @@ extern zend_module_entry jobqueue_module_entry;
 ZEND_TSRMLS_CACHE_EXTERN()
 #endif
 
-enum { PHP_JOBQ_NO_DELAY = -1 };        /* a delay_ms that the application did not specify */
-enum { PHP_JOBQ_MAX_VALUE = 64 << 20 }; /* the largest possible payload limit, in bytes */
+enum { PHP_JOBQ_NO_DELAY = -1 }; /* a delay_ms that the application did not specify */
 
 typedef struct php_jobq_attempt php_jobq_attempt;
 
@@ -107,7 +106,6 @@ typedef struct php_jobq_queue {
 } php_jobq_queue;
 
 typedef struct {
-    zend_string *name;
     zval callable;            /* a callable, or the name of a class or container service */
     zval failed;              /* the failure hook, or undefined */
     zend_class_entry *as_job; /* the #[AsJob] class to build from the payload, or NULL */

@@ -354,6 +354,16 @@ static int set_time(jobq_conf *conf, const char *name, const jobq_token *value)
     return jobq_conf_set(conf, name, text, strlen(text));
 }
 
+int jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out)
+{
+    if (isnan(seconds) || seconds < 0 || seconds > 1e12)
+        return jobq__error_set(JOBQ_EINVAL, "%s must be a number of seconds, 0 or more", name);
+    *ms_out = (int64_t)(seconds * 1000.0 + 0.5);
+    if (*ms_out == 0 && seconds > 0)
+        *ms_out = 1;
+    return 0;
+}
+
 int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *value,
                         bool numeric_strings, const char **expected_out)
 {

@@ -24,7 +24,6 @@ static void free_worker(zend_object *object)
     worker->muted = true;
     jobq_worker_free(worker->worker);
     for (uint32_t i = 0; i < worker->handler_count; i++) {
-        zend_string_release(worker->handlers[i].name);
         zval_ptr_dtor(&worker->handlers[i].callable);
         zval_ptr_dtor(&worker->handlers[i].failed);
     }
@@ -182,7 +181,6 @@ static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_
     worker->handlers =
         safe_erealloc(worker->handlers, worker->handler_count + 1, sizeof(*worker->handlers), 0);
     php_jobq_handler *handler = &worker->handlers[worker->handler_count++];
-    handler->name = zend_string_copy(name);
     ZVAL_COPY(&handler->callable, callable);
     ZVAL_UNDEF(&handler->failed);
     handler->as_job = as_job;

@@ -265,7 +265,7 @@ zend_result php_jobq_encode(jobq_writer *w, zval *value)
 zend_string *php_jobq_encode_string(zval *value, const char *root)
 {
     const php_jobq_path top = {.key = zend_string_init(root, strlen(root), false)};
-    jobq_writer *w = jobq_writer_new(PHP_JOBQ_MAX_VALUE);
+    jobq_writer *w = jobq_writer_new(JOBQ_MAX_PAYLOAD);
     zend_string *encoded = NULL;
     const void *body;
     size_t n;

@@ -72,18 +72,6 @@ static zend_result resolve_job_name(php_jobq_worker *worker, zend_string *name, 
 
 /* ---- finding --------------------------------------------------------------------------------- */
 
-static bool is_registered_name(php_jobq_worker *worker, jobq_job *job)
-{
-    size_t n;
-    const char *name = jobq_job_name(job, &n);
-    for (uint32_t i = 0; i < worker->handler_count; i++) {
-        if (zend_string_equals_cstr(worker->handlers[i].name, name, n)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns the class of an object, a class name or an [object, method] pair; otherwise NULL. */
 static zend_class_entry *class_of(zval *handler)
 {
@@ -174,8 +162,7 @@ void php_jobq_handler_find(void *attempt)
         use_resolved(a);
         return;
     }
-    a->outcome = is_registered_name(worker, a->job) ? JOBQ_OUTCOME_UNSUPPORTED_VERSION
-                                                    : JOBQ_OUTCOME_UNKNOWN_NAME;
+    a->outcome = jobq_worker_missing_handler_outcome(worker->worker, (jobq_slice){name, n});
 }
 
 /* ---- building -------------------------------------------------------------------------------- */

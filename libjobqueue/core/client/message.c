@@ -14,8 +14,6 @@
 #include "util/alloc.h"
 #include "util/str.h"
 
-enum { PAYLOAD_HARD_LIMIT = 64 << 20 };
-
 _Atomic bool jobq__has_pushed;
 
 jobq_message *jobq_message_new(void)
@@ -85,7 +83,7 @@ int jobq_message_set_name(jobq_message *m, const char *p, size_t n)
 jobq_writer *jobq_message_payload(jobq_message *m)
 {
     if (!m->writer)
-        m->writer = jobq_writer_new(PAYLOAD_HARD_LIMIT);
+        m->writer = jobq_writer_new(JOBQ_MAX_PAYLOAD);
     return m->writer;
 }
 
@@ -95,10 +93,10 @@ int jobq_message_set_body(jobq_message *m, int format, const void *p, size_t n)
     if (format != JOBQ_FORMAT_MSGPACK && format != JOBQ_FORMAT_JSON)
         return jobq__error_set(JOBQ_EINVAL, "body format must be msgpack (0) or json (1), got %d",
                                format);
-    if (n > PAYLOAD_HARD_LIMIT)
+    if (n > JOBQ_MAX_PAYLOAD)
         return jobq__error_set(JOBQ_EPAYLOAD,
                                "the payload has %zu bytes, which exceeds the hard limit of %d", n,
-                               PAYLOAD_HARD_LIMIT);
+                               JOBQ_MAX_PAYLOAD);
     jobq__buf_reset(&m->body);
     jobq__buf_add(&m->body, p, n);
     if (m->body.failed)

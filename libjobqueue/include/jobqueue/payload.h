@@ -11,7 +11,8 @@
 
 JOBQ_BEGIN_DECLS
 
-#define JOBQ_MAX_DEPTH 64 /* maximum nesting of lists and maps */
+#define JOBQ_MAX_PAYLOAD (64 << 20) /* bytes; the highest value of the option max_payload */
+#define JOBQ_MAX_DEPTH 64           /* maximum nesting of lists and maps */
 
 /* An instant and its time zone. It is in UTC if `offset` and `zone_n` are 0. */
 typedef struct {

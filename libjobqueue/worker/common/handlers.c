@@ -41,6 +41,14 @@ int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq
     return best;
 }
 
+jobq_outcome jobq_worker_missing_handler_outcome(const jobq_worker *worker, jobq_slice name)
+{
+    for (size_t i = 0; i < worker->handler_count; i++)
+        if (has_name(&worker->handlers[i], name))
+            return JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+    return JOBQ_OUTCOME_UNKNOWN_NAME;
+}
+
 const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index)
 {
     return index < 0 ? NULL : worker->handlers[index].conf;

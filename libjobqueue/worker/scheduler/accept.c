@@ -70,18 +70,6 @@ static jobq_slice name_of(const jobq__delivery *delivery)
     return jobq__slice(delivery->name, delivery->name_n);
 }
 
-static jobq_outcome missing_handler_outcome(const jobq__scheduler *scheduler,
-                                            const jobq__delivery *delivery)
-{
-    const jobq_worker *worker = scheduler->worker;
-
-    for (size_t i = 0; i < worker->handler_count; i++)
-        if (jobq__slice_equal(jobq__slice(worker->handlers[i].name, worker->handlers[i].name_n),
-                              name_of(delivery)))
-            return JOBQ_OUTCOME_UNSUPPORTED_VERSION;
-    return JOBQ_OUTCOME_UNKNOWN_NAME;
-}
-
 /* A job written by a newer library is postponed without a time limit, until a newer worker takes
  * it. */
 static void postpone_newer_format(jobq__scheduler *scheduler, jobq__inflight *inflight)
@@ -204,7 +192,8 @@ static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, i
     if (is_rejected(inflight, header_error, &rejection))
         reject_job(scheduler, inflight, &rejection);
     else if (delivery->handler < 0 && !scheduler->worker->has_resolver)
-        jobq__jobs_end(scheduler, inflight, missing_handler_outcome(scheduler, delivery));
+        jobq__jobs_end(scheduler, inflight,
+                       jobq_worker_missing_handler_outcome(scheduler->worker, name_of(delivery)));
     else if (delivery->is_hook_job && !scheduler->worker->runs_hooks)
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE);
     else if (must_run_apart(scheduler->jobs, inflight))

@@ -53,13 +53,9 @@ bool core_read_duration(PyObject *value, const char *name, int64_t *ms_out)
         return core_reject_type(name, value, "a number of seconds");
     }
     Py_DECREF(number);
-    if (!(seconds >= 0) || seconds > 1e12) {
-        PyErr_Format(PyExc_ValueError, "%s must be a number of seconds, 0 or more", name);
+    if (jobq_seconds_to_ms(seconds, name, ms_out) < 0) {
+        PyErr_SetString(PyExc_ValueError, jobq_error_message(jobq_error_last()));
         return false;
-    }
-    *ms_out = (int64_t)(seconds * 1000.0 + 0.5);
-    if (*ms_out == 0 && seconds > 0) {
-        *ms_out = 1; /* zero would mean "off" or "forever" */
     }
     return true;
 }

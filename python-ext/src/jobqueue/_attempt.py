@@ -365,10 +365,7 @@ class Attempt:
             if handler is not None:
                 ok, may_run = self.runner.call(self._use_resolved, handler)
                 return self._handle_result(ok, may_run) and bool(may_run)
-        known = any(handler.name == self.job.name for handler in worker._handlers)
-        self._set_outcome(
-            _core.OUTCOME_UNSUPPORTED_VERSION if known else _core.OUTCOME_UNKNOWN_NAME
-        )
+        self._set_outcome(self.core.missing_handler_outcome(self.job.name))
         return False
 
     def _use_resolved(self, handler: Any) -> bool:

@@ -131,6 +131,10 @@ JOBQ_API jobq_slice jobq_job_mask_message(jobq_job *job, jobq_slice message);
 
 /* ---- utilities ------------------------------------------------------------------------------- */
 
+/* Converts a method's argument from seconds to milliseconds. A positive duration is never rounded
+ * to zero, which would mean "off" or "forever". Returns 0, or JOBQ_EINVAL if the value is negative,
+ * above 1e12 or NaN. `name` identifies the argument in that error. @since 0.1 */
+JOBQ_API int jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out);
 /* Returns whether the bytes are valid UTF-8, which jobq_writer_str requires. @since 0.1 */
 JOBQ_API bool jobq_is_utf8(const char *p, size_t n);
 /* Returns a number that is constant within a process and different in each forked child. Unlike

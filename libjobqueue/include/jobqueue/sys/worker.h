@@ -50,6 +50,10 @@ JOBQ_API int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_jo
 /* Returns the index of the job's handler in registration order, or -1 if it has none. For a failure
  * hook, a handler with the same name and another version also matches. */
 JOBQ_API int jobq_worker_handler_index(const jobq_worker *worker, const jobq_job *job);
+/* Returns the outcome of a job that has no handler: JOBQ_OUTCOME_UNSUPPORTED_VERSION if any version
+ * of its name is registered, and otherwise JOBQ_OUTCOME_UNKNOWN_NAME. @since 0.1 */
+JOBQ_API jobq_outcome jobq_worker_missing_handler_outcome(const jobq_worker *worker,
+                                                          jobq_slice name);
 /* Returns whether the options `dont_retry` and `retry_on` allow a retry after the job's exception.
  * `is_instance` reports whether `exception` has the named class or a subclass of it. `requested`
  * means that the exception asks for a retry, so that `retry_on` need not list it. @since 0.1 */

@@ -161,6 +161,14 @@ static PyObject *worker_set_resolved_options(core_worker *self, PyObject *option
     return ok ? PyBool_FromLong(rc == 0) : NULL;
 }
 
+/* missing_handler_outcome(job name) -> OUTCOME_* */
+static PyObject *worker_missing_handler_outcome(core_worker *self, PyObject *job_name)
+{
+    jobq_slice name;
+    name.p = core_read_utf8(job_name, "name", &name.n);
+    return name.p ? PyLong_FromLong(jobq_worker_missing_handler_outcome(self->worker, name)) : NULL;
+}
+
 /* Subscribes to an event, so that the library delivers it as a step. */
 static PyObject *worker_listen(core_worker *self, PyObject *event)
 {
@@ -351,6 +359,7 @@ static PyMethodDef methods[] = {
     {"configure", METHOD(core_worker_configure), METH_O, NULL},
     {"set_tested", METHOD(worker_set_tested), METH_O, NULL},
     {"listen", METHOD(worker_listen), METH_O, NULL},
+    {"missing_handler_outcome", METHOD(worker_missing_handler_outcome), METH_O, NULL},
     {"may_retry", METHOD(worker_may_retry), METH_VARARGS, NULL},
     {"start", METHOD(core_worker_start), METH_VARARGS, NULL},
     {"next", METHOD(core_worker_next), METH_NOARGS, NULL},

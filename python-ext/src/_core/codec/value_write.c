@@ -327,7 +327,7 @@ PyObject *core_encode_bytes(core_state *state, PyObject *value, const char *root
     const void *p;
     size_t n;
     PyObject *bytes = NULL;
-    jobq_writer *writer = jobq_writer_new((size_t)64 << 20 /* the largest allowed payload */);
+    jobq_writer *writer = jobq_writer_new(JOBQ_MAX_PAYLOAD);
     if (!writer) {
         return core_raise_last(state);
     }
