@@ -81,9 +81,10 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     zend_update_property_bool(php_jobq_ce_queue_exception, Z_OBJ_P(out), ZEND_STRL("retryable"),
                               jobq_error_is_retryable(err));
     if (subject) {
-        const char *value = *jobq_error_subject(err) || ce != php_jobq_ce_payload_error
-                                ? jobq_error_subject(err)
-                                : "payload";
+        const char *value = jobq_error_subject(err);
+        if (!*value && ce == php_jobq_ce_payload_error) {
+            value = "payload"; /* the path of the whole payload */
+        }
         zend_update_property_string(ce, Z_OBJ_P(out), subject, strlen(subject), value);
     }
     if (ce == php_jobq_ce_queue_full) {
@@ -105,7 +106,7 @@ zend_result php_jobq_throw_last(void)
 zval *php_jobq_exception_property(zend_object *exception, zend_known_string_id name, zval *rv)
 {
     return zend_read_property_ex(zend_get_exception_base(exception), exception, ZSTR_KNOWN(name),
-                                 true, rv);
+                                 /* silent */ true, rv);
 }
 
 const char *php_jobq_exception_text(zend_object *exception, zend_known_string_id name)

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * The module entry: registers the classes, manages per-request state and hooks the VM interrupt.
+ * The entry points that PHP calls in the extension:
+ *
+ *     MINIT, MSHUTDOWN  once per process: register the classes and install hooks
+ *     GINIT, GSHUTDOWN  once per thread: own the connections that outlive a request
+ *     RINIT, RSHUTDOWN  around each request or command-line script
+ *     MINFO             for phpinfo()
+ *
+ * This file also delivers timeouts and stop requests. A signal handler sets the interrupt flag of
+ * PHP's virtual machine (VM), which then calls interrupt_vm() where it is safe to throw.
  */
 #ifdef HAVE_CONFIG_H
 #include "config.h"
@@ -192,8 +200,7 @@ static PHP_RSHUTDOWN_FUNCTION(jobqueue)
     php_jobq_secret_keys_replace(NULL);
     jobq_reader_free(JQG(reader));
     JQG(reader) = NULL;
-    zval_ptr_dtor(&JQG(as_jobs));
-    ZVAL_UNDEF(&JQG(as_jobs));
+    php_jobq_unset(&JQG(as_jobs));
     return SUCCESS;
 }
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts named arguments and option arrays to library options. The library's option table
- * defines their types, ranges, defaults and scopes.
+ * Converts the arguments of PHP methods for the library: options, durations, lists of names and
+ * iterables. Options arrive as named arguments or arrays. The library's option table defines their
+ * types, ranges and defaults, and their scopes (such as push or worker).
  */
 #include "php_jobqueue.h"
 
@@ -17,8 +18,7 @@ static bool read_interval(zval *value, double *seconds_out)
     zval start, end;
     int64_t seconds;
     uint32_t microseconds;
-    if (Z_TYPE_P(value) != IS_OBJECT ||
-        !instanceof_function(Z_OBJCE_P(value), php_date_get_interval_ce())) {
+    if (!php_jobq_is_instance(value, php_date_get_interval_ce())) {
         return false;
     }
     const int64_t now = time(NULL);
@@ -44,6 +44,8 @@ void php_jobq_accept_interval(zend_execute_data *execute_data, uint32_t position
     }
 }
 
+/* Describes a PHP value in the library's terms. A string is borrowed, and a list has only its
+ * size. */
 static jobq_token token_of(zval *value)
 {
     int64_t seconds;
@@ -64,8 +66,7 @@ static jobq_token token_of(zval *value)
     case IS_ARRAY:
         return (jobq_token){.kind = JOBQ_LIST, .as.count = zend_array_count(Z_ARRVAL_P(value))};
     }
-    if (Z_TYPE_P(value) == IS_OBJECT &&
-        instanceof_function(Z_OBJCE_P(value), php_date_get_interface_ce()) &&
+    if (php_jobq_is_instance(value, php_date_get_interface_ce()) &&
         php_jobq_time_read(value, &seconds, &microseconds)) {
         return (jobq_token){.kind = JOBQ_TIME,
                             .as.time = {.seconds = seconds, .nanoseconds = microseconds * 1000}};
@@ -91,7 +92,8 @@ zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
         ZEND_HASH_FOREACH_VAL (list, value) {
             ZVAL_DEREF(value);
             token = token_of(value);
-            if ((rc = jobq_conf_add_value(conf, name, &token, &expected)) < 0) {
+            rc = jobq_conf_add_value(conf, name, &token, &expected);
+            if (rc < 0) {
                 break;
             }
         }
@@ -118,8 +120,11 @@ static zend_result set_all(jobq_conf *conf, HashTable *options, const char *exce
     zval *value;
     ZEND_HASH_FOREACH_STR_KEY_VAL (options, key, value) {
         const char *name = php_jobq_option_name(key);
-        if (!name || (!(except && strcmp(name, except) == 0) &&
-                      php_jobq_conf_set(conf, name, value) == FAILURE)) {
+        if (!name) {
+            return FAILURE;
+        }
+        const bool is_excepted = except && strcmp(name, except) == 0;
+        if (!is_excepted && php_jobq_conf_set(conf, name, value) == FAILURE) {
             return FAILURE;
         }
     }
@@ -212,7 +217,7 @@ typedef struct {
 
 static int visit_current(zend_object_iterator *iterator, void *argument)
 {
-    const traversal *t = argument;
+    const traversal *visitor = argument;
     zval key, *item = iterator->funcs->get_current_data(iterator);
     ZVAL_LONG(&key, (zend_long)iterator->index);
     if (!EG(exception) && item && iterator->funcs->get_current_key) {
@@ -220,7 +225,7 @@ static int visit_current(zend_object_iterator *iterator, void *argument)
     }
     if (!EG(exception) && item) {
         ZVAL_DEREF(item);
-        t->visit(t->state, &key, item);
+        visitor->visit(visitor->state, &key, item);
     }
     zval_ptr_dtor(&key);
     return EG(exception) ? ZEND_HASH_APPLY_STOP : ZEND_HASH_APPLY_KEEP;
@@ -255,7 +260,7 @@ size_t php_jobq_camel(const char *snake, char *out, size_t size)
     for (; *snake && n + 1 < size; snake++) {
         if (*snake == '_' && snake[1]) {
             snake++;
-            out[n++] = *snake >= 'a' && *snake <= 'z' ? (char)(*snake - 'a' + 'A') : *snake;
+            out[n++] = (char)zend_toupper_ascii(*snake);
         } else {
             out[n++] = *snake;
         }

@@ -1,7 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
  * Internal declarations of the PHP extension. classes/ implements the PHP classes, codec/ converts
- * between PHP values and the library's types, and worker/ runs user code for the worker.
+ * between PHP values and the library's types, and worker/ runs user code for the worker. "The
+ * library" is libjobqueue, and doc/reference/glossary.md defines its terms.
+ *
+ * All files use these parts of PHP's C interface:
+ *
+ *     zval              a PHP value. ZVAL_COPY adds a reference and zval_ptr_dtor releases one.
+ *                       An undefined zval holds no value, not even null.
+ *     HashTable         a PHP array. An element has a string `key`, or else an integer `index`.
+ *     zend_class_entry  a class, by convention called `ce`. Methods are looked up in lower case.
+ *     EG(exception)     the pending exception. Throwing only sets it, and the C code continues.
+ *     bailout           the longjmp with which PHP ends a script after a fatal error.
  *
  * A function that returns FAILURE has thrown an exception.
  */
@@ -39,6 +49,14 @@ typedef struct php_jobq_path {
     unsigned depth;
 } php_jobq_path;
 
+/* Returns the path of an element of the value at `parent`. */
+static inline php_jobq_path php_jobq_subpath(const php_jobq_path *parent, zend_string *key,
+                                             zend_ulong index)
+{
+    return (php_jobq_path){parent, key, (zend_long)index, parent->depth + 1};
+}
+
+/* The extension's global variables, one set per thread. JQG(name) accesses them. */
 ZEND_BEGIN_MODULE_GLOBALS(jobqueue)
 php_jobq_attempt *attempt; /* the running attempt, or NULL */
 jobq_reader *reader;       /* shared, because decoding is never re-entered */
@@ -182,12 +200,31 @@ static inline zend_object *php_jobq_object_new(zend_class_entry *ce,
     return object;
 }
 
+/* PHP's `$value instanceof Class`. */
+static inline bool php_jobq_is_instance(const zval *value, const zend_class_entry *ce)
+{
+    return Z_TYPE_P(value) == IS_OBJECT && instanceof_function(Z_OBJCE_P(value), ce);
+}
+
+/* Returns whether the pending exception is one that PHP code could catch. PHP also uses internal
+ * exceptions to unwind the stack, for example for exit(), and those must be left alone. */
+static inline bool php_jobq_is_catchable(void)
+{
+    return instanceof_function(EG(exception)->ce, zend_ce_throwable);
+}
+
 /* Replaces *slot by a copy of `value`. The old value's destructor sees the new one. */
 static inline void php_jobq_assign(zval *slot, zval *value)
 {
     zval previous = *slot;
     ZVAL_COPY(slot, value);
     zval_ptr_dtor(&previous);
+}
+
+/* Releases the value in *slot, which becomes undefined. */
+static inline void php_jobq_unset(zval *slot)
+{
+    php_jobq_assign(slot, &(zval){0});
 }
 
 /* Appends a copy of `value` to *list, which may be undefined or null at first. */
@@ -346,6 +383,9 @@ void php_jobq_each(zval *iterable, php_jobq_visitor visit, void *state);
 
 /* ---- classes/queue_push.c -------------------------------------------------------------------- */
 
+/* The positions in an item of pushMany(): [name or job object, payload, option => value, ...]. */
+enum { PHP_JOBQ_ITEM_JOB, PHP_JOBQ_ITEM_PAYLOAD };
+
 /* Fills a message from a name and payload, or from a job object. */
 zend_result php_jobq_message_fill(jobq_message *m, zval *job, zval *payload);
 /* Throws and returns false unless the item has a form that pushMany() accepts. */
@@ -464,6 +504,8 @@ bool php_jobq_has_parameter(const zend_class_entry *ce, const char *name, size_t
 php_jobq_declared php_jobq_parameter(const zend_class_entry *ce, uint32_t i);
 /* Reads #[ArrayOf]. Without the attribute, out->type is not set. */
 zend_result php_jobq_element_type(const php_jobq_declared *array, php_jobq_declared *out);
+/* Returns what is stored for an enum's case (borrowed): its value, or else its name. */
+zval *php_jobq_enum_scalar(zend_object *enum_case);
 /* Returns the case that is stored as `value`, or NULL. */
 zend_object *php_jobq_enum_case(zend_class_entry *ce, const zval *value);
 /* Returns whether the type accepts the value as it is, so that no object has to be built: the
@@ -510,11 +552,22 @@ int32_t php_jobq_time_offset(zval *object);
 int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, zval *out);
 int php_jobq_decode_payload(const jobq_job *job, bool maps_as_objects, zval *out);
 void php_jobq_time_from_ms(zval *out, int64_t ms);
-/* Creates a BigInt or Bytes object and takes ownership of `string`. */
+/* Returns the only property of a BigInt, Bytes or Secret: a string, unless it is uninitialized. */
+#define php_jobq_wrapped_string(object) OBJ_PROP_NUM(object, 0)
+/* Creates such an object and takes ownership of `string`. */
 void php_jobq_value_type_make(zval *out, zend_class_entry *ce, zend_string *string);
 bool php_jobq_is_ciphertext(const zval *value); /* whether it is the stored form of a Secret */
 
 /* ---- codec/statement.c ----------------------------------------------------------------------- */
+
+/* Constants of the class PDO, on whose headers the extension does not depend. */
+enum {
+    PDO_FETCH_NUM = 3,
+    PDO_ATTR_AUTOCOMMIT = 0,
+    PDO_ATTR_DRIVER_NAME = 16,
+    PDO_PGSQL_ATTR_DISABLE_PREPARES = 1000
+};
+enum { PDO_ERROR_INFO_CODE = 1, PDO_ERROR_INFO_MESSAGE = 2 }; /* positions in PDO::errorInfo() */
 
 void php_jobq_statement_make(zval *out, const jobq_statement *statement);
 void php_jobq_param_make(zval *out, const jobq_param *param);
@@ -542,6 +595,8 @@ typedef enum {
     PHP_JOBQ_EXITED,
     PHP_JOBQ_FATAL
 } php_jobq_call_status;
+
+enum { PHP_JOBQ_FATAL_EXIT_STATUS = 255 }; /* PHP's own exit status after a fatal error */
 
 /* Runs `body` under zend_try. A process forked inside `body` exits instead of returning. */
 php_jobq_call_status php_jobq_protected_call(void (*body)(void *argument), void *argument);

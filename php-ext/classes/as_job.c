@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the #[AsJob] attribute and converts job objects to messages (jobs to be pushed).
- * as_job_flatten.c creates the payload, and as_job_build.c rebuilds the object from it.
+ * Reads the attribute #[AsJob], which gives a class its job name, options and schedule:
+ *
+ *     #[AsJob('mail.send', queue: 'mail', tries: 5)]
+ *     final class SendMail { ... }
+ *
+ * Queue::push() uses it to convert a job object to a message (a job to be pushed), and the Worker
+ * to register the class. as_job_flatten.c creates the payload from the object, and as_job_build.c
+ * rebuilds the object from the payload.
  */
 #include "php_jobqueue.h"
 
@@ -48,9 +54,10 @@ static zend_result instantiate(zend_class_entry *ce, zend_attribute *attribute, 
 {
     zval arguments, value;
     array_init(&arguments);
-    for (uint32_t i = 0;
-         i < attribute->argc && zend_get_attribute_value(&value, attribute, i, ce) == SUCCESS;
-         i++) {
+    for (uint32_t i = 0; i < attribute->argc; i++) {
+        if (zend_get_attribute_value(&value, attribute, i, ce) == FAILURE) {
+            break;
+        }
         ZVAL_COPY_VALUE(php_jobq_add_null(&arguments, attribute->args[i].name, i), &value);
     }
     if (!EG(exception)) {
@@ -72,11 +79,12 @@ bool php_jobq_is_job_class(const zend_class_entry *ce)
 
 php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce)
 {
-    zval object, *cached;
+    zval object;
     if (Z_ISUNDEF(JQG(as_jobs))) {
         array_init(&JQG(as_jobs));
     }
-    if ((cached = zend_hash_find(Z_ARRVAL(JQG(as_jobs)), ce->name))) {
+    const zval *cached = zend_hash_find(Z_ARRVAL(JQG(as_jobs)), ce->name);
+    if (cached) {
         return Z_OBJ_P(cached);
     }
     if (!find_attribute(ce)) {
@@ -94,11 +102,11 @@ php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce)
 }
 
 /* Copies the attribute's arguments listed in `fields`, if they are set, to `conf`. */
-static zend_result set_options(jobq_conf *conf, php_jobq_as_job *entry, const int *fields,
+static zend_result set_options(jobq_conf *conf, php_jobq_as_job *attribute, const int *fields,
                                size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        zval *value = OBJ_PROP_NUM(entry, fields[i]);
+        zval *value = OBJ_PROP_NUM(attribute, fields[i]);
         const bool is_default =
             fields[i] == PHP_JOBQ_AS_VERSION ? Z_LVAL_P(value) == 1 : Z_TYPE_P(value) == IS_NULL;
         if (!is_default && php_jobq_conf_set(conf, field_names[fields[i]], value) == FAILURE) {
@@ -108,11 +116,11 @@ static zend_result set_options(jobq_conf *conf, php_jobq_as_job *entry, const in
     return SUCCESS;
 }
 
-jobq_conf *php_jobq_as_job_options(php_jobq_as_job *entry)
+jobq_conf *php_jobq_as_job_options(php_jobq_as_job *attribute)
 {
     static const int fields[] = {PHP_JOBQ_AS_TRIES, PHP_JOBQ_AS_TIMEOUT, PHP_JOBQ_AS_BACKOFF};
     jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_HANDLER, NULL, NULL);
-    if (conf && set_options(conf, entry, fields, JOBQ_ARRAY_LENGTH(fields)) == FAILURE) {
+    if (conf && set_options(conf, attribute, fields, JOBQ_ARRAY_LENGTH(fields)) == FAILURE) {
         jobq_conf_free(conf);
         return NULL;
     }
@@ -124,11 +132,11 @@ jobq_conf *php_jobq_as_job_options(php_jobq_as_job *entry)
 /* Sets the option `unique` or `group` from the argument that the attribute names. A unique key is
  * "NAME:VALUE", so that equal values of different job types do not collide. A group is
  * "PARAMETER:VALUE", so that different job types of one tenant share it. */
-static zend_result set_from_argument(jobq_message *m, const zend_class_entry *ce,
-                                     php_jobq_as_job *entry, int field, const zval *payload)
+static zend_result set_from_argument(jobq_message *message, const zend_class_entry *ce,
+                                     php_jobq_as_job *attribute, int field, const zval *payload)
 {
-    const zval *parameter = OBJ_PROP_NUM(entry, field);
-    const zval *name = field == PHP_JOBQ_AS_GROUP ? parameter : PHP_JOBQ_AS(entry, NAME);
+    const zval *parameter = OBJ_PROP_NUM(attribute, field);
+    const zval *name = field == PHP_JOBQ_AS_GROUP ? parameter : PHP_JOBQ_AS(attribute, NAME);
     if (Z_TYPE_P(parameter) != IS_STRING) {
         return SUCCESS;
     }
@@ -144,31 +152,32 @@ static zend_result set_from_argument(jobq_message *m, const zend_class_entry *ce
     zend_string *string = zval_get_string(value);
     zend_string *key = zend_string_concat3(Z_STRVAL_P(name), Z_STRLEN_P(name), ":", 1,
                                            ZSTR_VAL(string), ZSTR_LEN(string));
-    int rc =
-        jobq_conf_set(jobq_message_options(m), field_names[field], ZSTR_VAL(key), ZSTR_LEN(key));
+    int rc = jobq_conf_set(jobq_message_options(message), field_names[field], ZSTR_VAL(key),
+                           ZSTR_LEN(key));
     zend_string_release(string);
     zend_string_release(key);
     return php_jobq_check(rc);
 }
 
-static zend_result fill_message(jobq_message *m, const zend_class_entry *ce, php_jobq_as_job *entry,
-                                zval *payload)
+static zend_result fill_message(jobq_message *message, const zend_class_entry *ce,
+                                php_jobq_as_job *attribute, zval *payload)
 {
-    const zval *name = PHP_JOBQ_AS(entry, NAME);
-    if (jobq_message_set_name(m, Z_STRVAL_P(name), Z_STRLEN_P(name)) < 0) {
+    const zval *name = PHP_JOBQ_AS(attribute, NAME);
+    if (jobq_message_set_name(message, Z_STRVAL_P(name), Z_STRLEN_P(name)) < 0) {
         return php_jobq_throw_last();
     }
-    if (set_options(jobq_message_options(m), entry, fixed_at_push,
+    if (set_options(jobq_message_options(message), attribute, fixed_at_push,
                     JOBQ_ARRAY_LENGTH(fixed_at_push)) == FAILURE ||
-        set_from_argument(m, ce, entry, PHP_JOBQ_AS_UNIQUE, payload) == FAILURE ||
-        set_from_argument(m, ce, entry, PHP_JOBQ_AS_GROUP, payload) == FAILURE) {
+        set_from_argument(message, ce, attribute, PHP_JOBQ_AS_UNIQUE, payload) == FAILURE ||
+        set_from_argument(message, ce, attribute, PHP_JOBQ_AS_GROUP, payload) == FAILURE) {
         return FAILURE;
     }
-    return php_jobq_encode(jobq_message_payload(m), payload);
+    return php_jobq_encode(jobq_message_payload(message), payload);
 }
 
-/* Sets the option `sensitive`. Flattening has checked that each parameter has a property. */
-static zend_result hide_sensitive_arguments(jobq_message *m, zend_object *object)
+/* Lists the arguments that have or contain a #[\SensitiveParameter] in the option `sensitive`,
+ * which hides them from operators. The caller has checked that each parameter has a property. */
+static zend_result hide_sensitive_arguments(jobq_message *message, zend_object *object)
 {
     const zend_class_entry *ce = object->ce;
     const bool has_marks = php_jobq_is_sensitive_class(ce);
@@ -178,25 +187,25 @@ static zend_result hide_sensitive_arguments(jobq_message *m, zend_object *object
         const zend_property_info *info = zend_hash_find_ptr(&declared.scope->properties_info, name);
         const bool is_sensitive = (has_marks && php_jobq_is_sensitive_parameter(ce, name)) ||
                                   php_jobq_contains_sensitive(OBJ_PROP(object, info->offset));
-        if (is_sensitive && jobq_conf_add(jobq_message_options(m), "sensitive", ZSTR_VAL(name),
-                                          ZSTR_LEN(name)) < 0) {
+        if (is_sensitive && jobq_conf_add(jobq_message_options(message), "sensitive",
+                                          ZSTR_VAL(name), ZSTR_LEN(name)) < 0) {
             return php_jobq_throw_last();
         }
     }
     return SUCCESS;
 }
 
-zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
+zend_result php_jobq_as_job_fill(jobq_message *message, zend_object *object)
 {
     zval payload;
-    php_jobq_as_job *entry = php_jobq_as_job_of(object->ce);
-    if (!entry || php_jobq_as_job_flatten(object, &payload) == FAILURE) {
+    php_jobq_as_job *attribute = php_jobq_as_job_of(object->ce);
+    if (!attribute || php_jobq_as_job_flatten(object, &payload) == FAILURE) {
         return FAILURE;
     }
-    jobq_message_reset(m); /* a toPayload() method may have used it to push another job */
-    zend_result result = fill_message(m, object->ce, entry, &payload);
+    jobq_message_reset(message); /* a toPayload() method may have used it to push another job */
+    zend_result result = fill_message(message, object->ce, attribute, &payload);
     zval_ptr_dtor(&payload);
-    return result == FAILURE ? FAILURE : hide_sensitive_arguments(m, object);
+    return result == FAILURE ? FAILURE : hide_sensitive_arguments(message, object);
 }
 
 /* ---- schedules ------------------------------------------------------------------------------- */
@@ -205,10 +214,10 @@ static const int schedule_fields[] = {PHP_JOBQ_AS_CRON, PHP_JOBQ_AS_EVERY, PHP_J
                                       PHP_JOBQ_AS_MISSED, PHP_JOBQ_AS_OVERLAP};
 enum { SCHEDULE_FIELD_COUNT = JOBQ_ARRAY_LENGTH(schedule_fields) };
 
-static bool has_schedule(php_jobq_as_job *entry)
+static bool has_schedule(php_jobq_as_job *attribute)
 {
     for (int i = 0; i < SCHEDULE_FIELD_COUNT; i++) {
-        if (Z_TYPE_P(OBJ_PROP_NUM(entry, schedule_fields[i])) > IS_NULL) {
+        if (Z_TYPE_P(OBJ_PROP_NUM(attribute, schedule_fields[i])) > IS_NULL) {
             return true;
         }
     }
@@ -216,41 +225,43 @@ static bool has_schedule(php_jobq_as_job *entry)
 }
 
 /* The payload is empty, so that the constructor's defaults are evaluated for each job. */
-static zend_result fill_scheduled_message(jobq_message *m, const zend_class_entry *ce,
-                                          php_jobq_as_job *entry)
+static zend_result fill_scheduled_message(jobq_message *message, const zend_class_entry *ce,
+                                          php_jobq_as_job *attribute)
 {
     zval payload;
-    if ((ce->constructor && ce->constructor->common.required_num_args > 0) ||
-        Z_TYPE_P(PHP_JOBQ_AS(entry, UNIQUE)) > IS_NULL ||
-        Z_TYPE_P(PHP_JOBQ_AS(entry, GROUP)) > IS_NULL) {
+    const bool requires_arguments =
+        ce->constructor && ce->constructor->common.required_num_args > 0;
+    const bool refers_to_argument = Z_TYPE_P(PHP_JOBQ_AS(attribute, UNIQUE)) > IS_NULL ||
+                                    Z_TYPE_P(PHP_JOBQ_AS(attribute, GROUP)) > IS_NULL;
+    if (requires_arguments || refers_to_argument) {
         return php_jobq_throw_usage(
             "#[AsJob] of class %s: a declared schedule passes no arguments, so the class cannot "
             "have required constructor parameters, unique or group; use Queue::schedule() instead",
             ZSTR_VAL(ce->name));
     }
     object_init(&payload);
-    zend_result result = fill_message(m, ce, entry, &payload);
+    zend_result result = fill_message(message, ce, attribute, &payload);
     zval_ptr_dtor(&payload);
     return result;
 }
 
 zend_result php_jobq_as_job_declare(jobq_worker *worker, const zend_class_entry *ce,
-                                    php_jobq_as_job *entry)
+                                    php_jobq_as_job *attribute)
 {
-    if (!has_schedule(entry)) {
+    if (!has_schedule(attribute)) {
         return SUCCESS;
     }
-    jobq_message *m = jobq_message_new();
-    if (!m) {
+    jobq_message *message = jobq_message_new();
+    if (!message) {
         return php_jobq_throw_last();
     }
     jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_SCHEDULE, NULL, NULL);
-    if (conf && set_options(conf, entry, schedule_fields, SCHEDULE_FIELD_COUNT) == SUCCESS &&
-        fill_scheduled_message(m, ce, entry) == SUCCESS) {
-        php_jobq_check(jobq_worker_schedule(worker, m, conf));
+    if (conf && set_options(conf, attribute, schedule_fields, SCHEDULE_FIELD_COUNT) == SUCCESS &&
+        fill_scheduled_message(message, ce, attribute) == SUCCESS) {
+        php_jobq_check(jobq_worker_schedule(worker, message, conf));
     }
     jobq_conf_free(conf);
-    jobq_message_free(m);
+    jobq_message_free(message);
     return EG(exception) ? FAILURE : SUCCESS;
 }
 

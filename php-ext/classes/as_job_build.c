@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds a job object from a payload. Each value is passed to the constructor parameter with the
- * same name, after conversion to the class that the parameter declares (as_job_types.c).
+ * Builds a job object from its payload in a worker, which reverses as_job_flatten.c. Each value is
+ * passed to the constructor parameter of the same name, after conversion to the class that the
+ * parameter declares (as_job_types.c). For `__construct(Money $price)`:
  *
- * On failure, `out` may hold a partial result, which the caller frees.
+ *     {"price": {"cents": 500}}  ->  new Charge(price: new Money(cents: 500))
+ *
+ * Stored results are built in the same way from a return type. `location` is the path of the
+ * current value, for errors. On failure, `out` may hold a partial result, which the caller frees.
  */
 #include "php_jobqueue.h"
 
@@ -12,10 +16,10 @@
 typedef struct {
     bool mismatch;     /* the failure is the payload's, not an exception of the application */
     HashTable ignored; /* the unknown keys, so that a list of objects reports each only once */
-} builder;
+} build_state;
 
 static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_jobq_path *location,
-                                zval *out, builder *b);
+                                zval *out, build_state *state);
 
 /* ---- type conversion ------------------------------------------------------------------------- */
 
@@ -29,7 +33,7 @@ static zend_result to_enum(zend_class_entry *ce, const php_jobq_declared *declar
     }
     smart_str explanation = {0};
     smart_str_appendc(&explanation, ' ');
-    smart_str_append_scalar(&explanation, value, 64);
+    smart_str_append_scalar(&explanation, value, /* maximum length */ 64);
     smart_str_appends(&explanation, ", which is not one of the cases");
     smart_str_0(&explanation);
     php_jobq_reject_type(declared, value, location, ZSTR_VAL(explanation.s));
@@ -39,7 +43,7 @@ static zend_result to_enum(zend_class_entry *ce, const php_jobq_declared *declar
 
 static void to_built_in(zend_class_entry *ce, zval *value, zval *out)
 {
-    if (Z_TYPE_P(value) == IS_OBJECT && instanceof_function(Z_OBJCE_P(value), ce)) {
+    if (php_jobq_is_instance(value, ce)) {
         ZVAL_COPY(out, value);
     } else if (ce == zend_standard_class_def) {
         ZVAL_OBJ(out, zend_objects_new(ce));
@@ -54,7 +58,7 @@ static void to_built_in(zend_class_entry *ce, zval *value, zval *out)
 /* As under strict_types, an int may widen to a float. Other scalar conversions are rejected,
  * because they would change the value (1.5 to 1, 5 to true). */
 static zend_result build_value(const php_jobq_declared *declared, zval *value,
-                               const php_jobq_path *location, zval *out, builder *b)
+                               const php_jobq_path *location, zval *out, build_state *state)
 {
     zend_class_entry *ce = php_jobq_class_for_value(declared, value);
     if (EG(exception)) { /* from an autoloader */
@@ -65,14 +69,14 @@ static zend_result build_value(const php_jobq_declared *declared, zval *value,
         if (Z_TYPE_P(value) == IS_LONG && !php_jobq_accepts_unchanged(declared, value)) {
             convert_to_double(out);
         }
-        b->mismatch = !php_jobq_accepts_unchanged(declared, out);
-        return b->mismatch ? php_jobq_reject_type(declared, value, location, "") : SUCCESS;
+        state->mismatch = !php_jobq_accepts_unchanged(declared, out);
+        return state->mismatch ? php_jobq_reject_type(declared, value, location, "") : SUCCESS;
     }
     switch (php_jobq_class_kind_of(ce)) {
     case PHP_JOBQ_CLASS_VALUE_OBJECT:
-        return build_object(ce, Z_ARRVAL_P(value), location, out, b);
+        return build_object(ce, Z_ARRVAL_P(value), location, out, state);
     case PHP_JOBQ_CLASS_ENUM:
-        b->mismatch = to_enum(ce, declared, value, location, out) == FAILURE;
+        state->mismatch = to_enum(ce, declared, value, location, out) == FAILURE;
         break;
     case PHP_JOBQ_CLASS_CUSTOM:
         zend_call_method_with_1_params(NULL, ce, NULL, "frompayload", out, value);
@@ -84,15 +88,15 @@ static zend_result build_value(const php_jobq_declared *declared, zval *value,
 }
 
 static zend_result build_elements(const php_jobq_declared *declared, HashTable *array,
-                                  const php_jobq_path *location, zval *out, builder *b)
+                                  const php_jobq_path *location, zval *out, build_state *state)
 {
     zend_string *key;
     zend_ulong index;
     zval *element;
     array_init_size(out, zend_hash_num_elements(array));
     ZEND_HASH_FOREACH_KEY_VAL (array, index, key, element) {
-        php_jobq_path inner = {location, key, (zend_long)index, location->depth + 1};
-        if (build_value(declared, element, &inner, php_jobq_add_null(out, key, index), b) ==
+        php_jobq_path inner = php_jobq_subpath(location, key, index);
+        if (build_value(declared, element, &inner, php_jobq_add_null(out, key, index), state) ==
             FAILURE) {
             return FAILURE;
         }
@@ -102,37 +106,38 @@ static zend_result build_elements(const php_jobq_declared *declared, HashTable *
 }
 
 static zend_result build_declared(const php_jobq_declared *declared, zval *value,
-                                  const php_jobq_path *location, zval *out, builder *b)
+                                  const php_jobq_path *location, zval *out, build_state *state)
 {
     php_jobq_declared element;
     if (php_jobq_element_type(declared, &element) == FAILURE) {
         return FAILURE;
     }
     return ZEND_TYPE_IS_SET(element.type) && Z_TYPE_P(value) == IS_ARRAY
-               ? build_elements(&element, Z_ARRVAL_P(value), location, out, b)
-               : build_value(declared, value, location, out, b);
+               ? build_elements(&element, Z_ARRVAL_P(value), location, out, state)
+               : build_value(declared, value, location, out, state);
 }
 
 zend_result php_jobq_build(const php_jobq_declared *declared, zval *value,
                            const php_jobq_path *location, zval *out)
 {
-    builder b = {0};
-    zend_hash_init(&b.ignored, 0, NULL, NULL, false);
-    const zend_result result = build_declared(declared, value, location, out, &b);
-    zend_hash_destroy(&b.ignored);
+    build_state state = {0};
+    zend_hash_init(&state.ignored, 0, NULL, NULL, false);
+    const zend_result result = build_declared(declared, value, location, out, &state);
+    zend_hash_destroy(&state.ignored);
     return result;
 }
 
 /* ---- constructor call ------------------------------------------------------------------------ */
 
-/* An unknown name is ignored, because a newer release may have pushed the job. */
+/* Rejects a map that lacks a required parameter or has an integer key. An unknown name is only
+ * logged, because a newer release of the application may have pushed the job. */
 static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
-                              const php_jobq_path *parent, builder *b)
+                              const php_jobq_path *parent, build_state *state)
 {
     const uint32_t required =
         php_jobq_parameter_count(ce) ? ce->constructor->common.required_num_args : 0;
     for (uint32_t i = 0; i < required; i++) {
-        php_jobq_path location = {parent, php_jobq_parameter(ce, i).parameter, 0, 0};
+        php_jobq_path location = {.parent = parent, .key = php_jobq_parameter(ce, i).parameter};
         if (!zend_hash_exists(map, location.key)) {
             return php_jobq_reject_value(
                 &location, "missing, but required by the constructor of %s", ZSTR_VAL(ce->name));
@@ -141,13 +146,13 @@ static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
     zend_string *key;
     zend_ulong index;
     ZEND_HASH_FOREACH_KEY (map, index, key) {
-        php_jobq_path location = {parent, key, (zend_long)index, 0};
+        php_jobq_path location = php_jobq_subpath(parent, key, index);
         if (!key) {
             return php_jobq_reject_value(&location, "the constructor of %s has no such parameter",
                                          ZSTR_VAL(ce->name));
         }
         if (!php_jobq_has_parameter(ce, ZSTR_VAL(key), ZSTR_LEN(key)) &&
-            zend_hash_add_empty_element(&b->ignored, key)) {
+            zend_hash_add_empty_element(&state->ignored, key)) {
             php_jobq_report(
                 "jobqueue: job %s: ignoring the payload key \"%.200s\": the constructor of %s has "
                 "no such parameter",
@@ -175,10 +180,10 @@ zend_result php_jobq_construct(zend_class_entry *ce, HashTable *arguments, zval 
 }
 
 static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_jobq_path *location,
-                                zval *out, builder *b)
+                                zval *out, build_state *state)
 {
-    if (check_keys(ce, map, location, b) == FAILURE) {
-        b->mismatch = true;
+    if (check_keys(ce, map, location, state) == FAILURE) {
+        state->mismatch = true;
         return FAILURE;
     }
     zval arguments;
@@ -186,11 +191,11 @@ static zend_result build_object(zend_class_entry *ce, HashTable *map, const php_
     array_init(&arguments);
     for (uint32_t i = 0; i < php_jobq_parameter_count(ce) && result == SUCCESS; i++) {
         php_jobq_declared declared = php_jobq_parameter(ce, i);
-        php_jobq_path inner = {location, declared.parameter, 0, location->depth + 1};
+        php_jobq_path inner = php_jobq_subpath(location, declared.parameter, 0);
         zval *value = zend_hash_find(map, declared.parameter);
         if (value) { /* otherwise the parameter has its default */
             zval *argument = php_jobq_add_null(&arguments, declared.parameter, 0);
-            result = build_declared(&declared, value, &inner, argument, b);
+            result = build_declared(&declared, value, &inner, argument, state);
         }
     }
     if (result == SUCCESS) {
@@ -213,14 +218,13 @@ zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out
     /* A null payload means no arguments. */
     HashTable *map =
         Z_TYPE_P(payload) == IS_ARRAY ? Z_ARRVAL_P(payload) : (HashTable *)&zend_empty_array;
-    builder b = {0};
-    zend_hash_init(&b.ignored, 0, NULL, NULL, false);
-    const zend_result result = build_object(ce, map, &top, out, &b);
-    zend_hash_destroy(&b.ignored);
-    *mismatch_out = b.mismatch;
+    build_state state = {0};
+    zend_hash_init(&state.ignored, 0, NULL, NULL, false);
+    const zend_result result = build_object(ce, map, &top, out, &state);
+    zend_hash_destroy(&state.ignored);
+    *mismatch_out = state.mismatch;
     if (result == FAILURE) {
-        zval_ptr_dtor(out);
-        ZVAL_UNDEF(out);
+        php_jobq_unset(out);
     }
     return result;
 }

@@ -1,8 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts a job object to a payload that the encoder accepts: enums become their value or name,
- * and value objects become maps of their constructor parameters. An argument that the worker could
- * not rebuild from its declared type (as_job_types.c) is rejected here, before it is stored.
+ * Flattens a job object when it is pushed: replaces it by the plain values that a payload can hold.
+ *
+ *     new Charge(new Money(500, Currency::Eur))  ->  {"price": {"cents": 500, "currency": "EUR"}}
+ *
+ *  - The job, and each ordinary object in it (a "value object"), becomes a map of its constructor's
+ *    parameters. The values come from the properties of the same names.
+ *  - An enum becomes its value or name, and a PayloadValue becomes the result of toPayload().
+ *  - Scalars, arrays, dates and the other built-in types are left to codec/value_write.c.
+ *
+ * No class name is stored, so as_job_build.c has only the declared types to rebuild the objects
+ * from. Whatever it could not rebuild is rejected here, before the job is stored. The results of
+ * handlers and steps are flattened in the same way, according to their return types.
+ *
+ * In all functions, `location` is the path of the value, for errors. `untyped` says which objects
+ * are allowed where no class is declared (see php_jobq_untyped).
  */
 #include "php_jobqueue.h"
 
@@ -12,13 +24,15 @@
 static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location, zval *out,
                                       php_jobq_untyped untyped);
 
+/* ---- values that could not be rebuilt -------------------------------------------------------- */
+
 static zend_result check_depth(const php_jobq_path *location)
 {
-    return location->depth < JOBQ_MAX_DEPTH
-               ? SUCCESS
-               : php_jobq_reject_value(
-                     location,
-                     "cannot serialize a recursive structure or more than 64 levels of nesting");
+    if (location->depth < JOBQ_MAX_DEPTH) {
+        return SUCCESS;
+    }
+    return php_jobq_reject_value(
+        location, "cannot serialize a recursive structure or more than 64 levels of nesting");
 }
 
 static bool differs_from_default(const zend_object *object, int property)
@@ -29,58 +43,113 @@ static bool differs_from_default(const zend_object *object, int property)
     return !Z_ISUNDEF_P(initial) && !zend_is_identical(value, initial);
 }
 
-/* Rejects an object with state that its constructor would not restore, such as an entity's id. The
- * job object may have other properties, unless one would silently return to its default. */
+/* Returns the name of the last property that the object has but its class lacks, or NULL. */
+static const char *find_dynamic_property(const zend_object *object)
+{
+    const char *found = NULL;
+    zend_string *name;
+    const zval *value;
+    if (!object->properties) {
+        return NULL;
+    }
+    ZEND_HASH_FOREACH_STR_KEY_VAL (object->properties, name, value) {
+        const bool is_declared = Z_TYPE_P(value) == IS_INDIRECT;
+        if (name && !is_declared) {
+            found = ZSTR_VAL(name);
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+    return found;
+}
+
+/* Returns the name of a declared property that is not a constructor parameter, or NULL. The job
+ * object itself may have such properties, unless one would silently return to its default. */
+static const char *find_lost_property(const zend_object *object, bool is_job)
+{
+    const zend_class_entry *ce = object->ce;
+    for (int i = 0; i < ce->default_properties_count; i++) {
+        const zend_property_info *property = ce->properties_info_table[i];
+        if (!property || (is_job && !differs_from_default(object, i))) {
+            continue;
+        }
+        const char *name = zend_get_unmangled_property_name(property->name);
+        if (!php_jobq_has_parameter(ce, name, strlen(name))) {
+            return name;
+        }
+    }
+    return NULL;
+}
+
+/* Rejects an object with state that its constructor would not restore, such as an entity's id. */
 static zend_result check_properties(const zend_object *object, const php_jobq_path *location)
 {
     const zend_class_entry *ce = object->ce;
-    const bool is_job = !location->parent && !location->key;
-    const char *extra = NULL;
-    for (int i = 0; i < ce->default_properties_count && !extra; i++) {
-        const zend_property_info *info = ce->properties_info_table[i];
-        const char *name = info ? zend_get_unmangled_property_name(info->name) : NULL;
-        const bool has_state = name && (!is_job || differs_from_default(object, i));
-        extra = has_state && !php_jobq_has_parameter(ce, name, strlen(name)) ? name : NULL;
+    const bool is_job = !location->parent && !location->key; /* the root of a payload */
+    const char *lost = find_dynamic_property(object);
+    if (!lost) {
+        lost = find_lost_property(object, is_job);
     }
-    if (object->properties) {
-        zend_string *name;
-        const zval *value;
-        ZEND_HASH_FOREACH_STR_KEY_VAL (object->properties, name, value) {
-            extra = name && Z_TYPE_P(value) != IS_INDIRECT ? ZSTR_VAL(name) : extra;
-        }
-        ZEND_HASH_FOREACH_END();
-    }
-    if (!extra) {
+    if (!lost) {
         return SUCCESS;
     }
     return php_jobq_reject_value(
-        location, "property $%s of %s is not a constructor parameter and would be lost; %s", extra,
+        location, "property $%s of %s is not a constructor parameter and would be lost; %s", lost,
         ZSTR_VAL(ce->name),
         is_job ? "make it one, or give it a type and no default if the constructor computes it"
                : "pass an id instead, or implement JobQueue\\PayloadValue");
 }
 
-static zend_result flatten_object(zend_object *object, php_jobq_class_kind kind,
-                                  const php_jobq_path *location, zval *out,
-                                  php_jobq_untyped untyped)
+/* Returns whether an object of this class, unless its class is declared, is decoded as something
+ * else. An enum, for example, comes back as a string, and a DateTime as a DateTimeImmutable. */
+static bool loses_type(const zend_class_entry *ce, php_jobq_untyped untyped)
 {
-    if (kind == PHP_JOBQ_CLASS_CUSTOM) {
-        zend_call_method_with_0_params(object, object->ce, NULL, "topayload", out);
-        return EG(exception) ? FAILURE : SUCCESS;
+    if (ce == zend_standard_class_def) {
+        return untyped != PHP_JOBQ_EXACT_WITH_STDCLASS;
     }
-    if (kind == PHP_JOBQ_CLASS_ENUM) {
-        ZVAL_COPY(out, object->ce->enum_backing_type == IS_UNDEF
-                           ? zend_enum_fetch_case_name(object)
-                           : zend_enum_fetch_case_value(object));
-        return SUCCESS;
-    }
-    return check_properties(object, location) == FAILURE
-               ? FAILURE
-               : flatten_parameters(object, location, out, untyped);
+    const bool is_exempt = ce == php_date_get_immutable_ce() || ce == php_jobq_ce_bigint ||
+                           ce == php_jobq_ce_bytes || ce == php_jobq_ce_secret;
+    /* No declaration would help with an unsupported class, which the encoder rejects. */
+    return !is_exempt && php_jobq_class_kind_of(ce) != PHP_JOBQ_CLASS_UNSUPPORTED;
 }
 
-/* Replaces an empty array with an empty stdClass, because the encoder would store the array as a
- * list instead of a map. */
+/* Rejects a step's value if it or one of its elements would lose its type, because the handler gets
+ * the decoded value back. With `is_declared`, only the elements are checked. */
+static zend_result check_types_survive(zval *value, bool is_declared, const php_jobq_path *location,
+                                       php_jobq_untyped untyped)
+{
+    if (untyped == PHP_JOBQ_AS_PAYLOAD) {
+        return SUCCESS;
+    }
+    ZVAL_DEREF(value);
+    const zend_class_entry *ce = Z_TYPE_P(value) == IS_OBJECT ? Z_OBJCE_P(value) : NULL;
+    if (ce && !is_declared && loses_type(ce, untyped)) {
+        return php_jobq_reject_value(
+            location,
+            "an object of class %s would lose its type; use a plain value or, for a result, "
+            "declare the return type (for an array, with #[JobQueue\\ArrayOf])",
+            ZSTR_VAL(ce->name));
+    }
+    if (ce != zend_standard_class_def && Z_TYPE_P(value) != IS_ARRAY) {
+        return SUCCESS;
+    }
+
+    zend_string *key;
+    zend_ulong index;
+    zval *element;
+    ZEND_HASH_FOREACH_KEY_VAL (HASH_OF(value), index, key, element) {
+        const php_jobq_path inner = php_jobq_subpath(location, key, index);
+        if (check_depth(location) == FAILURE ||
+            check_types_survive(element, /* is_declared */ false, &inner, untyped) == FAILURE) {
+            return FAILURE;
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+    return SUCCESS;
+}
+
+/* ---- flattening ------------------------------------------------------------------------------ */
+
+/* Replaces an empty array, which the encoder would store as a list, with an empty stdClass. */
 static void keep_as_map(zval *map)
 {
     if (zend_hash_num_elements(Z_ARRVAL_P(map)) == 0) {
@@ -89,58 +158,35 @@ static void keep_as_map(zval *map)
     }
 }
 
-/* Dates, backed enums and the like are also valid in a payload that has no declared types. */
-static bool is_plain_object(const zend_class_entry *ce)
+/* Returns whether the value is stored without regard to a declared class. In a payload, that
+ * includes a date, a backed enum or the like whose parameter accepts any object. */
+static bool is_left_to_encoder(const php_jobq_declared *declared, const zval *value,
+                               php_jobq_untyped untyped)
 {
-    php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
-    return kind == PHP_JOBQ_CLASS_BUILT_IN ||
-           (kind == PHP_JOBQ_CLASS_ENUM && ce->enum_backing_type != IS_UNDEF);
-}
-
-/* Rejects the objects in `value` that would be decoded as something else, such as an enum as a
- * string. `is_declared` exempts the value itself. */
-static zend_result check_untyped(zval *value, bool is_declared, const php_jobq_path *location,
-                                 php_jobq_untyped untyped)
-{
-    ZVAL_DEREF(value);
-    const zend_class_entry *ce = Z_TYPE_P(value) == IS_OBJECT ? Z_OBJCE_P(value) : NULL;
-    const bool is_map = ce == zend_standard_class_def;
-    /* No declaration would help with an unsupported class, which the encoder rejects. */
-    if (ce && !is_declared && php_jobq_class_kind_of(ce) != PHP_JOBQ_CLASS_UNSUPPORTED &&
-        ce != php_date_get_immutable_ce() && ce != php_jobq_ce_bigint && ce != php_jobq_ce_bytes &&
-        ce != php_jobq_ce_secret && !(is_map && untyped == PHP_JOBQ_EXACT_WITH_STDCLASS)) {
-        return php_jobq_reject_value(
-            location,
-            "an object of class %s would lose its type; use a plain value or, for a result, "
-            "declare the return type (for an array, with #[JobQueue\\ArrayOf])",
-            ZSTR_VAL(ce->name));
+    if (Z_TYPE_P(value) != IS_OBJECT) {
+        return true;
     }
-    if (!is_map && Z_TYPE_P(value) != IS_ARRAY) {
-        return SUCCESS;
+    if (!php_jobq_accepts_unchanged(declared, value)) {
+        return false;
     }
-    php_jobq_path inner = {location, NULL, 0, location->depth + 1};
-    zval *element;
-    ZEND_HASH_FOREACH_KEY_VAL (HASH_OF(value), zend_ulong index, inner.key, element) {
-        inner.index = (zend_long)index;
-        if (check_depth(location) == FAILURE ||
-            check_untyped(element, false, &inner, untyped) == FAILURE) {
-            return FAILURE;
-        }
+    if (untyped != PHP_JOBQ_AS_PAYLOAD) {
+        return true; /* check_types_survive() decides */
     }
-    ZEND_HASH_FOREACH_END();
-    return SUCCESS;
+    const php_jobq_class_kind kind = php_jobq_class_kind_of(Z_OBJCE_P(value));
+    const bool is_backed = Z_OBJCE_P(value)->enum_backing_type != IS_UNDEF;
+    return kind == PHP_JOBQ_CLASS_BUILT_IN || (kind == PHP_JOBQ_CLASS_ENUM && is_backed);
 }
 
 static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
                                  const php_jobq_path *location, zval *out, php_jobq_untyped untyped)
 {
-    const bool is_exact = untyped != PHP_JOBQ_AS_PAYLOAD;
-    if (Z_TYPE_P(value) != IS_OBJECT || (php_jobq_accepts_unchanged(declared, value) &&
-                                         (is_exact || is_plain_object(Z_OBJCE_P(value))))) {
+    if (is_left_to_encoder(declared, value, untyped)) {
         ZVAL_COPY(out, value);
-        return is_exact ? check_untyped(value, false, location, untyped) : SUCCESS;
+        return check_types_survive(value, /* is_declared */ false, location, untyped);
     }
-    zend_class_entry *ce = php_jobq_class_for_object(declared, Z_OBJ_P(value));
+
+    zend_object *object = Z_OBJ_P(value);
+    zend_class_entry *ce = php_jobq_class_for_object(declared, object);
     if (!ce) {
         return php_jobq_reject_type(
             declared, value, location,
@@ -148,13 +194,26 @@ static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
             "a date, enum or value object, or implement JobQueue\\PayloadValue");
     }
     php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
-    if (kind == PHP_JOBQ_CLASS_BUILT_IN) {
+    switch (kind) {
+    case PHP_JOBQ_CLASS_BUILT_IN:
         ZVAL_COPY(out, value);
-        return is_exact ? check_untyped(value, true, location, untyped) : SUCCESS;
+        return check_types_survive(value, /* is_declared */ true, location, untyped);
+    case PHP_JOBQ_CLASS_CUSTOM:
+        zend_call_method_with_0_params(object, object->ce, NULL, "topayload", out);
+        break;
+    case PHP_JOBQ_CLASS_ENUM:
+        ZVAL_COPY(out, php_jobq_enum_scalar(object));
+        break;
+    default: /* a value object */
+        if (check_properties(object, location) == SUCCESS) {
+            flatten_parameters(object, location, out, untyped);
+        }
     }
-    if (flatten_object(Z_OBJ_P(value), kind, location, out, untyped) == FAILURE) {
+    if (EG(exception)) {
         return FAILURE;
     }
+
+    /* With a union type, the worker must choose the same class from the flattened value alone. */
     if (php_jobq_class_for_value(declared, out) != ce) {
         return php_jobq_reject_type(declared, value, location,
                                     ", which is stored like another member of that type");
@@ -165,6 +224,7 @@ static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
     return SUCCESS;
 }
 
+/* Flattens an array that has #[ArrayOf]. `declared` is the class of its elements. */
 static zend_result flatten_elements(const php_jobq_declared *declared, HashTable *array,
                                     const php_jobq_path *location, zval *out,
                                     php_jobq_untyped untyped)
@@ -174,13 +234,16 @@ static zend_result flatten_elements(const php_jobq_declared *declared, HashTable
     zval *entry;
     array_init_size(out, zend_hash_num_elements(array));
     ZEND_HASH_FOREACH_KEY_VAL (array, index, key, entry) {
-        php_jobq_path inner = {location, key, (zend_long)index, location->depth + 1};
+        php_jobq_path inner = php_jobq_subpath(location, key, index);
         zval element; /* a copy, because toPayload() may assign to a reference */
         ZVAL_COPY_DEREF(&element, entry);
-        zend_result result = Z_TYPE(element) == IS_OBJECT
-                                 ? flatten_value(declared, &element, &inner,
-                                                 php_jobq_add_null(out, key, index), untyped)
-                                 : php_jobq_reject_type(declared, &element, &inner, "");
+        zend_result result;
+        if (Z_TYPE(element) == IS_OBJECT) {
+            zval *slot = php_jobq_add_null(out, key, index);
+            result = flatten_value(declared, &element, &inner, slot, untyped);
+        } else {
+            result = php_jobq_reject_type(declared, &element, &inner, "");
+        }
         zval_ptr_dtor(&element);
         if (result == FAILURE) {
             return FAILURE;
@@ -199,7 +262,8 @@ zend_result php_jobq_flatten(const php_jobq_declared *declared, zval *value,
         return FAILURE;
     }
     ZVAL_COPY_DEREF(&copy, value);
-    zend_result result = ZEND_TYPE_IS_SET(element.type) && Z_TYPE(copy) == IS_ARRAY
+    const bool is_array_of = ZEND_TYPE_IS_SET(element.type) && Z_TYPE(copy) == IS_ARRAY;
+    zend_result result = is_array_of
                              ? flatten_elements(&element, Z_ARRVAL(copy), location, out, untyped)
                              : flatten_value(declared, &copy, location, out, untyped);
     zval_ptr_dtor(&copy);
@@ -230,6 +294,7 @@ static zval *property_of(zend_object *object, const php_jobq_declared *declared,
     return value;
 }
 
+/* Sets `out` to a map from each constructor parameter to the flattened value of its property. */
 static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location, zval *out,
                                       php_jobq_untyped untyped)
 {
@@ -245,7 +310,7 @@ static zend_result flatten_parameters(zend_object *object, const php_jobq_path *
     array_init(out);
     for (uint32_t i = 0; i < php_jobq_parameter_count(ce); i++) {
         php_jobq_declared declared = php_jobq_parameter(ce, i);
-        php_jobq_path inner = {location, declared.parameter, 0, location->depth + 1};
+        php_jobq_path inner = php_jobq_subpath(location, declared.parameter, 0);
         zval *property = property_of(object, &declared, &inner);
         zval *element = php_jobq_add_null(out, declared.parameter, 0);
         if (!property ||

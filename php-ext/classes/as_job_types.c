@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Interprets the types of constructor parameters and results, and defines PayloadValue and
- * #[ArrayOf].
- * A payload contains no class names, so the declared type alone selects the class to build. The
- * producer (as_job_flatten.c) and the worker (as_job_build.c) share these rules.
+ * Decides how the objects in a job's arguments or result are stored. A payload contains no class
+ * names, so the declared type of a constructor parameter or a result alone selects the class to
+ * rebuild. The producer (as_job_flatten.c) and the worker (as_job_build.c) share these rules, and
+ * php_jobqueue.h documents the functions.
  *
- * A value object is an object that is stored as a map of its constructor parameters.
+ * A value object is an ordinary object that is stored as a map of its constructor parameters. This
+ * file also defines the interface PayloadValue, with which a class converts itself, and the
+ * attribute #[ArrayOf], which declares the class of an array's elements.
  */
 #include "php_jobqueue.h"
 
@@ -96,20 +98,26 @@ bool php_jobq_has_parameter(const zend_class_entry *ce, const char *name, size_t
     return false;
 }
 
+zval *php_jobq_enum_scalar(zend_object *enum_case)
+{
+    const bool is_backed = enum_case->ce->enum_backing_type != IS_UNDEF;
+    return is_backed ? zend_enum_fetch_case_value(enum_case) : zend_enum_fetch_case_name(enum_case);
+}
+
 zend_object *php_jobq_enum_case(zend_class_entry *ce, const zval *value)
 {
-    zend_object *found = NULL;
     zend_string *string = Z_TYPE_P(value) == IS_STRING ? Z_STR_P(value) : NULL;
-    if (ce->enum_backing_type == IS_UNDEF) {
+    if (ce->enum_backing_type == IS_UNDEF) { /* its cases have no values, so the name was stored */
         zend_class_constant *constant =
             string ? zend_hash_find_ptr(CE_CONSTANTS_TABLE(ce), string) : NULL;
         bool is_case = constant && (ZEND_CLASS_CONST_FLAGS(constant) & ZEND_CLASS_CONST_IS_CASE);
         return is_case ? zend_enum_get_case(ce, string) : NULL;
     }
-    if (Z_TYPE_P(value) != ce->enum_backing_type ||
-        zend_enum_get_case_by_value(&found, ce, string ? 0 : Z_LVAL_P(value), string, true) ==
-            FAILURE) {
-        return NULL;
+
+    zend_object *found = NULL;
+    if (Z_TYPE_P(value) == ce->enum_backing_type) {
+        const zend_long integer = string ? 0 : Z_LVAL_P(value);
+        zend_enum_get_case_by_value(&found, ce, integer, string, /* as tryFrom() */ true);
     }
     return found;
 }
@@ -119,9 +127,13 @@ zend_object *php_jobq_enum_case(zend_class_entry *ce, const zval *value)
 php_jobq_declared php_jobq_parameter(const zend_class_entry *ce, uint32_t i)
 {
     const zend_arg_info *info = &ce->constructor->op_array.arg_info[i];
-    return (php_jobq_declared){info->type, info->name, ce->constructor->common.scope, NULL,
-                               zend_get_parameter_attribute_str(ce->constructor->common.attributes,
-                                                                ZEND_STRL(ARRAY_OF), i)};
+    HashTable *attributes = ce->constructor->common.attributes;
+    return (php_jobq_declared){
+        .type = info->type,
+        .parameter = info->name,
+        .scope = ce->constructor->common.scope,
+        .array_of = zend_get_parameter_attribute_str(attributes, ZEND_STRL(ARRAY_OF), i),
+    };
 }
 
 php_jobq_declared php_jobq_return_type(const zend_function *function,
@@ -131,11 +143,16 @@ php_jobq_declared php_jobq_return_type(const zend_function *function,
         return (php_jobq_declared){0};
     }
     php_jobq_declared out = {
-        ZEND_TYPE_INIT_NONE(0), NULL, function->common.scope, called_scope,
-        zend_get_attribute_str(function->common.attributes, ZEND_STRL(ARRAY_OF))};
-    if ((function->common.fn_flags & ZEND_ACC_HAS_RETURN_TYPE) &&
-        !(ZEND_TYPE_PURE_MASK(function->common.arg_info[-1].type) & (MAY_BE_VOID | MAY_BE_NEVER))) {
-        out.type = function->common.arg_info[-1].type;
+        .scope = function->common.scope,
+        .called_scope = called_scope,
+        .array_of = zend_get_attribute_str(function->common.attributes, ZEND_STRL(ARRAY_OF)),
+    };
+    if (function->common.fn_flags & ZEND_ACC_HAS_RETURN_TYPE) {
+        /* PHP stores the return type before the first parameter. */
+        const zend_type type = function->common.arg_info[-1].type;
+        if (!(ZEND_TYPE_PURE_MASK(type) & (MAY_BE_VOID | MAY_BE_NEVER))) {
+            out.type = type;
+        }
     }
     return out;
 }
@@ -167,18 +184,21 @@ zend_result php_jobq_element_type(const php_jobq_declared *array, php_jobq_decla
     return SUCCESS;
 }
 
-/* `static` counts as the last member. */
-static uint32_t member_count(const php_jobq_declared *declared)
+/* Counts the classes in a type, such as 2 for Card|Invoice|null. `static` is the last of them. */
+static uint32_t class_count(const php_jobq_declared *declared)
 {
     const zend_type type = declared->type;
-    return (ZEND_TYPE_HAS_LIST(type) ? ZEND_TYPE_LIST(type)->num_types : ZEND_TYPE_HAS_NAME(type)) +
-           ZEND_TYPE_CONTAINS_CODE(type, IS_STATIC);
+    uint32_t count = ZEND_TYPE_HAS_NAME(type) ? 1 : 0;
+    if (ZEND_TYPE_HAS_LIST(type)) {
+        count = ZEND_TYPE_LIST(type)->num_types;
+    }
+    return ZEND_TYPE_CONTAINS_CODE(type, IS_STATIC) ? count + 1 : count;
 }
 
 /* Returns the i-th class of a union type, or NULL if that member is not an existing class. */
-static zend_class_entry *member_class(const php_jobq_declared *declared, uint32_t i)
+static zend_class_entry *class_at(const php_jobq_declared *declared, uint32_t i)
 {
-    if (ZEND_TYPE_CONTAINS_CODE(declared->type, IS_STATIC) && i == member_count(declared) - 1) {
+    if (ZEND_TYPE_CONTAINS_CODE(declared->type, IS_STATIC) && i == class_count(declared) - 1) {
         return declared->called_scope;
     }
     zend_type member = ZEND_TYPE_HAS_LIST(declared->type) ? ZEND_TYPE_LIST(declared->type)->types[i]
@@ -195,15 +215,18 @@ static zend_class_entry *member_class(const php_jobq_declared *declared, uint32_
                : zend_lookup_class(name);
 }
 
+/* A value object can be rebuilt only if its constructor has a parameter for each property. */
 static bool can_rebuild(const zend_class_entry *ce)
 {
     const php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
+    if (kind != PHP_JOBQ_CLASS_VALUE_OBJECT) {
+        return kind != PHP_JOBQ_CLASS_UNSUPPORTED;
+    }
     uint32_t properties = 0;
-    for (int i = 0; kind == PHP_JOBQ_CLASS_VALUE_OBJECT && i < ce->default_properties_count; i++) {
+    for (int i = 0; i < ce->default_properties_count; i++) {
         properties += ce->properties_info_table[i] != NULL;
     }
-    return kind == PHP_JOBQ_CLASS_VALUE_OBJECT ? properties == php_jobq_parameter_count(ce)
-                                               : kind != PHP_JOBQ_CLASS_UNSUPPORTED;
+    return properties == php_jobq_parameter_count(ce);
 }
 
 zend_result php_jobq_check_return_type(const php_jobq_declared *declared, const char *step)
@@ -214,8 +237,8 @@ zend_result php_jobq_check_return_type(const php_jobq_declared *declared, const 
     }
     /* `iterable` is Traversable|array, and may well be an array. */
     const bool may_be_array = ZEND_TYPE_CONTAINS_CODE(declared->type, IS_ARRAY);
-    for (uint32_t i = 0; i < member_count(declared) && !may_be_array; i++) {
-        const zend_class_entry *ce = member_class(declared, i);
+    for (uint32_t i = 0; i < class_count(declared) && !may_be_array; i++) {
+        const zend_class_entry *ce = class_at(declared, i);
         if (ce && !can_rebuild(ce)) {
             return php_jobq_throw_usage(
                 "step \"%s\" cannot run: its return type %s cannot be stored; return an id, "
@@ -229,14 +252,15 @@ zend_result php_jobq_check_return_type(const php_jobq_declared *declared, const 
 zend_class_entry *php_jobq_class_for_object(const php_jobq_declared *declared,
                                             const zend_object *object)
 {
-    for (uint32_t i = 0; i < member_count(declared); i++) {
-        zend_class_entry *ce = member_class(declared, i);
+    for (uint32_t i = 0; i < class_count(declared); i++) {
+        zend_class_entry *ce = class_at(declared, i);
         if (!ce || !instanceof_function(object->ce, ce)) {
             continue;
         }
         php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
-        if (kind == PHP_JOBQ_CLASS_CUSTOM || kind == PHP_JOBQ_CLASS_BUILT_IN ||
-            (kind != PHP_JOBQ_CLASS_UNSUPPORTED && ce == object->ce)) {
+        const bool allows_subclass =
+            kind == PHP_JOBQ_CLASS_CUSTOM || kind == PHP_JOBQ_CLASS_BUILT_IN;
+        if (allows_subclass || (kind != PHP_JOBQ_CLASS_UNSUPPORTED && ce == object->ce)) {
             return ce;
         }
     }
@@ -258,8 +282,7 @@ static bool has_stored_type_of_built_in(const zend_class_entry *ce, const zval *
         return Z_TYPE_P(value) == IS_LONG ||
                (Z_TYPE_P(value) == IS_OBJECT && Z_OBJCE_P(value) == ce);
     }
-    return Z_TYPE_P(value) == IS_OBJECT &&
-           instanceof_function(Z_OBJCE_P(value), php_date_get_interface_ce());
+    return php_jobq_is_instance(value, php_date_get_interface_ce());
 }
 
 /* Returns whether objects of the class are stored as values of this type. */
@@ -284,8 +307,11 @@ static bool has_stored_type(const zend_class_entry *ce, const zval *value)
 static uint32_t count_ignored_keys(zend_class_entry *ce, const zval *value)
 {
     php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
+    if (kind == PHP_JOBQ_CLASS_ENUM) {
+        return php_jobq_enum_case(ce, value) ? 0 : UINT32_MAX;
+    }
     if (kind != PHP_JOBQ_CLASS_VALUE_OBJECT) {
-        return kind != PHP_JOBQ_CLASS_ENUM || php_jobq_enum_case(ce, value) ? 0 : UINT32_MAX;
+        return 0;
     }
     uint32_t found = 0;
     for (uint32_t i = 0; i < php_jobq_parameter_count(ce); i++) {
@@ -312,8 +338,8 @@ zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, co
     if (php_jobq_accepts_unchanged(declared, value) && !php_jobq_is_ciphertext(value)) {
         return NULL;
     }
-    for (uint32_t i = 0; i < member_count(declared) && fewest > 0; i++) {
-        zend_class_entry *ce = member_class(declared, i);
+    for (uint32_t i = 0; i < class_count(declared) && fewest > 0; i++) {
+        zend_class_entry *ce = class_at(declared, i);
         if (!ce || !has_stored_type(ce, value)) {
             continue;
         }

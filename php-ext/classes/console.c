@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Console: runs the library's command line, and implements its `work` command for PHP.
+ * Console::run(), which gives PHP applications the library's command line. The library parses and
+ * runs every command. Only `work` needs PHP, so for it the library calls load(), to get a Worker
+ * from the file of --bootstrap, and then work(), to run that Worker.
  */
 #include "php_jobqueue.h"
 
@@ -20,6 +22,7 @@ static int usage_error(const char *fmt, const char *argument)
 
 /* ---- --bootstrap=FILE ------------------------------------------------------------------------ */
 
+/* Does what `$result = require $path;` does. */
 static zend_result include_file(const char *path, zval *result)
 {
     zend_file_handle handle;
@@ -58,8 +61,8 @@ static int load(void *user_data, const char *bootstrap_file, const char *dsn,
     zval *object = user_data;
     char path[MAXPATHLEN];
     zend_stat_t st;
-    if (!VCWD_REALPATH(bootstrap_file, path) || VCWD_ACCESS(path, R_OK) != 0 ||
-        VCWD_STAT(path, &st) != 0 || S_ISDIR(st.st_mode)) {
+    const bool is_readable = VCWD_REALPATH(bootstrap_file, path) && VCWD_ACCESS(path, R_OK) == 0;
+    if (!is_readable || VCWD_STAT(path, &st) != 0 || S_ISDIR(st.st_mode)) {
         return usage_error("error: --bootstrap: cannot read the file \"%s\"\n", bootstrap_file);
     }
     select_dsn(dsn);
@@ -110,7 +113,8 @@ static const char *program_name(const char *script)
     return script;
 }
 
-/* The library prints to the process's own streams, which PHP's output buffering cannot capture. */
+/* Runs the command and assigns what it has printed to the reference `output`. The library prints to
+ * the process's own streams, which PHP's output buffering cannot capture. */
 static int run_captured(const jobq_console *console, const php_jobq_names *argv, zval *output)
 {
     php_stream *file = php_stream_fopen_tmpfile();

@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Dashboard: passes a web request to the library's dashboard.
+ * The class Dashboard, through which a framework's controller serves the web dashboard. handle()
+ * passes a request to the library and returns [status, headers, body]. whyNotLocal() checks by its
+ * address and headers whether a request comes from this machine.
  */
 #include "php_jobqueue.h"
 
 #include <jobqueue/sys/dashboard.h>
+
+/* Property indexes, in the order of stubs/dashboard.stub.php. */
+enum { P_QUEUE, P_READ_ONLY, P_HIDE_PAYLOADS };
 
 ZEND_METHOD(JobQueue_Dashboard, __construct)
 {
@@ -52,9 +57,9 @@ ZEND_METHOD(JobQueue_Dashboard, handle)
         Z_PARAM_OPTIONAL
         Z_PARAM_STR(user)
     ZEND_PARSE_PARAMETERS_END();
-    /* The slots are in the order of the stub's properties. */
+
     zend_object *self = Z_OBJ_P(ZEND_THIS);
-    if (Z_TYPE_P(OBJ_PROP_NUM(self, 0)) != IS_OBJECT) {
+    if (Z_TYPE_P(OBJ_PROP_NUM(self, P_QUEUE)) != IS_OBJECT) {
         zend_throw_error(NULL, "the Dashboard's constructor was not called");
         RETURN_THROWS();
     }
@@ -64,14 +69,14 @@ ZEND_METHOD(JobQueue_Dashboard, handle)
         .base_path = ZSTR_VAL(base_path),
         .csrf_header = ZSTR_VAL(csrf_header),
         .csrf_token = ZSTR_VAL(csrf_token),
-        .read_only = Z_TYPE_P(OBJ_PROP_NUM(self, 1)) == IS_TRUE,
-        .hide_payloads = Z_TYPE_P(OBJ_PROP_NUM(self, 2)) == IS_TRUE,
+        .read_only = Z_TYPE_P(OBJ_PROP_NUM(self, P_READ_ONLY)) == IS_TRUE,
+        .hide_payloads = Z_TYPE_P(OBJ_PROP_NUM(self, P_HIDE_PAYLOADS)) == IS_TRUE,
         .body = ZSTR_VAL(body),
         .body_length = ZSTR_LEN(body),
         .user = ZSTR_VAL(user),
     };
     jobq_dashboard_reply reply;
-    php_jobq_queue *queue = php_jobq_queue_get(OBJ_PROP_NUM(self, 0));
+    php_jobq_queue *queue = php_jobq_queue_get(OBJ_PROP_NUM(self, P_QUEUE));
     if (!queue ||
         php_jobq_check(jobq_dashboard_handle(queue->queue, &request, &reply)) == FAILURE) {
         RETURN_THROWS();

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Event: the argument passed to listeners.
+ * Creates the Event objects that worker/events.c passes to listeners. The class is declared in
+ * stubs/event.stub.php. EG(uninitialized_zval) is PHP's shared null value.
  */
 #include "php_jobqueue.h"
 

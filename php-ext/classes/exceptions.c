@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The exception classes. error.c maps library errors to them.
+ * Registers the exception classes and implements their few methods. stubs/exceptions.stub.php
+ * declares and documents them, and error.c maps the library's errors to them.
+ *
+ * RecordedException and StepFailed stand for an exception that was thrown earlier, often in another
+ * process. They are rebuilt from its stored class name, message and trace.
  */
 #include "php_jobqueue.h"
 
@@ -24,7 +28,7 @@ ZEND_METHOD(JobQueue_QueueException, isRetryable)
     zval rv;
     ZEND_PARSE_PARAMETERS_NONE();
     zval *value = zend_read_property(php_jobq_ce_queue_exception, Z_OBJ_P(ZEND_THIS),
-                                     ZEND_STRL("retryable"), true, &rv);
+                                     ZEND_STRL("retryable"), /* silent */ true, &rv);
     RETURN_BOOL(zend_is_true(value));
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * FlowInfo, the status of a flow (a chain, batch or graph of jobs), and the keys of its members.
+ * Validates the key that identifies a job within a flow (a chain, batch or graph). The class
+ * FlowInfo, a flow's status, needs no code, because codec/fields.c fills its properties.
  */
 #include "php_jobqueue.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * JobInfo: a read-only snapshot of a stored job.
+ * Creates a JobInfo, the read-only snapshot of a stored job that failure hooks and listeners get.
+ * The library lists the job's fields in a document, which codec/fields.c converts to the object.
  */
 #include "php_jobqueue.h"
 

@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Arguments::of(), which copies the named arguments of a Laravel job or Symfony message.
+ * Arguments::of(), which the adapters call when they dispatch a Laravel job or a Symfony message.
  *
- * Each copy_ function returns false, and leaves nothing in `out`, if the value is not an argument.
+ * The library cannot read such a job, because it is a serialized PHP object. The adapters therefore
+ * store a short copy of its simple properties, by which operators see and select jobs:
+ *
+ *     new Ship(id: 7, to: ['city' => 'Oslo'], pdf: $file)  ->  ['id' => 7, 'to.city' => 'Oslo']
+ *
+ * Each copy_ function returns false, and leaves nothing in `out`, if the value is to be omitted.
+ * `convert` is NULL or the adapter's closure that replaces an object by a simpler value.
+ * `is_element` means that the value is inside an array, and so must not be a list itself.
  */
 #include "php_jobqueue.h"
 
@@ -17,12 +24,13 @@ enum { MAX_ID_DEPTH = 2 }; /* an OrderId may wrap a Uuid */
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-/* A string that was cut is still too long, which tells the library that it matches nothing. */
+/* Shortens a long string. With its ellipsis it still exceeds MAX_STRING_BYTES, which tells the
+ * library that it is incomplete and must not match a filter. */
 static bool copy_string(zend_string *string, zval *out)
 {
     const char *text = ZSTR_VAL(string);
     size_t n = MIN(ZSTR_LEN(string), MAX_STRING_BYTES);
-    while (((unsigned char)text[n] & 0xc0) == 0x80) { /* completes the last character */
+    while (((unsigned char)text[n] & 0xc0) == 0x80) { /* a continuation byte of UTF-8 */
         n++;
     }
     if (!jobq_is_utf8(text, n)) {
@@ -33,6 +41,7 @@ static bool copy_string(zend_string *string, zval *out)
     return true;
 }
 
+/* Formats the date according to RFC 3339. */
 static bool copy_date(zval *date, zval *out)
 {
     const timelib_time *t = Z_PHPDATE_P(date)->time;
@@ -108,15 +117,12 @@ static bool copy_object(zval *value, zval *convert, bool is_element, zval *out)
     zend_object *object = Z_OBJ_P(value);
     zval converted;
     if (object->ce->ce_flags & ZEND_ACC_ENUM) {
-        zval *scalar = object->ce->enum_backing_type == IS_UNDEF
-                           ? zend_enum_fetch_case_name(object)
-                           : zend_enum_fetch_case_value(object);
-        return copy_value(scalar, NULL, is_element, out);
+        return copy_value(php_jobq_enum_scalar(object), NULL, is_element, out);
     }
     if (instanceof_function(object->ce, php_date_get_interface_ce())) {
         return copy_date(value, out);
     }
-    if (is_id(object, 1)) {
+    if (is_id(object, /* depth */ 1)) {
         return copy_id(value, out);
     }
     if (!convert || call_user_function(NULL, NULL, convert, &converted, 1, value) == FAILURE) {
@@ -154,7 +160,7 @@ static bool copy_value(zval *value, zval *convert, bool is_element, zval *out)
     if (Z_TYPE_P(value) == IS_STRING) {
         return copy_string(Z_STR_P(value), out);
     }
-    if (Z_TYPE_P(value) <= IS_DOUBLE) {
+    if (Z_TYPE_P(value) <= IS_DOUBLE) { /* null, bool, int or float */
         ZVAL_COPY_VALUE(out, value);
         return Z_TYPE_P(value) != IS_DOUBLE || zend_finite(Z_DVAL_P(value));
     }
@@ -184,19 +190,21 @@ static zend_string *name_of(zend_string *key, zend_ulong index)
     return zend_string_init(name, strlen(name), false);
 }
 
+/* Which properties of an object are copied. */
 typedef struct {
     HashTable *ignored;                /* by name; may be NULL */
-    zval kept;                         /* the result of __sleep(), or undefined */
+    zval sleep_names;                  /* the result of __sleep(), or undefined */
     const zend_class_entry *sensitive; /* the object's class, if it has a sensitive parameter */
-} selection;
+} property_selection;
 
-static bool is_kept(const zval *kept, const zend_string *key, const zend_string *name)
+/* Returns whether __sleep() has listed the property, or the class has no such method. */
+static bool is_serialized(const zval *sleep_names, const zend_string *key, const zend_string *name)
 {
     const zval *entry;
-    if (Z_TYPE_P(kept) != IS_ARRAY) {
-        return Z_ISUNDEF_P(kept);
+    if (Z_TYPE_P(sleep_names) != IS_ARRAY) {
+        return Z_ISUNDEF_P(sleep_names);
     }
-    ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(kept), entry) {
+    ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(sleep_names), entry) {
         if (Z_TYPE_P(entry) == IS_STRING &&
             (zend_string_equals(Z_STR_P(entry), name) || zend_string_equals(Z_STR_P(entry), key))) {
             return true;
@@ -211,15 +219,16 @@ static bool is_valid_name(const zend_string *name)
     return ZSTR_LEN(name) <= MAX_STRING_BYTES && jobq_is_utf8(ZSTR_VAL(name), ZSTR_LEN(name));
 }
 
-static bool is_selected(const selection *s, const zend_string *key, zend_string *name)
+static bool is_selected(const property_selection *selection, const zend_string *key,
+                        zend_string *name)
 {
-    if (s->ignored && zend_hash_exists(s->ignored, name)) {
+    if (selection->ignored && zend_hash_exists(selection->ignored, name)) {
         return false;
     }
-    if (s->sensitive && !php_jobq_is_ordinary_parameter(s->sensitive, name)) {
+    if (selection->sensitive && !php_jobq_is_ordinary_parameter(selection->sensitive, name)) {
         return false;
     }
-    return is_kept(&s->kept, key ? key : name, name) && is_valid_name(name);
+    return is_serialized(&selection->sleep_names, key ? key : name, name) && is_valid_name(name);
 }
 
 static bool can_add(const HashTable *arguments)
@@ -265,8 +274,10 @@ static void add_entry(HashTable *arguments, HashTable *maps, zend_string *name, 
     }
 }
 
-static void add_arguments(HashTable *arguments, HashTable *entries, const selection *s,
-                          zval *convert)
+/* Adds the selected entries. Associative arrays come last, so that their elements cannot use up
+ * MAX_ARGUMENTS before the other properties. */
+static void add_arguments(HashTable *arguments, HashTable *entries,
+                          const property_selection *selection, zval *convert)
 {
     zend_string *key;
     zend_ulong index;
@@ -278,7 +289,7 @@ static void add_arguments(HashTable *arguments, HashTable *entries, const select
             break;
         }
         zend_string *name = name_of(key, index);
-        if (is_selected(s, key, name)) {
+        if (is_selected(selection, key, name)) {
             add_entry(arguments, &maps, name, value, convert);
         }
         zend_string_release(name);
@@ -293,11 +304,11 @@ static void add_arguments(HashTable *arguments, HashTable *entries, const select
 
 /* Returns a new reference to the properties, or NULL if they are unknown. A class that only
  * implements Serializable has a format of its own. */
-static HashTable *read_properties(zval *source, bool as_serialized, selection *s)
+static HashTable *read_properties(zval *source, bool as_serialized, property_selection *selection)
 {
     zend_object *object = Z_OBJ_P(source);
     const zend_class_entry *ce = object->ce;
-    s->sensitive = php_jobq_is_sensitive_class(ce) ? ce : NULL;
+    selection->sensitive = php_jobq_is_sensitive_class(ce) ? ce : NULL;
     if (as_serialized && ce->__serialize) {
         zval result;
         zend_call_known_instance_method_with_0_params(ce->__serialize, object, &result);
@@ -311,7 +322,8 @@ static HashTable *read_properties(zval *source, bool as_serialized, selection *s
         return NULL;
     }
     if (as_serialized && find_sleep(ce)) {
-        zend_call_known_instance_method_with_0_params(find_sleep(ce), object, &s->kept);
+        zend_call_known_instance_method_with_0_params(find_sleep(ce), object,
+                                                      &selection->sleep_names);
     }
     return zend_get_properties_for(source, ZEND_PROP_PURPOSE_ARRAY_CAST);
 }
@@ -319,24 +331,24 @@ static HashTable *read_properties(zval *source, bool as_serialized, selection *s
 ZEND_METHOD(JobQueue_Internal_Arguments, of)
 {
     zval *source, *convert = NULL;
-    selection s = {0};
+    property_selection selection = {0};
     bool as_serialized = true;
     ZEND_PARSE_PARAMETERS_START(1, 4)
         Z_PARAM_ARRAY_OR_OBJECT(source)
         Z_PARAM_OPTIONAL
-        Z_PARAM_ARRAY_HT(s.ignored)
+        Z_PARAM_ARRAY_HT(selection.ignored)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(convert, zend_ce_closure)
         Z_PARAM_BOOL(as_serialized)
     ZEND_PARSE_PARAMETERS_END();
     array_init(return_value);
     if (Z_TYPE_P(source) == IS_ARRAY) {
-        add_arguments(Z_ARRVAL_P(return_value), Z_ARRVAL_P(source), &s, convert);
+        add_arguments(Z_ARRVAL_P(return_value), Z_ARRVAL_P(source), &selection, convert);
         return;
     }
-    HashTable *properties = read_properties(source, as_serialized, &s);
+    HashTable *properties = read_properties(source, as_serialized, &selection);
     if (properties) {
-        add_arguments(Z_ARRVAL_P(return_value), properties, &s, convert);
+        add_arguments(Z_ARRVAL_P(return_value), properties, &selection, convert);
         zend_array_release(properties);
     }
-    zval_ptr_dtor(&s.kept);
+    zval_ptr_dtor(&selection.sleep_names);
 }

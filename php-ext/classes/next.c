@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * A middleware's $next: a Closure bound to an internal object that holds the position in the chain.
+ * The $next argument of a middleware, which runs the remaining middleware and then the handler:
+ *
+ *     $worker->middleware(fn (Job $job, $payload, Closure $next) => $next());
+ *
+ * A function written in C cannot capture variables. So $next is a Closure of the method __invoke()
+ * of an internal object, which holds the position in the list of middleware.
  */
 #include "php_jobqueue.h"
 
@@ -33,6 +38,7 @@ static void free_next(zend_object *object)
     zend_object_std_dtor(object);
 }
 
+/* Shows PHP's garbage collector the values that the object holds. */
 static HashTable *get_gc(zend_object *object, zval **table, int *n)
 {
     next_object *next = PHP_JOBQ_FROM(next_object, object);

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pools and Worker::pools(): converts the configuration of named pools for the library. A checked
- * pool is the list [name, queues, options in camelCase].
+ * The class Pools and Worker::pools(), which start several differently configured workers with one
+ * command: ['mail' => ['queues' => ['mail'], 'processes' => 2], ...].
+ *
+ * The first process becomes a supervisor, which executes its own command line once for each pool.
+ * Each of those processes reaches this code again, and learns from the library which pool to run.
+ *
+ * A "checked" pool has been validated, and is the list [name, queues, options in camelCase].
  */
 #include "php_jobqueue.h"
 
@@ -25,14 +30,17 @@ static zend_result read_options(jobq_conf *conf, zval *options, HashTable *given
         const char *name = php_jobq_option_name(key);
         char camel[64];
         ZVAL_DEREF(value);
-        if (name && strcmp(name, "queue") == 0) {
+        if (!name) {
+            return FAILURE;
+        }
+        if (strcmp(name, "queue") == 0) {
             return php_jobq_throw_usage("unknown option \"queue\", did you mean \"queues\"?");
         }
-        if (name && strcmp(name, "queues") == 0) {
+        if (strcmp(name, "queues") == 0) {
             continue;
         }
-        jobq_conf_set_style(conf, name && strchr(name, '_') ? JOBQ_STYLE_SNAKE : JOBQ_STYLE_CAMEL);
-        if (!name || php_jobq_conf_set(conf, name, value) == FAILURE) {
+        jobq_conf_set_style(conf, strchr(name, '_') ? JOBQ_STYLE_SNAKE : JOBQ_STYLE_CAMEL);
+        if (php_jobq_conf_set(conf, name, value) == FAILURE) {
             return FAILURE;
         }
         if (Z_TYPE_P(value) != IS_NULL) {
@@ -115,9 +123,9 @@ static void prepare_to_supervise(void)
     php_jobq_signals_keep_nohup();
 }
 
-/* Returns the pool that this process must run. Otherwise sets the exit code, or -1 after throwing.
- */
-static zval *start(HashTable *checked, int *code_out)
+/* In a pool's process, returns that pool. The supervisor returns NULL after all pools have ended,
+ * and sets *code_out to its exit code, or to -1 after throwing. */
+static zval *supervise_or_select(HashTable *checked, int *code_out)
 {
     const uint32_t count = zend_hash_num_elements(checked);
     int result = 0;
@@ -142,7 +150,7 @@ int php_jobq_pools_run(php_jobq_worker *worker, const jobq_conf *overrides, zval
 {
     php_jobq_names names;
     int code;
-    zval *pool = start(Z_ARRVAL(worker->pools), &code);
+    zval *pool = supervise_or_select(Z_ARRVAL(worker->pools), &code);
     if (!pool || read_queues(&names, part_of(pool, POOL_QUEUES)) == FAILURE) {
         return code;
     }
@@ -177,7 +185,7 @@ ZEND_METHOD(JobQueue_Pools, run)
         Z_PARAM_FUNC(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
     if (php_jobq_pools_read(pools, &checked) == SUCCESS) {
-        pool = start(Z_ARRVAL(checked), &code);
+        pool = supervise_or_select(Z_ARRVAL(checked), &code);
     }
     if (pool) {
         call_run(&fci.function_name, Z_ARRVAL_P(pool), return_value);

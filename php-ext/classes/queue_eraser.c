@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * QueueInternals::setEraser(), with which a framework's adapter takes part in an erasure.
+ * Lets a framework's adapter take part in an erasure, which deletes all jobs that match a filter,
+ * such as those of one customer. The library cannot reach the framework's own data, so it calls
+ * three closures of the adapter (see jobq_eraser in jobqueue/sys/admin.h):
+ *
+ *     erase          deletes the framework's records of failed jobs
+ *     list_embedded  lists the jobs inside another job's payload, such as the rest of a chain
+ *     job_deleted    cleans up after a deleted job, for example by releasing its locks
+ *
+ * A callback reports a failure by writing a message to `problem`.
  */
 #include "php_jobqueue.h"
 
@@ -8,28 +16,31 @@
 #include <jobqueue/sys/array.h>
 #include <zend_closures.h>
 
-static void convert_filter(const jobq_filter *f, zval *out)
+static void convert_filter(const jobq_filter *filter, zval *out)
 {
-    const char *const criteria[][2] = {{"queue", f->queue}, {"name", f->name},
-                                       {"tag", f->tag},     {"arg", f->arg},
-                                       {"group", f->group}, {"search", f->search}};
+    const struct {
+        const char *name, *value;
+    } criteria[] = {{"queue", filter->queue}, {"name", filter->name},   {"tag", filter->tag},
+                    {"arg", filter->arg},     {"group", filter->group}, {"search", filter->search}};
     array_init(out);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(criteria); i++) {
-        if (criteria[i][1]) {
-            add_assoc_string(out, criteria[i][0], criteria[i][1]);
+        if (criteria[i].value) {
+            add_assoc_string(out, criteria[i].name, criteria[i].value);
         }
     }
 }
 
+/* Catches the closure's exception, if it has thrown one, and writes its message to `problem`. */
 static void catch_problem(const char *prefix, char problem[JOBQ_SKIP_REASON_SIZE])
 {
-    if (EG(exception) && instanceof_function(EG(exception)->ce, zend_ce_throwable)) {
+    if (EG(exception) && php_jobq_is_catchable()) {
         snprintf(problem, JOBQ_SKIP_REASON_SIZE, "%s%s", prefix,
                  php_jobq_exception_text(EG(exception), ZEND_STR_MESSAGE));
         zend_clear_exception();
     }
 }
 
+/* Reads [int $deleted, string $problem], and returns the number. */
 static int64_t read_result(const HashTable *result, char problem[JOBQ_SKIP_REASON_SIZE])
 {
     const zval *count = zend_hash_index_find(result, 0), *text = zend_hash_index_find(result, 1);
@@ -39,6 +50,7 @@ static int64_t read_result(const HashTable *result, char problem[JOBQ_SKIP_REASO
     return count && Z_TYPE_P(count) == IS_LONG ? Z_LVAL_P(count) : 0;
 }
 
+/* Calls $erase(array $filter, array $erased, bool $dryRun). The ids are the keys of $erased. */
 static int64_t erase(void *user_data, const jobq_filter *filter, const jobq_slice *ids,
                      size_t id_count, bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE])
 {

@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::chain(), batch() and graph(), which build flows from iterables. Each member is given as an
- * item like those of pushMany().
+ * Queue::chain(), batch() and graph(). Each creates a flow: jobs (its members) that run in
+ * sequence, independently, or after the members that they name. create_flow() begins the flow, sets
+ * its then/catch/finally jobs, adds the members one at a time and commits it.
+ *
+ * A member is given like an item of pushMany(). In a graph it also has a key and dependencies:
+ *
+ *     ['fetch' => ['page.fetch', $url], 'index' => ['page.index', $url, 'after' => 'fetch']]
  */
 #include "php_jobqueue.h"
-
-#include <jobqueue/sys/array.h>
 
 typedef struct {
     php_jobq_queue *queue;
     jobq_flow_kind kind;
     jobq_flow *flow;
     jobq_message *message; /* not the queue's own, because a generator may push jobs meanwhile */
-} builder;
+} flow_builder;
 
 /* ---- members --------------------------------------------------------------------------------- */
 
@@ -31,7 +34,7 @@ static void collect_dependency(void *keys, zval *position, zval *value)
     collect_key(keys, value, "after");
 }
 
-static void add_graph_member(builder *b, zval *key, zval *item)
+static void add_graph_member(flow_builder *builder, zval *key, zval *item)
 {
     zval keys, job; /* `keys` has the member's own key, followed by those of its dependencies */
     php_jobq_names strings;
@@ -50,10 +53,10 @@ static void add_graph_member(builder *b, zval *key, zval *item)
             collect_key(&keys, after, "after");
         }
     }
-    if (!EG(exception) && php_jobq_message_fill_item(b->message, &job) == SUCCESS &&
+    if (!EG(exception) && php_jobq_message_fill_item(builder->message, &job) == SUCCESS &&
         php_jobq_strings_read(&strings, Z_ARRVAL(keys), "after") == SUCCESS) {
-        php_jobq_check(jobq_flow_add(b->flow, b->message, strings.names[0], strings.names + 1,
-                                     strings.count - 1));
+        php_jobq_check(jobq_flow_add(builder->flow, builder->message, strings.names[0],
+                                     strings.names + 1, strings.count - 1));
         php_jobq_names_free(&strings);
     }
     zval_ptr_dtor(&job);
@@ -62,44 +65,48 @@ static void add_graph_member(builder *b, zval *key, zval *item)
 
 static void add_member(void *state, zval *key, zval *item)
 {
-    builder *b = state;
-    jobq_message_reset(b->message);
-    if (b->kind == JOBQ_FLOW_GRAPH) {
-        add_graph_member(b, key, item);
-    } else if (php_jobq_message_fill_item(b->message, item) == SUCCESS) {
-        php_jobq_check(jobq_flow_add(b->flow, b->message, NULL, NULL, 0));
+    flow_builder *builder = state;
+    jobq_message_reset(builder->message);
+    if (builder->kind == JOBQ_FLOW_GRAPH) {
+        add_graph_member(builder, key, item);
+    } else if (php_jobq_message_fill_item(builder->message, item) == SUCCESS) {
+        php_jobq_check(jobq_flow_add(builder->flow, builder->message, NULL, NULL, 0));
     }
-    php_jobq_fire_stored_members(b->queue, b->flow);
+    php_jobq_fire_stored_members(builder->queue, builder->flow);
 }
 
 /* ---- the methods ----------------------------------------------------------------------------- */
 
 /* In the order of the parameters. */
 static const char *const option_names[] = {"onFailure", "keepFor", "id", "idempotent", NULL};
-enum { OPTION_COUNT = JOBQ_ARRAY_LENGTH(option_names) };
+enum { ON_FAILURE, KEEP_FOR, ID, IDEMPOTENT, OPTION_COUNT };
 
-static zend_result begin_flow(builder *b, zval *const *options)
+static zend_result begin_flow(flow_builder *builder, zval *const *options)
 {
     jobq_conf *conf = php_jobq_conf_of_arguments(JOBQ_SCOPE_FLOW, option_names, options);
-    if (conf && (!(b->message = jobq_message_new()) ||
-                 jobq_flow_new(b->queue->queue, b->kind, conf, &b->flow) < 0)) {
+    if (!conf) {
+        return FAILURE;
+    }
+    builder->message = jobq_message_new();
+    if (!builder->message ||
+        jobq_flow_new(builder->queue->queue, builder->kind, conf, &builder->flow) < 0) {
         php_jobq_throw_last();
     }
     jobq_conf_free(conf);
-    if (Z_TYPE(php_jobq_queue_root(b->queue)->listeners) == IS_ARRAY) {
-        jobq_flow_track_members(b->flow);
+    if (Z_TYPE(php_jobq_queue_root(builder->queue)->listeners) == IS_ARRAY) {
+        jobq_flow_track_members(builder->flow); /* to fire job.pushed for them */
     }
-    return b->flow ? SUCCESS : FAILURE;
+    return builder->flow ? SUCCESS : FAILURE;
 }
 
-static zend_result set_callbacks(builder *b, zval *const *callbacks)
+static zend_result set_callbacks(flow_builder *builder, zval *const *callbacks)
 {
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++) {
         if (!callbacks[which]) {
             continue;
         }
-        jobq_message *m = jobq_flow_callback(b->flow, (jobq_flow_callback_kind)which);
-        if (!m || php_jobq_message_fill_item(m, callbacks[which]) == FAILURE) {
+        jobq_message *message = jobq_flow_callback(builder->flow, (jobq_flow_callback_kind)which);
+        if (!message || php_jobq_message_fill_item(message, callbacks[which]) == FAILURE) {
             return php_jobq_throw_last();
         }
     }
@@ -109,10 +116,11 @@ static zend_result set_callbacks(builder *b, zval *const *callbacks)
 static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
 {
     zval *jobs, *callbacks[JOBQ_FLOW_CALLBACKS] = {NULL}, *options[OPTION_COUNT] = {NULL};
+    /* In the format, "z" is any value, "|" starts the optional ones and "!" turns null to NULL. */
     if (zend_parse_parameters(ZEND_NUM_ARGS(), "z|z!z!z!z!z!z!z!", &jobs,
                               &callbacks[JOBQ_FLOW_THEN], &callbacks[JOBQ_FLOW_CATCH],
-                              &callbacks[JOBQ_FLOW_FINALLY], &options[0], &options[1], &options[2],
-                              &options[3]) == FAILURE) {
+                              &callbacks[JOBQ_FLOW_FINALLY], &options[ON_FAILURE],
+                              &options[KEEP_FOR], &options[ID], &options[IDEMPOTENT]) == FAILURE) {
         RETURN_THROWS();
     }
     if (!zend_is_iterable(jobs)) {
@@ -124,16 +132,17 @@ static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;
     }
-    builder b = {.queue = php_jobq_queue_get_pusher(ZEND_THIS), .kind = kind};
-    if (b.queue && begin_flow(&b, options) == SUCCESS && set_callbacks(&b, callbacks) == SUCCESS) {
-        php_jobq_each(jobs, add_member, &b);
+    flow_builder builder = {.queue = php_jobq_queue_get_pusher(ZEND_THIS), .kind = kind};
+    if (builder.queue && begin_flow(&builder, options) == SUCCESS &&
+        set_callbacks(&builder, callbacks) == SUCCESS) {
+        php_jobq_each(jobs, add_member, &builder);
     }
-    if (!EG(exception) && php_jobq_check(jobq_flow_commit(b.flow)) == SUCCESS) {
-        RETVAL_STRING(jobq_flow_id(b.flow));
-        php_jobq_fire_stored_members(b.queue, b.flow);
+    if (!EG(exception) && php_jobq_check(jobq_flow_commit(builder.flow)) == SUCCESS) {
+        RETVAL_STRING(jobq_flow_id(builder.flow));
+        php_jobq_fire_stored_members(builder.queue, builder.flow);
     }
-    jobq_flow_free(b.flow);
-    jobq_message_free(b.message);
+    jobq_flow_free(builder.flow);
+    jobq_message_free(builder.message);
 }
 
 ZEND_METHOD(JobQueue_Queue, chain)
@@ -160,8 +169,10 @@ jobq_message **php_jobq_messages_new(HashTable *items)
     zval *item;
     ZEND_HASH_FOREACH_VAL (items, item) {
         ZVAL_DEREF(item);
-        jobq_message *m = messages[count++] = jobq_message_new();
-        if ((m ? php_jobq_message_fill_item(m, item) : php_jobq_throw_last()) == FAILURE) {
+        jobq_message *message = jobq_message_new();
+        messages[count++] = message;
+        if (!message || php_jobq_message_fill_item(message, item) == FAILURE) {
+            php_jobq_throw_last();
             php_jobq_messages_free(messages);
             return NULL;
         }

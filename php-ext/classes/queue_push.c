@@ -5,30 +5,30 @@
  */
 #include "php_jobqueue.h"
 
-zend_result php_jobq_message_fill(jobq_message *m, zval *job, zval *payload)
+zend_result php_jobq_message_fill(jobq_message *message, zval *job, zval *payload)
 {
     ZVAL_DEREF(job);
-    jobq_conf_set_style(jobq_message_options(m), JOBQ_STYLE_CAMEL);
+    jobq_conf_set_style(jobq_message_options(message), JOBQ_STYLE_CAMEL);
     if (Z_TYPE_P(job) == IS_OBJECT) {
         if (payload && Z_TYPE_P(payload) != IS_NULL) {
             return php_jobq_throw_usage(
                 "cannot pass a payload together with a job object; pass either the object "
                 "or a name and a payload");
         }
-        return php_jobq_as_job_fill(m, Z_OBJ_P(job));
+        return php_jobq_as_job_fill(message, Z_OBJ_P(job));
     }
     if (Z_TYPE_P(job) != IS_STRING) {
         return php_jobq_throw_type(
             "job: expected a name or an object with #[JobQueue\\AsJob], got %s",
             zend_zval_type_name(job));
     }
-    if (jobq_message_set_name(m, Z_STRVAL_P(job), Z_STRLEN_P(job)) < 0) {
+    if (jobq_message_set_name(message, Z_STRVAL_P(job), Z_STRLEN_P(job)) < 0) {
         return php_jobq_throw_last();
     }
-    return payload ? php_jobq_encode(jobq_message_payload(m), payload) : SUCCESS;
+    return payload ? php_jobq_encode(jobq_message_payload(message), payload) : SUCCESS;
 }
 
-static zend_result add_context(jobq_message *m, HashTable *context)
+static zend_result add_context(jobq_message *message, HashTable *context)
 {
     zend_string *key;
     zend_ulong index;
@@ -42,8 +42,8 @@ static zend_result add_context(jobq_message *m, HashTable *context)
             return php_jobq_throw_type("context: the value of \"%s\" must be a string, %s given",
                                        name, zend_zval_type_name(value));
         }
-        if (jobq_message_add_context(m, name, key ? ZSTR_LEN(key) : (size_t)n, Z_STRVAL_P(value),
-                                     Z_STRLEN_P(value)) < 0) {
+        if (jobq_message_add_context(message, name, key ? ZSTR_LEN(key) : (size_t)n,
+                                     Z_STRVAL_P(value), Z_STRLEN_P(value)) < 0) {
             return php_jobq_throw_last();
         }
     }
@@ -51,19 +51,19 @@ static zend_result add_context(jobq_message *m, HashTable *context)
     return SUCCESS;
 }
 
-void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *job)
+void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job)
 {
     zval data;
     if (Z_TYPE(php_jobq_queue_root(queue)->listeners) != IS_ARRAY) {
         return;
     }
     array_init_size(&data, 2);
-    add_assoc_string(&data, "id", jobq_message_id(m));
+    add_assoc_string(&data, "id", jobq_message_id(message));
     /* The attribute lookup cannot fail, because the push has already cached it. */
     zval *name =
         Z_TYPE_P(job) == IS_STRING ? job : PHP_JOBQ_AS(php_jobq_as_job_of(Z_OBJCE_P(job)), NAME);
     add_assoc_str(&data, "name", zend_string_copy(Z_STR_P(name)));
-    php_jobq_fire_producer(queue, jobq_message_queue(m, queue->queue), &data);
+    php_jobq_fire_producer(queue, jobq_message_queue(message, queue->queue), &data);
 }
 
 void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow)
@@ -82,47 +82,47 @@ void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow)
 }
 
 /* A guard is a Redis script that must be true for the job to be stored. */
-static zend_result set_guard(jobq_message *m, zval *value)
+static zend_result set_guard(jobq_message *message, zval *value)
 {
     zend_string *guard = php_jobq_encode_string(value, "guard");
     if (!guard) {
         return FAILURE;
     }
-    int rc = jobq_message_set_guard(m, JOBQ_FORMAT_MSGPACK, ZSTR_VAL(guard), ZSTR_LEN(guard));
+    int rc = jobq_message_set_guard(message, JOBQ_FORMAT_MSGPACK, ZSTR_VAL(guard), ZSTR_LEN(guard));
     zend_string_release(guard);
     return php_jobq_check(rc);
 }
 
-zend_result php_jobq_message_option(jobq_message *m, const char *name, zval *value)
+zend_result php_jobq_message_option(jobq_message *message, const char *name, zval *value)
 {
     ZVAL_DEREF(value);
     if (strcmp(name, "guard") == 0) {
-        return Z_TYPE_P(value) == IS_NULL ? SUCCESS : set_guard(m, value);
+        return Z_TYPE_P(value) == IS_NULL ? SUCCESS : set_guard(message, value);
     }
     if (strcmp(name, "context") != 0) {
-        return php_jobq_conf_set(jobq_message_options(m), name, value);
+        return php_jobq_conf_set(jobq_message_options(message), name, value);
     }
     if (Z_TYPE_P(value) == IS_ARRAY) {
-        return add_context(m, Z_ARRVAL_P(value));
+        return add_context(message, Z_ARRVAL_P(value));
     }
     return php_jobq_throw_type("context must be an array, %s given", zend_zval_type_name(value));
 }
 
 /* Sets the options in an item of pushMany(), or the named arguments that push() collects. */
-static zend_result set_options(jobq_message *m, HashTable *options)
+static zend_result set_options(jobq_message *message, HashTable *options)
 {
     zend_string *key;
     zend_ulong index;
     zval *value;
     ZEND_HASH_FOREACH_KEY_VAL (options, index, key, value) {
-        if (!key && index > 1) {
+        if (!key && index > PHP_JOBQ_ITEM_PAYLOAD) {
             return php_jobq_throw_usage(
                 "jobs: expected [name, payload, option => value, ...], got an extra "
                 "element at index " ZEND_LONG_FMT,
                 (zend_long)index);
         }
         if (key && (!php_jobq_option_name(key) ||
-                    php_jobq_message_option(m, ZSTR_VAL(key), value) == FAILURE)) {
+                    php_jobq_message_option(message, ZSTR_VAL(key), value) == FAILURE)) {
             return FAILURE;
         }
     }
@@ -136,7 +136,7 @@ bool php_jobq_check_item(zval *item)
         return php_jobq_as_job_of(Z_OBJCE_P(item)) != NULL;
     }
     if (Z_TYPE_P(item) == IS_STRING ||
-        (Z_TYPE_P(item) == IS_ARRAY && zend_hash_index_find(Z_ARRVAL_P(item), 0))) {
+        (Z_TYPE_P(item) == IS_ARRAY && zend_hash_index_find(Z_ARRVAL_P(item), PHP_JOBQ_ITEM_JOB))) {
         return true;
     }
     php_jobq_throw_type(
@@ -145,29 +145,33 @@ bool php_jobq_check_item(zval *item)
     return false;
 }
 
-zend_result php_jobq_message_fill_item(jobq_message *m, zval *item)
+zend_result php_jobq_message_fill_item(jobq_message *message, zval *item)
 {
     if (!php_jobq_check_item(item)) {
         return FAILURE;
     }
     if (Z_TYPE_P(item) != IS_ARRAY) {
-        return php_jobq_message_fill(m, item, NULL);
+        return php_jobq_message_fill(message, item, NULL);
     }
     HashTable *parts = Z_ARRVAL_P(item);
-    zval *job = zend_hash_index_find(parts, 0), *payload = zend_hash_index_find(parts, 1);
-    return php_jobq_message_fill(m, job, payload) == SUCCESS ? set_options(m, parts) : FAILURE;
+    zval *job = zend_hash_index_find(parts, PHP_JOBQ_ITEM_JOB);
+    zval *payload = zend_hash_index_find(parts, PHP_JOBQ_ITEM_PAYLOAD);
+    return php_jobq_message_fill(message, job, payload) == SUCCESS ? set_options(message, parts)
+                                                                   : FAILURE;
 }
 
 /* Each parameter of push() after $payload is the option of its name. The types are checked here,
  * against the stub, because most calls pass only two of the thirteen parameters. */
-static zend_result set_parameters(jobq_message *m, zend_execute_data *execute_data)
+static zend_result set_parameters(jobq_message *message, zend_execute_data *execute_data)
 {
     for (uint32_t i = 2; i < ZEND_NUM_ARGS(); i++) {
         const zend_internal_arg_info *parameter = &EX(func)->internal_function.arg_info[i];
         zval *value = ZEND_CALL_ARG(execute_data, i + 1);
         ZVAL_DEREF(value);
-        if (!ZEND_TYPE_CONTAINS_CODE(parameter->type, Z_TYPE_P(value)) &&
-            !(Z_TYPE_P(value) == IS_OBJECT && ZEND_TYPE_IS_COMPLEX(parameter->type))) {
+        /* An object's class is checked when the option is set. */
+        const bool is_allowed_object =
+            Z_TYPE_P(value) == IS_OBJECT && ZEND_TYPE_IS_COMPLEX(parameter->type);
+        if (!ZEND_TYPE_CONTAINS_CODE(parameter->type, Z_TYPE_P(value)) && !is_allowed_object) {
             zend_string *type = zend_type_to_string(parameter->type);
             zend_argument_type_error(i + 1, "must be of type %s, %s given", ZSTR_VAL(type),
                                      zend_zval_type_name(value));
@@ -175,18 +179,17 @@ static zend_result set_parameters(jobq_message *m, zend_execute_data *execute_da
             return FAILURE;
         }
         if (Z_TYPE_P(value) != IS_NULL &&
-            php_jobq_message_option(m, parameter->name, value) == FAILURE) {
+            php_jobq_message_option(message, parameter->name, value) == FAILURE) {
             return FAILURE;
         }
     }
     HashTable *others = php_jobq_named_arguments(execute_data);
-    return others ? set_options(m, others) : SUCCESS;
+    return others ? set_options(message, others) : SUCCESS;
 }
 
 ZEND_METHOD(JobQueue_Queue, push)
 {
     const uint32_t count = ZEND_NUM_ARGS(), max = EX(func)->common.num_args;
-    zval *arguments = ZEND_CALL_ARG(execute_data, 1);
     if (count < 1 || count > max) {
         zend_wrong_parameters_count_error(1, max);
         RETURN_THROWS();
@@ -199,16 +202,20 @@ ZEND_METHOD(JobQueue_Queue, push)
     if (!queue) {
         RETURN_THROWS();
     }
-    jobq_message *m = queue->message;
-    int rc;
-    jobq_message_reset(m);
-    if (php_jobq_message_fill(m, arguments, count > 1 ? arguments + 1 : NULL) == FAILURE ||
-        set_parameters(m, execute_data) == FAILURE ||
-        php_jobq_check(rc = jobq_queue_push(queue->queue, m)) == FAILURE) {
+    jobq_message *message = queue->message;
+    zval *job = ZEND_CALL_ARG(execute_data, 1);
+    zval *payload = count > 1 ? ZEND_CALL_ARG(execute_data, 2) : NULL;
+    jobq_message_reset(message);
+    if (php_jobq_message_fill(message, job, payload) == FAILURE ||
+        set_parameters(message, execute_data) == FAILURE) {
         RETURN_THROWS();
     }
-    RETVAL_STRING(jobq_message_id(m));
+    const int rc = jobq_queue_push(queue->queue, message);
+    if (php_jobq_check(rc) == FAILURE) {
+        RETURN_THROWS();
+    }
+    RETVAL_STRING(jobq_message_id(message));
     if (rc == JOBQ_PUSH_STORED) {
-        php_jobq_fire_pushed(queue, m, arguments);
+        php_jobq_fire_pushed(queue, message, job);
     }
 }

@@ -16,111 +16,116 @@ typedef struct {
     uint32_t item_count;
     zval *on_chunk; /* NULL: everything is gathered in `results` */
     zval results;
-} bulk;
+} bulk_push;
 
 /* ---- one chunk ------------------------------------------------------------------------------- */
 
-static void reset_chunk(bulk *b)
+static void reset_chunk(bulk_push *push)
 {
-    for (uint32_t i = 0; i < b->item_count; i++) {
-        zval_ptr_dtor(&b->outcomes[i]);
-        ZVAL_UNDEF(&b->outcomes[i]);
-        zval_ptr_dtor(&b->names[i]);
-        ZVAL_UNDEF(&b->names[i]);
+    for (uint32_t i = 0; i < push->item_count; i++) {
+        php_jobq_unset(&push->outcomes[i]);
+        php_jobq_unset(&push->names[i]);
     }
-    b->item_count = 0;
+    push->item_count = 0;
 }
 
-static void report_results(bulk *b)
+/* Appends the id or exception of each item of the sent chunk to the results, in the items'
+ * order. */
+static void report_results(bulk_push *push)
 {
-    const jobq_message *m;
-    int64_t at;
-    while (!EG(exception) && (m = jobq_bulk_result(b->chunk, &at))) {
-        if (jobq_message_result(m) < 0) {
-            php_jobq_error_make(&b->outcomes[at], jobq_message_error(m));
+    const jobq_message *message;
+    int64_t position;
+    while (!EG(exception) && (message = jobq_bulk_result(push->chunk, &position))) {
+        if (jobq_message_result(message) < 0) {
+            php_jobq_error_make(&push->outcomes[position], jobq_message_error(message));
         } else {
-            ZVAL_STRING(&b->outcomes[at], jobq_message_id(m));
+            ZVAL_STRING(&push->outcomes[position], jobq_message_id(message));
         }
-        if (jobq_message_result(m) == JOBQ_PUSH_STORED) {
-            php_jobq_fire_pushed(b->queue, m, &b->names[at]);
+        if (jobq_message_result(message) == JOBQ_PUSH_STORED) {
+            php_jobq_fire_pushed(push->queue, message, &push->names[position]);
         }
     }
-    for (uint32_t i = 0; i < b->item_count && !EG(exception); i++) {
-        add_next_index_zval(&b->results, &b->outcomes[i]);
-        ZVAL_UNDEF(&b->outcomes[i]);
+    for (uint32_t i = 0; i < push->item_count && !EG(exception); i++) {
+        add_next_index_zval(&push->results, &push->outcomes[i]);
+        ZVAL_UNDEF(&push->outcomes[i]);
     }
-    reset_chunk(b);
-    if (b->on_chunk) {
+    reset_chunk(push);
+    if (push->on_chunk) {
         if (!EG(exception)) {
-            php_jobq_call(b->on_chunk, 1, &b->results, NULL);
+            php_jobq_call(push->on_chunk, 1, &push->results, NULL);
         }
-        zval_ptr_dtor(&b->results);
-        array_init(&b->results);
+        zval_ptr_dtor(&push->results);
+        array_init(&push->results);
     }
 }
 
-static void flush(bulk *b)
+static void flush(bulk_push *push)
 {
-    if (b->item_count == 0) {
+    if (push->item_count == 0) {
         return;
     }
-    if (jobq_bulk_send(b->chunk, b->queue->queue) < 0) {
+    if (jobq_bulk_send(push->chunk, push->queue->queue) < 0) {
         php_jobq_throw_last();
-        reset_chunk(b);
+        reset_chunk(push);
         return;
     }
-    report_results(b);
+    report_results(push);
 }
 
 /* ---- one item -------------------------------------------------------------------------------- */
 
 static void add_item(void *state, zval *key, zval *item)
 {
-    bulk *b = state;
+    bulk_push *push = state;
     bool full = false;
     (void)key;
     if (!php_jobq_check_item(item)) { /* a programming error, which fails the whole call */
         return;
     }
-    jobq_message *m = jobq_bulk_next(b->chunk);
-    if (!m) {
+    jobq_message *message = jobq_bulk_next(push->chunk);
+    if (!message) {
         php_jobq_throw_last();
         return;
     }
-    if (php_jobq_message_fill_item(m, item) == FAILURE) {
+    if (php_jobq_message_fill_item(message, item) == FAILURE) {
         if (zend_is_unwind_exit(EG(exception))) {
             return;
         }
-        php_jobq_error_take(&b->outcomes[b->item_count]);
+        php_jobq_error_take(&push->outcomes[push->item_count]);
     } else {
-        zval *name = Z_TYPE_P(item) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL_P(item), 0) : item;
-        ZVAL_COPY_DEREF(&b->names[b->item_count], name);
-        full = jobq_bulk_add(b->chunk, b->item_count);
+        zval *name = Z_TYPE_P(item) == IS_ARRAY
+                         ? zend_hash_index_find(Z_ARRVAL_P(item), PHP_JOBQ_ITEM_JOB)
+                         : item;
+        ZVAL_COPY_DEREF(&push->names[push->item_count], name);
+        full = jobq_bulk_add(push->chunk, push->item_count);
     }
-    if (++b->item_count == JOBQ_PUSH_CHUNK || full) {
-        flush(b);
+    push->item_count++;
+    if (push->item_count == JOBQ_PUSH_CHUNK || full) {
+        flush(push);
     }
 }
 
 /* ---- the method ------------------------------------------------------------------------------ */
 
-static void finish(bulk *b, zval *out)
+/* Sends the last chunk and frees the state. An exception from the iterable is set aside meanwhile,
+ * so that listeners can run. After exit(), nothing more is sent. */
+static void finish(bulk_push *push, zval *out)
 {
     zend_object *pending = EG(exception);
-    bool unwinding = pending && zend_is_unwind_exit(pending);
-    if (!unwinding) {
+    bool is_exiting = pending && zend_is_unwind_exit(pending);
+    if (!is_exiting) {
         EG(exception) = NULL;
-        flush(b);
+        flush(push);
         if (EG(exception)) {
             zend_exception_set_previous(EG(exception), pending);
         } else {
             EG(exception) = pending;
         }
     }
-    reset_chunk(b);
-    jobq_bulk_free(b->chunk);
-    ZVAL_COPY_VALUE(out, &b->results);
-    efree(b);
+    reset_chunk(push);
+    jobq_bulk_free(push->chunk);
+    ZVAL_COPY_VALUE(out, &push->results);
+    efree(push);
 }
 
 ZEND_METHOD(JobQueue_Queue, pushMany)
@@ -141,15 +146,16 @@ ZEND_METHOD(JobQueue_Queue, pushMany)
     if (!queue) {
         RETURN_THROWS();
     }
-    bulk *b = ecalloc(1, sizeof(*b));
-    b->queue = queue;
-    if (!(b->chunk = jobq_bulk_new())) {
-        efree(b);
+    bulk_push *push = ecalloc(1, sizeof(*push));
+    push->queue = queue;
+    push->chunk = jobq_bulk_new();
+    if (!push->chunk) {
+        efree(push);
         php_jobq_throw_last();
         RETURN_THROWS();
     }
-    b->on_chunk = ZEND_FCI_INITIALIZED(fci) ? &fci.function_name : NULL;
-    array_init(&b->results);
-    php_jobq_each(jobs, add_item, b);
-    finish(b, return_value);
+    push->on_chunk = ZEND_FCI_INITIALIZED(fci) ? &fci.function_name : NULL;
+    array_init(&push->results);
+    php_jobq_each(jobs, add_item, push);
+    finish(push, return_value);
 }

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::using(), which returns a view that pushes through a PDO or a callable, and usesDatabase().
+ * Queue::using($connection), which returns a view: a Queue whose pushes run on the application's
+ * own database connection, and so commit or roll back with the application's transaction.
+ *
+ * The library builds the SQL and passes each statement to execute(). That function runs it on the
+ * connection, which is a PDO or a callable fn($sql, $params), and passes the rows back. The view's
+ * parent is the Queue on which using() was called.
  */
 #include "php_jobqueue.h"
 
@@ -8,18 +13,11 @@
 #include <zend_interfaces.h>
 #include <zend_weakrefs.h>
 
-enum {
-    PDO_FETCH_NUM = 3,
-    PDO_ATTR_AUTOCOMMIT = 0,
-    PDO_ATTR_DRIVER_NAME = 16,
-    PDO_PGSQL_ATTR_DISABLE_PREPARES = 1000
-};
-
 /* The extension does not depend on PDO, so the class may not exist. */
 static bool is_pdo(zval *value)
 {
     const zend_class_entry *pdo = zend_hash_str_find_ptr(CG(class_table), ZEND_STRL("pdo"));
-    return pdo && Z_TYPE_P(value) == IS_OBJECT && instanceof_function(Z_OBJCE_P(value), pdo);
+    return pdo && php_jobq_is_instance(value, pdo);
 }
 
 /* Calls a method of a PDO or PDOStatement, and throws if it fails in the silent error mode. */
@@ -31,7 +29,9 @@ static bool call_pdo(zval *object, const char *method, zval *first, zval *second
     if (!EG(exception) && Z_TYPE_P(result) == IS_FALSE) {
         zend_call_method_with_0_params(Z_OBJ_P(object), Z_OBJCE_P(object), NULL, "errorinfo",
                                        &info);
-        zval *text = Z_TYPE(info) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL(info), 2) : NULL;
+        zval *text = Z_TYPE(info) == IS_ARRAY
+                         ? zend_hash_index_find(Z_ARRVAL(info), PDO_ERROR_INFO_MESSAGE)
+                         : NULL;
         php_jobq_throw(php_jobq_ce_queue_exception, "cannot push through the PDO connection: %s",
                        text && Z_TYPE_P(text) == IS_STRING ? Z_STRVAL_P(text) : "unknown error");
         zval_ptr_dtor(&info);
@@ -92,31 +92,21 @@ static void add_rows(jobq_rows *out, zval *rows)
     ZEND_HASH_FOREACH_END();
 }
 
-/* The library also executes statements to clean up after an exception. That exception is kept. */
-static bool execute(void *user_data, const jobq_statement *statement, jobq_rows *out)
+/* Runs the statement and adds its rows to `out`. The connection may throw. */
+static void query(php_jobq_queue *view, const jobq_statement *statement, jobq_rows *out)
 {
-    php_jobq_queue *view = user_data;
-    zend_object *pending = EG(exception);
-    zval pair, arguments[2], rows;
-    if (pending && zend_is_unwind_exit(pending)) {
-        return false;
-    }
-    if (!statement) {
-        zend_clear_exception();
-        return true;
-    }
-    zend_execute_data *frame = EG(current_execute_data);
-    const zend_op *before = EG(opline_before_exception), *opline = frame ? frame->opline : NULL;
-    EG(exception) = NULL;
+    enum { SQL, PARAMS, ARGUMENT_COUNT };
+    zval pair, arguments[ARGUMENT_COUNT], rows;
     php_jobq_statement_make(&pair, statement);
-    ZVAL_COPY_VALUE(&arguments[0], zend_hash_index_find(Z_ARRVAL(pair), 0));
-    ZVAL_COPY_VALUE(&arguments[1], zend_hash_index_find(Z_ARRVAL(pair), 1));
+    ZVAL_COPY_VALUE(&arguments[SQL], zend_hash_index_find(Z_ARRVAL(pair), SQL));
+    ZVAL_COPY_VALUE(&arguments[PARAMS], zend_hash_index_find(Z_ARRVAL(pair), PARAMS));
     ZVAL_UNDEF(&rows);
+
     view->is_executing = true;
     if (is_pdo(&view->connection)) {
-        query_pdo(view, &arguments[0], &arguments[1], &rows);
+        query_pdo(view, &arguments[SQL], &arguments[PARAMS], &rows);
     } else {
-        php_jobq_call(&view->connection, 2, arguments, &rows);
+        php_jobq_call(&view->connection, ARGUMENT_COUNT, arguments, &rows);
     }
     if (!EG(exception)) {
         add_rows(out, &rows);
@@ -124,11 +114,31 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     zval_ptr_dtor(&rows);
     view->is_executing = false;
     zval_ptr_dtor(&pair);
+}
+
+/* The view's jobq_execute_fn. */
+static bool execute(void *user_data, const jobq_statement *statement, jobq_rows *out)
+{
+    zend_object *pending = EG(exception);
+    if (pending && zend_is_unwind_exit(pending)) { /* exit() was called */
+        return false;
+    }
+    if (!statement) { /* the library has recovered from the failure of an earlier statement */
+        zend_clear_exception();
+        return true;
+    }
+
+    /* The library also executes statements to clean up after an exception. PHP runs no code while
+     * one is pending, so it is set aside, along with the VM's position (the opline). */
+    zend_execute_data *frame = EG(current_execute_data);
+    const zend_op *thrown_at = EG(opline_before_exception), *opline = frame ? frame->opline : NULL;
+    EG(exception) = NULL;
+    query(user_data, statement, out);
     const bool ok = !EG(exception);
     if (pending) {
         zend_clear_exception();
         EG(exception) = pending;
-        EG(opline_before_exception) = before;
+        EG(opline_before_exception) = thrown_at;
         if (frame) {
             frame->opline = opline;
         }
@@ -140,11 +150,12 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
 static void check_pdo_driver(zval *pdo, const jobq_queue *queue)
 {
     const char *driver = jobq_queue_driver(queue);
+    const char *expected = strcmp(driver, "postgresql") == 0 ? "pgsql" : driver;
     zval attribute, name;
     ZVAL_LONG(&attribute, PDO_ATTR_DRIVER_NAME);
     ZVAL_UNDEF(&name);
     if (call_pdo(pdo, "getattribute", &attribute, NULL, &name) && Z_TYPE(name) == IS_STRING &&
-        strcmp(Z_STRVAL(name), strcmp(driver, "postgresql") == 0 ? "pgsql" : driver) != 0) {
+        strcmp(Z_STRVAL(name), expected) != 0) {
         zend_value_error("using(): expected a connection to the store's database, %s, got a %s "
                          "connection",
                          jobq_queue_dsn(queue), Z_STRVAL(name));
@@ -152,8 +163,9 @@ static void check_pdo_driver(zval *pdo, const jobq_queue *queue)
     zval_ptr_dtor(&name);
 }
 
-/* Returns the same number as long as using() gets the same object. PHP reuses an object's handle
- * and address, but it has only one WeakReference to an object at a time. */
+/* Returns the same number as long as using() gets the same object, so that the library checks the
+ * connection's database only once. PHP reuses an object's handle and address, so objects are
+ * compared by their WeakReference, of which each has only one. */
 static uint64_t connection_id(php_jobq_queue *parent, zval *connection)
 {
     zval reference;
@@ -161,7 +173,9 @@ static uint64_t connection_id(php_jobq_queue *parent, zval *connection)
         return 0;
     }
     zend_call_method_with_1_params(NULL, zend_ce_weakref, NULL, "create", &reference, connection);
-    parent->last_connection_id += !zend_is_identical(&reference, &parent->last_connection);
+    if (!zend_is_identical(&reference, &parent->last_connection)) {
+        parent->last_connection_id++;
+    }
     zval_ptr_dtor(&parent->last_connection);
     ZVAL_COPY_VALUE(&parent->last_connection, &reference);
     return parent->last_connection_id;
@@ -193,6 +207,8 @@ bool php_jobq_view_check_transaction(php_jobq_queue *view)
     return !EG(exception);
 }
 
+/* A test's memory store runs no SQL, so a helper imitates transactions. This calls its method
+ * push($method, $arguments, $connection[, $inTransaction]). */
 void php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAMETERS)
 {
     php_jobq_queue *view = php_jobq_queue_from(Z_OBJ_P(ZEND_THIS));
@@ -248,9 +264,9 @@ ZEND_METHOD(JobQueue_Queue, using)
     if (in_memory) {
         return;
     }
-    if (!(view->message = jobq_message_new()) ||
-        jobq_view_new(parent->queue, JOBQ_PLACEHOLDER_QUESTION, execute, view,
-                      connection_id(parent, connection), &view->queue) < 0) {
+    view->message = jobq_message_new();
+    if (!view->message || jobq_view_new(parent->queue, JOBQ_PLACEHOLDER_QUESTION, execute, view,
+                                        connection_id(parent, connection), &view->queue) < 0) {
         php_jobq_throw_last();
     } else if (is_pdo(connection)) {
         check_pdo_driver(connection, parent->queue);

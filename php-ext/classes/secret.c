@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Secret: a string that PHP's openssl extension encrypts. doc/reference/payload.md specifies the
- * format, which Python shares. No message may quote a key or a value.
+ * Secret: a string in a payload that is encrypted with AES-256-GCM by PHP's openssl extension.
+ * doc/reference/payload.md specifies the ciphertext, which Python shares:
+ *
+ *     "jq1." KEY_ID "." base64(nonce, encrypted bytes, authentication tag)
+ *
+ * KEY_ID is the first 8 hexadecimal digits of the key's SHA-256. The first key in $JOBQUEUE_KEYS
+ * encrypts, and any of them decrypts. No error message may quote a key or a value.
  */
 #include "php_jobqueue.h"
 
@@ -18,8 +23,9 @@
     php_jobq_throw_coded(php_jobq_ce_queue_exception, "configuration", __VA_ARGS__)
 #define throw_invalid(text) php_jobq_throw_coded(php_jobq_ce_invalid_secret, "invalid_secret", text)
 
-/* The prefix is "jq1.KEYID.". RAW_DATA is PHP's OPENSSL_RAW_DATA. */
-enum { PREFIX_SIZE = 13, KEY_SIZE = 32, NONCE_SIZE = 12, TAG_SIZE = 16, RAW_DATA = 1 };
+enum { KEY_ID_OFFSET = 4, KEY_ID_SIZE = 8, PREFIX_SIZE = 13 }; /* of the prefix "jq1.KEY_ID." */
+enum { KEY_SIZE = 32, NONCE_SIZE = 12, TAG_SIZE = 16 };
+enum { RAW_DATA = 1 }; /* PHP's OPENSSL_RAW_DATA */
 
 typedef struct {
     char bytes[KEY_SIZE], prefix[PREFIX_SIZE + 1];
@@ -29,22 +35,23 @@ zend_class_entry *php_jobq_ce_secret;
 
 bool php_jobq_is_ciphertext(const zval *value)
 {
-    const char *p = Z_TYPE_P(value) == IS_STRING ? Z_STRVAL_P(value) : "";
-    return strncmp(p, "jq1.", 4) == 0 && strspn(p + 4, "0123456789abcdef") == 8 &&
-           p[PREFIX_SIZE - 1] == '.' &&
-           PREFIX_SIZE + strspn(p + PREFIX_SIZE, BASE64) == Z_STRLEN_P(value);
+    const char *text = Z_TYPE_P(value) == IS_STRING ? Z_STRVAL_P(value) : "";
+    const bool has_prefix = strncmp(text, "jq1.", KEY_ID_OFFSET) == 0 &&
+                            strspn(text + KEY_ID_OFFSET, "0123456789abcdef") == KEY_ID_SIZE &&
+                            text[PREFIX_SIZE - 1] == '.';
+    return has_prefix && PREFIX_SIZE + strspn(text + PREFIX_SIZE, BASE64) == Z_STRLEN_P(value);
 }
 
 /* Returns an empty string if the text is not Base64. */
-static zend_string *decode_base64(const char *p, size_t n)
+static zend_string *decode_base64(const char *text, size_t n)
 {
-    zend_string *bytes = n % 4 ? NULL : php_base64_decode_ex((const unsigned char *)p, n, true);
+    zend_string *bytes = n % 4 ? NULL : php_base64_decode_ex((const unsigned char *)text, n, true);
     return bytes ? bytes : ZSTR_EMPTY_ALLOC();
 }
 
-static bool parse_key(const char *p, size_t n, secret_key *out)
+static bool parse_key(const char *text, size_t n, secret_key *out)
 {
-    zend_string *bytes = decode_base64(p, n);
+    zend_string *bytes = decode_base64(text, n);
     const bool is_valid = ZSTR_LEN(bytes) == KEY_SIZE;
     if (is_valid) {
         PHP_SHA256_CTX hash;
@@ -63,14 +70,14 @@ static bool parse_key(const char *p, size_t n, secret_key *out)
  * all keys, so that a mistake in a new one shows before anything is encrypted with it. */
 static bool find_key(const char *ciphertext, secret_key *out)
 {
-    const char *p =
+    const char *text =
         JQG(secret_keys) ? ZSTR_VAL(JQG(secret_keys)) : php_jobq_environment_get("JOBQUEUE_KEYS");
     bool is_found = false;
-    p = p ? p + strspn(p, KEY_SEPARATORS) : "";
+    text = text ? text + strspn(text, KEY_SEPARATORS) : "";
     do {
         secret_key key;
-        const size_t n = strcspn(p, KEY_SEPARATORS);
-        if (!parse_key(p, n, &key)) {
+        const size_t n = strcspn(text, KEY_SEPARATORS);
+        if (!parse_key(text, n, &key)) {
             throw_configuration("Secret: JOBQUEUE_KEYS is missing or invalid; set it to "
                                 "comma-separated keys from `openssl rand -base64 32`");
             return false;
@@ -79,10 +86,11 @@ static bool find_key(const char *ciphertext, secret_key *out)
             *out = key;
             is_found = true;
         }
-        p += n + strspn(p + n, KEY_SEPARATORS);
-    } while (*p);
+        text += n + strspn(text + n, KEY_SEPARATORS);
+    } while (*text);
     if (!is_found) {
-        throw_configuration("Secret: JOBQUEUE_KEYS lacks the key with the id %.8s", ciphertext + 4);
+        throw_configuration("Secret: JOBQUEUE_KEYS lacks the key with the id %.8s",
+                            ciphertext + KEY_ID_OFFSET);
     }
     return is_found;
 }
@@ -141,7 +149,7 @@ ZEND_METHOD(JobQueue_Secret, of)
         !find_key(NULL, &key) || php_random_bytes_throw(nonce, NONCE_SIZE) == FAILURE) {
         RETURN_THROWS();
     }
-    ZVAL_NEW_REF(&tag, &EG(uninitialized_zval));
+    ZVAL_NEW_REF(&tag, &EG(uninitialized_zval)); /* an output parameter */
     call_openssl("openssl_encrypt", plaintext, n, &key, nonce, &tag, &data);
     if (Z_TYPE(data) == IS_STRING) {
         zend_string *bytes = zend_string_concat3(nonce, NONCE_SIZE, Z_STRVAL(data), Z_STRLEN(data),
@@ -176,9 +184,10 @@ ZEND_METHOD(JobQueue_Secret, useKeys)
 
 ZEND_METHOD(JobQueue_Secret, reveal)
 {
-    const zval *text = OBJ_PROP_NUM(Z_OBJ_P(ZEND_THIS), 0); /* unserialize() does not check it */
+    const zval *text = php_jobq_wrapped_string(Z_OBJ_P(ZEND_THIS));
     secret_key key;
     ZEND_PARSE_PARAMETERS_NONE();
+    /* The ciphertext is checked again, because unserialize() bypasses the constructor. */
     if (!check_ciphertext(text) || !find_key(Z_STRVAL_P(text), &key)) {
         RETURN_THROWS();
     }

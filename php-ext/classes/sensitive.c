@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the values that an application has marked with #[\SensitiveParameter] in a constructor.
- * Built-in classes do not count: a Secret, for example, holds only its ciphertext.
+ * Finds the values that an application has marked with #[\SensitiveParameter] in a constructor,
+ * such as a password. A push hides them from operators, and a worker masks them in the job's errors
+ * and log. A class is "sensitive" if it has such a parameter. Built-in classes do not count: a
+ * Secret, for example, holds only its ciphertext.
  */
 #include "php_jobqueue.h"
+
+enum { MAX_CONTAINERS_PER_PROPERTY = 256 };
+#define VIRTUAL_PROPERTY_OFFSET ((uint32_t)-1) /* a property that has only hooks and no value */
 
 static bool is_marked(const zend_function *constructor, uint32_t position)
 {
@@ -12,8 +17,8 @@ static bool is_marked(const zend_function *constructor, uint32_t position)
                                             ZEND_STRL("sensitiveparameter"), position);
 }
 
-/* Returns whether a constructor of the class or its ancestors has a parameter that is `marked` or
- * not, and has this name unless that is NULL. */
+/* Searches the constructors of the class and its ancestors for a parameter that has the attribute
+ * (if `marked`) or lacks it (if not). A `name` of NULL matches any parameter. */
 static bool has_parameter(const zend_class_entry *ce, const zend_string *name, bool marked)
 {
     for (; ce && ce->constructor && ce->constructor->type == ZEND_USER_FUNCTION; ce = ce->parent) {
@@ -45,7 +50,8 @@ bool php_jobq_is_ordinary_parameter(const zend_class_entry *ce, const zend_strin
            !php_jobq_is_sensitive_parameter(ce, name);
 }
 
-/* Appends an object or array to the set `found`, which borrows it. */
+/* Appends an object or array to `found`, which borrows it. The key is its address, so `found`
+ * serves both as the queue of a breadth-first search and as the set of visited values. */
 static void add_container(HashTable *found, zval *value)
 {
     ZVAL_DEINDIRECT(value);
@@ -55,8 +61,9 @@ static void add_container(HashTable *found, zval *value)
     }
 }
 
-/* The garbage collector's view of an object includes the contents of built-in collections, and does
- * not initialize a lazy object. */
+/* Appends the objects and arrays inside a container. It reads an object as the garbage collector
+ * does, which includes the contents of built-in collections and does not initialize a lazy
+ * object. */
 static void add_contents(HashTable *found, zval container)
 {
     zval *values = NULL, *value;
@@ -94,21 +101,22 @@ bool php_jobq_contains_sensitive(zval *value)
     return is_sensitive;
 }
 
-/* Adds the strings in a value. `budget` limits the arrays and objects, which may form cycles. */
-static void add_hidden_strings(jobq_job *job, zval *value, int *budget)
+/* Tells the library to mask each string in a value. `containers_left` limits the arrays and objects
+ * that are visited, because they may form cycles. */
+static void add_hidden_strings(jobq_job *job, zval *value, int *containers_left)
 {
     zval *element;
     ZVAL_DEREF(value);
     if (Z_TYPE_P(value) == IS_STRING) {
         jobq_job_add_hidden_value(job, (jobq_slice){Z_STRVAL_P(value), Z_STRLEN_P(value)});
-    } else if (Z_TYPE_P(value) == IS_ARRAY && (*budget)-- > 0) {
+    } else if (Z_TYPE_P(value) == IS_ARRAY && (*containers_left)-- > 0) {
         ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(value), element) {
-            add_hidden_strings(job, element, budget);
+            add_hidden_strings(job, element, containers_left);
         }
         ZEND_HASH_FOREACH_END();
-    } else if (Z_TYPE_P(value) == IS_OBJECT && (*budget)-- > 0) {
+    } else if (Z_TYPE_P(value) == IS_OBJECT && (*containers_left)-- > 0) {
         for (int i = 0; i < Z_OBJCE_P(value)->default_properties_count; i++) {
-            add_hidden_strings(job, OBJ_PROP_NUM(Z_OBJ_P(value), i), budget);
+            add_hidden_strings(job, OBJ_PROP_NUM(Z_OBJ_P(value), i), containers_left);
         }
     }
 }
@@ -119,10 +127,11 @@ static void add_sensitive_properties(jobq_job *job, zend_object *object)
     zend_property_info *info;
     ZEND_HASH_FOREACH_STR_KEY_PTR(&object->ce->properties_info, name, info)
     {
-        int budget = 256;
-        const bool has_slot = !(info->flags & ZEND_ACC_STATIC) && info->offset != (uint32_t)-1;
-        if (has_slot && php_jobq_is_sensitive_parameter(object->ce, name)) {
-            add_hidden_strings(job, OBJ_PROP(object, info->offset), &budget);
+        int containers_left = MAX_CONTAINERS_PER_PROPERTY;
+        const bool has_value =
+            !(info->flags & ZEND_ACC_STATIC) && info->offset != VIRTUAL_PROPERTY_OFFSET;
+        if (has_value && php_jobq_is_sensitive_parameter(object->ce, name)) {
+            add_hidden_strings(job, OBJ_PROP(object, info->offset), &containers_left);
         }
     }
     ZEND_HASH_FOREACH_END();

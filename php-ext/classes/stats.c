@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stats: job counts and metrics of one queue.
+ * Stats::jsonSerialize(). A Stats object has the job counts and metrics of one queue, and
+ * codec/fields.c fills its properties.
  */
 #include "php_jobqueue.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * BigInt and Bytes: payload types that have no native PHP equivalent.
+ * BigInt and Bytes: payload types that PHP lacks. A BigInt holds an integer that may exceed
+ * PHP_INT_MAX as decimal text. Bytes marks a string as binary data, even if it is valid UTF-8.
  */
 #include "php_jobqueue.h"
 
@@ -12,9 +13,10 @@ zend_class_entry *php_jobq_ce_bigint, *php_jobq_ce_bytes;
 /* Whether the terminated string matches -?(0|[1-9][0-9]*) */
 bool php_jobq_is_decimal(const char *p, size_t n)
 {
-    const size_t sign = n && *p == '-';
-    return n > sign && sign + strspn(p + sign, "0123456789") == n &&
-           (p[sign] != '0' || n == sign + 1);
+    const size_t start = n > 0 && p[0] == '-' ? 1 : 0;
+    const size_t digits = strspn(p + start, "0123456789");
+    const bool has_leading_zero = digits > 1 && p[start] == '0';
+    return digits > 0 && start + digits == n && !has_leading_zero;
 }
 
 /* Like any readonly property, it can be set only once. Takes ownership of `string`. */
@@ -27,7 +29,7 @@ static void set_value(zend_object *self, zend_string *string)
 void php_jobq_value_type_make(zval *out, zend_class_entry *ce, zend_string *string)
 {
     object_init_ex(out, ce);
-    ZVAL_STR(OBJ_PROP_NUM(Z_OBJ_P(out), 0), string);
+    ZVAL_STR(php_jobq_wrapped_string(Z_OBJ_P(out)), string);
 }
 
 ZEND_METHOD(JobQueue_BigInt, __construct)
@@ -56,7 +58,7 @@ ZEND_METHOD(JobQueue_Bytes, __construct)
 ZEND_METHOD(JobQueue_Bytes, __toString)
 {
     ZEND_PARSE_PARAMETERS_NONE();
-    RETURN_STR(zval_get_string(OBJ_PROP_NUM(Z_OBJ_P(ZEND_THIS), 0)));
+    RETURN_STR(zval_get_string(php_jobq_wrapped_string(Z_OBJ_P(ZEND_THIS))));
 }
 
 void php_jobq_register_value_types(void)

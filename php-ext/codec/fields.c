@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds PHP arrays and objects from the library's documents and counters. Field and counter
- * names are converted to camelCase.
+ * Converts the results of methods such as Queue::stats() to PHP values. The library returns each as
+ * a document (jobqueue/sys/fields.h): a flat array of fields, in which markers enclose the contents
+ * of lists and maps. Names are converted to camelCase.
+ *
+ *     MAP, "max_wait" 5, "tags" LIST, "a", LIST_END, MAP_END  ->  ['maxWait' => 5, 'tags' => ['a']]
+ *
+ * A map that describes a job, a queue's statistics or a flow becomes an object.
  */
 #include "php_jobqueue.h"
 
@@ -16,20 +21,20 @@ static void add_camel_case(HashTable *array, const char *name, zval *value)
     }
 }
 
-/* Returns 0, or an error code and null. */
+/* Decodes the application's data in a field, such as a payload. Returns 0 or an error code. `out`
+ * is null if the data is missing or invalid. */
 static int decode_value(zval *out, const jobq_field *field)
 {
-    const int rc = field->string
-                       ? php_jobq_decode((int)field->integer, field->string, field->length,
-                                         /* maps_as_objects */ false, out)
-                       : 0;
-    if (rc < 0 || !field->string) {
-        ZVAL_NULL(out);
+    ZVAL_NULL(out);
+    if (!field->string) {
+        return 0;
     }
-    return rc;
+    const int format = (int)field->integer;
+    return php_jobq_decode(format, field->string, field->length, /* maps_as_objects */ false, out);
 }
 
-/* If the field has a second one for its error, an undecodable value is null and does not throw. */
+/* Adds two entries, such as `result` and `resultError`. If the value cannot be decoded, the first
+ * is null and the second says why. */
 static void add_value_and_error(HashTable *array, const jobq_field *field)
 {
     zval value;
@@ -61,18 +66,31 @@ static void convert_to_record(zval *array, zend_class_entry *ce)
     ZVAL_COPY_VALUE(array, &object);
 }
 
+/* Returns NULL for a record that remains an array. */
+static zend_class_entry *class_of_record(jobq_record_kind kind)
+{
+    switch (kind) {
+    case JOBQ_RECORD_JOB:
+        return php_jobq_ce_job_info;
+    case JOBQ_RECORD_STATS:
+        return php_jobq_ce_stats;
+    case JOBQ_RECORD_FLOW:
+        return php_jobq_ce_flow_info;
+    default:
+        return NULL;
+    }
+}
+
 /* These two convert the value that begins with `field`, and return the field after it. */
 static const jobq_field *read_value(zval *out, const jobq_field *field);
 
 static const jobq_field *read_container(zval *out, const jobq_field *field)
 {
     const jobq_record_kind kind = (jobq_record_kind)field->integer;
-    zend_class_entry *ce = kind == JOBQ_RECORD_JOB     ? php_jobq_ce_job_info
-                           : kind == JOBQ_RECORD_STATS ? php_jobq_ce_stats
-                           : kind == JOBQ_RECORD_FLOW  ? php_jobq_ce_flow_info
-                                                       : NULL;
+    zend_class_entry *ce = class_of_record(kind);
     array_init(out);
-    for (field++; field->type != JOBQ_FIELD_LIST_END && field->type != JOBQ_FIELD_MAP_END;) {
+    field++;
+    while (field->type != JOBQ_FIELD_LIST_END && field->type != JOBQ_FIELD_MAP_END) {
         const char *name = field->name;
         zval value;
         if (field->error_name) {
@@ -80,7 +98,7 @@ static const jobq_field *read_container(zval *out, const jobq_field *field)
             continue;
         }
         field = read_value(&value, field);
-        if (kind == JOBQ_RECORD_DATA) {
+        if (kind == JOBQ_RECORD_DATA) { /* the names are the application's */
             add_assoc_zval(out, name, &value);
         } else {
             add_camel_case(Z_ARRVAL_P(out), name, &value);

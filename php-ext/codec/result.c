@@ -18,6 +18,8 @@ zend_result php_jobq_result_set(jobq_job *job, zval *result)
     return php_jobq_check(rc);
 }
 
+/* If the handler of the job class `as_job` declares that it returns a class, the result is first
+ * converted to plain values (classes/as_job_flatten.c). */
 static zend_result set_converted(jobq_job *job, zend_class_entry *as_job, zval *result)
 {
     const php_jobq_declared type = php_jobq_result_type(as_job);
@@ -38,8 +40,10 @@ static zend_result set_converted(jobq_job *job, zend_class_entry *as_job, zval *
  * report the error. */
 void php_jobq_result_set_or_report(jobq_job *job, zend_class_entry *as_job, zval *result)
 {
-    if (EG(exception) || !jobq_job_is_kept(job) || set_converted(job, as_job, result) == SUCCESS ||
-        !instanceof_function(EG(exception)->ce, zend_ce_throwable)) {
+    if (EG(exception) || !jobq_job_is_kept(job)) {
+        return;
+    }
+    if (set_converted(job, as_job, result) == SUCCESS || !php_jobq_is_catchable()) {
         return;
     }
     const char *error = php_jobq_exception_text(EG(exception), ZEND_STR_MESSAGE);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts the library's SQL statements to [SQL, [parameters]], and the result of a Redis script.
+ * Converts an SQL statement that the library has built to [SQL, [parameters]], so that it can run
+ * on the application's own connection (Queue::using() and Job::doneStatement()). The result of a
+ * Redis script is converted like a parameter.
  */
 #include "php_jobqueue.h"
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes a payload to PHP values directly from the reader's tokens. Decoding never throws or runs
- * user code; an invalid payload returns an error code.
+ * Decodes a payload to PHP values. The library's reader yields one token at a time: a scalar, or
+ * the size of a list or map whose elements follow. Decoding never throws or runs user code; an
+ * invalid payload returns an error code.
  *
  * As everywhere in PHP, the array key "123" becomes the integer 123.
  */
@@ -11,11 +12,11 @@
 
 typedef struct {
     jobq_reader *reader;
-    size_t bytes; /* payload size; bounds the initial size of arrays */
-    bool objects; /* maps become stdClass */
-} decoder;
+    size_t bytes;         /* payload size; bounds the initial size of arrays */
+    bool maps_as_objects; /* maps become stdClass */
+} value_decoder;
 
-static int read_value(decoder *d, zval *out);
+static int read_value(value_decoder *decoder, zval *out);
 
 /* ---- dates ----------------------------------------------------------------------------------- */
 
@@ -70,6 +71,8 @@ static bool set_zone(zval *date, const char *name, int32_t offset)
     return matches;
 }
 
+/* Creates a date in the stored time zone, or at the stored UTC offset if that zone does not fit.
+ * The zone is a name such as "Europe/Oslo", or an abbreviation such as "abbr=CET". */
 static void read_time(const jobq_timestamp *time, zval *out)
 {
     char name[80] = "";
@@ -77,7 +80,9 @@ static void read_time(const jobq_timestamp *time, zval *out)
     make_time(out, time->seconds, time->nanoseconds / 1000);
     if (time->zone_n) {
         memcpy(name, time->zone, MIN(time->zone_n, sizeof(name) - 1));
-        if (set_zone(out, strncmp(name, "abbr=", 5) == 0 ? name + 5 : name, time->offset)) {
+        const size_t prefix = strlen("abbr=");
+        const bool is_abbreviation = strncmp(name, "abbr=", prefix) == 0;
+        if (set_zone(out, is_abbreviation ? name + prefix : name, time->offset)) {
             return;
         }
     }
@@ -90,7 +95,7 @@ static void read_time(const jobq_timestamp *time, zval *out)
 
 void php_jobq_time_from_ms(zval *out, int64_t ms)
 {
-    int64_t seconds = ms / 1000 - (ms % 1000 < 0);
+    int64_t seconds = ms / 1000 - (ms % 1000 < 0); /* rounds down, also before 1970 */
     make_time(out, seconds, (uint32_t)(ms - seconds * 1000) * 1000);
 }
 
@@ -103,43 +108,44 @@ static bool is_over_limit(void)
     return PG(memory_limit) > 0 && zend_memory_usage(false) > (size_t)PG(memory_limit);
 }
 
-static int next_token(decoder *d, jobq_token *token)
+static int next_token(value_decoder *decoder, jobq_token *token)
 {
     if (UNEXPECTED(zend_atomic_bool_load_ex(&EG(vm_interrupt))) && is_over_limit()) {
         return JOBQ_ENOMEM;
     }
-    int rc = jobq_reader_next(d->reader, token);
+    int rc = jobq_reader_next(decoder->reader, token);
     return rc == 0 ? JOBQ_EPAYLOAD : rc;
 }
 
 /* Large arrays grow gradually, so that the memory_limit check can stop the decoder in time. */
-static uint32_t initial_capacity(const decoder *d, size_t count)
+static uint32_t initial_capacity(const value_decoder *decoder, size_t count)
 {
-    const size_t max = d->bytes < 65536 ? d->bytes : 65536;
-    return (uint32_t)(count < max ? count : max);
+    enum { MAX_CAPACITY = 65536 };
+    return (uint32_t)MIN(count, MIN(decoder->bytes, MAX_CAPACITY));
 }
 
-static int read_list(decoder *d, size_t count, zval *out)
+static int read_list(value_decoder *decoder, size_t count, zval *out)
 {
     int rc = 0;
-    array_init_size(out, initial_capacity(d, count));
+    array_init_size(out, initial_capacity(decoder, count));
     zend_hash_real_init_packed(Z_ARRVAL_P(out));
     for (size_t i = 0; i < count && rc >= 0; i++) {
-        rc = read_value(d,
+        rc = read_value(decoder,
                         zend_hash_next_index_insert_new(Z_ARRVAL_P(out), &EG(uninitialized_zval)));
     }
     return rc;
 }
 
-/* Adds null under the key, which reading the value would invalidate. Returns the new element. */
-static zval *add_entry(decoder *d, HashTable *table, const jobq_token *key)
+/* Adds null under the key and returns that element, for the caller to fill. The key must be added
+ * first, because reading the next token invalidates it. */
+static zval *add_entry(value_decoder *decoder, HashTable *table, const jobq_token *key)
 {
     zval *value = &EG(uninitialized_zval);
     zend_string *name;
-    if (key->kind == JOBQ_STR && !d->objects) {
+    if (key->kind == JOBQ_STR && !decoder->maps_as_objects) {
         return zend_symtable_str_update(table, key->as.text.p, key->as.text.n, value);
     }
-    if (key->kind == JOBQ_INT && !d->objects) {
+    if (key->kind == JOBQ_INT && !decoder->maps_as_objects) {
         return zend_hash_index_update(table, (zend_ulong)key->as.integer, value);
     }
     if (key->kind == JOBQ_STR) {
@@ -153,31 +159,34 @@ static zval *add_entry(decoder *d, HashTable *table, const jobq_token *key)
     return value;
 }
 
-static HashTable *make_table(decoder *d, size_t count, zval *out)
+static HashTable *make_table(value_decoder *decoder, size_t count, zval *out)
 {
-    if (d->objects) {
+    if (decoder->maps_as_objects) {
         object_init(out);
         return zend_std_get_properties(Z_OBJ_P(out));
     }
-    array_init_size(out, initial_capacity(d, count));
+    array_init_size(out, initial_capacity(decoder, count));
     return Z_ARRVAL_P(out);
 }
 
-static int read_map(decoder *d, size_t count, zval *out)
+static int read_map(value_decoder *decoder, size_t count, zval *out)
 {
-    HashTable *table = make_table(d, count, out);
+    HashTable *table = make_table(decoder, count, out);
     jobq_token key;
     int rc = 0;
-    for (size_t i = 0; i < count && rc >= 0 && (rc = next_token(d, &key)) >= 0; i++) {
-        rc = read_value(d, add_entry(d, table, &key));
+    for (size_t i = 0; i < count && rc >= 0; i++) {
+        rc = next_token(decoder, &key);
+        if (rc >= 0) {
+            rc = read_value(decoder, add_entry(decoder, table, &key));
+        }
     }
     return rc;
 }
 
-static int read_value(decoder *d, zval *out)
+static int read_value(value_decoder *decoder, zval *out)
 {
     jobq_token token;
-    const int rc = next_token(d, &token);
+    const int rc = next_token(decoder, &token);
     if (rc < 0) {
         return rc;
     }
@@ -206,9 +215,9 @@ static int read_value(decoder *d, zval *out)
         read_time(&token.as.time, out);
         return 0;
     case JOBQ_LIST:
-        return read_list(d, token.as.count, out);
+        return read_list(decoder, token.as.count, out);
     case JOBQ_MAP:
-        return read_map(d, token.as.count, out);
+        return read_map(decoder, token.as.count, out);
     }
     return JOBQ_EPAYLOAD;
 }
@@ -216,15 +225,18 @@ static int read_value(decoder *d, zval *out)
 int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, zval *out)
 {
     jobq_token token;
-    if (!JQG(reader) && !(JQG(reader) = jobq_reader_new())) {
+    if (!JQG(reader)) {
+        JQG(reader) = jobq_reader_new();
+    }
+    if (!JQG(reader)) {
         return JOBQ_ENOMEM;
     }
-    decoder d = {JQG(reader), n, maps_as_objects};
+    value_decoder decoder = {JQG(reader), n, maps_as_objects};
     ZVAL_NULL(out);
-    jobq_reader_open(d.reader, format, p, n);
-    int rc = read_value(&d, out);
+    jobq_reader_open(decoder.reader, format, p, n);
+    int rc = read_value(&decoder, out);
     if (rc >= 0) {
-        rc = jobq_reader_next(d.reader, &token); /* rejects trailing data */
+        rc = jobq_reader_next(decoder.reader, &token); /* rejects trailing data */
     }
     if (rc < 0) {
         const bool over_limit = rc == JOBQ_ENOMEM && is_over_limit();

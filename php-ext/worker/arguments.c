@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Chooses the arguments of a handler or failure hook by the types of its parameters (rule G6).
+ * Chooses the arguments of a handler or failure hook by the types of its parameters:
  *
- * The standard arguments are the Job and the payload for a handler, and the JobInfo and the
- * exception for a failure hook. A parameter that declares some other class is injected: it receives
- * the job object or a service.
+ *     function (SendMail $mail, Mailer $mailer, Job $job)
+ *
+ *  - A class with #[AsJob] gets the job object, which is built from the payload.
+ *  - Most other classes get a service from the application's container (Worker::resolver()).
+ *  - The remaining parameters get the two standard arguments: the Job and the payload for a
+ *    handler, or the JobInfo and the exception for a failure hook.
  */
 #include "php_jobqueue.h"
 
-enum { STANDARD_COUNT = 2 };
+enum { STANDARD_JOB, STANDARD_DATA, STANDARD_COUNT };
 
 static uint32_t parameter_count(const zend_function *function)
 {
@@ -33,16 +36,12 @@ zend_class_entry *php_jobq_job_class_parameter(const zend_function *function)
     return NULL;
 }
 
-static bool is_instance(const zval *value, const zend_class_entry *ce)
-{
-    return Z_TYPE_P(value) == IS_OBJECT && instanceof_function(Z_OBJCE_P(value), ce);
-}
-
 /* Dates, exceptions and similar values are never services. An autowiring container would otherwise
  * supply the current time when the payload is null. */
-static bool is_injected(const zend_class_entry *ce, const zval *standard)
+static bool is_service(const zend_class_entry *ce, const zval *standard)
 {
-    if (is_instance(&standard[0], ce) || is_instance(&standard[1], ce) ||
+    if (php_jobq_is_instance(&standard[STANDARD_JOB], ce) ||
+        php_jobq_is_instance(&standard[STANDARD_DATA], ce) ||
         instanceof_function(ce, zend_ce_throwable)) {
         return false;
     }
@@ -50,11 +49,14 @@ static bool is_injected(const zend_class_entry *ce, const zval *standard)
     return kind == PHP_JOBQ_CLASS_VALUE_OBJECT || kind == PHP_JOBQ_CLASS_UNSUPPORTED;
 }
 
+/* Returns whether a parameter may accept the object. `ce` is the result of declared_class(). */
 static bool may_accept(zend_type type, const zend_class_entry *ce, const zval *object)
 {
-    return ce ? is_instance(object, ce)
-              : !ZEND_TYPE_IS_SET(type) || ZEND_TYPE_IS_COMPLEX(type) ||
-                    ZEND_TYPE_CONTAINS_CODE(type, IS_OBJECT);
+    if (ce) {
+        return php_jobq_is_instance(object, ce);
+    }
+    const bool names_classes = ZEND_TYPE_IS_COMPLEX(type);
+    return !ZEND_TYPE_IS_SET(type) || names_classes || ZEND_TYPE_CONTAINS_CODE(type, IS_OBJECT);
 }
 
 /* Leaves `out` undefined if the i-th parameter gets its default. */
@@ -63,7 +65,7 @@ static void get_service(php_jobq_worker *worker, const zend_function *function, 
 {
     const zend_arg_info *parameter = &function->op_array.arg_info[i];
     const bool has_default = i >= function->common.required_num_args;
-    const bool is_queue = is_instance(&worker->queue, ce);
+    const bool is_queue = php_jobq_is_instance(&worker->queue, ce);
     const bool required = !has_default && !is_queue && !ZEND_TYPE_ALLOW_NULL(parameter->type);
     if (php_jobq_resolve_service(worker, ce->name, required, out) == FAILURE ||
         Z_TYPE_P(out) != IS_NULL) {
@@ -84,19 +86,20 @@ static void get_service(php_jobq_worker *worker, const zend_function *function, 
 
 /* Fills `out`, whose elements are undefined at first, and returns the number of arguments. PHP
  * replaces an undefined one with the parameter's default. */
-static uint32_t choose_arguments(php_jobq_attempt *a, const zend_function *function, zval *standard,
-                                 zval *payload, zval *out)
+static uint32_t choose_arguments(php_jobq_attempt *attempt, const zend_function *function,
+                                 zval *standard, zval *payload, zval *out)
 {
     bool used[STANDARD_COUNT] = {false};
     uint32_t n = 0;
     for (; n < parameter_count(function) && !EG(exception); n++) {
         const zend_type type = function->op_array.arg_info[n].type;
         zend_class_entry *ce = declared_class(type);
-        const int next = !used[0] && may_accept(type, ce, &standard[0]) ? 0 : 1;
-        if (php_jobq_is_job_class(ce) && !is_instance(payload, ce)) {
-            php_jobq_as_job_build(ce, payload, &out[n], &a->mismatch);
-        } else if (ce && is_injected(ce, standard)) {
-            get_service(a->worker, function, n, ce, &out[n]);
+        const bool takes_job = !used[STANDARD_JOB] && may_accept(type, ce, &standard[STANDARD_JOB]);
+        const int next = takes_job ? STANDARD_JOB : STANDARD_DATA;
+        if (php_jobq_is_job_class(ce) && !php_jobq_is_instance(payload, ce)) {
+            php_jobq_as_job_build(ce, payload, &out[n], &attempt->mismatch);
+        } else if (ce && is_service(ce, standard)) {
+            get_service(attempt->worker, function, n, ce, &out[n]);
         } else if (!used[next]) {
             ZVAL_COPY(&out[n], &standard[next]);
             used[next] = true;
@@ -112,12 +115,12 @@ static uint32_t choose_arguments(php_jobq_attempt *a, const zend_function *funct
     return n;
 }
 
-zend_result php_jobq_call_with_services(php_jobq_attempt *a, zval *callable, zval *standard,
+zend_result php_jobq_call_with_services(php_jobq_attempt *attempt, zval *callable, zval *standard,
                                         zval *payload, zval *result)
 {
     const zend_function *function = php_jobq_function_of(callable);
     zval *arguments = ecalloc(parameter_count(function) + STANDARD_COUNT, sizeof(zval));
-    const uint32_t n = choose_arguments(a, function, standard, payload, arguments);
+    const uint32_t n = choose_arguments(attempt, function, standard, payload, arguments);
     const zend_result rc = EG(exception) ? FAILURE : php_jobq_call(callable, n, arguments, result);
     for (uint32_t i = 0; i < n; i++) {
         zval_ptr_dtor(&arguments[i]);

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Protected calls, which run user code and always report how it ended. A call to user code ends in
- * one of four ways: it returns, throws, calls exit() or has a fatal error. PHP unwinds fatal errors
- * with longjmp, which is caught here.
+ * Calls the application's code for the worker, and logs its errors.
+ *
+ * Such a call ends in one of four ways: it returns, throws, calls exit() or has a fatal error. The
+ * last two would end the process before the job's outcome is stored. A "protected call" catches
+ * them and reports how the code ended. PHP unwinds a fatal error with longjmp, which zend_try
+ * stops.
  */
 #include "php_jobqueue.h"
 
@@ -36,7 +39,7 @@ bool php_jobq_is_last_error_fatal(void)
  * way, and is recognized by status 255 together with a fatal last error. */
 static php_jobq_call_status classify_unwind(void)
 {
-    bool fatal = EG(exit_status) == 255 && php_jobq_is_last_error_fatal();
+    bool fatal = EG(exit_status) == PHP_JOBQ_FATAL_EXIT_STATUS && php_jobq_is_last_error_fatal();
     zend_clear_exception();
     return fatal ? PHP_JOBQ_FATAL : PHP_JOBQ_EXITED;
 }
@@ -59,6 +62,7 @@ php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argumen
     }
     zend_end_try();
     if (UNEXPECTED(jobq_fork_generation() != generation)) {
+        /* The code has forked, and this is the new process. It must not continue as a worker. */
         php_jobq_exit_process(EG(exit_status));
     }
     if (fatal) {
@@ -101,9 +105,9 @@ const zend_function *php_jobq_function_of(zval *callable)
         return NULL;
     }
     const zend_function *function = fcc.function_handler;
-    const bool is_temporary = function->common.fn_flags & ZEND_ACC_CALL_VIA_TRAMPOLINE;
+    const bool is_magic_call = function->common.fn_flags & ZEND_ACC_CALL_VIA_TRAMPOLINE;
     zend_release_fcall_info_cache(&fcc);
-    return is_temporary ? NULL : function;
+    return is_magic_call ? NULL : function;
 }
 
 /* Registration cannot detect a generator function that is wrapped or looked up later, so the result
@@ -153,8 +157,7 @@ zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *res
     zend_result rc = zend_call_function(&fci, &fcc);
     reject_unfinished_generator(fci.retval);
     if (!result || EG(exception)) {
-        zval_ptr_dtor(fci.retval);
-        ZVAL_UNDEF(fci.retval);
+        php_jobq_unset(fci.retval);
     }
     return rc == FAILURE || EG(exception) ? FAILURE : SUCCESS;
 }
@@ -167,7 +170,7 @@ size_t php_jobq_last_error(char *out, size_t size)
     int n = snprintf(out, size, "%s in %s:%d", ZSTR_VAL(PG(last_error_message)),
                      PG(last_error_file) ? ZSTR_VAL(PG(last_error_file)) : "unknown",
                      PG(last_error_lineno));
-    return n < 0 ? 0 : (size_t)n < size ? (size_t)n : size - 1;
+    return n < 0 ? 0 : MIN((size_t)n, size - 1);
 }
 
 void php_jobq_report(const char *fmt, ...)

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Registers and calls event listeners.
+ * Registers and calls the listeners of Worker::on() and Queue::on().
+ *
+ * A listener's exception is normally logged, and the next listener runs. Three events differ:
+ *
+ *     job.processing  an exception fails the attempt
+ *     looping         after an exception, the process waits before it takes jobs (it backs off);
+ *                     if a listener returns false, it takes none until the next such event
+ *     child.started   after an exception, the process backs off and fires the event again, for
+ *                     the listeners that have not yet succeeded
  */
 #include "php_jobqueue.h"
 
@@ -23,16 +31,16 @@ zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, 
 
 typedef struct {
     zval *callable, *event;
-    bool vetoed; /* the listener returned false */
-} call;
+    bool returned_false; /* the listener returned false */
+} listener_call;
 
 static void call_listener(void *argument)
 {
-    call *c = argument;
+    listener_call *call = argument;
     zval result;
     ZVAL_UNDEF(&result);
-    php_jobq_call(c->callable, 1, c->event, &result);
-    c->vetoed = Z_TYPE(result) == IS_FALSE;
+    php_jobq_call(call->callable, 1, call->event, &result);
+    call->returned_false = Z_TYPE(result) == IS_FALSE;
     zval_ptr_dtor(&result);
 }
 
@@ -61,44 +69,52 @@ static php_jobq_call_status handle_exception(php_jobq_worker *worker, const char
     return PHP_JOBQ_RETURNED;
 }
 
-/* Takes ownership of `event`. `worker` is NULL for a Queue's event. */
-static php_jobq_call_status call_all(php_jobq_worker *worker, zval *found, zval *event,
+/* Calls one listener. `worker` is NULL for a Queue's event. */
+static php_jobq_call_status call_one(php_jobq_worker *worker, zval *callable, zval *event,
+                                     const char *name)
+{
+    listener_call call = {.callable = callable, .event = event};
+    const php_jobq_call_status call_status =
+        worker ? php_jobq_worker_call(worker, call_listener, &call)
+               : php_jobq_protected_call(call_listener, &call);
+    if (call_status == PHP_JOBQ_FATAL) {
+        zend_bailout(); /* lets the fatal error end the script */
+    }
+
+    if (worker) {
+        if (call.returned_false && strcmp(name, "looping") == 0) {
+            jobq_worker_veto(worker->worker);
+        }
+        zend_string *uncommitted = php_jobq_transactions_roll_back(worker, /* after_job */ false);
+        php_jobq_transactions_report(uncommitted, "a listener of", name);
+    }
+    return call_status == PHP_JOBQ_THREW ? handle_exception(worker, name) : call_status;
+}
+
+/* Takes ownership of `event`. */
+static php_jobq_call_status call_all(php_jobq_worker *worker, zval *listeners, zval *event,
                                      const char *name)
 {
     zval list, *callable;
+    zend_ulong position;
     php_jobq_call_status call_status = PHP_JOBQ_RETURNED;
-    const bool is_start = worker && strcmp(name, "child.started") == 0;
-    uint32_t position = 0;
-    ZVAL_COPY(&list, found); /* a listener may add another */
-    ZEND_HASH_FOREACH_VAL (Z_ARRVAL(list), callable) {
-        if (is_start && position++ < worker->started_listeners) {
+    const bool is_child_started = worker && strcmp(name, "child.started") == 0;
+
+    ZVAL_COPY(&list, listeners); /* a listener may add another */
+    ZEND_HASH_FOREACH_NUM_KEY_VAL (Z_ARRVAL(list), position, callable) {
+        if (is_child_started && position < worker->started_listeners) {
             continue;
         }
-        call c = {callable, event, false};
-        call_status = worker ? php_jobq_worker_call(worker, call_listener, &c)
-                             : php_jobq_protected_call(call_listener, &c);
-        if (call_status == PHP_JOBQ_FATAL) {
-            zend_bailout();
-        }
-        if (worker && c.vetoed && strcmp(name, "looping") == 0) {
-            jobq_worker_veto(worker->worker); /* keeps this process from starting a job */
-        }
-        if (worker) {
-            php_jobq_transactions_report(
-                php_jobq_transactions_roll_back(worker, /* after_job */ false), "a listener of",
-                name);
-        }
-        if (call_status == PHP_JOBQ_THREW) {
-            call_status = handle_exception(worker, name);
-        }
+        call_status = call_one(worker, callable, event, name);
         if (call_status != PHP_JOBQ_RETURNED) {
             break;
         }
-        if (is_start) {
+        if (is_child_started) {
             worker->started_listeners++;
         }
     }
     ZEND_HASH_FOREACH_END();
+    /* Freeing these may run destructors, so a listener's exception is set aside. */
     zend_object *pending = EG(exception);
     EG(exception) = NULL;
     zval_ptr_dtor(event);
@@ -111,15 +127,16 @@ static php_jobq_call_status fire(php_jobq_worker *worker, php_jobq_queue *connec
                                  const char *name, zval *job, const char *queue, size_t queue_n,
                                  zval *data)
 {
-    zval event,
-        *found = php_jobq_listeners(worker ? &worker->listeners : &connection->listeners, name);
-    if (found) {
+    zval event;
+    zval *listeners =
+        php_jobq_listeners(worker ? &worker->listeners : &connection->listeners, name);
+    if (listeners) {
         php_jobq_event_make(&event, name, job, queue, queue_n, connection, data);
     }
     if (data) {
         zval_ptr_dtor(data);
     }
-    return found ? call_all(worker, found, &event, name) : PHP_JOBQ_RETURNED;
+    return listeners ? call_all(worker, listeners, &event, name) : PHP_JOBQ_RETURNED;
 }
 
 php_jobq_call_status php_jobq_fire(php_jobq_worker *worker, const char *name, zval *job,
@@ -132,6 +149,6 @@ void php_jobq_fire_producer(php_jobq_queue *producer, const char *queue, zval *d
 {
     if (fire(NULL, php_jobq_queue_root(producer), "job.pushed", NULL, queue, strlen(queue), data) ==
         PHP_JOBQ_EXITED) {
-        zend_throw_unwind_exit();
+        zend_throw_unwind_exit(); /* continues the listener's exit() */
     }
 }

@@ -6,8 +6,6 @@
  */
 #include "php_jobqueue.h"
 
-#include <jobqueue/sys/array.h>
-
 enum { MAX_PAYLOAD_CRASHES = 2 }; /* after this many crashes, the hook gets no payload */
 
 typedef struct {
@@ -15,26 +13,24 @@ typedef struct {
     const jobq_info *dead;
     zval info, exception; /* the hook's arguments */
     zval callable;
-} hook;
+} failure_hook;
 
 static void make_arguments(void *argument)
 {
-    hook *h = argument;
+    failure_hook *hook = argument;
     /* After repeated crashes of the hook, omit the payload, because decoding it may have caused the
      * crashes. */
-    php_jobq_job_info_make(&h->info, h->dead,
-                           jobq_job_get(h->attempt.job, JOBQ_JOB_CRASHES) < MAX_PAYLOAD_CRASHES);
-    php_jobq_recorded_make(&h->exception, h->dead);
+    php_jobq_job_info_make(&hook->info, hook->dead,
+                           jobq_job_get(hook->attempt.job, JOBQ_JOB_CRASHES) < MAX_PAYLOAD_CRASHES);
+    php_jobq_recorded_make(&hook->exception, hook->dead);
 }
 
 static void release_arguments(void *argument)
 {
-    hook *h = argument;
-    zval *values[] = {&h->callable, &h->info, &h->exception};
-    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(values); i++) {
-        zval_ptr_dtor(values[i]);
-        ZVAL_UNDEF(values[i]);
-    }
+    failure_hook *hook = argument;
+    php_jobq_unset(&hook->callable);
+    php_jobq_unset(&hook->info);
+    php_jobq_unset(&hook->exception);
 }
 
 static void log_dead_job(const jobq_info *dead)
@@ -50,21 +46,21 @@ static void log_dead_job(const jobq_info *dead)
                     message && *message ? message : reason);
 }
 
-static bool fire_job_failed(hook *h)
+static bool fire_job_failed(failure_hook *hook)
 {
-    php_jobq_worker *worker = h->attempt.worker;
+    php_jobq_worker *worker = hook->attempt.worker;
     size_t queue_n;
-    const char *queue = jobq_info_text(h->dead, JOBQ_INFO_QUEUE, &queue_n);
+    const char *queue = jobq_info_text(hook->dead, JOBQ_INFO_QUEUE, &queue_n);
     zval data;
     array_init_size(&data, 4);
-    add_assoc_string(&data, "id", jobq_info_text(h->dead, JOBQ_INFO_ID, NULL));
-    add_assoc_string(&data, "reason", jobq_info_text(h->dead, JOBQ_INFO_REASON, NULL));
-    Z_TRY_ADDREF(h->info);
-    add_assoc_zval(&data, "info", &h->info);
-    Z_TRY_ADDREF(h->exception);
-    add_assoc_zval(&data, "exception", &h->exception);
+    add_assoc_string(&data, "id", jobq_info_text(hook->dead, JOBQ_INFO_ID, NULL));
+    add_assoc_string(&data, "reason", jobq_info_text(hook->dead, JOBQ_INFO_REASON, NULL));
+    Z_TRY_ADDREF(hook->info);
+    add_assoc_zval(&data, "info", &hook->info);
+    Z_TRY_ADDREF(hook->exception);
+    add_assoc_zval(&data, "exception", &hook->exception);
     return php_jobq_attempt_apply_status(
-        &h->attempt, php_jobq_fire(worker, "job.failed", NULL, queue, queue_n, &data));
+        &hook->attempt, php_jobq_fire(worker, "job.failed", NULL, queue, queue_n, &data));
 }
 
 static bool has_failed_method(zend_class_entry *ce)
@@ -85,87 +81,88 @@ static zval *object_of(zval *callable)
     return Z_TYPE_P(callable) == IS_OBJECT ? callable : NULL;
 }
 
-/* Instantiates a handler only if it may have a failed() method. a->spec is the handler as
- * registered. If it names a container service rather than a class, the method cannot be looked up
- * in advance, so the service is always instantiated. */
-static bool needs_building(const php_jobq_attempt *a)
+/* Returns whether the handler is given by name and may have a failed() method. If the name is that
+ * of a container's service rather than a class, only the instance can tell. */
+static bool needs_instance(const php_jobq_attempt *attempt)
 {
-    if (a->as_job) {
-        return has_failed_method(a->as_job);
+    if (attempt->as_job) {
+        return has_failed_method(attempt->as_job);
     }
-    if (Z_TYPE(a->spec) != IS_STRING || zend_is_callable((zval *)&a->spec, 0, NULL)) {
+    if (Z_TYPE(attempt->spec) != IS_STRING || zend_is_callable((zval *)&attempt->spec, 0, NULL)) {
         return false;
     }
-    zend_class_entry *ce = zend_lookup_class(Z_STR(a->spec));
+    zend_class_entry *ce = zend_lookup_class(Z_STR(attempt->spec));
     return !EG(exception) && (!ce || has_failed_method(ce));
 }
 
 /* Decodes the payload from which a job object is built. Returns false if it is missing or
  * invalid. */
-static bool decode(hook *h)
+static bool decode(failure_hook *hook)
 {
-    php_jobq_attempt *a = &h->attempt;
+    php_jobq_attempt *attempt = &hook->attempt;
     size_t n;
     int format;
-    const void *body = jobq_info_body(h->dead, &n, &format);
-    if (!a->as_job) {
+    const void *body = jobq_info_body(hook->dead, &n, &format);
+    if (!attempt->as_job) {
         return true;
     }
-    if (jobq_info_check(h->dead) < 0 ||
-        php_jobq_decode(format, body, n, /* maps_as_objects */ false, &a->payload) < 0) {
-        php_jobq_report("jobqueue: cannot call %s::failed(): %s", ZSTR_VAL(a->as_job->name),
+    if (jobq_info_check(hook->dead) < 0 ||
+        php_jobq_decode(format, body, n, /* maps_as_objects */ false, &attempt->payload) < 0) {
+        php_jobq_report("jobqueue: cannot call %s::failed(): %s", ZSTR_VAL(attempt->as_job->name),
                         jobq_error_message(jobq_error_last()));
         return false;
     }
     return true;
 }
 
-static void build(hook *h)
+/* Instantiates the handler, and selects its failed() method if it has one. */
+static void instantiate_handler(failure_hook *hook)
 {
-    php_jobq_attempt *a = &h->attempt;
-    if (!decode(h)) {
+    php_jobq_attempt *attempt = &hook->attempt;
+    if (!decode(hook)) {
         return;
     }
-    if (php_jobq_handler_build(a) == FAILURE) {
-        if (a->mismatch) {
-            a->mismatch = false;
+    if (php_jobq_handler_build(attempt) == FAILURE) {
+        if (attempt->mismatch) {
+            attempt->mismatch = false;
             php_jobq_report_exception("cannot call failed(): constructing the job object");
         }
         return;
     }
-    zval *object = object_of(&a->handler);
+    zval *object = object_of(&attempt->handler);
     if (object && has_failed_method(Z_OBJCE_P(object))) {
-        php_jobq_method_callable(&h->callable, object, "failed");
+        php_jobq_method_callable(&hook->callable, object, "failed");
     }
 }
 
-static void find_hook(hook *h)
+/* Sets the hook's callable to the `failed` option, or else to the handler's failed() method. */
+static void find_hook(failure_hook *hook)
 {
-    php_jobq_attempt *a = &h->attempt;
-    int index = jobq_worker_handler_index(a->worker->worker, a->job);
-    zval *object = object_of(&a->spec);
-    if (index >= 0 && Z_TYPE(a->worker->handlers[index].failed) != IS_UNDEF) {
-        ZVAL_COPY(&h->callable, &a->worker->handlers[index].failed);
+    php_jobq_attempt *attempt = &hook->attempt;
+    int index = jobq_worker_handler_index(attempt->worker->worker, attempt->job);
+    zval *object = object_of(&attempt->spec);
+    if (index >= 0 && Z_TYPE(attempt->worker->handlers[index].failed) != IS_UNDEF) {
+        ZVAL_COPY(&hook->callable, &attempt->worker->handlers[index].failed);
     } else if (object && has_failed_method(Z_OBJCE_P(object))) {
-        php_jobq_method_callable(&h->callable, object, "failed");
-    } else if (needs_building(a)) {
-        build(h);
+        php_jobq_method_callable(&hook->callable, object, "failed");
+    } else if (needs_instance(attempt)) {
+        instantiate_handler(hook);
     }
 }
 
 static void call_hook(void *argument)
 {
-    hook *h = argument;
+    failure_hook *hook = argument;
     zval arguments[2], rv;
-    find_hook(h);
-    if (EG(exception) || Z_TYPE(h->callable) == IS_UNDEF) {
+    find_hook(hook);
+    if (EG(exception) || Z_TYPE(hook->callable) == IS_UNDEF) {
         return;
     }
-    ZVAL_COPY_VALUE(&arguments[0], &h->info);
-    ZVAL_COPY_VALUE(&arguments[1], &h->exception);
-    zval *payload =
-        zend_read_property(php_jobq_ce_job_info, Z_OBJ(h->info), ZEND_STRL("payload"), true, &rv);
-    php_jobq_call_with_services(&h->attempt, &h->callable, arguments, payload, NULL);
+    ZVAL_COPY_VALUE(&arguments[0], &hook->info);
+    ZVAL_COPY_VALUE(&arguments[1], &hook->exception);
+    zval *payload = zend_read_property(php_jobq_ce_job_info, Z_OBJ(hook->info),
+                                       ZEND_STRL("payload"), /* silent */ true, &rv);
+    php_jobq_call_with_services(&hook->attempt, &hook->callable, arguments, payload, NULL);
 }
 
 /* Returns whether to log the dead job and fire job.failed. `job` is the hook's own job, so its
@@ -176,28 +173,32 @@ static bool should_report(const jobq_job *job)
     return jobq_job_get(job, JOBQ_JOB_FAILURES) == 0;
 }
 
-static void run(hook *h)
+static void run(failure_hook *hook)
 {
-    php_jobq_attempt *a = &h->attempt;
-    if (!php_jobq_attempt_find_handler(a)) {
+    php_jobq_attempt *attempt = &hook->attempt;
+    if (!php_jobq_attempt_find_handler(attempt)) {
         return;
     }
-    if (should_report(a->job)) {
-        log_dead_job(h->dead);
+    if (should_report(attempt->job)) {
+        log_dead_job(hook->dead);
     }
-    if (!php_jobq_attempt_call(a, make_arguments, h) ||
-        (should_report(a->job) && !fire_job_failed(h)) || a->interrupt != JOBQ_INTERRUPT_NONE) {
+    if (!php_jobq_attempt_call(attempt, make_arguments, hook)) {
         return;
     }
-    php_jobq_attempt_call(a, call_hook, h);
+    if (should_report(attempt->job) && !fire_job_failed(hook)) {
+        return;
+    }
+    if (attempt->interrupt == JOBQ_INTERRUPT_NONE) {
+        php_jobq_attempt_call(attempt, call_hook, hook);
+    }
 }
 
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job)
 {
-    hook h = {.dead = jobq_worker_dead_job(worker->worker)};
-    php_jobq_attempt_begin(&h.attempt, worker, job);
-    run(&h);
-    php_jobq_attempt_resolve(&h.attempt);
-    php_jobq_attempt_call(&h.attempt, release_arguments, &h);
-    return php_jobq_attempt_finish(&h.attempt);
+    failure_hook hook = {.dead = jobq_worker_dead_job(worker->worker)};
+    php_jobq_attempt_begin(&hook.attempt, worker, job);
+    run(&hook);
+    php_jobq_attempt_resolve(&hook.attempt);
+    php_jobq_attempt_call(&hook.attempt, release_arguments, &hook);
+    return php_jobq_attempt_finish(&hook.attempt);
 }

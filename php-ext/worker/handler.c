@@ -103,66 +103,66 @@ static bool is_declared(zval *handler, zend_string *job_name)
            !instanceof_function(Z_OBJCE_P(target), named);
 }
 
-/* Passes the #[AsJob] options of the resolver's handler to the library, and sets a->has_handler if
+/* Passes the #[AsJob] options of the resolver's handler to the library, and sets `has_handler` if
  * the job may run now. */
-static void use_resolved(php_jobq_attempt *a)
+static void use_resolved(php_jobq_attempt *attempt)
 {
-    jobq_worker *worker = a->worker->worker;
-    zend_class_entry *ce = class_of(&a->spec);
-    php_jobq_as_job *entry = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
+    jobq_worker *worker = attempt->worker->worker;
+    zend_class_entry *ce = class_of(&attempt->spec);
+    php_jobq_as_job *attribute = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
     const bool is_failure_hook = jobq_worker_dead_job(worker) != NULL;
-    if (entry && !is_failure_hook &&
-        Z_LVAL_P(PHP_JOBQ_AS(entry, VERSION)) != jobq_job_get(a->job, JOBQ_JOB_VERSION)) {
-        a->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
+    if (attribute && !is_failure_hook &&
+        Z_LVAL_P(PHP_JOBQ_AS(attribute, VERSION)) != jobq_job_get(attempt->job, JOBQ_JOB_VERSION)) {
+        attempt->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
         return;
     }
-    jobq_conf *conf = entry ? php_jobq_as_job_options(entry) : NULL;
+    jobq_conf *conf = attribute ? php_jobq_as_job_options(attribute) : NULL;
     if (EG(exception)) {
         jobq_conf_free(conf);
         return;
     }
-    int rc = jobq_worker_set_resolved_options(worker, a->job, conf);
+    int rc = jobq_worker_set_resolved_options(worker, attempt->job, conf);
     if (rc < 0) {
         php_jobq_throw_last();
     } else if (rc > 0) {
         /* The worker scheduled this job before it knew the handler's options, such as its timeout.
          * It delivers the job again with those options. */
-        a->outcome = JOBQ_OUTCOME_UNSTARTED;
+        attempt->outcome = JOBQ_OUTCOME_UNSTARTED;
     }
     jobq_conf_free(conf);
-    a->has_handler = rc == 0;
-    a->as_job = entry && Z_TYPE(a->spec) == IS_STRING ? ce : NULL;
+    attempt->has_handler = rc == 0;
+    attempt->as_job = attribute && Z_TYPE(attempt->spec) == IS_STRING ? ce : NULL;
 }
 
-void php_jobq_handler_find(void *attempt)
+void php_jobq_handler_find(void *argument)
 {
-    php_jobq_attempt *a = attempt;
-    php_jobq_worker *worker = a->worker;
-    int index = jobq_worker_handler_index(worker->worker, a->job);
+    php_jobq_attempt *attempt = argument;
+    php_jobq_worker *worker = attempt->worker;
+    int index = jobq_worker_handler_index(worker->worker, attempt->job);
     if (index >= 0) {
-        ZVAL_COPY(&a->spec, &worker->handlers[index].callable);
-        a->as_job = worker->handlers[index].as_job;
-        a->has_handler = true;
+        ZVAL_COPY(&attempt->spec, &worker->handlers[index].callable);
+        attempt->as_job = worker->handlers[index].as_job;
+        attempt->has_handler = true;
         return;
     }
     size_t n;
-    const char *name = jobq_job_name(a->job, &n);
+    const char *name = jobq_job_name(attempt->job, &n);
     zend_string *id = zend_string_init(name, n, 0);
-    zend_result result = resolve_job_name(worker, id, &a->spec);
-    if (result == SUCCESS && !is_declared(&a->spec, id)) {
+    zend_result result = resolve_job_name(worker, id, &attempt->spec);
+    if (result == SUCCESS && !is_declared(&attempt->spec, id)) {
         report_undeclared(id);
-        zval_ptr_dtor(&a->spec);
-        ZVAL_NULL(&a->spec);
+        zval_ptr_dtor(&attempt->spec);
+        ZVAL_NULL(&attempt->spec);
     }
     zend_string_release(id);
     if (result == FAILURE || EG(exception)) {
         return;
     }
-    if (Z_TYPE(a->spec) != IS_NULL) {
-        use_resolved(a);
+    if (Z_TYPE(attempt->spec) != IS_NULL) {
+        use_resolved(attempt);
         return;
     }
-    a->outcome = jobq_worker_missing_handler_outcome(worker->worker, (jobq_slice){name, n});
+    attempt->outcome = jobq_worker_missing_handler_outcome(worker->worker, (jobq_slice){name, n});
 }
 
 /* ---- building -------------------------------------------------------------------------------- */
@@ -183,76 +183,83 @@ static zend_result callable_of(zval *object, zval *out)
 }
 
 /* Gets the instance for a class name from the resolver, or else constructs one. */
-static zend_result build_named(php_jobq_attempt *a, zval *out)
+static zend_result build_named(php_jobq_attempt *attempt, zval *out)
 {
-    zend_class_entry *ce = zend_lookup_class(Z_STR(a->spec));
+    zend_class_entry *ce = zend_lookup_class(Z_STR(attempt->spec));
     const bool required = ce && ce->constructor && ce->constructor->common.required_num_args > 0;
     ZVAL_UNDEF(out);
     if (EG(exception) ||
-        php_jobq_resolve_service(a->worker, Z_STR(a->spec), required, out) == FAILURE ||
-        Z_TYPE_P(out) == IS_OBJECT) {
-        return EG(exception) ? FAILURE : SUCCESS;
+        php_jobq_resolve_service(attempt->worker, Z_STR(attempt->spec), required, out) == FAILURE) {
+        return FAILURE;
     }
-    zval_ptr_dtor(out);
-    ZVAL_UNDEF(out);
-    if (!ce) {
-        php_jobq_throw_usage("handler \"%s\": no such function or class", Z_STRVAL(a->spec));
-    }
-    return ce ? php_jobq_construct(ce, NULL, out) : FAILURE;
-}
-
-zend_result php_jobq_handler_build(php_jobq_attempt *a)
-{
-    zval object;
-    if (!a->as_job && zend_is_callable(&a->spec, 0, NULL)) {
-        ZVAL_COPY(&a->handler, &a->spec);
+    if (Z_TYPE_P(out) == IS_OBJECT) {
         return SUCCESS;
     }
-    if (Z_TYPE(a->spec) == IS_OBJECT) {
-        return callable_of(&a->spec, &a->handler);
+    php_jobq_unset(out);
+    if (!ce) {
+        return php_jobq_throw_usage("handler \"%s\": no such function or class",
+                                    Z_STRVAL(attempt->spec));
     }
-    if (Z_TYPE(a->spec) != IS_STRING) {
+    return php_jobq_construct(ce, NULL, out);
+}
+
+zend_result php_jobq_handler_build(php_jobq_attempt *attempt)
+{
+    zval object;
+    if (!attempt->as_job && zend_is_callable(&attempt->spec, 0, NULL)) {
+        ZVAL_COPY(&attempt->handler, &attempt->spec);
+        return SUCCESS;
+    }
+    if (Z_TYPE(attempt->spec) == IS_OBJECT) {
+        return callable_of(&attempt->spec, &attempt->handler);
+    }
+    if (Z_TYPE(attempt->spec) != IS_STRING) {
         return php_jobq_throw_type(
             "handler: expected a callable, an object or a class name, got %s",
-            zend_zval_type_name(&a->spec));
+            zend_zval_type_name(&attempt->spec));
     }
-    zend_result result = a->as_job
-                             ? php_jobq_as_job_build(a->as_job, &a->payload, &object, &a->mismatch)
-                             : build_named(a, &object);
-    result = result == SUCCESS ? callable_of(&object, &a->handler) : FAILURE;
+    zend_result result = attempt->as_job ? php_jobq_as_job_build(attempt->as_job, &attempt->payload,
+                                                                 &object, &attempt->mismatch)
+                                         : build_named(attempt, &object);
+    if (result == SUCCESS) {
+        result = callable_of(&object, &attempt->handler);
+    }
     zval_ptr_dtor(&object);
     return result;
 }
 
 /* ---- calling --------------------------------------------------------------------------------- */
 
-zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *payload, zval *result)
+zend_result php_jobq_chain_run(php_jobq_attempt *attempt, uint32_t position, zval *payload,
+                               zval *result)
 {
-    zval arguments[3];
-    zval *list = &a->worker->middleware;
+    enum { JOB, PAYLOAD, NEXT, ARGUMENT_COUNT };
+    zval arguments[ARGUMENT_COUNT];
+    zval *list = &attempt->worker->middleware;
     zval *middleware =
         Z_TYPE_P(list) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL_P(list), position) : NULL;
-    ZVAL_COPY_VALUE(&arguments[0], &a->object);
-    ZVAL_COPY_VALUE(&arguments[1], payload);
+    ZVAL_COPY_VALUE(&arguments[JOB], &attempt->object);
+    ZVAL_COPY_VALUE(&arguments[PAYLOAD], payload);
     if (!middleware) {
-        return php_jobq_call_with_services(a, &a->handler, arguments, payload, result);
+        return php_jobq_call_with_services(attempt, &attempt->handler, arguments, payload, result);
     }
-    php_jobq_next_make(&arguments[2], a, position + 1, payload);
-    zend_result rc = php_jobq_call(middleware, 3, arguments, result);
+    php_jobq_next_make(&arguments[NEXT], attempt, position + 1, payload);
+    zend_result rc = php_jobq_call(middleware, ARGUMENT_COUNT, arguments, result);
+    /* A middleware that returns nothing passes on the result of $next(). */
     if (rc == SUCCESS && Z_TYPE_P(result) == IS_NULL) {
-        ZVAL_COPY(result, php_jobq_next_result(&arguments[2]));
+        ZVAL_COPY(result, php_jobq_next_result(&arguments[NEXT]));
     }
-    zval_ptr_dtor(&arguments[2]);
+    zval_ptr_dtor(&arguments[NEXT]);
     return rc;
 }
 
-void php_jobq_handler_run(php_jobq_attempt *a)
+void php_jobq_handler_run(php_jobq_attempt *attempt)
 {
     zval result;
     ZVAL_UNDEF(&result);
-    zend_result rc = php_jobq_chain_run(a, 0, &a->payload, &result);
+    zend_result rc = php_jobq_chain_run(attempt, 0, &attempt->payload, &result);
     if (rc == SUCCESS && !EG(exception) && Z_TYPE(result) > IS_NULL) {
-        php_jobq_result_set_or_report(a->job, a->as_job, &result);
+        php_jobq_result_set_or_report(attempt->job, attempt->as_job, &result);
     }
     zval_ptr_dtor(&result);
 }

@@ -7,7 +7,7 @@
 
 #include <zend_smart_str.h>
 
-enum { TRACE_MAX = 60 * 1024, CHAIN_MAX = 16 };
+enum { MAX_TRACE_BYTES = 60 * 1024, MAX_PREVIOUS = 16 };
 
 static void append_frame_field(smart_str *out, HashTable *frame, zend_known_string_id name)
 {
@@ -44,21 +44,23 @@ static bool is_handler_call(HashTable *frame)
            zend_string_equals_literal(Z_STR_P(function), "untilSuspended");
 }
 
+static bool has_same_field(HashTable *frame, HashTable *other, zend_known_string_id name)
+{
+    zval *a = zend_hash_find(frame, ZSTR_KNOWN(name)), *b = zend_hash_find(other, ZSTR_KNOWN(name));
+    return a && b && zend_is_identical(a, b);
+}
+
 /* Whether the trace of `outer` has the same call, `depth` frames from its end. */
 static bool is_shared(HashTable *frame, zend_long depth, zend_object *outer)
 {
     zval rv, *trace = php_jobq_exception_property(outer, ZEND_STR_TRACE, &rv);
-    zval *other =
-        Z_TYPE_P(trace) == IS_ARRAY
-            ? zend_hash_index_find(Z_ARR_P(trace), zend_array_count(Z_ARR_P(trace)) - depth)
-            : NULL;
-    bool is_same = other && Z_TYPE_P(other) == IS_ARRAY;
-    for (int i = 0; i < 2 && is_same; i++) {
-        zend_string *key = ZSTR_KNOWN(i ? ZEND_STR_FILE : ZEND_STR_LINE);
-        zval *a = zend_hash_find(frame, key), *b = zend_hash_find(Z_ARR_P(other), key);
-        is_same = a && b && zend_is_identical(a, b);
+    if (Z_TYPE_P(trace) != IS_ARRAY) {
+        return false;
     }
-    return is_same;
+    zval *other = zend_hash_index_find(Z_ARR_P(trace), zend_array_count(Z_ARR_P(trace)) - depth);
+    return other && Z_TYPE_P(other) == IS_ARRAY &&
+           has_same_field(frame, Z_ARR_P(other), ZEND_STR_LINE) &&
+           has_same_field(frame, Z_ARR_P(other), ZEND_STR_FILE);
 }
 
 /* The trace of a previous exception ends where it joins that of `outer`, which may be NULL. */
@@ -69,7 +71,7 @@ static void append_trace(smart_str *out, zend_object *exception, zend_object *ou
     zval *trace = php_jobq_exception_property(exception, ZEND_STR_TRACE, &rv);
     if (Z_TYPE_P(trace) == IS_ARRAY) {
         ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(trace), frame) {
-            if (Z_TYPE_P(frame) == IS_ARRAY && smart_str_get_len(out) < TRACE_MAX) {
+            if (Z_TYPE_P(frame) == IS_ARRAY && smart_str_get_len(out) < MAX_TRACE_BYTES) {
                 const zend_long depth = zend_array_count(Z_ARR_P(trace)) - frame_number;
                 append_frame(out, frame_number++, Z_ARRVAL_P(frame));
                 if (is_handler_call(Z_ARRVAL_P(frame)) ||
@@ -91,14 +93,16 @@ static void append_location(smart_str *out, zend_object *exception)
     smart_str_append_long(out, Z_TYPE_P(line) == IS_LONG ? Z_LVAL_P(line) : 0);
 }
 
-static void append_chain(smart_str *out, zend_object *exception, jobq_job *job)
+static void append_previous_exceptions(smart_str *out, zend_object *exception, jobq_job *job)
 {
     zend_object *outer = exception;
-    for (int i = 0; i < CHAIN_MAX && (exception = php_jobq_exception_previous(exception)) &&
-                    smart_str_get_len(out) < TRACE_MAX;
-         i++) {
+    for (int i = 0; i < MAX_PREVIOUS && smart_str_get_len(out) < MAX_TRACE_BYTES; i++) {
+        exception = php_jobq_exception_previous(exception);
+        if (!exception) {
+            break;
+        }
         const char *message = php_jobq_exception_text(exception, ZEND_STR_MESSAGE);
-        /* The library would not recognize a secret that is cut here. */
+        /* Secrets are masked before the message is shortened, which could cut one in half. */
         message = jobq_job_mask_message(job, (jobq_slice){message, strlen(message)}).p;
         smart_str_append_printf(out, "\nPrevious: %s: %.4096s in ", ZSTR_VAL(exception->ce->name),
                                 message);
@@ -112,7 +116,7 @@ static zend_string *read_string(zend_object *exception, const char *name)
 {
     zval rv;
     zval *value = zend_read_property(zend_get_exception_base(exception), exception, name,
-                                     strlen(name), true, &rv);
+                                     strlen(name), /* silent */ true, &rv);
     return Z_TYPE_P(value) == IS_STRING ? zend_string_copy(Z_STR_P(value)) : ZSTR_EMPTY_ALLOC();
 }
 
@@ -133,7 +137,7 @@ php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job
     }
     append_location(&location, exception);
     append_trace(&trace, exception, NULL);
-    append_chain(&trace, exception, job);
+    append_previous_exceptions(&trace, exception, job);
     const char *name = ZSTR_VAL(exception->ce->name); /* an anonymous class's path follows a NUL */
     return (php_jobq_error_text){zend_string_init(name, strlen(name), false), message,
                                  smart_str_extract(&location), smart_str_extract(&trace)};

@@ -1,70 +1,110 @@
 /* SPDX-License-Identifier: MIT
  *
- * Turns OPcache on in workers (rule K12). OPcache reads its settings once, after the modules have
- * started and before any script runs, so a worker option would come too late.
+ * Turns on OPcache, PHP's cache of compiled scripts, in worker processes. It is off by default on
+ * the command line, so a worker would compile a template again for every job that includes it.
+ *
+ * OPcache reads its settings once, before any script runs, so a worker option would come too late.
+ * jobqueue.c therefore calls php_jobq_opcache_enable() while PHP loads this extension. Nothing is
+ * changed if the user has set opcache.enable_cli, whether to on or off.
  */
 #include "php_jobqueue.h"
 
 #include <SAPI.h>
+#include <jobqueue/sys/array.h>
 #include <jobqueue/sys/pools.h>
 #include <php_ini.h>
 
-/* These replace settings that had no effect on the command line, and were meant for a web server.
- * Every include then gets the code that is on disk. NULL removes a setting.
- *
- * Strings are not interned in shared memory, which costs a Laravel job about 2%. A child that was
- * killed while it added one could leave a cycle in their table, in which the others would hang. */
-/* clang-format off */
-static const char *const settings[][2] = {
-    {"enable_cli", "1"}, {"interned_strings_buffer", "0"}, {"jit_buffer_size", "0"},
-    {"validate_timestamps", "1"}, {"revalidate_freq", "0"}, {"revalidate_path", "1"},
-    {"file_update_protection", "2"}, {"enable_file_override", "0"}, {"save_comments", "1"},
-    {"preload", NULL}, {"file_cache", NULL}, {"file_cache_only", "0"}, {"file_cache_read_only", "0"}
-};
-/* clang-format on */
-static bool is_enabled;
+/* A newer file is not cached, because another process may still be writing it. */
+#define MIN_FILE_AGE_SECONDS 2
 
-static void configure(const char *setting, const char *text)
+/* These override php.ini, whose values were meant for a web server. NULL removes a setting. */
+static const struct {
+    const char *name, *value;
+} settings[] = {
+    {"opcache.enable_cli", "1"},
+    /* A child process that is killed while it adds a shared string could corrupt their table, and
+     * the others would hang. Doing without them costs a Laravel job about 2%. */
+    {"opcache.interned_strings_buffer", "0"},
+    /* The rest make scripts behave as without OPcache: each include gets the code on disk. */
+    {"opcache.jit_buffer_size", "0"},
+    {"opcache.validate_timestamps", "1"},
+    {"opcache.revalidate_freq", "0"},
+    {"opcache.revalidate_path", "1"},
+    {"opcache.file_update_protection", ZEND_TOSTR(MIN_FILE_AGE_SECONDS)},
+    {"opcache.enable_file_override", "0"},
+    {"opcache.save_comments", "1"},
+    {"opcache.preload", NULL},
+    {"opcache.file_cache", NULL},
+    {"opcache.file_cache_only", "0"},
+    {"opcache.file_cache_read_only", "0"},
+};
+
+static bool is_enabled; /* by this file, not by the user */
+
+static void override_setting(const char *name, const char *text)
 {
-    char name[64];
-    const size_t n = (size_t)snprintf(name, sizeof(name), "opcache.%s", setting);
-    zend_ini_entry *entry = zend_hash_str_find_ptr(EG(ini_directives), name, n);
-    zend_string *value = text ? zend_string_init_interned(text, strlen(text), true) : NULL;
-    zval copy;
-    if (entry) { /* since PHP 8.5, OPcache registers its settings before this module starts */
+    zend_string *value =
+        text ? zend_string_init_interned(text, strlen(text), /* permanent */ true) : NULL;
+
+    /* Since PHP 8.5, OPcache has already registered the setting, and must be told of the change. */
+    zend_ini_entry *entry = zend_hash_str_find_ptr(EG(ini_directives), name, strlen(name));
+    if (entry) {
         entry->value = value;
         entry->on_modify(entry, value, entry->mh_arg1, entry->mh_arg2, entry->mh_arg3,
                          ZEND_INI_STAGE_STARTUP);
-    } else if (value) {
-        ZVAL_STR(&copy, value);
-        zend_hash_str_update(php_ini_get_configuration_hash(), name, n, &copy);
-    } else {
-        zend_hash_str_del(php_ini_get_configuration_hash(), name, n);
+        return;
     }
+
+    /* In older versions, OPcache starts later and reads the parsed php.ini. */
+    HashTable *php_ini = php_ini_get_configuration_hash();
+    if (value) {
+        zval element;
+        ZVAL_STR(&element, value);
+        zend_hash_str_update(php_ini, name, strlen(name), &element);
+    } else {
+        zend_hash_str_del(php_ini, name, strlen(name));
+    }
+}
+
+/* PHP exits if OPcache cannot create its lock file, as in a read-only container. */
+static bool can_create_lock_file(void)
+{
+    const zval *directory = cfg_get_entry(ZEND_STRL("opcache.lockfile_path"));
+    return access(directory ? Z_STRVAL_P(directory) : "/tmp", W_OK) == 0;
 }
 
 void php_jobq_opcache_enable(void)
 {
-    /* PHP exits if OPcache cannot create its lock file, as in a read-only container. */
-    const zval *directory = cfg_get_entry(ZEND_STRL("opcache.lockfile_path"));
-    is_enabled = jobq_process_is_worker() && !cfg_get_entry(ZEND_STRL("opcache.enable_cli")) &&
-                 access(directory ? Z_STRVAL_P(directory) : "/tmp", W_OK) == 0;
-    for (size_t i = 0; is_enabled && i < sizeof(settings) / sizeof(*settings); i++) {
-        configure(settings[i][0], settings[i][1]);
+    const bool user_has_chosen = cfg_get_entry(ZEND_STRL("opcache.enable_cli")) != NULL;
+    if (!jobq_process_is_worker() || user_has_chosen || !can_create_lock_file()) {
+        return;
     }
+    for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(settings); i++) {
+        override_setting(settings[i].name, settings[i].value);
+    }
+    is_enabled = true;
 }
 
-/* OPcache skips files that are less than file_update_protection seconds older than the request. A
- * worker is one request, so the templates that it compiles would never be cached. */
+/* OPcache caches a file only if it was written file_update_protection seconds before the request
+ * began. A worker is one long request, so templates that it generates would never qualify. This is
+ * called before each job, and subtracts the worker's uptime from the setting. After 60 seconds it
+ * is 2 - 60 = -58, which again means "written at least 2 seconds ago". */
 void php_jobq_opcache_admit_new_files(void)
 {
-    static zend_long current;
-    const zend_long seconds = is_enabled ? (zend_long)sapi_get_request_time() - time(NULL) + 2 : 0;
-    if (seconds != 0 && seconds != current) { /* 0 would turn the protection off */
-        zend_string *name = zend_string_init(ZEND_STRL("opcache.file_update_protection"), false);
-        zend_string *value = zend_long_to_str(current = seconds);
-        zend_alter_ini_entry(name, value, ZEND_INI_USER, ZEND_INI_STAGE_RUNTIME);
-        zend_string_release(name);
-        zend_string_release(value);
+    static zend_long current_protection;
+    if (!is_enabled) {
+        return;
     }
+    const zend_long uptime = time(NULL) - (zend_long)sapi_get_request_time();
+    const zend_long protection = MIN_FILE_AGE_SECONDS - uptime;
+    if (protection == current_protection || protection == 0) { /* 0 would turn the check off */
+        return;
+    }
+
+    current_protection = protection;
+    zend_string *name = ZSTR_INIT_LITERAL("opcache.file_update_protection", false);
+    zend_string *value = zend_long_to_str(protection);
+    zend_alter_ini_entry(name, value, ZEND_INI_USER, ZEND_INI_STAGE_RUNTIME);
+    zend_string_release(name);
+    zend_string_release(value);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Handles the worker's `output` option when it is a stream or callable. The library handles mode
- * names and paths.
+ * Sends the worker's log to a PHP stream or callable, if the `output` option is one. The library
+ * writes directly to a stream's file descriptor, and calls deliver_line() for a callable. It
+ * handles the option's other values (format names and paths) by itself.
  */
 #include "php_jobqueue.h"
 
@@ -80,13 +81,13 @@ typedef struct {
     zval *callable, line;
     const char *data;
     size_t n;
-} call;
+} output_call;
 
 static void call_output(void *argument)
 {
-    call *c = argument;
-    ZVAL_STRINGL(&c->line, c->data, c->n); /* may exhaust the memory, too */
-    php_jobq_call(c->callable, 1, &c->line, NULL);
+    output_call *call = argument;
+    ZVAL_STRINGL(&call->line, call->data, call->n); /* may exhaust the memory, too */
+    php_jobq_call(call->callable, 1, &call->line, NULL);
 }
 
 /* An exception or exit() in the callable does not stop the worker. A fatal error does, but only
@@ -99,9 +100,9 @@ static void deliver_line(void *user_data, const char *data, size_t n)
     }
     zend_object *pending = EG(exception);
     const int saved_status = EG(exit_status);
-    call c = {.callable = &worker->output_callable, .data = data, .n = n};
+    output_call call = {.callable = &worker->output_callable, .data = data, .n = n};
     EG(exception) = NULL;
-    switch (php_jobq_protected_call(call_output, &c)) {
+    switch (php_jobq_protected_call(call_output, &call)) {
     case PHP_JOBQ_THREW:
         php_jobq_report_exception("the output callable");
         break;
@@ -117,7 +118,7 @@ static void deliver_line(void *user_data, const char *data, size_t n)
         break;
     }
     if (!worker->output_fatal) {
-        zval_ptr_dtor(&c.line);
+        zval_ptr_dtor(&call.line);
         EG(exit_status) = saved_status;
     }
     EG(exception) = pending;
@@ -154,5 +155,5 @@ void php_jobq_output_reopen(void)
 void php_jobq_output_release(php_jobq_worker *worker)
 {
     jobq_worker_set_output_fd(worker->worker, -1);
-    php_jobq_assign(&worker->output_callable, &(zval){0});
+    php_jobq_unset(&worker->output_callable);
 }

@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * The application's state in a child process, which the worker forks to run jobs: what the child
- * inherits, and what runs when it exits. See doc/guides/forking.md.
+ * Manages the application's state in the child processes that a worker forks to run jobs
+ * (doc/guides/forking.md):
+ *
+ *  - before the fork, it looks for database connections, which children must not share;
+ *  - after each job, it restores the working directory, STDOUT and STDERR;
+ *  - at a child's exit, it runs that child's own shutdown functions and destructors. The inherited
+ *    ones belong to the parent process, and could release its resources.
+ *
+ * EG(objects_store) is PHP's table of all live objects, and a handle is an index in it.
  */
 #include "php_jobqueue.h"
 
@@ -9,8 +16,6 @@
 #include <zend_virtual_cwd.h>
 
 #include <unistd.h>
-
-enum { PDO_ATTRIBUTE_DRIVER_NAME = 16 }; /* PDO::ATTR_DRIVER_NAME; PDO is not a dependency */
 
 static HashTable *inherited_shutdown_functions;
 
@@ -57,7 +62,7 @@ static void call_quietly(HashTable *functions, const char *name, zend_object *ob
 static void get_pdo_driver(zend_object *pdo, char *driver, size_t size)
 {
     zval attribute, name;
-    ZVAL_LONG(&attribute, PDO_ATTRIBUTE_DRIVER_NAME);
+    ZVAL_LONG(&attribute, PDO_ATTR_DRIVER_NAME);
     call_quietly(&loaded_class("pdo")->function_table, "getattribute", pdo, &attribute, &name);
     snprintf(driver, size, "%s", Z_TYPE(name) == IS_STRING ? Z_STRVAL(name) : "");
     zval_ptr_dtor(&name);
@@ -191,8 +196,12 @@ void php_jobq_process_save_cwd(void)
 void php_jobq_process_restore_cwd(const jobq_job *job)
 {
     zend_stat_t now;
-    if (!cwd.saved || (VCWD_STAT(".", &now) == 0 && now.st_dev == cwd.status.st_dev &&
-                       now.st_ino == cwd.status.st_ino)) {
+    if (!cwd.saved) {
+        return;
+    }
+    const bool is_unchanged = VCWD_STAT(".", &now) == 0 && now.st_dev == cwd.status.st_dev &&
+                              now.st_ino == cwd.status.st_ino;
+    if (is_unchanged) {
         return;
     }
     if (VCWD_CHDIR(cwd.path) != 0) {
@@ -207,7 +216,9 @@ void php_jobq_process_restore_cwd(const jobq_job *job)
 static void reopen_constant(const char *name, int fd)
 {
     zval *constant = zend_get_constant_str(name, strlen(name));
-    if (!constant || Z_TYPE_P(constant) != IS_RESOURCE || Z_RES_TYPE_P(constant) >= 0) {
+    const bool is_closed =
+        constant && Z_TYPE_P(constant) == IS_RESOURCE && Z_RES_TYPE_P(constant) < 0;
+    if (!is_closed) {
         return;
     }
     const int copy = dup(fd);

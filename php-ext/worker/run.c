@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Implements Worker::run() and runNext(): the job loop, fork hooks and process exit.
+ * Implements Worker::run() and runNext(). jobq_worker_start() returns in one of three roles:
  *
- * An inline worker runs jobs in the calling process. Otherwise a supervisor process (the master)
- * starts child processes that run them. To retire a child is to have it replaced after its current
- * job. A spawned child (preload=false) is a new program instead of a fork, so it inherits no PHP
- * state.
+ *     master  the calling process, after it has supervised its child processes until the end
+ *     child   a process that runs loop() and then exits, without returning to the script
+ *     inline  the calling process, which runs loop() itself (processes=0)
+ *
+ * loop() asks the library for the next job, failure hook or event, and runs the PHP code for it.
+ *
+ * To retire a child is to have it replaced after its current job. A spawned child (preload=false)
+ * is a new program instead of a fork, so it inherits no PHP state.
  */
 #include "php_jobqueue.h"
 
@@ -31,7 +35,8 @@ static void after_fork_child(void *user_data)
     }
 }
 
-/* Runs in a signal handler. The pointer is passed in to avoid a thread-local lookup here. */
+/* Runs in a signal handler, and sets the flag that makes PHP call interrupt_vm() in jobqueue.c. The
+ * flag's address is passed in to avoid a thread-local lookup here. */
 static void interrupt(void *user_data)
 {
     zend_atomic_bool_store_ex((zend_atomic_bool *)user_data, true);
@@ -88,7 +93,15 @@ ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker)
     EG(delayed_oom).state = ZEND_OOM_STATE_NONE;
 #endif
     php_jobq_process_shut_down_after_fatal();
-    php_jobq_exit_process(255);
+    php_jobq_exit_process(PHP_JOBQ_FATAL_EXIT_STATUS);
+}
+
+/* A fatal error in the output callable takes effect only after the library has returned. */
+static void end_if_output_was_fatal(php_jobq_worker *worker)
+{
+    if (worker->output_fatal) {
+        php_jobq_fatal(worker);
+    }
 }
 
 /* Fires an event that has no job. Returns true if a listener called exit(). */
@@ -134,20 +147,20 @@ static void fire_stopping(php_jobq_worker *worker, int code)
 
 static void event_data(const jobq_event *event, zval *out)
 {
-    const jobq_event_field *f;
+    const jobq_event_field *field;
     array_init(out);
-    for (size_t i = 0; (f = jobq_event_data(event, i)); i++) {
+    for (size_t i = 0; (field = jobq_event_data(event, i)); i++) {
         char camel_name[64];
         zval value;
-        if (!f->text && f->number == (double)(zend_long)f->number) {
-            ZVAL_LONG(&value, (zend_long)f->number);
-        } else if (!f->text) {
-            ZVAL_DOUBLE(&value, f->number);
+        if (field->text) {
+            ZVAL_STRING(&value, field->text);
+        } else if (field->number == (double)(zend_long)field->number) {
+            ZVAL_LONG(&value, (zend_long)field->number);
         } else {
-            ZVAL_STRING(&value, f->text);
+            ZVAL_DOUBLE(&value, field->number);
         }
         zend_hash_str_update(Z_ARRVAL_P(out), camel_name,
-                             php_jobq_camel(f->key, camel_name, sizeof(camel_name)), &value);
+                             php_jobq_camel(field->key, camel_name, sizeof(camel_name)), &value);
     }
 }
 
@@ -180,6 +193,7 @@ static void deliver_event(php_jobq_worker *worker, jobq_event *event)
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
+/* Saves or restores the application's signal handlers, one of which may run meanwhile. */
 static void call_with_signals(php_jobq_worker *worker, void (*body)(void *),
                               php_jobq_signals *saved)
 {
@@ -214,9 +228,7 @@ static int loop(php_jobq_worker *worker, bool *exited_out, int64_t *jobs_out)
         jobq_job *job = NULL;
         jobq_event *event = NULL;
         step = jobq_worker_next(worker->worker, &job, &event);
-        if (worker->output_fatal) {
-            php_jobq_fatal(worker);
-        }
+        end_if_output_was_fatal(worker);
         if (step != JOBQ_STEP_JOB && step != JOBQ_STEP_HOOK && step != JOBQ_STEP_EVENT) {
             break;
         }
@@ -290,11 +302,10 @@ static int rethrow_exit(int status)
     return -1;
 }
 
+/* Runs jobs in the calling process. Returns the exit code, or -1 with an exception pending. */
 static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_out)
 {
-    if (worker->output_fatal) {
-        php_jobq_fatal(worker);
-    }
+    end_if_output_was_fatal(worker);
     php_jobq_transactions_begin_run(worker);
     bool exited = fire_child_started(worker);
     worker->exit_status = EG(exit_status);
@@ -311,9 +322,7 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
     }
     worker->runs_jobs = false;
     int code = jobq_worker_finish(worker->worker);
-    if (worker->output_fatal) {
-        php_jobq_fatal(worker);
-    }
+    end_if_output_was_fatal(worker);
     if (EG(exception) || php_jobq_check(code) == FAILURE) {
         return -1;
     }
@@ -362,9 +371,7 @@ static int run_role(php_jobq_worker *worker, int role, int code)
     case JOBQ_ROLE_INLINE:
         return run_inline(worker, /* single_job */ false, &jobs);
     case JOBQ_ROLE_MASTER:
-        if (worker->output_fatal) { /* fatal error in the output callable */
-            php_jobq_fatal(worker);
-        }
+        end_if_output_was_fatal(worker);
         return code;
     default:
         php_jobq_throw_last();
@@ -404,9 +411,8 @@ int php_jobq_run_worker(php_jobq_worker *worker, const char *const *queues, size
         return -1;
     }
     flush_output();
-    if (EG(exception) ||
-        php_jobq_output_apply(worker, Z_TYPE_P(output) == IS_UNDEF ? &worker->output : output) ==
-            FAILURE) {
+    zval *chosen_output = Z_ISUNDEF_P(output) ? &worker->output : output;
+    if (EG(exception) || php_jobq_output_apply(worker, chosen_output) == FAILURE) {
         return -1;
     }
     const bool saved_ignore_abort = PG(ignore_user_abort);

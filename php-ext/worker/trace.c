@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes the stack trace of a process that is about to die, and gives it to an exception in another
- * process. debug_backtrace() cannot be used, because it allocates: the memory may be exhausted, or
- * a signal may have interrupted the allocator.
+ * Shows where a job was when its process was killed or had a fatal error.
+ *
+ * The dying process writes its stack as text, by following PHP's call frames. It cannot use
+ * debug_backtrace(), which allocates: the memory may be exhausted, or a signal may have interrupted
+ * the allocator. Another process later parses that text into the trace of an exception, so that
+ * failure hooks and error trackers see the original location.
  */
 #include "php_jobqueue.h"
 
@@ -32,7 +35,9 @@ static void format_function(const zend_execute_data *frame, char *out, size_t si
 void php_jobq_trace_write(jobq_trace *out)
 {
     const zend_execute_data *frame = EG(current_execute_data);
-    char *at = out->text, *const end = at + sizeof(out->text), function[sizeof(out->function)];
+    char *at = out->text;
+    char function[sizeof(out->function)];
+    const char *const end = out->text + sizeof(out->text);
     int number = 0;
     for (int i = 0; frame && i < FRAMES_MAX; i++, frame = frame->prev_execute_data) {
         const zend_execute_data *caller = frame->prev_execute_data;
@@ -41,19 +46,22 @@ void php_jobq_trace_write(jobq_trace *out)
                      ZSTR_VAL(frame->func->op_array.filename), line_of(frame));
         }
         /* Generators and fibers add frames that are not calls. */
-        if (!caller || !frame->func ||
-            (!frame->func->common.function_name && !is_user_code(frame))) {
+        const bool is_call =
+            frame->func && (frame->func->common.function_name || is_user_code(frame));
+        if (!caller || !is_call) {
             continue;
         }
         format_function(frame, function, sizeof(function));
         if (number == 0) {
             strlcpy(out->function, function, sizeof(out->function));
         }
-        at += is_user_code(caller)
-                  ? slprintf(at, (size_t)(end - at), "#%d %s(%u): %s()\n", number,
-                             ZSTR_VAL(caller->func->op_array.filename), line_of(caller), function)
-                  : slprintf(at, (size_t)(end - at), "#%d [internal function]: %s()\n", number,
-                             function);
+        const size_t room = (size_t)(end - at);
+        if (is_user_code(caller)) {
+            at += slprintf(at, room, "#%d %s(%u): %s()\n", number,
+                           ZSTR_VAL(caller->func->op_array.filename), line_of(caller), function);
+        } else {
+            at += slprintf(at, room, "#%d [internal function]: %s()\n", number, function);
+        }
         number++;
         if (strcmp(function, "JobQueue\\Internal\\JobInternals::untilSuspended") == 0) {
             break; /* see is_handler_call() in job_error.c */
@@ -76,18 +84,19 @@ static void parse_frames(const char *text, zval *out)
     char place[1024];
     array_init(out);
     for (; text && sscanf(text, " #%*u %1023[^\n]", place) == 1; text = strchr(text + 1, '\n')) {
-        char *separator = strstr(place, ": "), *line;
+        char *separator = strstr(place, ": ");
         zval frame;
         if (!separator || strlen(separator) < strlen(": f()")) {
             break;
         }
         *separator = '\0';
         array_init(&frame);
-        if ((line = strrchr(place, '('))) {
+        const char *line = strrchr(place, '('), *call = separator + strlen(": ");
+        if (line) {
             add_assoc_stringl(&frame, "file", place, (size_t)(line - place));
             add_assoc_long(&frame, "line", ZEND_STRTOL(line + 1, NULL, 10));
         }
-        add_assoc_stringl(&frame, "function", separator + 2, strlen(separator + 2) - strlen("()"));
+        add_assoc_stringl(&frame, "function", call, strlen(call) - strlen("()"));
         add_next_index_zval(out, &frame);
     }
 }

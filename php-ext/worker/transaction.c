@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rolls back the transactions that user code has left open on the connections that the application
- * has named with Worker::addConnection(), and detects their loss. See doc/guides/transactions.md.
+ * Keeps one job's database transaction from leaking into the next job, on the connections that the
+ * application has passed to Worker::addConnection(). See doc/guides/transactions.md.
+ *
+ *  - When the worker starts, it notes the open transactions, such as a test's, to leave them alone.
+ *  - Before each job, it pings the connections.
+ *  - After each handler or listener, it rolls back any other open transaction.
+ *
+ * If a connection is lost or cannot be rolled back, this process runs no more jobs.
  *
  * Connections are used only through their PHP methods and functions. A PDO subclass may override
  * the methods, for example to count nested transactions, so every call here may run user code.
@@ -10,8 +16,7 @@
 
 #include <zend_weakrefs.h>
 
-/* PHP's constants of these names. PDO and pgsql are not dependencies. */
-enum { PDO_ATTR_AUTOCOMMIT = 0, PDO_ATTR_DRIVER_NAME = 16 };
+/* PHP's constants of these names. The extension does not depend on pgsql. */
 enum { PGSQL_TRANSACTION_IDLE = 0, PGSQL_TRANSACTION_ACTIVE = 1 };
 
 enum { CR_COMMANDS_OUT_OF_SYNC = 2014 }; /* an error number of the MySQL client */
@@ -40,14 +45,14 @@ static bool is_instance(const zend_object *object, const char *name)
  * result is undefined after an exception, and for a connection that is closed or not yet open. */
 static void call(zend_object *db, const char *name, zval *argument, zval *result)
 {
+    const uint32_t count = argument ? 1 : 0;
     zval first;
     ZVAL_UNDEF(result);
     ZVAL_OBJ(&first, db);
     if (is_instance(db, "pdo")) {
-        zend_call_method(db, db->ce, NULL, name, strlen(name), result, !!argument, argument, NULL);
+        zend_call_method(db, db->ce, NULL, name, strlen(name), result, count, argument, NULL);
     } else {
-        zend_call_method(NULL, NULL, NULL, name, strlen(name), result, 1 + !!argument, &first,
-                         argument);
+        zend_call_method(NULL, NULL, NULL, name, strlen(name), result, 1 + count, &first, argument);
     }
     if (EG(exception) && EG(exception)->ce == zend_ce_error) {
         zend_clear_exception();
@@ -111,7 +116,8 @@ static bool has_unread_result(zend_object *mysql)
     zval info;
     EG(exception) = NULL;
     call(mysql, "errorInfo", NULL, &info);
-    zval *code = Z_TYPE(info) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL(info), 1) : NULL;
+    zval *code =
+        Z_TYPE(info) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL(info), PDO_ERROR_INFO_CODE) : NULL;
     const bool is_unread = code && zval_get_long(code) == CR_COMMANDS_OUT_OF_SYNC;
     zval_ptr_dtor(&info);
     zend_clear_exception();
@@ -124,13 +130,16 @@ static bool has_unread_result(zend_object *mysql)
 
 /* Returns whether a statement fails on an idle connection to a server. Neither statement begins a
  * transaction or leaves a result to be read. */
-static bool is_lost(const connection *c, zend_object *db)
+static bool is_lost(const connection *entry, zend_object *db)
 {
-    const bool is_mysql = strcmp(c->name, "PDO mysql") == 0, is_pdo = is_instance(db, "pdo");
+    const bool is_mysql = strcmp(entry->name, "PDO mysql") == 0, is_pdo = is_instance(db, "pdo");
     zval sql, result;
-    if (is_pdo ? !is_mysql && strcmp(c->name, "PDO pgsql") != 0
-               : call_for_integer(db, "pg_transaction_status", NULL) == PGSQL_TRANSACTION_ACTIVE) {
-        return false;
+    if (is_pdo && !is_mysql && strcmp(entry->name, "PDO pgsql") != 0) {
+        return false; /* other drivers, such as SQLite's, are not tested */
+    }
+    if (!is_pdo &&
+        call_for_integer(db, "pg_transaction_status", NULL) == PGSQL_TRANSACTION_ACTIVE) {
+        return false; /* an asynchronous query is running */
     }
     ZVAL_STRING(&sql, is_mysql ? "DO 1" : "SELECT 1");
     call(db, is_pdo ? "exec" : "pg_query", &sql, &result);
@@ -141,43 +150,44 @@ static bool is_lost(const connection *c, zend_object *db)
 }
 
 /* The drivers for PostgreSQL and SQLite have no such attribute, and would raise an error. */
-static bool has_autocommit(const connection *c, zend_object *db)
+static bool has_autocommit(const connection *entry, zend_object *db)
 {
     zval attribute;
     ZVAL_LONG(&attribute, PDO_ATTR_AUTOCOMMIT);
-    return strcmp(c->name, "PDO mysql") != 0 || call_for_integer(db, "getAttribute", &attribute);
+    return strcmp(entry->name, "PDO mysql") != 0 ||
+           call_for_integer(db, "getAttribute", &attribute);
 }
 
 /* ---- the list -------------------------------------------------------------------------------- */
 
 /* Returns the connection, which the caller releases, or NULL if it was destroyed. */
-static zend_object *acquire(const connection *c)
+static zend_object *acquire(const connection *entry)
 {
     zval db;
     ZVAL_UNDEF(&db);
-    zend_call_method_with_0_params(Z_OBJ(c->reference), zend_ce_weakref, NULL, "get", &db);
+    zend_call_method_with_0_params(Z_OBJ(entry->reference), zend_ce_weakref, NULL, "get", &db);
     return Z_TYPE(db) == IS_OBJECT ? Z_OBJ(db) : NULL;
 }
 
 /* Records the state in which the worker receives the connection. */
-static void inspect(connection *c, zend_object *db)
+static void inspect(connection *entry, zend_object *db)
 {
     zval attribute, driver;
-    strcpy(c->name, "pgsql");
+    strcpy(entry->name, "pgsql");
     if (is_instance(db, "pdo")) {
         ZVAL_LONG(&attribute, PDO_ATTR_DRIVER_NAME);
         call(db, "getAttribute", &attribute, &driver);
-        snprintf(c->name, sizeof(c->name), "PDO %s",
+        snprintf(entry->name, sizeof(entry->name), "PDO %s",
                  Z_TYPE(driver) == IS_STRING ? Z_STRVAL(driver) : "subclass");
         zval_ptr_dtor(&driver);
     }
-    c->autocommit = has_autocommit(c, db);
-    c->ignored = in_transaction(db);
+    entry->autocommit = has_autocommit(entry, db);
+    entry->ignored = in_transaction(db);
 }
 
 zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db)
 {
-    connection *c = NULL;
+    connection *entry = NULL;
     zval reference;
     if (!is_instance(Z_OBJ_P(db), "pdo") && !is_instance(Z_OBJ_P(db), "pgsql\\connection")) {
         zend_argument_type_error(1,
@@ -189,7 +199,7 @@ zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db)
     for (connection *other = worker->connections; other; other = other->next) {
         zend_object *known = acquire(other);
         if (!known) {
-            c = other;
+            entry = other; /* its connection was destroyed, so it can be reused */
             continue;
         }
         OBJ_RELEASE(known);
@@ -203,48 +213,49 @@ zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db)
         zval_ptr_dtor(&reference);
         return FAILURE;
     }
-    if (!c) {
-        c = ecalloc(1, sizeof(*c));
-        c->next = worker->connections;
-        worker->connections = c;
+    if (!entry) {
+        entry = ecalloc(1, sizeof(*entry));
+        entry->next = worker->connections;
+        worker->connections = entry;
     }
-    zval_ptr_dtor(&c->reference);
-    c->reference = reference;
+    zval_ptr_dtor(&entry->reference);
+    entry->reference = reference;
     if (worker->runs_jobs) {
-        inspect(c, Z_OBJ_P(db));
+        inspect(entry, Z_OBJ_P(db));
     }
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
 void php_jobq_connections_free(php_jobq_worker *worker)
 {
-    for (connection *c; (c = worker->connections);) {
-        worker->connections = c->next;
-        zval_ptr_dtor(&c->reference);
-        efree(c);
+    while (worker->connections) {
+        connection *entry = worker->connections;
+        worker->connections = entry->next;
+        zval_ptr_dtor(&entry->reference);
+        efree(entry);
     }
 }
 
 /* ---- checks ---------------------------------------------------------------------------------- */
 
 typedef struct {
-    void (*visit)(void *state, connection *c, zend_object *db);
+    void (*visit)(void *state, connection *entry, zend_object *db);
     void *state;
     connection *current;
 } traversal;
 
 static void visit_current(void *argument)
 {
-    const traversal *t = argument;
-    zend_object *db = acquire(t->current);
+    const traversal *visitor = argument;
+    zend_object *db = acquire(visitor->current);
     if (db) {
-        t->visit(t->state, t->current, db);
+        visitor->visit(visitor->state, visitor->current, db);
         OBJ_RELEASE(db);
     }
 }
 
 /* Visits each connection in a protected call, and preserves how the preceding user code ended. */
-static void visit_all(php_jobq_worker *worker, traversal t)
+static void visit_all(php_jobq_worker *worker, traversal visitor)
 {
     zend_object *pending = EG(exception);
     php_jobq_attempt *attempt = JQG(attempt);
@@ -254,8 +265,9 @@ static void visit_all(php_jobq_worker *worker, traversal t)
     }
     EG(exception) = NULL;
     JQG(attempt) = NULL; /* a JobTimeout would look like a failed rollback */
-    for (t.current = worker->connections; t.current; t.current = t.current->next) {
-        php_jobq_worker_call(worker, visit_current, &t);
+    for (visitor.current = worker->connections; visitor.current;
+         visitor.current = visitor.current->next) {
+        php_jobq_worker_call(worker, visit_current, &visitor);
         php_jobq_report_exception("a database connection");
     }
     JQG(attempt) = attempt;
@@ -266,10 +278,10 @@ static void visit_all(php_jobq_worker *worker, traversal t)
     EG(exception) = pending;
 }
 
-static void visit_at_start(void *unused, connection *c, zend_object *db)
+static void visit_at_start(void *unused, connection *entry, zend_object *db)
 {
     (void)unused;
-    inspect(c, db);
+    inspect(entry, db);
 }
 
 void php_jobq_transactions_begin_run(php_jobq_worker *worker)
@@ -278,10 +290,11 @@ void php_jobq_transactions_begin_run(php_jobq_worker *worker)
     visit_all(worker, (traversal){.visit = visit_at_start});
 }
 
-static void ping(void *any_lost, connection *c, zend_object *db)
+static void ping(void *any_lost, connection *entry, zend_object *db)
 {
-    if (!c->ignored && is_lost(c, db)) {
-        c->ignored = *(bool *)any_lost = true;
+    if (!entry->ignored && is_lost(entry, db)) {
+        entry->ignored = true;
+        *(bool *)any_lost = true;
     }
 }
 
@@ -298,52 +311,53 @@ bool php_jobq_connections_ping(php_jobq_worker *worker)
 typedef struct {
     jobq_worker *worker;
     bool after_job;
-    zend_string *uncommitted;
-} check;
+    zend_string *uncommitted; /* the name of the first connection to report, or NULL */
+} rollback_state;
 
-static void end_transaction(void *state, connection *c, zend_object *db)
+static void end_transaction(void *state, connection *entry, zend_object *db)
 {
-    check *k = state;
-    const bool had_autocommit = c->autocommit;
-    c->autocommit = has_autocommit(c, db);
-    if (k->after_job && had_autocommit && !c->autocommit) {
+    rollback_state *rollback = state;
+    const bool had_autocommit = entry->autocommit;
+    entry->autocommit = has_autocommit(entry, db);
+    if (rollback->after_job && had_autocommit && !entry->autocommit) {
         /* Later jobs would not commit their writes. */
-        jobq_worker_retire(k->worker, ZEND_STRL("a job has left autocommit turned off"));
+        jobq_worker_retire(rollback->worker, ZEND_STRL("a job has left autocommit turned off"));
     }
     if (!in_transaction(db)) {
-        c->ignored = false;
+        entry->ignored = false;
         return;
     }
-    if (c->ignored) {
+    if (entry->ignored) {
         return;
     }
     if (!roll_back(db)) {
-        c->ignored = true;
-        jobq_worker_abandon_connection(k->worker);
+        entry->ignored = true;
+        jobq_worker_abandon_connection(rollback->worker);
     }
-    if ((c->autocommit || c->ignored) && !k->uncommitted) {
-        k->uncommitted = zend_string_init(c->name, strlen(c->name), false);
+    /* Without autocommit, any query begins a transaction, so only a failed rollback is reported. */
+    if ((entry->autocommit || entry->ignored) && !rollback->uncommitted) {
+        rollback->uncommitted = zend_string_init(entry->name, strlen(entry->name), false);
     }
 }
 
 zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool after_job)
 {
-    check k = {.worker = worker->worker, .after_job = after_job};
-    visit_all(worker, (traversal){.visit = end_transaction, .state = &k});
-    return k.uncommitted;
+    rollback_state rollback = {.worker = worker->worker, .after_job = after_job};
+    visit_all(worker, (traversal){.visit = end_transaction, .state = &rollback});
+    return rollback.uncommitted;
 }
 
 const char *php_jobq_transactions_find_open(const php_jobq_worker *worker)
 {
-    for (const connection *c = worker->connections; c; c = c->next) {
-        zend_object *db = c->ignored ? NULL : acquire(c);
+    for (const connection *entry = worker->connections; entry; entry = entry->next) {
+        zend_object *db = entry->ignored ? NULL : acquire(entry);
         if (!db) {
             continue;
         }
-        const bool open = in_transaction(db) && has_autocommit(c, db);
+        const bool open = in_transaction(db) && has_autocommit(entry, db);
         OBJ_RELEASE(db);
         if (open) {
-            return c->name;
+            return entry->name;
         }
     }
     return NULL;
