@@ -48,7 +48,7 @@ bool core_read_duration(PyObject *value, const char *name, int64_t *ms_out)
     PyObject *number =
         is_number ? Py_NewRef(value) : PyObject_CallMethod(value, "total_seconds", NULL);
     const double seconds = number ? PyFloat_AsDouble(number) : -1;
-    PyErr_Clear();
+    PyErr_Clear(); /* the errors below name the argument */
     if (!number) {
         return core_reject_type(name, value, "a number of seconds");
     }
@@ -105,18 +105,18 @@ static PyObject *split_names(PyObject *string)
 bool core_strings_read(core_names *names, PyObject *list, const char *name)
 {
     const size_t n = list ? (size_t)PyList_Size(list) : 0;
-    *names = (core_names){.list = list, .names = PyMem_Calloc(n + 1, sizeof(char *))};
+    *names = (core_names){.list = list, .names = PyMem_Calloc(n + 1, sizeof(char *)), .count = n};
     if (!names->names) {
         PyErr_NoMemory();
     }
-    for (; names->names && names->count < n && !PyErr_Occurred(); names->count++) {
-        PyObject *item = PyList_GetItem(list, (Py_ssize_t)names->count);
-        names->names[names->count] = core_read_cstring(item, name);
+    for (size_t i = 0; names->names && i < n && !PyErr_Occurred(); i++) {
+        names->names[i] = core_read_cstring(PyList_GetItem(list, (Py_ssize_t)i), name);
     }
-    if (PyErr_Occurred()) {
+    if (!list || PyErr_Occurred()) {
         core_names_free(names);
+        return false;
     }
-    return names->list != NULL;
+    return true;
 }
 
 bool core_names_read(core_names *names, PyObject *value, const char *name)

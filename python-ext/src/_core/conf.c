@@ -8,6 +8,7 @@
 #include <jobqueue/sys/array.h>
 #include <math.h>
 
+/* What to suggest when someone uses an option of Celery. */
 static const struct {
     const char *name, *hint;
 } celery_options[] = {
@@ -66,7 +67,8 @@ static bool read_timedelta(const char *name, PyObject *value, jobq_token *out)
     return !PyErr_Occurred();
 }
 
-/* The string of a token is borrowed from `value`. */
+/* Describes a Python value in the library's terms. A string is borrowed, and a list has only its
+ * size. */
 static bool read_token(core_state *state, const char *name, PyObject *value, jobq_token *out)
 {
     int overflow = 0;
@@ -80,7 +82,7 @@ static bool read_token(core_state *state, const char *name, PyObject *value, job
     } else if (PyLong_Check(value)) {
         *out = (jobq_token){.kind = JOBQ_INT,
                             .as.integer = PyLong_AsLongLongAndOverflow(value, &overflow)};
-        if (overflow) {
+        if (overflow) { /* it is 1 or -1, and the library rejects the infinity */
             *out = (jobq_token){.kind = JOBQ_DOUBLE, .as.number = overflow * HUGE_VAL};
         }
     } else if (PyFloat_Check(value)) {
@@ -89,10 +91,11 @@ static bool read_token(core_state *state, const char *name, PyObject *value, job
         *out = (jobq_token){.kind = JOBQ_LIST, .as.count = (size_t)PySequence_Size(value)};
     } else if (PyObject_IsInstance(value, core_imported(state, CORE_TIMEDELTA)) == 1) {
         return read_timedelta(name, value, out);
-    } else if (core_is_datetime(state, value) && !core_time_read(state, value, out) &&
-               PyErr_ExceptionMatches(PyExc_ValueError)) {
-        PyErr_Format(PyExc_ValueError, "%s: a naive datetime is not allowed; add a time zone",
-                     name);
+    } else if (core_is_datetime(state, value)) {
+        if (!core_time_read(state, value, out) && PyErr_ExceptionMatches(PyExc_ValueError)) {
+            PyErr_Format(PyExc_ValueError, "%s: a naive datetime is not allowed; add a time zone",
+                         name);
+        }
     }
     return !PyErr_Occurred();
 }

@@ -1,9 +1,19 @@
 /* SPDX-License-Identifier: MIT
  *
  * State and helpers shared by all files of the extension module jobqueue._core, which uses the
- * limited API of Python 3.11.
+ * limited API of Python 3.11. The package jobqueue builds the public classes on this module. "The
+ * library" is libjobqueue, and doc/reference/glossary.md defines its terms.
  *
- * Unless stated otherwise, a function that fails returns NULL or false with an exception set.
+ * Unless stated otherwise, a function that fails returns NULL or false with an exception set, and a
+ * returned object is a new reference, which the caller releases with Py_DECREF. A function that
+ * "steals" an argument takes over the caller's reference.
+ *
+ * The format strings of PyArg_ParseTuple and Py_BuildValue have a code for each value:
+ *
+ *     O  any object         O! an object of a given type    O& read by a given function
+ *     s  str                z  str or None                  y  bytes       #  with its length
+ *     p  truth value        d  float                        i, I, L, K, n  integers
+ *     N  a stolen object    |  the rest are optional        :NAME  the function, for errors
  */
 #ifndef JOBQUEUE_PYTHON_CORE_H
 #define JOBQUEUE_PYTHON_CORE_H
@@ -70,9 +80,17 @@ core_state *core_state_of(PyObject *module);
 core_state *core_state_of_type(PyTypeObject *type);
 #define core_imported(state, which) ((state)->imports[which])
 
+/* Runs a statement that may block, and lets other Python threads run meanwhile by releasing the
+ * global interpreter lock (GIL). The statement must not use Python's API. */
+#define WITHOUT_GIL(statement)                        \
+    do {                                              \
+        PyThreadState *thread_ = PyEval_SaveThread(); \
+        statement;                                    \
+        PyEval_RestoreThread(thread_);                \
+    } while (0)
+
 /* For method tables. */
 #define METHOD(function) ((PyCFunction)(void (*)(void))(function))
-#define KEYWORDS (METH_VARARGS | METH_KEYWORDS)
 
 /* ---- error.c --------------------------------------------------------------------------------- */
 

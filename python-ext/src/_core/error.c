@@ -51,6 +51,7 @@ PyObject *core_none_or_raise(core_state *state, int64_t rc)
 
 /* ---- errors that the binding detects itself -------------------------------------------------- */
 
+/* Raises JobTimeout or JobStop, according to the JOBQ_INTERRUPT_* in `kind`. */
 PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job)
 {
     /* With processes=0 the check may query the store, so other threads must not use the handle. */
@@ -58,9 +59,10 @@ PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job)
     if (queue && !core_queue_lock(queue)) {
         return NULL;
     }
-    const char *code = kind == JOBQ_INTERRUPT_TIMEOUT ? "timed_out"
-                       : jobq_job_is_cancelled(job)   ? "cancelled"
-                                                      : "stopped";
+    const char *code = "timed_out";
+    if (kind != JOBQ_INTERRUPT_TIMEOUT) {
+        code = jobq_job_is_cancelled(job) ? "cancelled" : "stopped";
+    }
     if (queue) {
         core_queue_unlock(queue);
     }

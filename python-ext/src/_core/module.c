@@ -169,7 +169,9 @@ static int add_constants(PyObject *module)
     static const char prefix[] = "JOBQ_";
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(constants); i++) {
         const char *name = constants[i].name;
-        name += strncmp(name, prefix, sizeof(prefix) - 1) == 0 ? sizeof(prefix) - 1 : 0;
+        if (strncmp(name, prefix, strlen(prefix)) == 0) { /* from JOBQ_OUTCOME_LIST */
+            name += strlen(prefix);
+        }
         if (PyModule_AddIntConstant(module, name, constants[i].value) < 0) {
             return -1;
         }

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the library's administrative operations (see jobqueue/sys/admin.h) for the methods in
- * jobqueue/_admin.py.
+ * Implements all administrative methods of Queue, such as stats() and pause(), with one function.
+ *
+ * Each method in jobqueue/_admin.py calls Queue._administer(name, *arguments). The library has a
+ * table of these operations and their parameter types (jobqueue/sys/admin.h). This file converts
+ * the arguments by that table, runs the operation, and converts its result, a tree of values that
+ * is called a document.
  */
 #include "classes/queue.h"
 #include "codec/codec.h"
@@ -10,34 +14,35 @@ typedef struct {
     jobq_argument arguments[JOBQ_MAX_ARGUMENTS];
     core_names ids;     /* owned */
     jobq_conf *options; /* owned */
-} call;
+} operation_call;
 
-static bool read_argument(core_state *state, call *c, const jobq_parameter *p, PyObject *value,
-                          jobq_argument *out)
+static bool read_argument(core_state *state, operation_call *call, const jobq_parameter *parameter,
+                          PyObject *value, jobq_argument *out)
 {
-    core_int_arg integer = {.name = p->name};
+    core_int_arg integer = {.name = parameter->name};
     out->is_set = true;
-    switch (p->type) {
+    switch (parameter->type) {
     case JOBQ_ARGUMENT_IDS:
-        core_names_read(&c->ids, value, p->name);
-        out->ids = c->ids.names;
-        out->id_count = c->ids.count;
+        core_names_read(&call->ids, value, parameter->name);
+        out->ids = call->ids.names;
+        out->id_count = call->ids.count;
         return !PyErr_Occurred();
     case JOBQ_ARGUMENT_BOOL:
         out->integer = value == Py_True;
-        return PyBool_Check(value) || core_reject_type(p->name, value, "True or False");
+        return PyBool_Check(value) || core_reject_type(parameter->name, value, "True or False");
     case JOBQ_ARGUMENT_INT:
     case JOBQ_ARGUMENT_EXACT_INT:
         core_int_arg_read(value, &integer);
         out->integer = integer.value;
         return !PyErr_Occurred();
     case JOBQ_ARGUMENT_DURATION:
-        return core_read_duration(value, p->name, &out->integer);
+        return core_read_duration(value, parameter->name, &out->integer);
     case JOBQ_ARGUMENT_OPTIONS:
-        out->options = c->options = core_conf_make(state, JOBQ_SCOPE_LIMIT, value);
+        call->options = core_conf_make(state, JOBQ_SCOPE_LIMIT, value);
+        out->options = call->options;
         return out->options != NULL;
     default:
-        out->string = core_read_cstring(value, p->name);
+        out->string = core_read_cstring(value, parameter->name);
         out->length = out->string ? strlen(out->string) : 0;
         return out->string != NULL;
     }
@@ -63,36 +68,50 @@ static PyObject *raise_with_attributes(core_state *state, jobq_document *documen
     return core_raise(exception);
 }
 
-static PyObject *run(core_queue *self, const jobq_operation *operation, const call *c)
+static PyObject *run(core_queue *self, const jobq_operation *operation, const operation_call *call)
 {
     jobq_document *document = NULL;
     int rc = 0;
-    CORE_CALL(self, rc, jobq_operation_run(operation, self->queue, c->arguments, &document));
+    CORE_CALL(self, rc, jobq_operation_run(operation, self->queue, call->arguments, &document));
     if (rc < 0 && document) {
         return raise_with_attributes(self->state, document);
     }
     return core_check(self->state, rc) ? core_document_read(self->state, document) : NULL;
 }
 
-/* Queue._administer(name, *arguments) takes every argument of the operation. */
+/* `args` has the operation's name, followed by a value for every parameter. */
+static bool read_arguments(core_state *state, const jobq_operation *operation, PyObject *args,
+                           operation_call *call)
+{
+    for (size_t i = 0; jobq_operation_parameter(operation, i); i++) {
+        const jobq_parameter *parameter = jobq_operation_parameter(operation, i);
+        PyObject *value = PyTuple_GetItem(args, (Py_ssize_t)i + 1);
+        if (parameter->is_nullable && value == Py_None) {
+            continue;
+        }
+        if (!value || !read_argument(state, call, parameter, value, &call->arguments[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
 PyObject *core_queue_administer(core_queue *self, PyObject *args)
 {
-    PyObject *name = PyTuple_GetItem(args, 0);
-    const char *text = name ? core_read_cstring(name, "name") : NULL;
-    const jobq_operation *operation = text ? jobq_operation_find(text) : NULL;
-    const jobq_parameter *p;
-    call c = {0};
-    bool ok = true;
+    PyObject *first = PyTuple_GetItem(args, 0);
+    const char *name = first ? core_read_cstring(first, "name") : NULL;
+    if (!name) {
+        return NULL;
+    }
+    const jobq_operation *operation = jobq_operation_find(name);
     if (!operation) {
-        return text ? PyErr_Format(PyExc_ValueError, "unknown operation \"%s\"", text) : NULL;
+        return PyErr_Format(PyExc_ValueError, "unknown operation \"%s\"", name);
     }
-    for (size_t i = 0; ok && (p = jobq_operation_parameter(operation, i)) != NULL; i++) {
-        PyObject *value = PyTuple_GetItem(args, (Py_ssize_t)i + 1);
-        ok = value && ((p->is_nullable && value == Py_None) ||
-                       read_argument(self->state, &c, p, value, &c.arguments[i]));
-    }
-    PyObject *result = ok ? run(self, operation, &c) : NULL;
-    core_names_free(&c.ids);
-    jobq_conf_free(c.options);
+
+    operation_call call = {0};
+    const bool is_valid = read_arguments(self->state, operation, args, &call);
+    PyObject *result = is_valid ? run(self, operation, &call) : NULL;
+    core_names_free(&call.ids);
+    jobq_conf_free(call.options);
     return result;
 }

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the library's command line and forwards its `work` command to jobqueue/console.py, which
- * loads the application.
+ * Runs the library's command line for jobqueue/console.py. The library parses and runs every
+ * command. Only `work` needs Python, so for it the library calls load(), to import the
+ * application's Worker, and then work(), to run it. Both forward to callables of console.py.
+ *
+ * The library runs without the GIL (Python's global lock), so each callback takes it first.
  */
 #include "classes/worker.h"
 
@@ -9,8 +12,8 @@
 
 typedef struct {
     core_state *state;
-    PyObject
-        *load; /* load(value of --app, dsn) -> a native Worker that it keeps, or an exit code */
+    /* load(value of --app, dsn) -> a native Worker that it keeps alive, or an exit code */
+    PyObject *load;
     PyObject *work;    /* work(dsn, queues, option overrides) -> exit code */
     core_queue *queue; /* the Queue of a worker that the application passed in, or NULL */
     PyThreadState *saved_thread;
@@ -19,9 +22,10 @@ typedef struct {
 /* Releases a callback's result and the GIL, and returns the callback's exit code. */
 static int leave_callback(console_call *call, PyObject *result)
 {
-    const int code = !result                ? JOBQ_ECALLBACK
-                     : PyLong_Check(result) ? (int)PyLong_AsLong(result)
-                                            : 0;
+    int code = JOBQ_ECALLBACK;
+    if (result) {
+        code = PyLong_Check(result) ? (int)PyLong_AsLong(result) : 0;
+    }
     Py_XDECREF(result);
     call->saved_thread = PyEval_SaveThread();
     return code;
@@ -53,6 +57,7 @@ static int work(void *user_data, const char *Py_UNUSED(app_option), const char *
     for (size_t i = 0; list && i < count; i++) {
         core_list_add(&list, core_str_or_none(queues[i]));
     }
+    /* A capsule carries a C pointer through Python code, here to core_worker_start(). */
     PyObject *capsule = PyCapsule_New((void *)overrides, CORE_CONF_CAPSULE, NULL);
     return leave_callback(call, PyObject_CallFunction(call->work, "zNN", dsn, list, capsule));
 }

@@ -18,6 +18,8 @@ static PyObject *make_headers(const jobq_dashboard_reply *reply)
     return headers;
 }
 
+/* _dashboard(method, target, base path, CSRF header, CSRF token, body, read_only, hide_payloads,
+ * user) -> (status, headers, body) */
 PyObject *core_queue_dashboard(core_queue *self, PyObject *args)
 {
     jobq_dashboard_request request = {0};

@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue._set_eraser(), with which a framework's adapter takes part in an erasure.
+ * Lets a framework's adapter take part in an erasure, which deletes all jobs that match a filter,
+ * such as those of one customer. The library cannot reach the framework's own data, so it calls two
+ * methods of the adapter's "eraser" object (see jobq_eraser in jobqueue/sys/admin.h):
+ *
+ *     erase(ids)           deletes the framework's results of these jobs; a dry run passes no ids
+ *     list_embedded(info)  returns the jobs inside another job's payload, such as the rest of a
+ *                          chain, as a tuple of (name, payload, options)
+ *
+ * The library calls back without the GIL. A callback reports a failure by writing to `problem`.
  */
 #include "classes/queue.h"
 
@@ -8,7 +16,7 @@
 
 #include "codec/codec.h"
 
-/* Clears the current exception. */
+/* Writes "EFFECT: repr(exception)" to `problem`, and clears the current exception. */
 static void describe_exception(const char *effect, char problem[JOBQ_SKIP_REASON_SIZE])
 {
     PyObject *type, *exception, *traceback;
@@ -37,12 +45,13 @@ static void take_result(PyObject *result, char problem[JOBQ_SKIP_REASON_SIZE])
     Py_XDECREF(result);
 }
 
+/* The Queue keeps the tuple (framework, eraser). */
 static PyObject *eraser_of(const core_queue *self)
 {
     return PyTuple_GetItem(self->eraser, 1);
 }
 
-/* Counts nothing, because each record belongs to a job that has been counted. */
+/* Returns 0 as the number of erased records, because the library has already counted their jobs. */
 static int64_t erase(void *self, const jobq_filter *filter, const jobq_slice *ids, size_t id_count,
                      bool dry_run, char problem[JOBQ_SKIP_REASON_SIZE])
 {
@@ -77,9 +86,7 @@ static void list_embedded(void *user_data, const jobq_info *job, jobq_embedded_j
     PyGILState_Release(gil);
 }
 
-/* Queue._set_eraser(framework, eraser). The eraser has the methods erase(ids), which gets no ids in
- * a dry run, and list_embedded(info), which returns a tuple of (name, payload, options). Call it
- * before other threads use the Queue. */
+/* Queue._set_eraser(framework, eraser). Call it before other threads use the Queue. */
 PyObject *core_queue_set_eraser(core_queue *self, PyObject *args)
 {
     jobq_eraser hooks = {.erase = erase, .list_embedded = list_embedded, .user_data = self};

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native parts of the Queue methods for flows (chains, batches and graphs of jobs). queue.py
- * documents chain(), batch() and graph().
+ * Stores a flow for Queue.chain(), batch() and graph() in jobqueue/queue.py. A flow is a set of
+ * jobs (its members) that run in sequence, independently, or after the members that they name.
+ *
+ * core_queue_store_flow() begins the flow, sets its then/catch/finally jobs, adds the members one
+ * at a time and commits it. A dry run only validates them and chooses the flow's id, so that the
+ * flow can be stored under that id after the application's transaction has committed.
  */
 #include "classes/job.h"
 #include "codec/codec.h"
@@ -11,16 +15,16 @@ typedef struct {
     int kind;
     jobq_flow *flow;
     jobq_message *message;
-} builder;
+} flow_builder;
 
-static bool set_callbacks(builder *b, PyObject *const *callbacks)
+static bool set_callbacks(flow_builder *builder, PyObject *const *callbacks)
 {
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++) {
         if (callbacks[which] == Py_None) {
             continue;
         }
-        jobq_message *message = jobq_flow_callback(b->flow, (jobq_flow_callback_kind)which);
-        if (!core_member_fill(b->queue->state, message, callbacks[which])) {
+        jobq_message *message = jobq_flow_callback(builder->flow, (jobq_flow_callback_kind)which);
+        if (!core_member_fill(builder->queue->state, message, callbacks[which])) {
             return false;
         }
     }
@@ -28,35 +32,39 @@ static bool set_callbacks(builder *b, PyObject *const *callbacks)
 }
 
 /* A member of a graph is the tuple (job, key, list of the keys of its dependencies). */
-static bool add_member(builder *b, PyObject *member)
+static bool add_member(flow_builder *builder, PyObject *member)
 {
     PyObject *job = member, *key_object = NULL, *after_list = NULL;
     const char *key = NULL;
     core_names after = {0};
     int rc = 0;
-    if (b->kind == JOBQ_FLOW_GRAPH &&
-        !(PyArg_ParseTuple(member, "OOO", &job, &key_object, &after_list) &&
-          (key = core_read_cstring(key_object, "key")) &&
-          core_names_read(&after, after_list, "after"))) {
-        return false;
+    if (builder->kind == JOBQ_FLOW_GRAPH) {
+        if (!PyArg_ParseTuple(member, "OOO", &job, &key_object, &after_list)) {
+            return false;
+        }
+        key = core_read_cstring(key_object, "key");
+        if (!key || !core_names_read(&after, after_list, "after")) {
+            return false;
+        }
     }
-    jobq_message_reset(b->message);
-    if (core_member_fill(b->queue->state, b->message, job)) {
-        CORE_CALL(b->queue, rc, jobq_flow_add(b->flow, b->message, key, after.names, after.count));
+    jobq_message_reset(builder->message);
+    if (core_member_fill(builder->queue->state, builder->message, job)) {
+        CORE_CALL(builder->queue, rc,
+                  jobq_flow_add(builder->flow, builder->message, key, after.names, after.count));
     }
-    const bool ok = core_check(b->queue->state, rc);
+    const bool ok = core_check(builder->queue->state, rc);
     core_names_free(&after);
     return ok;
 }
 
 /* Fires job.pushed for the members that have been stored since the last call. */
-static void fire_stored(builder *b)
+static void fire_stored(flow_builder *builder)
 {
     jobq_info *member;
-    while (!PyErr_Occurred() && (member = jobq_flow_next_stored(b->flow))) {
-        PyObject *info = core_info_make(b->queue->state, member);
+    while (!PyErr_Occurred() && (member = jobq_flow_next_stored(builder->flow))) {
+        PyObject *info = core_info_make(builder->queue->state, member);
         if (info) {
-            Py_XDECREF(PyObject_CallFunction(b->queue->on_pushed, "sssO",
+            Py_XDECREF(PyObject_CallFunction(builder->queue->on_pushed, "sssO",
                                              jobq_info_text(member, JOBQ_INFO_ID, NULL),
                                              jobq_info_text(member, JOBQ_INFO_NAME, NULL),
                                              jobq_info_text(member, JOBQ_INFO_QUEUE, NULL), info));
@@ -67,36 +75,35 @@ static void fire_stored(builder *b)
 }
 
 /* The handle is locked for one member at a time, because the iterator may run any code. */
-static PyObject *store_members(builder *b, PyObject *members)
+static PyObject *store_members(flow_builder *builder, PyObject *members)
 {
     PyObject *iterator = PyObject_GetIter(members), *member;
     int rc = 0;
     while (iterator && !PyErr_Occurred() && (member = PyIter_Next(iterator))) {
-        add_member(b, member);
+        add_member(builder, member);
         Py_DECREF(member);
-        fire_stored(b);
+        fire_stored(builder);
     }
     Py_XDECREF(iterator);
     if (!PyErr_Occurred()) {
-        CORE_CALL(b->queue, rc, jobq_flow_commit(b->flow));
+        CORE_CALL(builder->queue, rc, jobq_flow_commit(builder->flow));
     }
-    if (core_check(b->queue->state, rc)) {
-        fire_stored(b);
+    if (core_check(builder->queue->state, rc)) {
+        fire_stored(builder);
     }
-    return PyErr_Occurred() ? NULL : PyUnicode_FromString(jobq_flow_id(b->flow));
+    return PyErr_Occurred() ? NULL : PyUnicode_FromString(jobq_flow_id(builder->flow));
 }
 
-/* Freeing an incomplete flow uses the store, so it needs the lock. */
-static void end_flow(builder *b)
+/* Freeing an incomplete flow uses the store, so it needs the lock. A pending exception is kept. */
+static void end_flow(flow_builder *builder)
 {
     PyObject *type, *value, *traceback;
-    int rc = -1;
     PyErr_Fetch(&type, &value, &traceback);
-    CORE_CALL(b->queue, rc, (jobq_flow_free(b->flow), 0));
-    if (rc == 0 || type) {
+    CORE_RUN(builder->queue, jobq_flow_free(builder->flow));
+    if (type) {
         PyErr_Restore(type, value, traceback);
     }
-    jobq_message_free(b->message);
+    jobq_message_free(builder->message);
 }
 
 /* Queue._store_flow(kind, members, (then, catch, finally), options, id, dry_run): returns the
@@ -104,10 +111,10 @@ static void end_flow(builder *b)
 PyObject *core_queue_store_flow(core_queue *self, PyObject *args)
 {
     PyObject *members, *callbacks[JOBQ_FLOW_CALLBACKS], *options, *id = NULL;
-    builder b = {.queue = self};
+    flow_builder builder = {.queue = self};
     const char *given_id;
     int is_dry_run;
-    if (!PyArg_ParseTuple(args, "iO(OOO)O!zp", &b.kind, &members, &callbacks[JOBQ_FLOW_THEN],
+    if (!PyArg_ParseTuple(args, "iO(OOO)O!zp", &builder.kind, &members, &callbacks[JOBQ_FLOW_THEN],
                           &callbacks[JOBQ_FLOW_CATCH], &callbacks[JOBQ_FLOW_FINALLY], &PyDict_Type,
                           &options, &given_id, &is_dry_run) ||
         !core_queue_check_may_push(self)) {
@@ -117,20 +124,21 @@ PyObject *core_queue_store_flow(core_queue *self, PyObject *args)
     if (!conf) {
         return NULL;
     }
-    if (!(b.message = jobq_message_new()) ||
-        jobq_flow_new(self->queue, (jobq_flow_kind)b.kind, conf, &b.flow) < 0 ||
-        (given_id && jobq_flow_set_id(b.flow, given_id) < 0)) {
+    builder.message = jobq_message_new();
+    if (!builder.message ||
+        jobq_flow_new(self->queue, (jobq_flow_kind)builder.kind, conf, &builder.flow) < 0 ||
+        (given_id && jobq_flow_set_id(builder.flow, given_id) < 0)) {
         core_raise_last(self->state);
-    } else if (set_callbacks(&b, callbacks)) {
+    } else if (set_callbacks(&builder, callbacks)) {
         if (is_dry_run) {
-            jobq_flow_set_dry_run(b.flow);
+            jobq_flow_set_dry_run(builder.flow);
         } else if (self->on_pushed) {
-            jobq_flow_track_members(b.flow);
+            jobq_flow_track_members(builder.flow);
         }
-        id = store_members(&b, members);
+        id = store_members(&builder, members);
     }
     jobq_conf_free(conf);
-    end_flow(&b);
+    end_flow(&builder);
     if (PyErr_Occurred()) {
         Py_CLEAR(id);
     }

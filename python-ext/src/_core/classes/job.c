@@ -57,6 +57,23 @@ void core_job_copy_numbers(core_job *self)
     }
 }
 
+/* Stores a new object in *slot. Returns false if creating the object has failed. */
+static bool init_attribute(PyObject **slot, PyObject *value)
+{
+    *slot = value;
+    return value != NULL;
+}
+
+static bool copy_attributes(core_job *self, const jobq_job *job)
+{
+    return init_attribute(&self->id, PyUnicode_FromString(jobq_job_id(job))) &&
+           init_attribute(&self->name, core_str_or_none(jobq_job_name(job, NULL))) &&
+           init_attribute(&self->queue_name, core_str_or_none(jobq_job_queue(job, NULL))) &&
+           init_attribute(&self->flow_id, core_str_or_none(jobq_job_flow_id(job))) &&
+           init_attribute(&self->tags, make_tags(jobq_job_tags(job))) &&
+           init_attribute(&self->context, make_context(job));
+}
+
 PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, PyObject **error_out)
 {
     core_state *state = queue->state;
@@ -74,11 +91,7 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
     self->has_steps = jobq_job_may_have_steps(job);
     self->needs_lock = kind == CORE_JOB_RESERVED;
     core_job_copy_numbers(self);
-    if (!(self->id = PyUnicode_FromString(jobq_job_id(job))) ||
-        !(self->name = core_str_or_none(jobq_job_name(job, NULL))) ||
-        !(self->queue_name = core_str_or_none(jobq_job_queue(job, NULL))) ||
-        !(self->flow_id = core_str_or_none(jobq_job_flow_id(job))) ||
-        !(self->tags = make_tags(jobq_job_tags(job))) || !(self->context = make_context(job))) {
+    if (!copy_attributes(self, job)) {
         Py_DECREF(self);
         return NULL;
     }
@@ -103,6 +116,7 @@ bool core_job_check_not_ended(core_job *self)
     return self->job != NULL;
 }
 
+/* This function and the next let Python's garbage collector find and break reference cycles. */
 static int job_traverse(core_job *self, visitproc visit, void *arg)
 {
     Py_VISIT(Py_TYPE((PyObject *)self));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * jobqueue.Job, a reserved job, and jobqueue.JobInfo, a snapshot of a stored job.
+ * The C struct behind jobqueue.Job, a job that has been reserved to run. job.c defines the type,
+ * and job_methods.c and steps.c its methods. To settle a job is to record its outcome in the store.
  */
 #ifndef JOBQUEUE_PYTHON_JOB_H
 #define JOBQUEUE_PYTHON_JOB_H
@@ -14,7 +15,8 @@ typedef enum {
 } core_job_kind;
 
 typedef struct {
-    PyObject_HEAD core_state *state;
+    PyObject ob_base; /* the header of every Python object */
+    core_state *state;
     PyObject *module; /* keeps `state` alive */
     jobq_job *job;    /* NULL once it has ended */
     core_job_kind kind;

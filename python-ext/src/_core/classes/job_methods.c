@@ -27,13 +27,15 @@ static bool begin_call(core_job *self, bool lock)
 
 /* CORE_CALL for a job. Takes its lock only if `always_lock` or job->needs_lock is set. Raises if
  * the job has ended. */
-#define JOB_CALL(job, always_lock, result, call)                              \
-    do {                                                                      \
-        const bool locked_ = (always_lock) || (job)->needs_lock;              \
-        if (begin_call(job, locked_)) {                                       \
-            Py_BEGIN_ALLOW_THREADS result = (call);                           \
-            Py_END_ALLOW_THREADS if (locked_) core_lock_release((job)->lock); \
-        }                                                                     \
+#define JOB_CALL(job, always_lock, result, call)                 \
+    do {                                                         \
+        const bool locked_ = (always_lock) || (job)->needs_lock; \
+        if (begin_call(job, locked_)) {                          \
+            WITHOUT_GIL(result = (call));                        \
+            if (locked_) {                                       \
+                core_lock_release((job)->lock);                  \
+            }                                                    \
+        }                                                        \
     } while (0)
 
 /* ---- results --------------------------------------------------------------------------------- */
@@ -114,14 +116,14 @@ static PyObject *job_set_outcome(core_job *self, PyObject *args)
 static PyObject *job_set_error(core_job *self, PyObject *args)
 {
     const char *class, *message, *location, *trace;
-    Py_ssize_t n[4];
-    if (!PyArg_ParseTuple(args, "z#z#z#z#", &class, &n[0], &message, &n[1], &location, &n[2],
-                          &trace, &n[3]) ||
+    Py_ssize_t class_n, message_n, location_n, trace_n;
+    if (!PyArg_ParseTuple(args, "z#z#z#z#", &class, &class_n, &message, &message_n, &location,
+                          &location_n, &trace, &trace_n) ||
         !core_job_check_not_ended(self)) {
         return NULL;
     }
-    jobq_job_set_error(self->job, class, (size_t)n[0], message, (size_t)n[1], location,
-                       (size_t)n[2], trace, (size_t)n[3]);
+    jobq_job_set_error(self->job, class, (size_t)class_n, message, (size_t)message_n, location,
+                       (size_t)location_n, trace, (size_t)trace_n);
     Py_RETURN_NONE;
 }
 
@@ -151,7 +153,7 @@ static PyObject *job_log(core_job *self, PyObject *args)
     return Py_NewRef(Py_None);
 }
 
-/* _add_hidden_value(bytes) */
+/* _add_hidden_value(bytes) names a value to mask in the job's errors and log. */
 static PyObject *job_add_hidden_value(core_job *self, PyObject *args)
 {
     const char *value;
@@ -162,7 +164,7 @@ static PyObject *job_add_hidden_value(core_job *self, PyObject *args)
     return PyBool_FromLong(jobq_job_add_hidden_value(self->job, (jobq_slice){value, (size_t)n}));
 }
 
-/* _mask(bytes) */
+/* _mask(bytes) returns the text with "***" in place of those values and of revealed secrets. */
 static PyObject *job_mask(core_job *self, PyObject *args)
 {
     const char *text;
@@ -215,7 +217,7 @@ static PyObject *job_throttle(core_job *self, PyObject *delay)
     return core_check(self->state, rc) ? Py_NewRef(Py_None) : NULL;
 }
 
-/* _revise((name, payload, options)); see jobq_job_revise */
+/* _revise((name, payload, options)) sets the payload and options of the job's retry. */
 static PyObject *job_revise(core_job *self, PyObject *item)
 {
     jobq_message *message = jobq_message_new();
@@ -281,7 +283,8 @@ static PyObject *job_result_of(core_job *self, PyObject *key_object)
     return value;
 }
 
-/* _add_members(tuple of jobs) */
+/* _add_members(tuple of jobs) adds jobs to this job's flow. If the handler has a transaction open
+ * on the store's database, they are added in that transaction, through a view (view.c). */
 static PyObject *job_add_members(core_job *self, PyObject *items)
 {
     const size_t count = (size_t)PyTuple_Size(items);
@@ -347,19 +350,21 @@ static PyObject *job_is_stopping(core_job *self, PyObject *Py_UNUSED(args))
 static PyObject *job_raise_if_interrupted(core_job *self, PyObject *Py_UNUSED(args))
 {
     const int cancelled = poll_cancelled(self);
+    if (cancelled < 0) {
+        return NULL;
+    }
     if (cancelled) {
-        return cancelled < 0 ? NULL
-                             : core_raise(PyObject_CallFunction(
-                                   core_imported(self->state, CORE_INTERRUPTION), "s",
-                                   jobq_job_is_lost(self->job) ? "lease_lost" : "cancelled"));
+        const char *code = jobq_job_is_lost(self->job) ? "lease_lost" : "cancelled";
+        return core_raise(
+            PyObject_CallFunction(core_imported(self->state, CORE_INTERRUPTION), "s", code));
     }
     const int kind = self->concurrent ? jobq_job_interrupted(self->job) : JOBQ_INTERRUPT_NONE;
     if (kind != JOBQ_INTERRUPT_NONE) {
         self->interrupt = kind;
         return core_raise_interrupt(self->state, kind, self->job);
     }
-    if (self->state->job == self->job && self->state->protected_depth &&
-        !core_interrupt_deliver(self->state)) {
+    const bool is_in_handler = self->state->job == self->job && self->state->protected_depth > 0;
+    if (is_in_handler && !core_interrupt_deliver(self->state)) {
         return NULL;
     }
     Py_RETURN_NONE;

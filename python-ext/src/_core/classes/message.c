@@ -41,6 +41,8 @@ static bool set_context(core_state *state, jobq_message *message, PyObject *cont
     return true;
 }
 
+/* PROPAGATORS maps the module name of a tracing library to a function that returns its current
+ * trace as a dict. Only the libraries that the application has imported are asked. */
 bool core_message_add_trace(core_state *state, jobq_message *message)
 {
     Py_ssize_t position = 0;
@@ -104,7 +106,10 @@ static bool set_options(core_state *state, jobq_message *message, PyObject *opti
     Py_ssize_t position = 0;
     PyObject *name, *value;
     while (options && PyDict_Next(options, &position, &name, &value)) {
-        if (!(from_kwargs && is_parameter(name)) && !set_option(state, message, name, value)) {
+        if (from_kwargs && is_parameter(name)) {
+            continue;
+        }
+        if (!set_option(state, message, name, value)) {
             return false;
         }
     }

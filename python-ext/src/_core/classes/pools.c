@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The library calls behind jobqueue/pools.py.
+ * The library calls behind jobqueue/pools.py, which starts several differently configured workers
+ * (pools) with one command. The first process becomes a supervisor, which executes its own command
+ * line once for each pool. In those processes, start_pools() returns the pool to run.
  */
 #include "classes/worker.h"
 
@@ -35,16 +37,15 @@ PyObject *core_start_pools(PyObject *module, PyObject *list)
         return NULL;
     }
     jobq_mask_process_title();
-    PyThreadState *thread = PyEval_SaveThread();
-    const int rc = jobq_pools_start(names.names, names.count, &result);
-    PyEval_RestoreThread(thread);
+    int rc;
+    WITHOUT_GIL(rc = jobq_pools_start(names.names, names.count, &result));
     core_names_free(&names);
     return core_check(core_state_of(module), rc)
                ? Py_BuildValue("(Oi)", rc == JOBQ_POOLS_SELECTED ? Py_True : Py_False, result)
                : NULL;
 }
 
-/* Worker.configure(options) */
+/* Worker.configure(options) applies a pool's options on top of the worker's own. */
 PyObject *core_worker_configure(core_worker *self, PyObject *options)
 {
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_WORKER, options);

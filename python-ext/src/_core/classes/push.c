@@ -14,7 +14,10 @@ static jobq_message *acquire_message(core_queue *self)
     self->message = NULL;
     if (message) {
         jobq_message_reset(message);
-    } else if (!(message = jobq_message_new())) {
+        return message;
+    }
+    message = jobq_message_new();
+    if (!message) {
         core_raise_last(self->state);
     }
     return message;
@@ -64,23 +67,34 @@ static bool read_arguments(PyObject *args, PyObject *kwargs, PyObject **name, Py
     return *name != NULL;
 }
 
+/* Returns the job's id. job.pushed is not fired for a job that already existed. */
+static PyObject *send_message(core_queue *self, jobq_message *message, PyObject *name)
+{
+    int rc = 0;
+    CORE_CALL(self, rc, jobq_queue_push(self->queue, message));
+    if (!core_check(self->state, rc)) {
+        return NULL;
+    }
+    if (rc == JOBQ_PUSH_STORED && self->on_pushed && !fire_pushed(self, message, name)) {
+        return NULL;
+    }
+    return PyUnicode_FromString(jobq_message_id(message));
+}
+
 PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
 {
     PyObject *name = NULL, *payload = NULL, *id = NULL;
-    jobq_message *message;
-    int rc = 0;
-    if (!read_arguments(args, options, &name, &payload) || !core_queue_check_may_push(self) ||
-        !(message = acquire_message(self))) {
+    if (!read_arguments(args, options, &name, &payload) || !core_queue_check_may_push(self)) {
         return NULL;
     }
+    jobq_message *message = acquire_message(self);
+    if (!message) {
+        return NULL;
+    }
+
     if (core_message_fill(self->state, message, name, payload, options, /* from_kwargs */ true) &&
         core_message_add_trace(self->state, message)) {
-        CORE_CALL(self, rc, jobq_queue_push(self->queue, message));
-        /* A positive result means that the job already existed, so job.pushed is not fired. */
-        if (core_check(self->state, rc) &&
-            (rc != JOBQ_PUSH_STORED || !self->on_pushed || fire_pushed(self, message, name))) {
-            id = PyUnicode_FromString(jobq_message_id(message));
-        }
+        id = send_message(self, message, name);
     }
     release_message(self, message);
     return id;
@@ -98,19 +112,19 @@ typedef struct {
 /* Pushes the collected messages and stores their results. Raises only if the whole call fails. */
 static bool send_pending(push_chunk *chunk)
 {
-    const jobq_message *m;
+    const jobq_message *message;
     int64_t i;
     int rc = 0;
     CORE_CALL(chunk->queue, rc, jobq_bulk_send(chunk->bulk, chunk->queue->queue));
     bool ok = core_check(chunk->queue->state, rc);
-    while (ok && (m = jobq_bulk_result(chunk->bulk, &i))) {
-        PyObject *result = jobq_message_result(m) >= 0
-                               ? PyUnicode_FromString(jobq_message_id(m))
-                               : core_error_make(chunk->queue->state, jobq_message_error(m));
+    while (ok && (message = jobq_bulk_result(chunk->bulk, &i))) {
+        PyObject *result = jobq_message_result(message) >= 0
+                               ? PyUnicode_FromString(jobq_message_id(message))
+                               : core_error_make(chunk->queue->state, jobq_message_error(message));
         ok = result && PyList_SetItem(chunk->results, i, result) == 0;
-        if (ok && chunk->queue->on_pushed && jobq_message_result(m) == JOBQ_PUSH_STORED) {
+        if (ok && chunk->queue->on_pushed && jobq_message_result(message) == JOBQ_PUSH_STORED) {
             PyObject *name = PyTuple_GetItem(PyList_GetItem(chunk->items, i), 0);
-            ok = name && fire_pushed(chunk->queue, m, name);
+            ok = name && fire_pushed(chunk->queue, message, name);
         }
     }
     return ok;
@@ -120,22 +134,29 @@ static bool add_item(push_chunk *chunk, Py_ssize_t i)
 {
     jobq_message *message = jobq_bulk_next(chunk->bulk);
     if (core_member_fill(chunk->queue->state, message, PyList_GetItem(chunk->items, i))) {
-        return !jobq_bulk_add(chunk->bulk, i) || send_pending(chunk);
+        const bool is_full = jobq_bulk_add(chunk->bulk, i);
+        return is_full ? send_pending(chunk) : true;
     }
-    /* KeyboardInterrupt and MemoryError abort the whole call. */
-    return PyErr_ExceptionMatches(PyExc_Exception) && !PyErr_ExceptionMatches(PyExc_MemoryError) &&
-           PyList_SetItem(chunk->results, i, core_exception_take()) == 0;
+    /* The exception becomes the item's result, but KeyboardInterrupt and MemoryError abort the whole
+ * call. */
+    if (!PyErr_ExceptionMatches(PyExc_Exception) || PyErr_ExceptionMatches(PyExc_MemoryError)) {
+        return false;
+    }
+    return PyList_SetItem(chunk->results, i, core_exception_take()) == 0;
 }
 
 /* _push_chunk(list of tuples): returns each job's id, or the exception that push() raises. */
 PyObject *core_queue_push_chunk(core_queue *self, PyObject *items)
 {
-    Py_ssize_t total;
-    if (!core_queue_check_may_push(self) || (total = PyList_Size(items)) < 0) {
+    const Py_ssize_t total = PyList_Size(items);
+    if (total < 0 || !core_queue_check_may_push(self)) {
         return NULL;
     }
     push_chunk chunk = {self, items, PyList_New(total), jobq_bulk_new()};
-    bool ok = chunk.results && (chunk.bulk || PyErr_NoMemory());
+    bool ok = chunk.results && chunk.bulk;
+    if (!ok) {
+        PyErr_NoMemory();
+    }
     for (Py_ssize_t i = 0; ok && i < total; i++) {
         ok = add_item(&chunk, i);
     }

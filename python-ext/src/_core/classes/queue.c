@@ -46,7 +46,8 @@ static void set_lock_owner(core_lock *self)
 
 bool core_lock_acquire(core_lock *self)
 {
-    if ((!self->mutex || self->fork_generation != jobq_fork_generation()) && !recreate_lock(self)) {
+    const bool is_usable = self->mutex && self->fork_generation == jobq_fork_generation();
+    if (!is_usable && !recreate_lock(self)) {
         return false;
     }
     if (self->owner == PyThread_get_thread_ident()) {
@@ -54,8 +55,7 @@ bool core_lock_acquire(core_lock *self)
         return true;
     }
     if (!PyThread_acquire_lock(self->mutex, NOWAIT_LOCK)) {
-        Py_BEGIN_ALLOW_THREADS PyThread_acquire_lock(self->mutex, WAIT_LOCK);
-        Py_END_ALLOW_THREADS
+        WITHOUT_GIL(PyThread_acquire_lock(self->mutex, WAIT_LOCK));
     }
     set_lock_owner(self);
     return true;
@@ -65,7 +65,11 @@ bool core_lock_acquire(core_lock *self)
 void core_lock_release(core_lock *self)
 {
     if (self->fork_generation != jobq_fork_generation() ||
-        self->owner != PyThread_get_thread_ident() || --self->depth > 0) {
+        self->owner != PyThread_get_thread_ident()) {
+        return;
+    }
+    self->depth--;
+    if (self->depth > 0) {
         return;
     }
     if (self->idle_worker) {
@@ -114,9 +118,9 @@ void core_queues_detach(core_state *state)
 void core_queues_disconnect(core_state *state)
 {
     for (core_queue *queue = state->queues; queue; queue = queue->next) {
-        if (queue->queue && !queue->parent &&
-            strcmp(jobq_queue_driver(queue->queue), "memory") != 0 &&
-            PyThread_acquire_lock(queue->lock.mutex, NOWAIT_LOCK)) {
+        const bool has_connection = queue->queue && !queue->parent &&
+                                    strcmp(jobq_queue_driver(queue->queue), "memory") != 0;
+        if (has_connection && PyThread_acquire_lock(queue->lock.mutex, NOWAIT_LOCK)) {
             jobq_queue_disconnect(queue->queue);
             PyThread_release_lock(queue->lock.mutex);
         }
@@ -168,6 +172,7 @@ static int queue_init(core_queue *self, PyObject *args, PyObject *kwargs)
     return ok ? 0 : -1;
 }
 
+/* This function and the next let Python's garbage collector find and break reference cycles. */
 static int queue_traverse(core_queue *self, visitproc visit, void *arg)
 {
     Py_VISIT(Py_TYPE((PyObject *)self));
@@ -207,8 +212,7 @@ static void queue_dealloc(core_queue *self)
         jobq_view_free(self->queue);
         Py_DECREF((PyObject *)self->parent);
     } else if (self->queue) {
-        Py_BEGIN_ALLOW_THREADS jobq_queue_free(self->queue);
-        Py_END_ALLOW_THREADS
+        WITHOUT_GIL(jobq_queue_free(self->queue));
     }
     if (self->lock.mutex) {
         PyThread_free_lock(self->lock.mutex);
@@ -228,9 +232,8 @@ static PyObject *queue_repr(core_queue *self)
 
 static PyObject *queue_close(core_queue *self, PyObject *Py_UNUSED(args))
 {
-    int rc = 0;
-    CORE_CALL(self, rc, (jobq_queue_disconnect(self->queue), 0));
-    return core_none_or_raise(self->state, rc);
+    CORE_RUN(self, jobq_queue_disconnect(self->queue));
+    return PyErr_Occurred() ? NULL : Py_NewRef(Py_None);
 }
 
 core_queue *core_queue_clone(core_queue *self)
@@ -239,14 +242,16 @@ core_queue *core_queue_clone(core_queue *self)
         return NULL;
     }
     core_queue *copy = core_queue_alloc(self->state);
-    if (copy) {
-        copy->current_view = Py_XNewRef(self->current_view);
+    if (!copy) {
+        return NULL;
     }
-    if (copy && jobq_queue_clone(self->queue, &copy->queue) < 0) {
+    copy->current_view = Py_XNewRef(self->current_view);
+    if (jobq_queue_clone(self->queue, &copy->queue) < 0) {
         core_raise_last(self->state);
-        Py_CLEAR(copy);
+        Py_DECREF(copy);
+        return NULL;
     }
-    if (copy && self->eraser) {
+    if (self->eraser) {
         Py_XDECREF(core_queue_set_eraser(copy, self->eraser)); /* these arguments are valid */
     }
     return copy;
@@ -292,6 +297,7 @@ static PyObject *queue_counters(core_queue *self, PyObject *Py_UNUSED(args))
 
 /* ---- the type -------------------------------------------------------------------------------- */
 
+/* `closure` is the library's getter, from the last column of the table below. */
 static PyObject *get_string(core_queue *self, void *closure)
 {
     const char *(*get)(const jobq_queue *) = closure;
@@ -308,7 +314,7 @@ static PyGetSetDef getters[] = {
 };
 
 static PyMethodDef methods[] = {
-    {"push", METHOD(core_queue_push), KEYWORDS, DOC_PUSH},
+    {"push", METHOD(core_queue_push), METH_VARARGS | METH_KEYWORDS, DOC_PUSH},
     {"_uses_database", METHOD(core_queue_uses_database), METH_O, DOC_USES_DATABASE},
     {"_view", METHOD(core_queue_view), METH_VARARGS, NULL},
     {"_join_with", METHOD(core_queue_join_with), METH_O, NULL},

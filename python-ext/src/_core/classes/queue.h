@@ -22,7 +22,8 @@ bool core_lock_acquire(core_lock *self); /* returns false after raising */
 void core_lock_release(core_lock *self);
 
 struct core_queue {
-    PyObject_HEAD core_state *state;
+    PyObject ob_base; /* the header of every Python object */
+    core_state *state;
     jobq_queue *queue;
     core_queue *next, **link; /* position in state->queues */
     jobq_message *message;    /* reused by the next push; NULL while in use */
@@ -32,9 +33,9 @@ struct core_queue {
      * used by Job.add_members(). */
     PyObject *current_view;
     PyObject *eraser; /* the arguments of _set_eraser(), which the handle borrows, or NULL */
-    /* Set in a view (view.c): */
-    core_queue *parent;
-    PyObject *execute;
+    /* Set in a view, which pushes through the application's database connection (view.c): */
+    core_queue *parent; /* the Queue on which using() was called */
+    PyObject *execute;  /* runs an SQL statement on that connection */
 };
 
 /* Raises and returns false if the constructor was not called. */
@@ -58,14 +59,16 @@ void core_queues_disconnect(core_state *state);
 void core_queues_detach(core_state *state);
 
 /* Runs a library call with the handle locked and the GIL released. If locking fails, an exception
- * is set and `result` is unchanged. */
-#define CORE_CALL(queue, result, call)                     \
-    do {                                                   \
-        if (core_queue_lock(queue)) {                      \
-            Py_BEGIN_ALLOW_THREADS result = (call);        \
-            Py_END_ALLOW_THREADS core_queue_unlock(queue); \
-        }                                                  \
+ * is set instead. */
+#define CORE_RUN(queue, call)         \
+    do {                              \
+        if (core_queue_lock(queue)) { \
+            WITHOUT_GIL(call);        \
+            core_queue_unlock(queue); \
+        }                             \
     } while (0)
+/* The same for a call that returns a value. If locking fails, `result` is unchanged. */
+#define CORE_CALL(queue, result, call) CORE_RUN(queue, result = (call))
 
 /* If `from_kwargs` is set, the keys "name" and "payload" in `options` are skipped. */
 bool core_message_fill(core_state *state, jobq_message *message, PyObject *name, PyObject *payload,
@@ -81,7 +84,7 @@ void core_messages_free(jobq_message **messages); /* accepts NULL */
 /* validate_task(name, push_options, handler_options): raises if any of them is invalid. */
 PyObject *core_validate_task(PyObject *module, PyObject *args);
 
-/* The methods of Queue. They are documented in queue_doc.h. */
+/* The methods of Queue. The public ones are documented in queue_doc.h. */
 PyObject *core_queue_reserve(core_queue *self, PyObject *args);
 PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options);
 PyObject *core_queue_store_flow(core_queue *self, PyObject *args);

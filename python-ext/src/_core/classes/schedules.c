@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native part of schedules (periodic jobs). jobqueue/queue.py has the public methods.
+ * Stores and previews schedules, which push a job periodically. jobqueue/queue.py and worker.py
+ * have the public methods, and schedules.h gives the Python signature of each function here.
  */
 #include "classes/schedules.h"
 
@@ -25,9 +26,12 @@ static bool read_definition(core_state *state, PyObject *job, PyObject *options,
         core_raise_last(state);
         return false;
     }
-    return core_message_fill(state, out->message, name, payload, push_options,
-                             /* from_kwargs */ false) &&
-           (out->conf = core_conf_make(state, JOBQ_SCOPE_SCHEDULE, options)) != NULL;
+    if (!core_message_fill(state, out->message, name, payload, push_options,
+                           /* from_kwargs */ false)) {
+        return false;
+    }
+    out->conf = core_conf_make(state, JOBQ_SCOPE_SCHEDULE, options);
+    return out->conf != NULL;
 }
 
 static void free_definition(definition *schedule)

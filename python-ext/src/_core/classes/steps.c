@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Private methods of Job for jobqueue/steps.py, and the native part of Queue.signal().
+ * The library calls behind jobqueue/steps.py, as private methods of Job, and Queue.signal().
  *
- * The methods of Job return a jobq_step as the tuple (state name, handle, has a value, value, error
- * class, error message, error location, error trace, child id, idempotency key, has a result,
- * result).
+ * A step is a named part of a handler whose outcome is stored, so that a later run of the job does
+ * not repeat it. An undo is a function that reverses a step. For job.step("charge", f), steps.py
+ * calls _step_begin(), runs f only if the state is "running", and then calls _step_done() or
+ * _step_failed(). jobqueue/steps.h documents the library function behind each method.
+ *
+ * Most methods return the step as a tuple: (state name, handle, has a value, value, error class,
+ * error message, error location, error trace, child id, idempotency key, has a result, result). The
+ * handle identifies a running step in later calls.
  */
 #include "classes/steps.h"
 
@@ -27,7 +32,8 @@ static jobq_step_value value_of(PyObject *bytes)
 static PyObject *make_step(core_job *self, const jobq_step *step)
 {
     char key[JOBQ_STEP_KEY_SIZE] = "";
-    if (!step->child_id && (step->state == JOBQ_STEP_RUNNING || step->state == JOBQ_STEP_UNDO) &&
+    const bool is_about_to_run = step->state == JOBQ_STEP_RUNNING || step->state == JOBQ_STEP_UNDO;
+    if (is_about_to_run && !step->child_id &&
         !core_check(self->state, jobq_job_step_key(self->job, step, key))) {
         return NULL;
     }
@@ -66,6 +72,7 @@ static bool lock_job(core_job *self)
     return true;
 }
 
+/* The same, but also fails after release(), fail() or delete(). */
 static bool lock_job_for_step(core_job *self)
 {
     if (!lock_job(self)) {
@@ -82,18 +89,17 @@ static bool lock_job_for_step(core_job *self)
 }
 
 /* Sets `result` to the tuple for `step` after the call, or leaves it NULL after an error. */
-#define STEP_CALL(job, step, result, call)                          \
-    do {                                                            \
-        int rc_;                                                    \
-        if (lock_job_for_step(job)) {                               \
-            Py_BEGIN_ALLOW_THREADS rc_ = (call);                    \
-            Py_END_ALLOW_THREADS if (core_check((job)->state, rc_)) \
-            {                                                       \
-                result = make_step(job, &(step));                   \
-            }                                                       \
-            core_job_copy_numbers(job);                             \
-            core_lock_release((job)->lock);                         \
-        }                                                           \
+#define STEP_CALL(job, step, result, call)        \
+    do {                                          \
+        int rc_;                                  \
+        if (lock_job_for_step(job)) {             \
+            WITHOUT_GIL(rc_ = (call));            \
+            if (core_check((job)->state, rc_)) {  \
+                result = make_step(job, &(step)); \
+            }                                     \
+            core_job_copy_numbers(job);           \
+            core_lock_release((job)->lock);       \
+        }                                         \
     } while (0)
 
 /* _step_begin(name, options, the Step if it has an undo or None) */
@@ -102,11 +108,13 @@ PyObject *core_job_step_begin(core_job *self, PyObject *args)
     core_str_arg name = {.name = "name"};
     jobq_step step = {0};
     PyObject *options, *result = NULL;
-    jobq_conf *conf;
     int has_undo;
-    if (PyArg_ParseTuple(args, "O&O!p", core_str_arg_read, &name, &PyDict_Type, &options,
-                         &has_undo) &&
-        (conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options))) {
+    if (!PyArg_ParseTuple(args, "O&O!p", core_str_arg_read, &name, &PyDict_Type, &options,
+                          &has_undo)) {
+        return NULL;
+    }
+    jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
+    if (conf) {
         STEP_CALL(self, step, result,
                   has_undo ? jobq_job_step_begin_with_undo(self->job, name.p, conf, &step)
                            : jobq_job_step_begin(self->job, name.p, conf, &step));
@@ -119,9 +127,12 @@ static PyObject *store_value(core_job *self, PyObject *args, const char *root,
                              int (*store)(jobq_job *, jobq_step *, jobq_step_value))
 {
     Py_ssize_t handle;
-    PyObject *object, *bytes, *result = NULL;
-    if (!PyArg_ParseTuple(args, "nO", &handle, &object) ||
-        !(bytes = core_encode_bytes(self->state, object, root))) {
+    PyObject *object, *result = NULL;
+    if (!PyArg_ParseTuple(args, "nO", &handle, &object)) {
+        return NULL;
+    }
+    PyObject *bytes = core_encode_bytes(self->state, object, root);
+    if (!bytes) {
         return NULL;
     }
     jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
@@ -162,11 +173,14 @@ PyObject *core_job_step_failed(core_job *self, PyObject *args)
     Py_ssize_t handle;
     jobq_step_failure failure = {0};
     int is_final;
-    PyObject *code, *options, *bytes, *result = NULL;
+    PyObject *code, *options, *result = NULL;
     if (!PyArg_ParseTuple(args, "n(yyyy)OpO!", &handle, &failure.error_class, &failure.message,
                           &failure.where, &failure.trace, &code, &is_final, &PyDict_Type,
-                          &options) ||
-        !(bytes = core_encode_bytes(self->state, code, "code"))) {
+                          &options)) {
+        return NULL;
+    }
+    PyObject *bytes = core_encode_bytes(self->state, code, "code");
+    if (!bytes) {
         return NULL;
     }
     jobq_step step = {.state = JOBQ_STEP_RUNNING, .handle = (size_t)handle};
@@ -182,7 +196,8 @@ PyObject *core_job_step_failed(core_job *self, PyObject *args)
     return result;
 }
 
-/* _steps_caught(tuple of handles) declares the steps concurrent, and these failures caught. */
+/* _steps_caught(tuple of handles) says that the handler runs steps concurrently, and that it has
+ * caught the failures of these steps. */
 PyObject *core_job_steps_caught(core_job *self, PyObject *handles)
 {
     if (!lock_job(self)) {
@@ -197,7 +212,7 @@ PyObject *core_job_steps_caught(core_job *self, PyObject *handles)
     return core_none_or_raise(self->state, 0);
 }
 
-/* _reject_wait(name) always raises. */
+/* _reject_wait(name) raises the error for two sleeps, waits or calls at the same time. */
 PyObject *core_job_reject_wait(core_job *self, PyObject *args)
 {
     core_str_arg name = {.name = "name"};
@@ -249,14 +264,15 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
     if (!lock_job_for_step(self)) {
         return NULL;
     }
-    Py_BEGIN_ALLOW_THREADS rc = jobq_job_call(self->job, name, call, &step, children);
-    Py_END_ALLOW_THREADS core_job_copy_numbers(self);
+    WITHOUT_GIL(rc = jobq_job_call(self->job, name, call, &step, children));
+    core_job_copy_numbers(self);
     PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
     const bool has_children = step.state != JOBQ_STEP_SUSPENDED && step.state != JOBQ_STEP_SKIPPED;
     for (size_t i = 0; list && has_children && i < call->count; i++) {
         core_list_add(&list, make_step(self, &children[i]));
     }
-    /* These repeat the children's results, but the value of an undo is its checkpoint. */
+    /* The call's own value and result would only repeat the children's results, so they are not
+ * decoded. In an undo, the value is a checkpoint and is needed. */
     step.result = (jobq_step_value){0};
     if (step.state != JOBQ_STEP_UNDO) {
         step.value = (jobq_step_value){0};
@@ -287,7 +303,13 @@ PyObject *core_job_call(core_job *self, PyObject *args)
     }
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
     jobq_message **messages = conf ? core_messages_new(self->state, items) : NULL;
-    const jobq_call call = {messages, n, keys, strlen(keys), ms, has_undo, conf};
+    const jobq_call call = {.messages = messages,
+                            .count = n,
+                            .keys = keys,
+                            .keys_size = strlen(keys),
+                            .timeout_ms = ms,
+                            .has_undo = has_undo,
+                            .undo_options = conf};
     PyObject *result = messages ? call_children(self, name.p, &call, children) : NULL;
     core_messages_free(messages);
     jobq_conf_free(conf);
@@ -327,8 +349,8 @@ PyObject *core_job_suspend_to_undo(core_job *self, PyObject *args)
     if (!PyArg_ParseTuple(args, "i", &outcome) || !lock_job(self)) {
         return NULL;
     }
-    Py_BEGIN_ALLOW_THREADS rc = jobq_job_suspend_to_undo(self->job, (jobq_outcome)outcome);
-    Py_END_ALLOW_THREADS core_lock_release(self->lock);
+    WITHOUT_GIL(rc = jobq_job_suspend_to_undo(self->job, (jobq_outcome)outcome));
+    core_lock_release(self->lock);
     return core_check(self->state, rc) ? PyBool_FromLong(rc) : NULL;
 }
 
@@ -338,8 +360,8 @@ PyObject *core_job_is_undoing(core_job *self, PyObject *Py_UNUSED(unused))
     if (!lock_job(self)) {
         return NULL;
     }
-    Py_BEGIN_ALLOW_THREADS rc = jobq_job_is_undoing(self->job);
-    Py_END_ALLOW_THREADS core_lock_release(self->lock);
+    WITHOUT_GIL(rc = jobq_job_is_undoing(self->job));
+    core_lock_release(self->lock);
     return core_check(self->state, rc) ? PyBool_FromLong(rc) : NULL;
 }
 
@@ -351,8 +373,8 @@ PyObject *core_job_check_undos(core_job *self, PyObject *Py_UNUSED(unused))
     if (!lock_job(self)) {
         return NULL;
     }
-    Py_BEGIN_ALLOW_THREADS rc = jobq_job_check_undos(self->job, &end);
-    Py_END_ALLOW_THREADS core_lock_release(self->lock);
+    WITHOUT_GIL(rc = jobq_job_check_undos(self->job, &end));
+    core_lock_release(self->lock);
     if (rc <= 0) {
         return core_none_or_raise(self->state, rc);
     }
@@ -367,17 +389,19 @@ PyObject *core_job_check_undos(core_job *self, PyObject *Py_UNUSED(unused))
 PyObject *core_queue_signal(core_queue *self, PyObject *args)
 {
     core_str_arg id = {.name = "id"}, name = {.name = "name"};
-    const char *key = NULL;
-    PyObject *object, *key_object, *bytes;
+    core_str_arg key = {.name = "key", .optional = true};
+    PyObject *object;
     int rc = 0;
-    if (!PyArg_ParseTuple(args, "O&O&OO", core_str_arg_read, &id, core_str_arg_read, &name, &object,
-                          &key_object) ||
-        (key_object != Py_None && !(key = core_read_cstring(key_object, "key"))) ||
-        !(bytes = core_encode_bytes(self->state, object, "value"))) {
+    if (!PyArg_ParseTuple(args, "O&O&OO&", core_str_arg_read, &id, core_str_arg_read, &name,
+                          &object, core_str_arg_read, &key)) {
+        return NULL;
+    }
+    PyObject *bytes = core_encode_bytes(self->state, object, "value");
+    if (!bytes) {
         return NULL;
     }
     const jobq_step_value value = value_of(bytes);
-    CORE_CALL(self, rc, jobq_queue_signal(self->queue, id.p, name.p, value, key));
+    CORE_CALL(self, rc, jobq_queue_signal(self->queue, id.p, name.p, value, key.p));
     Py_DECREF(bytes);
     return core_check(self->state, rc) ? PyBool_FromLong(rc != JOBQ_SIGNAL_JOB_ENDED) : NULL;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native parts of durable steps, for Job and Queue.
+ * Declares the functions of steps.c for the method tables of Job and Queue. They implement durable
+ * steps: parts of a handler whose outcomes are stored, so that a retry does not repeat them.
+ * steps.c gives the Python signature of each.
  */
 #ifndef JOBQUEUE_PYTHON_STEPS_H
 #define JOBQUEUE_PYTHON_STEPS_H

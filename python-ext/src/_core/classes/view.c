@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Native views, which push through a Python callable (see jobqueue/_view.py), and _uses_database().
- * A native view is a Queue object that supports only the push methods. It shares its parent's lock.
+ * The native part of Queue.using(connection), which returns a view: a Queue whose pushes run on the
+ * application's own database connection, and so commit or roll back with its transaction.
+ *
+ * The library builds the SQL and passes each statement to execute(), which has a callable of
+ * jobqueue/_view.py run it. A native view supports only the push methods. It shares the lock of its
+ * parent, the Queue on which using() was called.
  */
 #include "classes/queue.h"
 #include "codec/codec.h"
@@ -31,7 +35,7 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     core_queue *view = user_data;
     const PyGILState_STATE gil = PyGILState_Ensure();
     PyObject *type, *value, *traceback;
-    if (!statement) {
+    if (!statement) { /* the library has recovered from the failure of an earlier statement */
         const bool may_discard = PyErr_ExceptionMatches(PyExc_Exception);
         if (may_discard) {
             PyErr_Clear();
@@ -46,7 +50,9 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
     bool ok = values && add_values(rows, values);
     Py_XDECREF(values);
     Py_XDECREF(arguments);
-    ok = core_queue_lock(view) && ok;
+    if (!core_queue_lock(view)) {
+        ok = false;
+    }
     if (type) {
         PyErr_Restore(type, value, traceback);
     }
@@ -80,6 +86,8 @@ PyObject *core_queue_view(core_queue *self, PyObject *args)
     return (PyObject *)view;
 }
 
+/* Queue._join_with(callable). The callable returns the view of the caller's open transaction, or
+ * None. Job.add_members() pushes through that view. */
 PyObject *core_queue_join_with(core_queue *self, PyObject *callable)
 {
     core_replace(&self->current_view, callable);

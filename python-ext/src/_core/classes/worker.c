@@ -104,9 +104,7 @@ static void worker_dealloc(core_worker *self)
     PyTypeObject *type = Py_TYPE((PyObject *)self);
     PyObject_GC_UnTrack(self);
     if (self->worker) { /* also ends an unfinished inline run */
-        int rc = 0;
-        CORE_CALL(self->queue, rc, (jobq_worker_free(self->worker), 0));
-        (void)rc;
+        CORE_RUN(self->queue, jobq_worker_free(self->worker));
     }
     worker_clear(self);
     Py_XDECREF(self->output);
@@ -239,6 +237,8 @@ static PyObject *worker_veto(core_worker *self, PyObject *Py_UNUSED(args))
     Py_RETURN_NONE;
 }
 
+/* back_off(cause as bytes) makes this process wait before it takes jobs, after a listener
+ * failed. */
 static PyObject *worker_back_off(core_worker *self, PyObject *cause)
 {
     const char *text = PyBytes_AsString(cause);
@@ -283,8 +283,8 @@ static int64_t counter_entry(const void *source, size_t i, const char **name)
                                                : jobq_worker_counter(self->worker, i, name);
     const int64_t from_queue =
         self->app_queue == self->queue ? 0 : jobq_queue_counter(self->app_queue->queue, i, NULL);
-    const size_t n = *name ? strlen(*name) : 0;
-    if (n > 3 && strcmp(*name + n - 3, "_ms") == 0) { /* durations are not summed */
+    const char *suffix = *name ? strrchr(*name, '_') : NULL;
+    if (suffix && strcmp(suffix, "_ms") == 0) { /* durations are not summed */
         return from_worker ? from_worker : from_queue;
     }
     return from_worker + from_queue;

@@ -10,7 +10,8 @@
 #include "classes/job.h"
 
 typedef struct {
-    PyObject_HEAD core_state *state;
+    PyObject ob_base; /* the header of every Python object */
+    core_state *state;
     PyObject *module; /* keeps `state` alive */
     jobq_worker *worker;
     /* A private clone of the application's Queue, so that other threads cannot interfere with the

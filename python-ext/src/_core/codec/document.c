@@ -1,13 +1,20 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts the library's documents to lists, dicts and the classes of jobqueue/records.py. Each
+ * Converts the results of methods such as Queue.stats() to Python values. The library returns each
+ * as a document (jobqueue/sys/fields.h): a flat array of fields, in which markers enclose the
+ * contents of lists and maps.
+ *
+ *     MAP, "count" 5, "tags" LIST, "a", LIST_END, MAP_END  ->  {"count": 5, "tags": ["a"]}
+ *
+ * A map that describes a job, a flow or the like becomes an object of jobqueue/records.py. Each
  * read_* function consumes fields by advancing *next.
  */
 #include "codec/codec.h"
 
 static PyObject *read_value(core_state *state, const jobq_field **next);
 
-/* If the field has a second one for its error, an undecodable value is None and does not raise. */
+/* Adds two entries, such as `result` and `result_error`. If the value is invalid, the first is None
+ * and the second says why. */
 static bool add_value_and_error(core_state *state, PyObject *dict, const jobq_field *field)
 {
     bool invalid = false;
@@ -50,7 +57,7 @@ static PyObject *read_map(core_state *state, jobq_record_kind kind, const jobq_f
             Py_CLEAR(dict);
         }
     }
-    ++*next;
+    ++*next; /* skips the end marker */
     if (!dict || kind == JOBQ_RECORD_PLAIN || kind == JOBQ_RECORD_DATA) {
         return dict;
     }
@@ -68,7 +75,7 @@ static PyObject *read_list(core_state *state, const jobq_field **next)
     while (list && (*next)->type != JOBQ_FIELD_LIST_END) {
         core_list_add(&list, read_value(state, next));
     }
-    ++*next;
+    ++*next; /* skips the end marker */
     return list;
 }
 

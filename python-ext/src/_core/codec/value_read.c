@@ -26,10 +26,11 @@ bool core_time_read(core_state *state, PyObject *value, jobq_token *out)
 
 static PyObject *make_time(core_state *state, int64_t seconds, uint32_t microseconds)
 {
-    const int64_t days = seconds / 86400 - (seconds % 86400 < 0);
+    enum { DAY = 24 * 60 * 60 };
+    const int64_t days = seconds / DAY - (seconds % DAY < 0); /* rounds down, also before 1970 */
     PyObject *since_epoch =
         PyObject_CallFunction(core_imported(state, CORE_TIMEDELTA), "LLI", (long long)days,
-                              (long long)(seconds - days * 86400), (unsigned)microseconds);
+                              (long long)(seconds - days * DAY), (unsigned)microseconds);
     PyObject *time =
         since_epoch ? PyNumber_Add(core_imported(state, CORE_EPOCH), since_epoch) : NULL;
     Py_XDECREF(since_epoch);
@@ -48,25 +49,25 @@ typedef struct {
     core_state *state;
     jobq_reader *reader;
     bool invalid; /* the failure was an invalid payload, not a lack of memory */
-} decoder;
+} value_decoder;
 
-static PyObject *read_value(decoder *d);
+static PyObject *read_value(value_decoder *decoder);
 
-static PyObject *read_list(decoder *d, size_t count)
+static PyObject *read_list(value_decoder *decoder, size_t count)
 {
     PyObject *list = PyList_New(0); /* not preallocated, because `count` is untrusted */
     for (size_t i = 0; list && i < count; i++) {
-        core_list_add(&list, read_value(d));
+        core_list_add(&list, read_value(decoder));
     }
     return list;
 }
 
-static PyObject *read_map(decoder *d, size_t count)
+static PyObject *read_map(value_decoder *decoder, size_t count)
 {
     PyObject *map = PyDict_New();
     for (size_t i = 0; map && i < count; i++) {
-        PyObject *key = read_value(d);
-        PyObject *item = key ? read_value(d) : NULL;
+        PyObject *key = read_value(decoder);
+        PyObject *item = key ? read_value(decoder) : NULL;
         if (!item || PyDict_SetItem(map, key, item) < 0) {
             Py_CLEAR(map);
         }
@@ -77,30 +78,34 @@ static PyObject *read_map(decoder *d, size_t count)
 }
 
 /* A payload can hold timestamps outside the range of datetime. */
-static PyObject *read_time(decoder *d, const jobq_timestamp *t)
+static PyObject *read_time(value_decoder *decoder, const jobq_timestamp *stored)
 {
-    PyObject *time = t->offset || t->zone_n
-                         ? PyObject_CallFunction(core_imported(d->state, CORE_IN_ZONE), "LIis#",
-                                                 (long long)t->seconds, t->nanoseconds, t->offset,
-                                                 t->zone_n ? t->zone : "", (Py_ssize_t)t->zone_n)
-                         : make_time(d->state, t->seconds, t->nanoseconds / 1000);
+    PyObject *time;
+    if (stored->offset == 0 && stored->zone_n == 0) {
+        time = make_time(decoder->state, stored->seconds, stored->nanoseconds / 1000);
+    } else {
+        time =
+            PyObject_CallFunction(core_imported(decoder->state, CORE_IN_ZONE), "LIis#",
+                                  (long long)stored->seconds, stored->nanoseconds, stored->offset,
+                                  stored->zone_n ? stored->zone : "", (Py_ssize_t)stored->zone_n);
+    }
     if (!time && PyErr_ExceptionMatches(PyExc_OverflowError)) {
         PyErr_Clear();
         core_raise(PyObject_CallFunction(
-            core_imported(d->state, CORE_PAYLOAD_ERROR), "s(s)",
+            core_imported(decoder->state, CORE_PAYLOAD_ERROR), "s(s)",
             "the timestamp is outside the range of datetime (years 1 to 9999)", "payload"));
-        d->invalid = true;
+        decoder->invalid = true;
     }
     return time;
 }
 
-static PyObject *read_value(decoder *d)
+static PyObject *read_value(value_decoder *decoder)
 {
     jobq_token token;
-    const int rc = jobq_reader_next(d->reader, &token);
+    const int rc = jobq_reader_next(decoder->reader, &token);
     if (rc <= 0) {
-        d->invalid = rc != JOBQ_ENOMEM;
-        return core_raise_last(d->state);
+        decoder->invalid = rc != JOBQ_ENOMEM;
+        return core_raise_last(decoder->state);
     }
     switch (token.kind) {
     case JOBQ_NIL:
@@ -120,11 +125,11 @@ static PyObject *read_value(decoder *d)
         return PyBytes_FromStringAndSize(token.as.text.n ? token.as.text.p : "",
                                          (Py_ssize_t)token.as.text.n);
     case JOBQ_TIME:
-        return read_time(d, &token.as.time);
+        return read_time(decoder, &token.as.time);
     case JOBQ_LIST:
-        return read_list(d, token.as.count);
+        return read_list(decoder, token.as.count);
     case JOBQ_MAP:
-        return read_map(d, token.as.count);
+        return read_map(decoder, token.as.count);
     }
     return PyErr_Format(PyExc_SystemError, "jobqueue: unknown payload token");
 }
@@ -132,25 +137,27 @@ static PyObject *read_value(decoder *d)
 PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bool *invalid_out)
 {
     jobq_token token;
-    decoder d = {state, state->reader, false};
-    state->reader = NULL; /* a finalizer may re-enter this function */
-    if (!d.reader && !(d.reader = jobq_reader_new())) {
+    /* The cached reader is taken out while in use, because a __del__() may decode a value too. */
+    value_decoder decoder = {.state = state,
+                             .reader = state->reader ? state->reader : jobq_reader_new()};
+    state->reader = NULL;
+    if (!decoder.reader) {
         return PyErr_NoMemory();
     }
-    jobq_reader_open(d.reader, format, p, n);
-    PyObject *value = read_value(&d);
-    if (value && jobq_reader_next(d.reader, &token) != 0) { /* trailing data */
+    jobq_reader_open(decoder.reader, format, p, n);
+    PyObject *value = read_value(&decoder);
+    if (value && jobq_reader_next(decoder.reader, &token) != 0) { /* trailing data */
         Py_CLEAR(value);
-        d.invalid = true;
+        decoder.invalid = true;
         core_raise_last(state);
     }
     if (state->reader) {
-        jobq_reader_free(d.reader);
+        jobq_reader_free(decoder.reader);
     } else {
-        state->reader = d.reader;
+        state->reader = decoder.reader;
     }
     if (invalid_out) {
-        *invalid_out = !value && d.invalid;
+        *invalid_out = !value && decoder.invalid;
     }
     return value;
 }

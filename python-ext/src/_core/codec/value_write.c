@@ -56,6 +56,7 @@ static bool reject_type(encoder *enc, const value_path *path, const char *fmt, P
     return reject_with_message(enc, path, reason);
 }
 
+/* Raises the writer's error, with the value's path, if `rc` is negative. */
 static inline bool check(encoder *enc, int rc, const value_path *path)
 {
     static const char prefix[] = "payload: "; /* already part of the path */
@@ -173,7 +174,7 @@ static bool check_nesting(encoder *enc, PyObject *container, const value_path *p
 static bool write_sequence(encoder *enc, PyObject *value, const value_path *path)
 {
     const Py_ssize_t n = PySequence_Size(value);
-    value_path inner = {path, value, NULL, 0, path->depth + 1};
+    value_path inner = {.parent = path, .container = value, .depth = path->depth + 1};
     if (n < 0 || !check_nesting(enc, value, path) ||
         !check(enc, jobq_writer_list(enc->writer, (size_t)n), path)) {
         return false;
@@ -225,11 +226,13 @@ static bool write_pair(encoder *enc, PyObject *map, PyObject *key, PyObject *val
 {
     Py_INCREF(key);
     Py_INCREF(value);
-    const bool ok =
-        !PyUnicode_CheckExact(key) && has_colliding_key(map, key)
-            ? reject_value(enc, path,
-                           "cannot serialize an integer key and a string key with the same digits")
-            : write_key(enc, key, path) && write_value(enc, value, path);
+    bool ok = false;
+    if (!PyUnicode_CheckExact(key) && has_colliding_key(map, key)) {
+        reject_value(enc, path,
+                     "cannot serialize an integer key and a string key with the same digits");
+    } else if (write_key(enc, key, path)) {
+        ok = write_value(enc, value, path);
+    }
     Py_DECREF(key);
     Py_DECREF(value);
     return ok;
@@ -246,7 +249,8 @@ static bool write_dict(encoder *enc, PyObject *value, PyObject *source, const va
         return false;
     }
     while (written < n && PyDict_Next(value, &position, &key, &item)) {
-        const value_path inner = {path, source, key, 0, path->depth + 1};
+        const value_path inner = {
+            .parent = path, .container = source, .key = key, .depth = path->depth + 1};
         if (!write_pair(enc, value, key, item, &inner)) {
             return false;
         }
@@ -277,6 +281,8 @@ static bool write_other(encoder *enc, PyObject *value, const value_path *path)
     return ok;
 }
 
+/* The exact built-in types are tested first, because they are common and cheap to test. Their
+ * subclasses come after Enum, whose members may also be strings or integers. */
 static bool write_value(encoder *enc, PyObject *value, const value_path *path)
 {
     if (value == Py_None) {
@@ -318,7 +324,7 @@ static bool write_value(encoder *enc, PyObject *value, const value_path *path)
 bool core_encode(core_state *state, jobq_writer *writer, PyObject *value, const char *root)
 {
     encoder enc = {state, writer, root};
-    const value_path top = {NULL, NULL, NULL, 0, 0};
+    const value_path top = {0};
     return write_value(&enc, value, &top);
 }
 

@@ -15,8 +15,11 @@
 static int poll_interrupt(core_state *state)
 {
     core_queue *queue = state->job_queue;
-    if (!state->job || (queue && !core_queue_lock(queue))) {
-        return state->job ? -1 : JOBQ_INTERRUPT_NONE;
+    if (!state->job) {
+        return JOBQ_INTERRUPT_NONE;
+    }
+    if (queue && !core_queue_lock(queue)) {
+        return -1;
     }
     const int kind = jobq_job_interrupted(state->job);
     if (queue) {
@@ -28,8 +31,11 @@ static int poll_interrupt(core_state *state)
 bool core_interrupt_deliver(core_state *state)
 {
     const int kind = poll_interrupt(state);
-    if (kind <= JOBQ_INTERRUPT_NONE) {
-        return kind == JOBQ_INTERRUPT_NONE;
+    if (kind < 0) {
+        return false;
+    }
+    if (kind == JOBQ_INTERRUPT_NONE) {
+        return true;
     }
     state->interrupt = kind;
     PyObject *result = state->cancel ? PyObject_CallNoArgs(state->cancel)
@@ -53,8 +59,9 @@ static PyObject *call_with(PyObject *function, PyObject *argument)
     return PyObject_CallFunctionObjArgs(function, argument, NULL);
 }
 
-/* has_signal_handlers(signal, handler, ...): whether each signal still has that Python handler.
- * This checks about 60 signals for every job, so it calls getsignal() without the interpreter. */
+/* has_signal_handlers(signal, handler, signal, handler, ...) returns whether each signal still has
+ * that Python handler. This checks about 60 signals for every job, so it calls the C function
+ * behind getsignal() directly where that is possible. */
 PyObject *core_has_signal_handlers(PyObject *module, PyObject *const *args, Py_ssize_t count)
 {
     PyObject *getsignal = core_imported(core_state_of(module), CORE_GETSIGNAL);
@@ -97,7 +104,7 @@ PyObject *core_worker_call(core_worker *self, PyObject *const *args, Py_ssize_t 
     }
     state->protected_depth--;
     PyObject *exception = result ? NULL : core_exception_take();
-    if (jobq_fork_generation() != generation) {
+    if (jobq_fork_generation() != generation) { /* the function has forked, and this is the copy */
         exit_forked_process(state, exception);
     }
     PyObject *value = result ? result : exception;

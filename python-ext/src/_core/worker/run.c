@@ -38,6 +38,7 @@ PyObject *core_worker_set_master_timer(core_worker *self, PyObject *callable)
     Py_RETURN_NONE;
 }
 
+/* Returns the milliseconds until the next call, or -1 for none. */
 static int64_t run_master_timer(void *user_data)
 {
     core_worker *self = user_data;
@@ -126,13 +127,15 @@ static void idle_leave(void *user_data)
 }
 
 /* Runs a worker call without the GIL. An inline worker locks its Queue, except while idle. */
-#define WORKER_CALL(self, result, call)                                         \
-    do {                                                                        \
-        const bool locked_ = !(self)->in_pool;                                  \
-        if (!locked_ || core_queue_lock((self)->queue)) {                       \
-            Py_BEGIN_ALLOW_THREADS result = (call);                             \
-            Py_END_ALLOW_THREADS if (locked_) core_queue_unlock((self)->queue); \
-        }                                                                       \
+#define WORKER_CALL(self, result, call)                   \
+    do {                                                  \
+        const bool locked_ = !(self)->in_pool;            \
+        if (!locked_ || core_queue_lock((self)->queue)) { \
+            WITHOUT_GIL(result = (call));                 \
+            if (locked_) {                                \
+                core_queue_unlock((self)->queue);         \
+            }                                             \
+        }                                                 \
     } while (0)
 
 bool core_worker_install_hooks(core_worker *self)
@@ -189,6 +192,8 @@ PyObject *core_worker_set_output(core_worker *self, PyObject *value)
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
+/* Returns this process's JOBQ_ROLE_*, or an error code. The master returns only when its pool has
+ * ended, with the exit code in *code_out. */
 static int start(core_worker *self, const core_names *names, const jobq_conf *overrides,
                  bool single_job, int *code_out)
 {
@@ -203,7 +208,7 @@ static int start(core_worker *self, const core_names *names, const jobq_conf *ov
     role = single_job
                ? jobq_worker_start_one(self->worker, names->names, names->count)
                : jobq_worker_start(self->worker, names->names, names->count, overrides, code_out);
-    if (self->saved_thread) {
+    if (self->saved_thread) { /* a forked child already has the GIL */
         PyThreadState *thread = self->saved_thread;
         self->saved_thread = NULL;
         PyEval_RestoreThread(thread);
@@ -227,7 +232,10 @@ PyObject *core_worker_start(core_worker *self, PyObject *args)
     const bool borrowed = PyCapsule_IsValid(overrides, CORE_CONF_CAPSULE);
     jobq_conf *conf = borrowed ? PyCapsule_GetPointer(overrides, CORE_CONF_CAPSULE)
                                : core_conf_make(self->state, JOBQ_SCOPE_WORKER, overrides);
-    if (conf && (role = start(self, &names, conf, single_job != 0, &code)) < 0) {
+    if (conf) {
+        role = start(self, &names, conf, single_job != 0, &code);
+    }
+    if (conf && role < 0) {
         core_raise_last(self->state);
     }
     if (!borrowed) {
@@ -241,14 +249,18 @@ PyObject *core_worker_start(core_worker *self, PyObject *args)
 
 static PyObject *event_data(const jobq_event *event)
 {
-    const jobq_event_field *f;
+    const jobq_event_field *field;
     PyObject *data = PyDict_New();
-    for (size_t i = 0; data && (f = jobq_event_data(event, i)); i++) {
-        PyObject *value = f->text ? core_str_or_none(f->text)
-                          : f->number == (double)(long long)f->number
-                              ? PyLong_FromDouble(f->number)
-                              : PyFloat_FromDouble(f->number);
-        if (!core_dict_set(data, f->key, value)) {
+    for (size_t i = 0; data && (field = jobq_event_data(event, i)); i++) {
+        PyObject *value;
+        if (field->text) {
+            value = core_str_or_none(field->text);
+        } else if (field->number == (double)(long long)field->number) {
+            value = PyLong_FromDouble(field->number);
+        } else {
+            value = PyFloat_FromDouble(field->number);
+        }
+        if (!core_dict_set(data, field->key, value)) {
             Py_CLEAR(data);
         }
     }
@@ -259,11 +271,14 @@ static PyObject *event_data(const jobq_event *event)
 static PyObject *make_event_step(core_worker *self, const jobq_event *event)
 {
     jobq_job *source = jobq_event_job(event);
-    PyObject *error = NULL;
-    if (source && !(self->job = core_job_make(self->queue, source, CORE_JOB_EVENT, &error))) {
-        return NULL;
+    if (source) {
+        PyObject *error;
+        self->job = core_job_make(self->queue, source, CORE_JOB_EVENT, &error);
+        if (!self->job) {
+            return NULL;
+        }
+        Py_XDECREF(error); /* an undecodable payload is None */
     }
-    Py_XDECREF(error); /* an undecodable payload is None */
     size_t n = 0;
     const char *queue = jobq_event_queue(event, &n);
     return Py_BuildValue("(isOz#N)", JOBQ_STEP_EVENT, jobq_event_name(event),
@@ -365,8 +380,8 @@ PyObject *core_worker_settle(core_worker *self, PyObject *args)
     if (!job->used_store && !job->concurrent) {
         WORKER_CALL(self, rc, jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms));
     } else if (core_lock_acquire(job->lock)) {
-        Py_BEGIN_ALLOW_THREADS rc = jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms);
-        Py_END_ALLOW_THREADS core_lock_release(job->lock);
+        WITHOUT_GIL(rc = jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms));
+        core_lock_release(job->lock);
     }
     if (job->concurrent) {
         core_job_detach(job);

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes the stack trace of a child that is about to die. Only faulthandler can read the stack in a
- * signal handler, so it is registered for a spare signal and writes to a pipe.
+ * Records where a job was when its process is about to be killed or has crashed.
+ *
+ * The library calls core_trace_write() in a signal handler, where Python's API must not be used.
+ * Only the standard module faulthandler can read the stack there. jobqueue/_signals.py has
+ * registered it for a spare signal, with a pipe as its output. This file raises that signal, reads
+ * the pipe, and rewrites the dump as an ordinary traceback.
  */
 #include "classes/worker.h"
 
@@ -17,6 +21,7 @@ PyObject *core_worker_set_trace_source(core_worker *Py_UNUSED(self), PyObject *a
     return PyArg_ParseTuple(args, "ii", &dump_signal, &dump_fd) ? Py_NewRef(Py_None) : NULL;
 }
 
+/* Appends a frame. The last one, which is the innermost, remains as the trace's location. */
 static void append(jobq_trace *out, const char *file, const char *line, const char *function)
 {
     const size_t n = strlen(out->text);
@@ -26,27 +31,29 @@ static void append(jobq_trace *out, const char *file, const char *line, const ch
     snprintf(out->function, sizeof(out->function), "%s", function);
 }
 
-/* faulthandler lists the innermost frame first, unlike a traceback. */
 void core_trace_write(jobq_trace *out)
 {
     static char dump[sizeof(out->text) - 256]; /* leaves room for a comma in each of 100 frames */
     char file[512], line[16], function[sizeof(out->function)];
-    sigset_t one;
+    sigset_t signals;
     if (dump_fd < 0) {
         return;
     }
-    sigemptyset(&one);
-    sigaddset(&one, dump_signal);
-    pthread_sigmask(SIG_UNBLOCK, &one, NULL);
+    sigemptyset(&signals);
+    sigaddset(&signals, dump_signal);
+    pthread_sigmask(SIG_UNBLOCK, &signals, NULL);
     raise(dump_signal);
     if (read(dump_fd, dump, sizeof(dump) - 1) <= 0) {
         return;
     }
     snprintf(out->text, sizeof(out->text), "Traceback (most recent call last):\n");
-    for (char *frame; (frame = strrchr(dump, '\n')); *frame = '\0') {
-        if (sscanf(frame, " File \"%511[^\"]\", line %15[0-9] in %255s", file, line, function) ==
-            3) {
+    /* faulthandler lists the innermost frame first, so its lines are taken from the end. */
+    for (char *frame = strrchr(dump, '\n'); frame; frame = strrchr(dump, '\n')) {
+        const int fields =
+            sscanf(frame, " File \"%511[^\"]\", line %15[0-9] in %255s", file, line, function);
+        if (fields == 3) {
             append(out, file, line, function);
         }
+        *frame = '\0';
     }
 }
