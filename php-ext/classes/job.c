@@ -64,6 +64,7 @@ static void free_job(zend_object *object)
     zend_object_std_dtor(object);
 }
 
+/* Shows PHP's garbage collector the values that the object holds. */
 static HashTable *get_gc(zend_object *object, zval **table, int *n)
 {
     php_jobq_job *job = php_jobq_job_from(object);
@@ -80,6 +81,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     return NULL;
 }
 
+/* Splits a comma-separated list, which may be NULL. */
 static void make_tags(zval *out, const char *tags)
 {
     if (!tags) {
@@ -282,12 +284,15 @@ ZEND_METHOD(JobQueue_Job, fail)
         Z_PARAM_BOOL(undo)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_undecided(ZEND_THIS);
-    if (job && exception) {
+    if (!job) {
+        RETURN_THROWS();
+    }
+    if (exception) {
         php_jobq_record_exception(job->job, exception);
-    } else if (job) {
+    } else {
         php_jobq_record_error(job->job, NULL, ZSTR_VAL(reason), ZSTR_LEN(reason));
     }
-    if (job && undo) {
+    if (undo) {
         php_jobq_give_up(job->job, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     }
     set_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, PHP_JOBQ_NO_DELAY, NULL);
@@ -593,9 +598,13 @@ ZEND_METHOD(JobQueue_Job, doneStatement)
         Z_PARAM_ZVAL_OR_NULL(result)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_active(ZEND_THIS);
-    if (!job || (style && php_jobq_placeholders(style, &placeholders) == FAILURE) ||
-        (result && php_jobq_result_set(job->job, result) == FAILURE) ||
-        php_jobq_check(jobq_job_done_statement(job->job, placeholders, &statement)) == FAILURE) {
+    if (!job || (style && php_jobq_placeholders(style, &placeholders) == FAILURE)) {
+        RETURN_THROWS();
+    }
+    if (result && php_jobq_result_set(job->job, result) == FAILURE) {
+        RETURN_THROWS();
+    }
+    if (php_jobq_check(jobq_job_done_statement(job->job, placeholders, &statement)) == FAILURE) {
         RETURN_THROWS();
     }
     php_jobq_statement_make(return_value, statement);

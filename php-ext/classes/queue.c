@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Queue object and its methods for reserving jobs. The other methods are in queue_*.c.
+ * The Queue object, which wraps the library's connection to a store, and its methods for reserving
+ * jobs. The other methods are in queue_*.c.
+ *
+ * A method does not always act on the object itself. A view (the result of using(), see
+ * queue_view.c) handles only pushes, and leaves the rest to its parent Queue. In a test,
+ * replaceAll() redirects every Queue to the test's. php_jobq_queue_get() applies both rules.
  */
 #include "php_jobqueue.h"
 
@@ -15,6 +20,7 @@
 zend_class_entry *php_jobq_ce_queue;
 static zend_object_handlers handlers;
 
+/* Adds the object to the list of all Queues, which are disconnected before a fork. */
 static zend_object *create_queue(zend_class_entry *ce)
 {
     php_jobq_queue *queue = php_jobq_queue_from(php_jobq_object_new(ce, &handlers));
@@ -83,6 +89,7 @@ void php_jobq_queues_disconnect(void)
 php_jobq_queue *php_jobq_queue_get_pusher(zval *object)
 {
     php_jobq_queue *queue = php_jobq_queue_from(Z_OBJ_P(object));
+    /* The test helper that imitates transactions first looks for those that have ended. */
     if (UNEXPECTED(Z_TYPE(JQG(test_transactions)) == IS_OBJECT) && !EG(exception)) {
         zend_call_method_with_0_params(Z_OBJ(JQG(test_transactions)), NULL, NULL, "check", NULL);
         if (EG(exception)) {
@@ -104,7 +111,11 @@ php_jobq_queue *php_jobq_queue_get_pusher(zval *object)
                                "using() again for another view");
         return NULL;
     }
-    return Z_ISUNDEF(queue->parent) || php_jobq_view_check_transaction(queue) ? queue : NULL;
+    const bool is_view = !Z_ISUNDEF(queue->parent);
+    if (is_view && !php_jobq_view_check_transaction(queue)) {
+        return NULL;
+    }
+    return queue;
 }
 
 php_jobq_queue *php_jobq_queue_get(zval *object)
@@ -131,7 +142,7 @@ ZEND_METHOD(JobQueue_Queue, __construct)
     }
     /* A test often gives its PDO and its Queue this DSN, which is otherwise refused. */
     if (php_jobq_queue_is_replaced(queue) && dsn && strcmp(dsn, "sqlite::memory:") == 0) {
-        dsn += strlen("sqlite::");
+        dsn += strlen("sqlite::"); /* leaves "memory:" */
     }
     jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_CONNECTION, options, NULL);
     queue->message = queue->message ? queue->message : jobq_message_new();
@@ -148,18 +159,23 @@ ZEND_METHOD(JobQueue_Queue, __construct)
 static void reserve(php_jobq_queue *queue, const php_jobq_names *names, int64_t lease_ms,
                     zval *return_value)
 {
-    jobq_job *job = NULL;
-    int rc;
-    while ((rc = jobq_queue_reserve(queue->queue, names->names, names->count, lease_ms, &job)) >
-           0) {
+    for (;;) {
+        jobq_job *job = NULL;
+        const int reserved =
+            jobq_queue_reserve(queue->queue, names->names, names->count, lease_ms, &job);
+        if (reserved <= 0) {
+            php_jobq_check(reserved);
+            return;
+        }
+
         zval payload;
-        if ((rc = php_jobq_decode_payload(job, /* maps_as_objects */ false, &payload)) >= 0) {
+        const int rc = php_jobq_decode_payload(job, /* maps_as_objects */ false, &payload);
+        if (rc >= 0) {
             php_jobq_job_make(return_value, job, PHP_JOBQ_RESERVED, &payload);
             ZVAL_OBJ_COPY(&php_jobq_job_from(Z_OBJ_P(return_value))->queue, &queue->std);
             return;
         }
-        if (rc ==
-            JOBQ_ENOMEM) { /* the job may be valid; it is redelivered when its lease expires */
+        if (rc == JOBQ_ENOMEM) { /* the job may be valid, and returns when its lease expires */
             php_jobq_throw_last();
             jobq_job_free(job);
             return;
@@ -168,7 +184,6 @@ static void reserve(php_jobq_queue *queue, const php_jobq_names *names, int64_t 
         jobq_job_settle(job, JOBQ_OUTCOME_UNDECODABLE, PHP_JOBQ_NO_DELAY);
         jobq_job_free(job);
     }
-    php_jobq_check(rc);
 }
 
 ZEND_METHOD(JobQueue_Queue, reserve)

@@ -18,12 +18,17 @@ typedef struct {
 
 /* ---- arguments ------------------------------------------------------------------------------- */
 
-/* In these functions, `position` counts from 1. PHP's own parser provides coercion and errors. */
+/* In these functions, `position` counts from 1. PHP's own parser provides coercion and errors.
+ * Its formats are "s" (string), "p" (string without NUL), "l" (int) and "d" (float); "!" allows
+ * null. */
 
 static zend_result read_string(const jobq_parameter *p, uint32_t position, zval *value,
                                jobq_argument *out)
 {
-    const char *format = p->type == JOBQ_ARGUMENT_ANY_ID ? "s" : p->is_nullable ? "p!" : "p";
+    const char *format = p->is_nullable ? "p!" : "p";
+    if (p->type == JOBQ_ARGUMENT_ANY_ID) {
+        format = "s";
+    }
     return zend_parse_parameter(0, position, value, format, &out->string, &out->length);
 }
 
@@ -212,8 +217,10 @@ ZEND_METHOD(JobQueue_Queue, wait)
 {
     call c;
     jobq_document *document;
+    enum { ARGUMENT_ID, ARGUMENT_TIMEOUT };
     begin_call(&c, execute_data);
-    int64_t *interval_ms = &c.arguments[1].integer;
+    int64_t *interval_ms = &c.arguments[ARGUMENT_TIMEOUT].integer;
+    /* A test has no worker to wait for, so its jobs are run now. */
     if (Z_TYPE(JQG(run_test_jobs)) == IS_OBJECT && *interval_ms > 0 && !EG(exception)) {
         php_jobq_call(&JQG(run_test_jobs), 0, NULL, NULL);
         *interval_ms = 0;
@@ -231,7 +238,7 @@ ZEND_METHOD(JobQueue_Queue, wait)
             run_interrupts(execute_data);
         } else {
             php_jobq_throw_last();
-            set_wait_timeout_message(c.arguments[0].string, timeout);
+            set_wait_timeout_message(c.arguments[ARGUMENT_ID].string, timeout);
         }
     }
     end_call(&c);

@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Durable steps: the Step class, and the methods of Job and Queue that use steps. The library
- * decides whether a step runs. This file converts the step's outcome to a value or an exception.
+ * Durable steps (doc/guides/steps.md): the class Step, and the methods of Job and Queue that use
+ * steps. A step is a named part of a handler whose outcome is stored. Every run of the job starts
+ * the handler from the top, and each step asks the library for its state (jobqueue/steps.h):
+ *
+ *     RUNNING             call the step's function, and store its result or exception
+ *     DONE, FAILED        an earlier run has stored the outcome, so return or throw that
+ *     UNDO                call the step's undo, the function that reverses it
+ *     SUSPENDED, SKIPPED  end this run; the job continues later, for example after a sleep
+ *
+ * end_run() leaves the handler by unwinding PHP's stack with an exception that cannot be caught.
+ * The unwinding stops at a "boundary": the place where the worker or an adapter called the handler.
  */
 #include "php_jobqueue.h"
 
@@ -11,13 +20,8 @@
 
 #include "arginfo/step_arginfo.h"
 
-enum {
-    P_NAME,
-    P_CURSOR,
-    P_FAILURES,
-    P_KEY,
-    P_RESULT
-}; /* property indexes, in the order of the stub */
+/* Property indexes, in the order of stubs/step.stub.php. */
+enum { P_NAME, P_CURSOR, P_FAILURES, P_KEY, P_RESULT };
 
 typedef struct {
     jobq_step step;
@@ -46,12 +50,17 @@ static jobq_step_value value_of(const zend_string *encoded)
                              JOBQ_FORMAT_MSGPACK};
 }
 
-/* The `maps` option of `job`, which may be NULL, applies where the type leaves the choice. */
+/* Returns whether maps are decoded as stdClass instead of arrays. The handler's option `maps`
+ * decides that, unless the declared type does. `job` may be NULL. */
 static bool maps_as_objects(const php_jobq_job *job, const php_jobq_declared *type)
 {
-    const php_jobq_attempt *a = job && !type->array_of ? attempt_of(job) : NULL;
-    return a && jobq_worker_maps_as_objects(a->worker->worker, a->job) &&
-           (!ZEND_TYPE_IS_SET(type->type) || ZEND_TYPE_CONTAINS_CODE(type->type, IS_OBJECT));
+    const bool accepts_object =
+        !ZEND_TYPE_IS_SET(type->type) || ZEND_TYPE_CONTAINS_CODE(type->type, IS_OBJECT);
+    if (!job || type->array_of || !accepts_object) {
+        return false;
+    }
+    const php_jobq_attempt *attempt = attempt_of(job);
+    return attempt && jobq_worker_maps_as_objects(attempt->worker->worker, attempt->job);
 }
 
 static zend_result decode(const php_jobq_job *job, jobq_step_value value, zval *out)
@@ -62,7 +71,8 @@ static zend_result decode(const php_jobq_job *job, jobq_step_value value, zval *
         value.body ? php_jobq_decode(value.format, value.body, value.n, as_objects, out) : 0);
 }
 
-/* A value that does not fit the type, as after a deployment, is an error of the job. */
+/* Decodes a stored result and builds the objects that `type` declares. Throws if the value no
+ * longer fits the type, as can happen after a deployment. */
 static zend_result decode_result(const php_jobq_job *job, const char *name,
                                  const php_jobq_declared *type, jobq_step_value value, zval *out)
 {
@@ -79,18 +89,19 @@ static zend_result decode_result(const php_jobq_job *job, const char *name,
 
 /* Ends the run as PHP ends a destroyed fiber: finally blocks run, but no catch block does. Without
  * a boundary, that would silently end the script. */
-static zend_result unwind(php_jobq_job *job, const char *name)
+static zend_result end_run(php_jobq_job *job, const char *name)
 {
-    const php_jobq_attempt *a = attempt_of(job);
+    const php_jobq_attempt *attempt = attempt_of(job);
     if (job->boundaries == 0) {
         return php_jobq_throw_logic(
             "step \"%s\" has ended the job's run; outside a handler, catch this "
             "and call release() if isSuspended()",
             name);
     }
-    if (EG(active_fiber) && a && a->worker->child) {
+    if (EG(active_fiber) && attempt && attempt->worker->child) {
         /* The event loop that resumed the fiber is unwound too, and may be unusable afterwards. */
-        jobq_worker_retire(a->worker->worker, ZEND_STRL("a job was suspended inside a fiber"));
+        jobq_worker_retire(attempt->worker->worker,
+                           ZEND_STRL("a job was suspended inside a fiber"));
     }
     job->has_unwound = true;
     if (!EG(exception)) {
@@ -128,24 +139,26 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, untilSuspended)
     php_jobq_job_leave_boundary(job);
 }
 
-/* Throws if the library has returned an error or suspended the job. It reports an interrupted
- * handler as a lost lease, but the handler expects JobTimeout or JobStop. */
-static zend_result check(php_jobq_job *job, const char *name, int rc, const jobq_step *step)
+/* Follows each library call for a step. Throws if `rc` is an error, and ends the run if the job
+ * is now suspended. The library reports a timeout or stop request as a lost lease, so that
+ * error is converted back to JobTimeout or JobStop. */
+static zend_result check_step(php_jobq_job *job, const char *name, int rc, const jobq_step *step)
 {
-    php_jobq_attempt *a = rc == JOBQ_ELEASE ? attempt_of(job) : NULL;
-    if (a) {
-        php_jobq_attempt_interrupt(a);
+    php_jobq_attempt *attempt = rc == JOBQ_ELEASE ? attempt_of(job) : NULL;
+    if (attempt) {
+        php_jobq_attempt_interrupt(attempt);
     }
-    if (a && !EG(exception)) {
-        php_jobq_throw_interrupt(a->interrupt, a->job);
+    if (attempt && !EG(exception)) {
+        php_jobq_throw_interrupt(attempt->interrupt, attempt->job);
     }
     if (php_jobq_check(rc) == FAILURE) {
         return FAILURE;
     }
     php_jobq_job_read_counters(job);
-    return step->state == JOBQ_STEP_SUSPENDED || step->state == JOBQ_STEP_SKIPPED
-               ? unwind(job, name)
-               : SUCCESS;
+    if (step->state == JOBQ_STEP_SUSPENDED || step->state == JOBQ_STEP_SKIPPED) {
+        return end_run(job, name);
+    }
+    return SUCCESS;
 }
 
 static void throw_step_failed(const char *name, const jobq_step *step)
@@ -166,7 +179,7 @@ static zend_result check_can_store(php_jobq_job *job, const char *name)
 {
     zval argument;
     if (job->job && (job->has_unwound || jobq_job_is_suspended(job->job))) {
-        return unwind(job, name);
+        return end_run(job, name);
     }
     if (!Z_ISUNDEF(job->step_guard)) {
         ZVAL_STRING(&argument, name);
@@ -181,14 +194,14 @@ static zend_result check_can_store(php_jobq_job *job, const char *name)
                                     name);
     }
     if (job->decided && job->running_step) {
-        return unwind(job, name);
+        return end_run(job, name);
     }
     if (job->decided) {
         return php_jobq_throw_logic("step \"%s\" cannot run: the job's outcome is already set (%s)",
                                     name, jobq_outcome_name(job->decision));
     }
-    const php_jobq_attempt *a = attempt_of(job);
-    const char *connection = a ? php_jobq_transactions_find_open(a->worker) : NULL;
+    const php_jobq_attempt *attempt = attempt_of(job);
+    const char *connection = attempt ? php_jobq_transactions_find_open(attempt->worker) : NULL;
     if (!connection) {
         return EG(exception) ? FAILURE : SUCCESS;
     }
@@ -210,7 +223,8 @@ static php_jobq_job *require_can_begin(zval *self, const char *name)
         php_jobq_throw_logic("step \"%s\" cannot begin inside step \"%s\"; steps cannot be nested",
                              name, job->running_step);
     } else if (!Z_ISUNDEF(job->invalid_value)) {
-        /* A handler that catches everything must not compensate for a step that has succeeded. */
+        /* An earlier step has succeeded, but its value could not be stored. A handler that has
+         * caught that exception must not go on as if the step had failed. */
         Z_ADDREF(job->invalid_value);
         zend_throw_exception_object(&job->invalid_value);
     }
@@ -239,7 +253,8 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, guardSteps)
 
 /* ---- step() and checkpoint() ----------------------------------------------------------------- */
 
-/* Wraps an exception of the class `ce`, so that the job is not retried. Others pass. */
+/* If the pending exception has the class `ce`, wraps it in an InvalidStepValue, after which the
+ * job is not retried. */
 static void reject_value(const char *name, const zend_class_entry *ce)
 {
     if (instanceof_function(EG(exception)->ce, ce)) {
@@ -251,8 +266,8 @@ static void reject_value(const char *name, const zend_class_entry *ce)
 }
 
 /* Stores a result or cursor with `write`, and decodes it into `out` as a later run would. */
-static zend_result store(step_object *self, const php_jobq_declared *type, zval *value,
-                         int (*write)(jobq_job *, jobq_step *, jobq_step_value), zval *out)
+static zend_result store_value(step_object *self, const php_jobq_declared *type, zval *value,
+                               int (*write)(jobq_job *, jobq_step *, jobq_step_value), zval *out)
 {
     php_jobq_job *job = self->job;
     if (check_can_store(job, job->running_step) == FAILURE) {
@@ -265,14 +280,18 @@ static zend_result store(step_object *self, const php_jobq_declared *type, zval 
                      maps_as_objects(job, type) ? PHP_JOBQ_EXACT_WITH_STDCLASS : PHP_JOBQ_EXACT);
     zend_string *encoded = EG(exception) ? NULL : php_jobq_encode_string(&plain, "value");
     zval_ptr_dtor(&plain);
-    if (encoded && check(job, job->running_step, write(job->job, &self->step, value_of(encoded)),
-                         &self->step) == SUCCESS) {
+    if (!encoded) {
+        reject_value(job->running_step, zend_ce_throwable); /* toPayload() may throw anything */
+        return FAILURE;
+    }
+
+    const int rc = write(job->job, &self->step, value_of(encoded));
+    if (check_step(job, job->running_step, rc, &self->step) == SUCCESS) {
         decode_result(job, job->running_step, type, value_of(encoded), out);
     } else {
-        /* toPayload() may throw anything. */
-        reject_value(job->running_step, encoded ? php_jobq_ce_payload_error : zend_ce_throwable);
+        reject_value(job->running_step, php_jobq_ce_payload_error);
     }
-    zend_tmp_string_release(encoded);
+    zend_string_release(encoded);
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
@@ -283,8 +302,9 @@ static int store_failure(step_object *self, zend_object *thrown)
     const bool has_code = Z_TYPE_P(code) == IS_LONG || Z_TYPE_P(code) == IS_STRING; /* as in PDO */
     zend_string *encoded = has_code ? php_jobq_encode_string(code, "code") : NULL;
     if (instanceof_function(thrown->ce, php_jobq_ce_retry_after)) {
-        php_jobq_conf_set(self->options, "backoff",
-                          zend_read_property(thrown->ce, thrown, ZEND_STRL("seconds"), true, &rv));
+        php_jobq_conf_set(
+            self->options, "backoff",
+            zend_read_property(thrown->ce, thrown, ZEND_STRL("seconds"), /* silent */ true, &rv));
     }
     zend_clear_exception(); /* an unusable code or delay must not hide the failure */
     php_jobq_error_text text = php_jobq_error_text_of(thrown, self->job->job);
@@ -302,33 +322,43 @@ static int store_failure(step_object *self, zend_object *thrown)
     return rc;
 }
 
-/* Replaces the pending exception of a step's function by a suspension. An interruption passes, and
- * so do InvalidStepValue and the unwinding of exit() or a suspension. */
+/* Returns whether the pending exception is a failure of the running step. A timeout, a stop
+ * request, InvalidStepValue, exit() and a suspension concern the whole run instead. */
+static bool is_failure_of_step(const php_jobq_job *job)
+{
+    const php_jobq_attempt *attempt = attempt_of(job);
+    const bool is_interrupted = attempt && attempt->interrupt != JOBQ_INTERRUPT_NONE;
+    if (!job->job || jobq_job_is_suspended(job->job) || is_interrupted) {
+        return false;
+    }
+    return php_jobq_is_catchable() && EG(exception)->ce != php_jobq_ce_invalid_step_value;
+}
+
+/* Stores the pending exception of a step's function and ends the run. The next run either tries
+ * the step again or throws StepFailed. */
 static void handle_failure(step_object *self)
 {
     zval thrown;
     php_jobq_job *job = self->job;
-    php_jobq_attempt *a = attempt_of(job);
-    if (!job->job || jobq_job_is_suspended(job->job) ||
-        (a && a->interrupt != JOBQ_INTERRUPT_NONE) ||
-        EG(exception)->ce == php_jobq_ce_invalid_step_value ||
-        !instanceof_function(EG(exception)->ce, zend_ce_throwable)) {
+    php_jobq_attempt *attempt = attempt_of(job);
+    if (!is_failure_of_step(job)) {
         return;
     }
     if (job->decided) {
         php_jobq_report_exception("a step that had already set the job's outcome");
-        unwind(job, job->running_step);
+        end_run(job, job->running_step);
         return;
     }
     php_jobq_error_take(&thrown);
-    if (a) { /* an open transaction would block the store */
-        zend_tmp_string_release(php_jobq_transactions_roll_back(a->worker, /* after_job */ true));
+    if (attempt) { /* an open transaction would block the store */
+        zend_tmp_string_release(
+            php_jobq_transactions_roll_back(attempt->worker, /* after_job */ true));
     }
     const int rc = store_failure(self, Z_OBJ(thrown));
-    if (check(job, job->running_step, rc, &self->step) == SUCCESS) {
-        unwind(job, job->running_step);
-    } else if (a && rc == 0) {
-        php_jobq_assign(&a->exception, &thrown); /* for the listeners of job.suspended */
+    if (check_step(job, job->running_step, rc, &self->step) == SUCCESS) {
+        end_run(job, job->running_step);
+    } else if (attempt && rc == 0) {
+        php_jobq_assign(&attempt->exception, &thrown); /* for the listeners of job.suspended */
     }
     zval_ptr_dtor(&thrown);
 }
@@ -342,7 +372,7 @@ static void store_without_result(step_object *self)
     const zval *message = php_jobq_exception_property(Z_OBJ(thrown), ZEND_STR_MESSAGE, &rv);
     const int rc = jobq_job_step_done_without_result(job->job, &self->step, Z_STRVAL_P(message));
     zval_ptr_dtor(&thrown);
-    check(job, job->running_step, rc, &self->step);
+    check_step(job, job->running_step, rc, &self->step);
 }
 
 /* The function of a step, or its undo. */
@@ -392,10 +422,12 @@ static zend_result call_function(zval *object, step_function *function, zval *re
         php_jobq_check(jobq_job_step_key(self->job->job, &self->step, key)) == SUCCESS) {
         ZVAL_STRING(OBJ_PROP_NUM(&self->std, P_KEY), key);
     }
+    if (!EG(exception)) {
+        decode(self->job, self->step.value, OBJ_PROP_NUM(&self->std, P_CURSOR));
+    }
+    const uint32_t argument_count = takes_step(function) ? 1 : 0;
     if (EG(exception) ||
-        decode(self->job, self->step.value, OBJ_PROP_NUM(&self->std, P_CURSOR)) == FAILURE ||
-        php_jobq_call(&function->fci.function_name, takes_step(function) ? 1 : 0, object, result) ==
-            FAILURE) {
+        php_jobq_call(&function->fci.function_name, argument_count, object, result) == FAILURE) {
         handle_failure(self);
         return FAILURE;
     }
@@ -409,10 +441,12 @@ static void run_function(php_jobq_job *job, const char *name, jobq_step *step,
     zval object, result;
     step_object *self = enter_function(job, name, step, options, &object);
     /* A store error after the function has succeeded is not a failure of the step. */
-    if (call_function(&object, function, &result) == SUCCESS &&
-        store(self, type, &result, jobq_job_step_done, return_value) == FAILURE &&
-        EG(exception)->ce == php_jobq_ce_invalid_step_value) {
-        store_without_result(self);
+    if (call_function(&object, function, &result) == SUCCESS) {
+        const zend_result stored =
+            store_value(self, type, &result, jobq_job_step_done, return_value);
+        if (stored == FAILURE && EG(exception)->ce == php_jobq_ce_invalid_step_value) {
+            store_without_result(self);
+        }
     }
     *step = self->step;
     leave_function(self, &result);
@@ -429,7 +463,8 @@ static void run_undo(php_jobq_job *job, const char *name, const jobq_step *step,
     }
     if (call_function(&object, undo, &ignored) == SUCCESS &&
         check_can_store(job, name) == SUCCESS) {
-        check(job, name, jobq_job_step_done(job->job, &self->step, value_of(NULL)), &self->step);
+        check_step(job, name, jobq_job_step_done(job->job, &self->step, value_of(NULL)),
+                   &self->step);
     }
     leave_function(self, &ignored);
 }
@@ -440,7 +475,7 @@ static zend_result begin_step(php_jobq_job *job, const char *name, const step_fu
     const int rc = ZEND_FCI_INITIALIZED(undo->fci)
                        ? jobq_job_step_begin_with_undo(job->job, name, options, step_out)
                        : jobq_job_step_begin(job->job, name, options, step_out);
-    return check(job, name, rc, step_out);
+    return check_step(job, name, rc, step_out);
 }
 
 static void undo_function(php_jobq_job *job, const char *name, const jobq_step *step,
@@ -456,6 +491,7 @@ static void undo_function(php_jobq_job *job, const char *name, const jobq_step *
 }
 
 static const char *const option_names[] = {"tries", "backoff", "timeout", "failOnTimeout", NULL};
+enum { OPTION_TRIES, OPTION_BACKOFF, OPTION_TIMEOUT, OPTION_FAIL_ON_TIMEOUT };
 
 ZEND_METHOD(JobQueue_Job, step)
 {
@@ -468,17 +504,18 @@ ZEND_METHOD(JobQueue_Job, step)
         Z_PARAM_PATH(name, n)
         Z_PARAM_FUNC(function.fci, function.fcc)
         Z_PARAM_OPTIONAL
-        Z_PARAM_ZVAL_OR_NULL(values[0])
-        Z_PARAM_ZVAL_OR_NULL(values[1])
-        Z_PARAM_ZVAL_OR_NULL(values[2])
-        Z_PARAM_ZVAL_OR_NULL(values[3])
+        Z_PARAM_ZVAL_OR_NULL(values[OPTION_TRIES])
+        Z_PARAM_ZVAL_OR_NULL(values[OPTION_BACKOFF])
+        Z_PARAM_ZVAL_OR_NULL(values[OPTION_TIMEOUT])
+        Z_PARAM_ZVAL_OR_NULL(values[OPTION_FAIL_ON_TIMEOUT])
         Z_PARAM_FUNC_OR_NULL(undo.fci, undo.fcc)
     ZEND_PARSE_PARAMETERS_END();
     const php_jobq_declared type =
         php_jobq_return_type(function.fcc.function_handler, function.fcc.called_scope);
-    php_jobq_job *job = php_jobq_check_return_type(&type, name) == SUCCESS
-                            ? require_can_begin(ZEND_THIS, name)
-                            : NULL;
+    if (php_jobq_check_return_type(&type, name) == FAILURE) {
+        RETURN_THROWS();
+    }
+    php_jobq_job *job = require_can_begin(ZEND_THIS, name);
     jobq_conf *options =
         job ? php_jobq_conf_of_arguments(JOBQ_SCOPE_HANDLER, option_names, values) : NULL;
     if (!options || begin_step(job, name, &undo, options, &step) == FAILURE) {
@@ -494,7 +531,8 @@ ZEND_METHOD(JobQueue_Job, step)
     } else if (!step.error_class) {
         decode_result(job, name, &type, step.value, return_value);
     }
-    /* An arrow function often returns a value that nobody wants. */
+    /* If the result could not be stored, that is an error only if the caller uses it (USED_RET). An
+ * arrow function often returns a value that nobody wants. */
     if (step.error_class && !EG(exception) && USED_RET()) {
         php_jobq_throw_coded(php_jobq_ce_invalid_step_value, "invalid_step_value", "%s",
                              step.error_message);
@@ -543,9 +581,11 @@ ZEND_METHOD(JobQueue_Step, __construct)
 ZEND_METHOD(JobQueue_Internal_StepInternals, encode)
 {
     zval *value;
-    zend_string *bytes;
-    if (zend_parse_parameters(ZEND_NUM_ARGS(), "z", &value) == SUCCESS &&
-        (bytes = php_jobq_encode_string(value, "payload"))) {
+    if (zend_parse_parameters(ZEND_NUM_ARGS(), "z", &value) == FAILURE) {
+        RETURN_THROWS();
+    }
+    zend_string *bytes = php_jobq_encode_string(value, "payload");
+    if (bytes) {
         RETURN_STR(bytes);
     }
 }
@@ -570,7 +610,7 @@ ZEND_METHOD(JobQueue_Step, checkpoint)
         ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), 0);
     } else if (!self->job) {
         php_jobq_throw_logic("checkpoint() cannot be called after the step has ended");
-    } else if (store(self, &no_type, cursor, jobq_job_step_checkpoint, &stored) == SUCCESS) {
+    } else if (store_value(self, &no_type, cursor, jobq_job_step_checkpoint, &stored) == SUCCESS) {
         php_jobq_assign(OBJ_PROP_NUM(&self->std, P_CURSOR), &stored);
         ZVAL_LONG(OBJ_PROP_NUM(&self->std, P_FAILURES), (zend_long)self->step.failures);
         zval_ptr_dtor(&stored);
@@ -599,7 +639,7 @@ ZEND_METHOD(JobQueue_Job, commit)
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_job *job = require_can_begin(ZEND_THIS, "commit");
     if (job) {
-        check(job, "commit", jobq_job_commit(job->job, &step), &step);
+        check_step(job, "commit", jobq_job_commit(job->job, &step), &step);
     }
 }
 
@@ -624,7 +664,7 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, suspendToUndo)
     }
     php_jobq_record_exception(job->job, error);
     const int rc = jobq_job_suspend_to_undo(job->job, JOBQ_OUTCOME_FAILED_BY_HANDLER);
-    jobq_job_set_error(job->job, NULL, 0, NULL, 0, NULL, 0, NULL, 0);
+    jobq_job_set_error(job->job, NULL, 0, NULL, 0, NULL, 0, NULL, 0); /* clears the error */
     RETURN_BOOL(php_jobq_check(rc) == SUCCESS && rc > 0);
 }
 
@@ -662,7 +702,8 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, checkUndos)
 
 /* ---- sleep() and waitFor() ------------------------------------------------------------------- */
 
-/* Every run computes `deadline - time()` again, so it is negative once the deadline has passed. */
+/* Treats a negative duration as 0. A handler that passes `$deadline - time()` computes it again
+ * in every run, also after the deadline. */
 static zend_result read_duration(double seconds, const char *name, int64_t *ms_out)
 {
     return php_jobq_seconds(seconds < 0 ? 0 : seconds, name, ms_out);
@@ -689,7 +730,7 @@ ZEND_METHOD(JobQueue_Job, sleep)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_can_begin(ZEND_THIS, name);
     if (job && read_duration(seconds, "seconds", &ms) == SUCCESS) {
-        check(job, name, jobq_job_sleep(job->job, name, ms, &step), &step);
+        check_step(job, name, jobq_job_sleep(job->job, name, ms, &step), &step);
     }
 }
 
@@ -702,9 +743,11 @@ static const char *wait_for(zval *self, const char *const *names, size_t count, 
     jobq_step step;
     const char *name = count ? names[0] : "";
     php_jobq_job *job = require_can_begin(self, name);
-    if (!job || read_timeout(timeout, "timeout", &ms) == FAILURE ||
-        check(job, name, jobq_job_wait_for_any(job->job, names, count, ms, &step, &index), &step) ==
-            FAILURE) {
+    if (!job || read_timeout(timeout, "timeout", &ms) == FAILURE) {
+        return NULL;
+    }
+    const int rc = jobq_job_wait_for_any(job->job, names, count, ms, &step, &index);
+    if (check_step(job, name, rc, &step) == FAILURE) {
         return NULL;
     }
     if (step.state == JOBQ_STEP_TIMED_OUT) {
@@ -805,6 +848,7 @@ static void collect_outcomes(const php_jobq_job *job, const char *name, HashTabl
     zval_ptr_dtor(&errors);
 }
 
+/* Orders array elements by key, with integer keys (`h`) before string keys. */
 static int compare_keys(Bucket *a, Bucket *b)
 {
     if (a->key && b->key) {
@@ -814,7 +858,7 @@ static int compare_keys(Bucket *a, Bucket *b)
     if (a->key || b->key) {
         return a->key ? 1 : -1;
     }
-    return ((zend_long)a->h > (zend_long)b->h) - ((zend_long)a->h < (zend_long)b->h);
+    return ZEND_THREEWAY_COMPARE((zend_long)a->h, (zend_long)b->h);
 }
 
 /* Returns the bytes by which a later run recognizes the keys. A list needs none. */
@@ -849,8 +893,10 @@ static void call_children(zval *self, const char *name, HashTable *items, zval *
                           call_undo *undo, zval *results)
 {
     int64_t ms;
-    php_jobq_job *job =
-        read_timeout(within, "within", &ms) == SUCCESS ? require_can_begin(self, name) : NULL;
+    if (read_timeout(within, "within", &ms) == FAILURE) {
+        return;
+    }
+    php_jobq_job *job = require_can_begin(self, name);
     jobq_conf *options =
         job ? php_jobq_conf_of_arguments(JOBQ_SCOPE_HANDLER, option_names, undo->options) : NULL;
     jobq_message **messages = options ? php_jobq_messages_new(items) : NULL;
@@ -870,7 +916,7 @@ static void call_children(zval *self, const char *name, HashTable *items, zval *
                             .undo_options = options};
     const int rc = jobq_job_call(job->job, name, &call, &step, children);
     zend_string_release(keys);
-    if (check(job, name, rc, &step) == SUCCESS) {
+    if (check_step(job, name, rc, &step) == SUCCESS) {
         collect_outcomes(job, name, items, children, step.state == JOBQ_STEP_UNDO, results);
         if (step.state == JOBQ_STEP_UNDO) {
             run_undo(job, name, &step, &undo->function, options,
@@ -899,11 +945,12 @@ ZEND_METHOD(JobQueue_Job, call)
         Z_PARAM_NUMBER_OR_NULL(within)
         Z_PARAM_FUNC_OR_NULL(undo.function.fci, undo.function.fcc)
     ZEND_PARSE_PARAMETERS_END();
+    /* This is callAll() for the single item [$child, $payload, ...$options]. */
     HashTable *item = options ? zend_array_dup(options) : zend_new_array(2);
     Z_TRY_ADDREF_P(child);
     Z_TRY_ADDREF_P(payload);
-    zend_hash_index_update(item, 0, child);
-    zend_hash_index_update(item, 1, payload);
+    zend_hash_index_update(item, PHP_JOBQ_ITEM_JOB, child);
+    zend_hash_index_update(item, PHP_JOBQ_ITEM_PAYLOAD, payload);
     array_init(&items);
     add_next_index_array(&items, item);
     array_init(&results);
@@ -940,8 +987,8 @@ ZEND_METHOD(JobQueue_Job, callAll)
         Z_PARAM_OPTIONAL
         Z_PARAM_NUMBER_OR_NULL(within)
         Z_PARAM_FUNC_OR_NULL(undo.function.fci, undo.function.fcc)
-        Z_PARAM_ZVAL_OR_NULL(undo.options[0])
-        Z_PARAM_ZVAL_OR_NULL(undo.options[1])
+        Z_PARAM_ZVAL_OR_NULL(undo.options[OPTION_TRIES])
+        Z_PARAM_ZVAL_OR_NULL(undo.options[OPTION_BACKOFF])
     ZEND_PARSE_PARAMETERS_END();
     array_init(&items);
     php_jobq_each(jobs, collect_item, Z_ARRVAL(items));

@@ -85,8 +85,7 @@ static jobq_conf *worker_conf_of(HashTable *options, zval *output)
     jobq_conf *conf =
         php_jobq_conf_new(JOBQ_SCOPE_WORKER, options, Z_ISUNDEF_P(output) ? NULL : "output");
     if (!conf) {
-        zval_ptr_dtor(output);
-        ZVAL_UNDEF(output);
+        php_jobq_unset(output);
     }
     return conf;
 }
@@ -204,23 +203,27 @@ static zend_result read_failure_hook(HashTable *options, zval *failed)
     return php_jobq_reject_generator(php_jobq_function_of(given));
 }
 
-/* Returns the job class that `name` is, or that has this job name and is a parameter of the
- * handler. Otherwise returns NULL. */
+/* Returns the #[AsJob] class that handle($name, $handler) is about, or NULL. Either the name is
+ * that of the class, or the handler has a parameter of a class with this job name. */
 static zend_class_entry *handled_class(zend_string *name, zval *handler)
 {
     const zend_function *function = php_jobq_function_of(handler);
-    zend_class_entry *ce =
-        !function && Z_TYPE_P(handler) == IS_STRING ? zend_lookup_class(Z_STR_P(handler)) : NULL;
-    ce = php_jobq_job_class_parameter(ce ? handler_method(ce) : function);
-    if (!ce) { /* an autoloader is not asked for an ordinary job name, such as "report" */
-        ce = zend_lookup_class_ex(name, NULL,
-                                  strchr(ZSTR_VAL(name), '\\') ? 0 : ZEND_FETCH_CLASS_NO_AUTOLOAD);
+    if (!function && Z_TYPE_P(handler) == IS_STRING) {
+        const zend_class_entry *handler_class = zend_lookup_class(Z_STR_P(handler));
+        function = handler_class ? handler_method(handler_class) : NULL;
     }
-    php_jobq_as_job *entry = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
-    return entry && (zend_string_equals(name, ce->name) ||
-                     zend_string_equals(name, Z_STR_P(PHP_JOBQ_AS(entry, NAME))))
-               ? ce
-               : NULL;
+
+    zend_class_entry *ce = php_jobq_job_class_parameter(function);
+    if (!ce) { /* an autoloader is not asked for an ordinary job name, such as "report" */
+        const bool has_namespace = strchr(ZSTR_VAL(name), '\\') != NULL;
+        ce = zend_lookup_class_ex(name, NULL, has_namespace ? 0 : ZEND_FETCH_CLASS_NO_AUTOLOAD);
+    }
+    php_jobq_as_job *attribute = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
+    if (!attribute) {
+        return NULL;
+    }
+    const zend_string *job_name = Z_STR_P(PHP_JOBQ_AS(attribute, NAME));
+    return zend_string_equals(name, ce->name) || zend_string_equals(name, job_name) ? ce : NULL;
 }
 
 /* Registers a handler under the name, version, options and schedule of a job class. `overrides`
@@ -228,17 +231,17 @@ static zend_class_entry *handled_class(zend_string *name, zval *handler)
 static zend_result add_class_handler(php_jobq_worker *worker, zend_class_entry *ce, zval *callable,
                                      zend_class_entry *as_job, const jobq_conf *overrides)
 {
-    php_jobq_as_job *entry = php_jobq_as_job_of(ce);
-    jobq_conf *conf = php_jobq_as_job_options(entry);
+    php_jobq_as_job *attribute = php_jobq_as_job_of(ce);
+    jobq_conf *conf = php_jobq_as_job_options(attribute);
     if (conf && (!overrides || php_jobq_check(jobq_conf_merge(conf, overrides)) == SUCCESS)) {
-        add_handler(worker, Z_STR_P(PHP_JOBQ_AS(entry, NAME)),
-                    Z_LVAL_P(PHP_JOBQ_AS(entry, VERSION)), callable, as_job, conf);
+        add_handler(worker, Z_STR_P(PHP_JOBQ_AS(attribute, NAME)),
+                    Z_LVAL_P(PHP_JOBQ_AS(attribute, VERSION)), callable, as_job, conf);
     }
     jobq_conf_free(conf);
-    if (!EG(exception) && Z_TYPE_P(PHP_JOBQ_AS(entry, QUEUE)) == IS_STRING) {
-        jobq_worker_set_handler_queue(worker->worker, Z_STRVAL_P(PHP_JOBQ_AS(entry, QUEUE)));
+    if (!EG(exception) && Z_TYPE_P(PHP_JOBQ_AS(attribute, QUEUE)) == IS_STRING) {
+        jobq_worker_set_handler_queue(worker->worker, Z_STRVAL_P(PHP_JOBQ_AS(attribute, QUEUE)));
     }
-    return EG(exception) ? FAILURE : php_jobq_as_job_declare(worker->worker, ce, entry);
+    return EG(exception) ? FAILURE : php_jobq_as_job_declare(worker->worker, ce, attribute);
 }
 
 ZEND_METHOD(JobQueue_Worker, handle)
@@ -265,13 +268,15 @@ ZEND_METHOD(JobQueue_Worker, handle)
     zend_class_entry *ce = handled_class(name, handler);
     jobq_conf *conf =
         EG(exception) ? NULL : php_jobq_conf_new(JOBQ_SCOPE_HANDLER, options, "failed");
-    php_jobq_as_job *entry = ce ? php_jobq_as_job_of(ce) : NULL;
-    if (conf && entry &&
-        (ZEND_NUM_ARGS() < 3 || version == Z_LVAL_P(PHP_JOBQ_AS(entry, VERSION)))) {
+    php_jobq_as_job *attribute = ce ? php_jobq_as_job_of(ce) : NULL;
+    /* The attribute's options and schedule apply only to the version that it declares. */
+    const bool is_version_given = ZEND_NUM_ARGS() == 3;
+    if (conf && attribute &&
+        (!is_version_given || version == Z_LVAL_P(PHP_JOBQ_AS(attribute, VERSION)))) {
         add_class_handler(worker, ce, handler, NULL, conf);
     } else if (conf) {
-        add_handler(worker, entry ? Z_STR_P(PHP_JOBQ_AS(entry, NAME)) : name, version, handler,
-                    NULL, conf);
+        add_handler(worker, attribute ? Z_STR_P(PHP_JOBQ_AS(attribute, NAME)) : name, version,
+                    handler, NULL, conf);
     }
     jobq_conf_free(conf);
     if (EG(exception)) {
@@ -422,8 +427,7 @@ ZEND_METHOD(JobQueue_Worker, pools)
         RETURN_THROWS();
     }
     if (php_jobq_pools_read(pools, &checked) == SUCCESS) {
-        zval_ptr_dtor(&worker->pools);
-        ZVAL_UNDEF(&worker->pools);
+        php_jobq_unset(&worker->pools);
         if (zend_hash_num_elements(pools) > 0) {
             ZVAL_COPY(&worker->pools, &checked);
         }

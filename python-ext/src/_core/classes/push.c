@@ -137,8 +137,7 @@ static bool add_item(push_chunk *chunk, Py_ssize_t i)
         const bool is_full = jobq_bulk_add(chunk->bulk, i);
         return is_full ? send_pending(chunk) : true;
     }
-    /* The exception becomes the item's result, but KeyboardInterrupt and MemoryError abort the whole
- * call. */
+    /* The exception becomes the item's result, except for KeyboardInterrupt and the like. */
     if (!PyErr_ExceptionMatches(PyExc_Exception) || PyErr_ExceptionMatches(PyExc_MemoryError)) {
         return false;
     }
