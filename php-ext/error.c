@@ -77,6 +77,7 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     if (ce == zend_ce_value_error) {
         return;
     }
+
     php_jobq_set_error_code(Z_OBJ_P(out), jobq_error_name(jobq_error_code(err)));
     zend_update_property_bool(php_jobq_ce_queue_exception, Z_OBJ_P(out), ZEND_STRL("retryable"),
                               jobq_error_is_retryable(err));

@@ -119,6 +119,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     if (type == MODULE_PERSISTENT) { /* not loaded by dl() */
         php_jobq_opcache_enable();
     }
+
     php_jobq_environment_register();
     php_jobq_register_exceptions();
     php_jobq_register_value_types();

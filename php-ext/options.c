@@ -85,6 +85,7 @@ zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
     if (Z_TYPE_P(value) == IS_OBJECT && token.kind == JOBQ_DOUBLE && strcmp(name, "at") == 0) {
         return php_jobq_throw_type("at: expected a time, got a DateInterval; use delay");
     }
+
     /* Numbers often come from the environment, as strings. */
     int rc = jobq_conf_set_value(conf, name, &token, /* numeric_strings */ true, &expected);
     if (rc == 0 && token.kind == JOBQ_LIST) {
@@ -240,6 +241,7 @@ void php_jobq_each(zval *iterable, php_jobq_visitor visit, void *state)
         spl_iterator_apply(iterable, visit_current, &(traversal){visit, state});
         return;
     }
+
     ZEND_HASH_FOREACH_KEY_VAL (Z_ARRVAL_P(iterable), index, name, item) {
         ZVAL_LONG(&key, (zend_long)index);
         if (name) {

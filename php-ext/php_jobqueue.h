@@ -387,14 +387,14 @@ void php_jobq_each(zval *iterable, php_jobq_visitor visit, void *state);
 enum { PHP_JOBQ_ITEM_JOB, PHP_JOBQ_ITEM_PAYLOAD };
 
 /* Fills a message from a name and payload, or from a job object. */
-zend_result php_jobq_message_fill(jobq_message *m, zval *job, zval *payload);
+zend_result php_jobq_message_fill(jobq_message *message, zval *job, zval *payload);
 /* Throws and returns false unless the item has a form that pushMany() accepts. */
 bool php_jobq_check_item(zval *item);
 /* Fills a message from such an item. */
-zend_result php_jobq_message_fill_item(jobq_message *m, zval *item);
+zend_result php_jobq_message_fill_item(jobq_message *message, zval *item);
 /* Sets a push option, including context and guard. */
-zend_result php_jobq_message_option(jobq_message *m, const char *name, zval *value);
-void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *job);
+zend_result php_jobq_message_option(jobq_message *message, const char *name, zval *value);
+void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *message, zval *job);
 /* Fires job.pushed for the members that the flow has stored since the last call. */
 void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow);
 
@@ -430,18 +430,18 @@ enum {
 
 /* An AsJob object. The constants above are the indexes of its properties. */
 typedef zend_object php_jobq_as_job;
-#define PHP_JOBQ_AS(entry, field) OBJ_PROP_NUM(entry, PHP_JOBQ_AS_##field)
+#define PHP_JOBQ_AS(attribute, field) OBJ_PROP_NUM(attribute, PHP_JOBQ_AS_##field)
 
 /* Returns the class's #[AsJob], cached per request. Throws if the attribute is missing. */
 php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce);
-zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object);
+zend_result php_jobq_as_job_fill(jobq_message *message, zend_object *object);
 /* Returns whether the class (may be NULL) has the attribute #[AsJob]. */
 bool php_jobq_is_job_class(const zend_class_entry *ce);
 /* Returns the attribute's handler options, which the caller frees, or NULL after throwing. */
-jobq_conf *php_jobq_as_job_options(php_jobq_as_job *entry);
+jobq_conf *php_jobq_as_job_options(php_jobq_as_job *attribute);
 /* Declares the schedule of a job class with the worker, if its attribute has one. */
 zend_result php_jobq_as_job_declare(jobq_worker *worker, const zend_class_entry *ce,
-                                    php_jobq_as_job *entry);
+                                    php_jobq_as_job *attribute);
 /* Converts a job object to its payload. May run user code. On failure, there is nothing to free. */
 zend_result php_jobq_as_job_flatten(zend_object *object, zval *out);
 /* Constructs an object. The keys of `arguments` (may be NULL) are positions or names. The caller
@@ -532,7 +532,7 @@ static inline zval *php_jobq_add_null(zval *array, zend_string *key, zend_ulong 
 /* ---- codec/value_write.c, value_read.c, result.c --------------------------------------------- */
 
 /* Serializes a value. Throws PayloadException with the path of an unsupported value. */
-zend_result php_jobq_encode(jobq_writer *w, zval *value);
+zend_result php_jobq_encode(jobq_writer *writer, zval *value);
 /* The same, into a string, or NULL after throwing. The path starts with `root`. */
 zend_string *php_jobq_encode_string(zval *value, const char *root);
 /* Throws a PayloadException whose message starts with the path, and returns FAILURE. */
@@ -669,43 +669,44 @@ struct php_jobq_attempt {
  * that a container can autowire it or explain why it is missing. */
 zend_result php_jobq_resolve_service(php_jobq_worker *worker, zend_string *id, bool required,
                                      zval *out);
-/* Finds the handler. If none may run now, a->has_handler is false and a->outcome gives the reason.
+/* Finds the handler. If none may run now, `has_handler` is false and `outcome` gives the reason.
  * May throw. */
 void php_jobq_handler_find(void *attempt);
-/* Builds a->handler from a->spec, instantiating a handler class or job class if necessary. */
-zend_result php_jobq_handler_build(php_jobq_attempt *a);
+/* Builds `handler` from `spec`, instantiating a handler class or job class if necessary. */
+zend_result php_jobq_handler_build(php_jobq_attempt *attempt);
 /* Calls the handler through the middleware chain and records its result. */
-void php_jobq_handler_run(php_jobq_attempt *a);
+void php_jobq_handler_run(php_jobq_attempt *attempt);
 /* Calls the middleware at `position`, or the handler after the last middleware. */
-zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *payload, zval *result);
+zend_result php_jobq_chain_run(php_jobq_attempt *attempt, uint32_t position, zval *payload,
+                               zval *result);
 /* The closure given to a middleware as its $next. */
-void php_jobq_next_make(zval *out, php_jobq_attempt *a, uint32_t position, zval *payload);
+void php_jobq_next_make(zval *out, php_jobq_attempt *attempt, uint32_t position, zval *payload);
 /* Returns what that $next last returned, or null. The value is borrowed. */
 zval *php_jobq_next_result(zval *closure);
 
 /* Runs one attempt of a job and settles it. */
 php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job);
 /* Sets the attempt's outcome if a protected call failed. Returns whether the attempt continues. */
-bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status);
+bool php_jobq_attempt_apply_status(php_jobq_attempt *attempt, php_jobq_call_status call_status);
 /* Runs `body` as a protected call and applies its status as above. */
-bool php_jobq_attempt_call(php_jobq_attempt *a, void (*body)(void *argument), void *argument);
+bool php_jobq_attempt_call(php_jobq_attempt *attempt, void (*body)(void *argument), void *argument);
 /* Calls php_jobq_handler_find() as a protected call, and tests the named connections. Returns
  * whether a handler may run. */
-bool php_jobq_attempt_find_handler(php_jobq_attempt *a);
+bool php_jobq_attempt_find_handler(php_jobq_attempt *attempt);
 /* Call after the handler. A handler that caught JobTimeout or JobStop has not finished its work, so
  * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. A
  * suspension overrides every other outcome. */
-void php_jobq_attempt_resolve(php_jobq_attempt *a);
+void php_jobq_attempt_resolve(php_jobq_attempt *attempt);
 /* begin initializes an attempt. finish frees its values and settles the job. */
-void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_job *job);
-php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *a);
+void php_jobq_attempt_begin(php_jobq_attempt *attempt, php_jobq_worker *worker, jobq_job *job);
+php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *attempt);
 /* Fires job.failed and runs the failure hook of a dead job. */
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job);
 /* Called by the VM between two instructions of user code. */
-void php_jobq_attempt_interrupt(php_jobq_attempt *a);
-/* Returns whether the class implements NotRetryable, or dont_retry or retry_on excludes it. `a` is
- * NULL outside a worker. */
-bool php_jobq_is_not_retryable(const php_jobq_attempt *a, zend_class_entry *thrown);
+void php_jobq_attempt_interrupt(php_jobq_attempt *attempt);
+/* Returns whether the class implements NotRetryable, or dont_retry or retry_on excludes it.
+ * `attempt` is NULL outside a worker. */
+bool php_jobq_is_not_retryable(const php_jobq_attempt *attempt, zend_class_entry *thrown);
 
 /* An exception as it is stored. For a StepFailed, this describes the original exception. */
 typedef struct {
@@ -724,7 +725,7 @@ void php_jobq_record_payload_error(jobq_job *job); /* from the library's last er
 zend_class_entry *php_jobq_job_class_parameter(const zend_function *function);
 /* Calls a handler or failure hook with its two `standard` arguments, the services that it declares,
  * and a job object built from `payload` if it declares one. `result` may be NULL. */
-zend_result php_jobq_call_with_services(php_jobq_attempt *a, zval *callable, zval *standard,
+zend_result php_jobq_call_with_services(php_jobq_attempt *attempt, zval *callable, zval *standard,
                                         zval *payload, zval *result);
 
 /* ---- worker/transaction.c -------------------------------------------------------------------- */

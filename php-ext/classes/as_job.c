@@ -93,6 +93,7 @@ php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce)
             ZSTR_VAL(ce->name));
         return NULL;
     }
+
     ZVAL_UNDEF(&object);
     if (instantiate(ce, find_attribute(ce), &object) == FAILURE) {
         zval_ptr_dtor(&object);
@@ -140,6 +141,7 @@ static zend_result set_from_argument(jobq_message *message, const zend_class_ent
     if (Z_TYPE_P(parameter) != IS_STRING) {
         return SUCCESS;
     }
+
     zval *value = Z_TYPE_P(payload) == IS_ARRAY
                       ? zend_hash_find(Z_ARRVAL_P(payload), Z_STR_P(parameter))
                       : NULL;
@@ -149,6 +151,7 @@ static zend_result set_from_argument(jobq_message *message, const zend_class_ent
             "a string or an int",
             ZSTR_VAL(ce->name), field_names[field], Z_STRVAL_P(parameter));
     }
+
     zend_string *string = zval_get_string(value);
     zend_string *key = zend_string_concat3(Z_STRVAL_P(name), Z_STRLEN_P(name), ":", 1,
                                            ZSTR_VAL(string), ZSTR_LEN(string));

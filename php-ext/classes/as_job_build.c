@@ -72,6 +72,7 @@ static zend_result build_value(const php_jobq_declared *declared, zval *value,
         state->mismatch = !php_jobq_accepts_unchanged(declared, out);
         return state->mismatch ? php_jobq_reject_type(declared, value, location, "") : SUCCESS;
     }
+
     switch (php_jobq_class_kind_of(ce)) {
     case PHP_JOBQ_CLASS_VALUE_OBJECT:
         return build_object(ce, Z_ARRVAL_P(value), location, out, state);
@@ -143,6 +144,7 @@ static zend_result check_keys(const zend_class_entry *ce, HashTable *map,
                 &location, "missing, but required by the constructor of %s", ZSTR_VAL(ce->name));
         }
     }
+
     zend_string *key;
     zend_ulong index;
     ZEND_HASH_FOREACH_KEY (map, index, key) {
@@ -215,6 +217,7 @@ zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out
         return php_jobq_reject_value(&top, "expected a map of the constructor parameters of %s",
                                      ZSTR_VAL(ce->name));
     }
+
     /* A null payload means no arguments. */
     HashTable *map =
         Z_TYPE_P(payload) == IS_ARRAY ? Z_ARRVAL_P(payload) : (HashTable *)&zend_empty_array;

@@ -193,6 +193,7 @@ static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
             ", which the worker cannot rebuild; declare the exact class of "
             "a date, enum or value object, or implement JobQueue\\PayloadValue");
     }
+
     php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
     switch (kind) {
     case PHP_JOBQ_CLASS_BUILT_IN:
@@ -286,6 +287,7 @@ static zval *property_of(zend_object *object, const php_jobq_declared *declared,
                               ZSTR_VAL(object->ce->name), ZSTR_VAL(declared->parameter));
         return NULL;
     }
+
     zval *value = OBJ_PROP(object, info->offset);
     if (Z_TYPE_P(value) == IS_UNDEF) {
         php_jobq_reject_value(location, "the property is not initialized");
@@ -307,6 +309,7 @@ static zend_result flatten_parameters(zend_object *object, const php_jobq_path *
                                     "cannot take a variadic parameter",
                                     ZSTR_VAL(ce->name));
     }
+
     array_init(out);
     for (uint32_t i = 0; i < php_jobq_parameter_count(ce); i++) {
         php_jobq_declared declared = php_jobq_parameter(ce, i);

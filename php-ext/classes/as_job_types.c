@@ -165,11 +165,13 @@ zend_result php_jobq_element_type(const php_jobq_declared *array, php_jobq_decla
     if (!attribute) {
         return SUCCESS;
     }
+
     ZVAL_UNDEF(&name);
     if (attribute->argc == 1 &&
         zend_get_attribute_value(&name, attribute, 0, out->scope) == FAILURE) {
         return FAILURE;
     }
+
     zend_class_entry *element = Z_TYPE(name) == IS_STRING ? zend_lookup_class(Z_STR(name)) : NULL;
     zval_ptr_dtor(&name);
     if (!element && !out->parameter) {
@@ -338,6 +340,7 @@ zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, co
     if (php_jobq_accepts_unchanged(declared, value) && !php_jobq_is_ciphertext(value)) {
         return NULL;
     }
+
     for (uint32_t i = 0; i < class_count(declared) && fewest > 0; i++) {
         zend_class_entry *ce = class_at(declared, i);
         if (!ce || !has_stored_type(ce, value)) {

@@ -35,6 +35,7 @@ static zend_result include_file(const char *path, zval *result)
         zend_hash_add_empty_element(&EG(included_files), opened);
         zend_string_release(opened);
     }
+
     zend_destroy_file_handle(&handle);
     if (!code) {
         return FAILURE;
@@ -65,6 +66,7 @@ static int load(void *user_data, const char *bootstrap_file, const char *dsn,
     if (!is_readable || VCWD_STAT(path, &st) != 0 || S_ISDIR(st.st_mode)) {
         return usage_error("error: --bootstrap: cannot read the file \"%s\"\n", bootstrap_file);
     }
+
     select_dsn(dsn);
     const zend_result included = include_file(path, object);
     php_jobq_reload_report();
@@ -123,6 +125,7 @@ static int run_captured(const jobq_console *console, const php_jobq_names *argv,
         zend_throw_error(NULL, "cannot create a temporary file for the output of the command");
         return 1;
     }
+
     const int saved_out = dup(STDOUT_FILENO), saved_err = dup(STDERR_FILENO);
     dup2(fd, STDOUT_FILENO);
     dup2(fd, STDERR_FILENO);
@@ -149,6 +152,7 @@ ZEND_METHOD(JobQueue_Console, run)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(given_worker, php_jobq_ce_worker)
         Z_PARAM_ZVAL(output)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_worker *worker = given_worker ? php_jobq_worker_get(given_worker) : NULL;
     if (EG(exception) || php_jobq_strings_read(&argv, list, "argv") == FAILURE) {
         RETURN_THROWS();
@@ -170,6 +174,7 @@ ZEND_METHOD(JobQueue_Console, run)
         jobq_mask_process_title();
         php_jobq_signals_keep_nohup();
     }
+
     RETVAL_LONG(output ? run_captured(&console, &argv, output)
                        : jobq_console_main(&console, (int)argv.count, (char *const *)argv.names));
     zval_ptr_dtor(&loaded_worker);

@@ -63,6 +63,7 @@ ZEND_METHOD(JobQueue_Dashboard, handle)
         zend_throw_error(NULL, "the Dashboard's constructor was not called");
         RETURN_THROWS();
     }
+
     const jobq_dashboard_request request = {
         .method = ZSTR_VAL(method),
         .target = ZSTR_VAL(target),
@@ -81,6 +82,7 @@ ZEND_METHOD(JobQueue_Dashboard, handle)
         php_jobq_check(jobq_dashboard_handle(queue->queue, &request, &reply)) == FAILURE) {
         RETURN_THROWS();
     }
+
     /* A large payload can exceed memory_limit, which must not leak the reply. */
     zend_try
     {

@@ -44,6 +44,7 @@ ZEND_METHOD(JobQueue_RetryAfter, __construct)
         Z_PARAM_STR(message)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(previous, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
+
     if (php_jobq_seconds(zval_get_double(seconds), "seconds", &ms) == FAILURE) {
         RETURN_THROWS();
     }

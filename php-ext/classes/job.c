@@ -260,11 +260,13 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, revise)
         Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
         Z_PARAM_ARRAY(item)
     ZEND_PARSE_PARAMETERS_END();
+
     jobq_message *message = jobq_message_new();
     if (!message) {
         php_jobq_throw_last();
         RETURN_THROWS();
     }
+
     php_jobq_job *job =
         php_jobq_message_fill_item(message, item) == SUCCESS ? require_undecided(object) : NULL;
     if (job) {
@@ -283,6 +285,7 @@ ZEND_METHOD(JobQueue_Job, fail)
         Z_PARAM_OPTIONAL
         Z_PARAM_BOOL(undo)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_job *job = require_undecided(ZEND_THIS);
     if (!job) {
         RETURN_THROWS();
@@ -508,6 +511,7 @@ ZEND_METHOD(JobQueue_Job, throwIfInterrupted)
     if (!job) {
         RETURN_THROWS();
     }
+
     php_jobq_attempt *attempt = JQG(attempt) && JQG(attempt)->job == job->job ? JQG(attempt) : NULL;
     const bool cancelled = jobq_job_is_cancelled(job->job);
     if (jobq_job_is_lost(job->job)) {
@@ -597,6 +601,7 @@ ZEND_METHOD(JobQueue_Job, doneStatement)
         Z_PARAM_STR(style)
         Z_PARAM_ZVAL_OR_NULL(result)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_job *job = require_active(ZEND_THIS);
     if (!job || (style && php_jobq_placeholders(style, &placeholders) == FAILURE)) {
         RETURN_THROWS();
@@ -621,6 +626,7 @@ ZEND_METHOD(JobQueue_Job, resultOf)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL_OR_NULL(key_value)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_job *job = require_active(ZEND_THIS);
     if (!job || (key_value && php_jobq_member_key(key_value, "key", &key) == FAILURE)) {
         RETURN_THROWS();

@@ -128,6 +128,7 @@ static bool copy_object(zval *value, zval *convert, bool is_element, zval *out)
     if (!convert || call_user_function(NULL, NULL, convert, &converted, 1, value) == FAILURE) {
         return false;
     }
+
     const bool is_copied =
         Z_TYPE(converted) > IS_NULL &&
         copy_value(&converted, Z_TYPE(converted) == IS_ARRAY ? convert : NULL, is_element, out);
@@ -164,6 +165,7 @@ static bool copy_value(zval *value, zval *convert, bool is_element, zval *out)
         ZVAL_COPY_VALUE(out, value);
         return Z_TYPE_P(value) != IS_DOUBLE || zend_finite(Z_DVAL_P(value));
     }
+
     bool is_copied = false;
     ZVAL_COPY(&held, value);
     if (Z_TYPE(held) == IS_OBJECT) {
@@ -295,6 +297,7 @@ static void add_arguments(HashTable *arguments, HashTable *entries,
         zend_string_release(name);
     }
     ZEND_HASH_FOREACH_END();
+
     ZEND_HASH_FOREACH_STR_KEY_VAL (&maps, key, value) {
         add_nested(arguments, key, Z_ARRVAL_P(value), convert);
     }
@@ -340,11 +343,13 @@ ZEND_METHOD(JobQueue_Internal_Arguments, of)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(convert, zend_ce_closure)
         Z_PARAM_BOOL(as_serialized)
     ZEND_PARSE_PARAMETERS_END();
+
     array_init(return_value);
     if (Z_TYPE_P(source) == IS_ARRAY) {
         add_arguments(Z_ARRVAL_P(return_value), Z_ARRVAL_P(source), &selection, convert);
         return;
     }
+
     HashTable *properties = read_properties(source, as_serialized, &selection);
     if (properties) {
         add_arguments(Z_ARRVAL_P(return_value), properties, &selection, convert);

@@ -78,12 +78,14 @@ static zend_result read_pool(zval *checked, zend_string *name, zval *given)
         FAILURE) {
         return FAILURE;
     }
+
     array_init(&options);
     add_assoc_str(&options, "name", zend_string_copy(name));
     jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_WORKER, NULL, NULL);
     if (conf && read_options(conf, &options, Z_ARRVAL_P(given)) == SUCCESS) {
         php_jobq_check(jobq_pool_check(ZSTR_VAL(name), names.names, names.count, conf));
     }
+
     array_init(&pool);
     add_next_index_str(&pool, zend_string_copy(name));
     php_jobq_append(&pool, &names.list);
@@ -133,6 +135,7 @@ static zval *supervise_or_select(HashTable *checked, int *code_out)
     if (!php_jobq_check_can_run()) {
         return NULL;
     }
+
     const char **names = safe_emalloc(count + 1, sizeof(*names), 0);
     for (uint32_t i = 0; i < count; i++) {
         names[i] = Z_STRVAL_P(part_of(zend_hash_index_find(checked, i), POOL_NAME));
@@ -184,6 +187,7 @@ ZEND_METHOD(JobQueue_Pools, run)
         Z_PARAM_ARRAY_HT(pools)
         Z_PARAM_FUNC(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
+
     if (php_jobq_pools_read(pools, &checked) == SUCCESS) {
         pool = supervise_or_select(Z_ARRVAL(checked), &code);
     }
@@ -207,6 +211,7 @@ ZEND_METHOD(JobQueue_Internal_WorkerInternals, watch)
         Z_PARAM_ARRAY_HT(given_ignored)
         Z_PARAM_FUNC(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
+
     if (!php_jobq_check_can_run() ||
         php_jobq_strings_read(&paths, given_paths, "paths") == FAILURE) {
         RETURN_THROWS();
@@ -217,6 +222,7 @@ ZEND_METHOD(JobQueue_Internal_WorkerInternals, watch)
         php_jobq_check(rc);
         php_jobq_names_free(&ignored);
     }
+
     php_jobq_names_free(&paths);
     if (rc != JOBQ_POOLS_SELECTED) {
         RETURN_LONG(code);

@@ -40,6 +40,7 @@ static void free_queue(zend_object *object)
     if (queue->next) {
         queue->next->link = queue->link;
     }
+
     jobq_message_free(queue->message);
     /* While a worker runs, the connection is closed instead of being cached for the next Queue. A
      * forked child would inherit a cached connection, and a job may close its descriptor. */
@@ -48,6 +49,7 @@ static void free_queue(zend_object *object)
     } else {
         jobq_view_free(queue->queue);
     }
+
     zval_ptr_dtor(&queue->connection);
     zval_ptr_dtor(&queue->last_connection);
     zval_ptr_dtor(&queue->in_transaction);
@@ -111,6 +113,7 @@ php_jobq_queue *php_jobq_queue_get_pusher(zval *object)
                                "using() again for another view");
         return NULL;
     }
+
     const bool is_view = !Z_ISUNDEF(queue->parent);
     if (is_view && !php_jobq_view_check_transaction(queue)) {
         return NULL;
@@ -135,11 +138,13 @@ ZEND_METHOD(JobQueue_Queue, __construct)
         Z_PARAM_PATH_OR_NULL(dsn, dsn_n)
         Z_PARAM_ARRAY_HT(options)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_queue *queue = php_jobq_queue_from(Z_OBJ_P(ZEND_THIS));
     if (queue->queue) {
         zend_throw_error(NULL, "the Queue is already constructed");
         RETURN_THROWS();
     }
+
     /* A test often gives its PDO and its Queue this DSN, which is otherwise refused. */
     if (php_jobq_queue_is_replaced(queue) && dsn && strcmp(dsn, "sqlite::memory:") == 0) {
         dsn += strlen("sqlite::"); /* leaves "memory:" */
@@ -199,6 +204,7 @@ ZEND_METHOD(JobQueue_Queue, reserve)
         Z_PARAM_ARRAY_HT_OR_STR(list, comma_list)
         Z_PARAM_DOUBLE(lease)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
     if (!queue || php_jobq_seconds(lease, "lease", &lease_ms) == FAILURE ||
         php_jobq_names_read(&names, list, comma_list) == FAILURE) {

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The administrative methods of Queue and QueueInternals. The stubs make each an alias of
- * jobqueue_administer, which runs the library's operation of the same name (see
- * jobqueue/sys/admin.h).
+ * Implements the administrative methods of Queue and QueueInternals, such as stats() and pause(),
+ * with one function. The stubs declare each method as an alias of jobqueue_administer.
+ *
+ * The library has a table of these operations and their parameter types (jobqueue/sys/admin.h).
+ * This file finds the operation by the method's name, converts the arguments by that table, runs
+ * it, and converts its result, a tree of values that is called a document.
  */
 #include "php_jobqueue.h"
 
@@ -14,7 +17,7 @@ typedef struct {
     jobq_argument arguments[JOBQ_MAX_ARGUMENTS];
     php_jobq_names ids; /* owned */
     jobq_conf *options; /* owned */
-} call;
+} operation_call;
 
 /* ---- arguments ------------------------------------------------------------------------------- */
 
@@ -22,39 +25,39 @@ typedef struct {
  * Its formats are "s" (string), "p" (string without NUL), "l" (int) and "d" (float); "!" allows
  * null. */
 
-static zend_result read_string(const jobq_parameter *p, uint32_t position, zval *value,
+static zend_result read_string(const jobq_parameter *parameter, uint32_t position, zval *value,
                                jobq_argument *out)
 {
-    const char *format = p->is_nullable ? "p!" : "p";
-    if (p->type == JOBQ_ARGUMENT_ANY_ID) {
+    const char *format = parameter->is_nullable ? "p!" : "p";
+    if (parameter->type == JOBQ_ARGUMENT_ANY_ID) {
         format = "s";
     }
     return zend_parse_parameter(0, position, value, format, &out->string, &out->length);
 }
 
-static zend_result read_int(const jobq_parameter *p, uint32_t position, zval *value,
+static zend_result read_int(const jobq_parameter *parameter, uint32_t position, zval *value,
                             jobq_argument *out)
 {
     zend_long integer = 0;
     bool is_null;
-    const zend_result result =
-        zend_parse_parameter(0, position, value, p->is_nullable ? "l!" : "l", &integer, &is_null);
+    const zend_result result = zend_parse_parameter(
+        0, position, value, parameter->is_nullable ? "l!" : "l", &integer, &is_null);
     out->integer = integer;
     return result;
 }
 
-static zend_result read_duration(const jobq_parameter *p, uint32_t position, zval *value,
+static zend_result read_duration(const jobq_parameter *parameter, uint32_t position, zval *value,
                                  jobq_argument *out)
 {
     char name[32];
     double seconds;
     bool is_null;
     php_jobq_accept_interval(EG(current_execute_data), position);
-    if (zend_parse_parameter(0, position, value, p->is_nullable ? "d!" : "d", &seconds, &is_null) ==
-        FAILURE) {
+    if (zend_parse_parameter(0, position, value, parameter->is_nullable ? "d!" : "d", &seconds,
+                             &is_null) == FAILURE) {
         return FAILURE;
     }
-    php_jobq_camel(p->name, name, sizeof(name));
+    php_jobq_camel(parameter->name, name, sizeof(name));
     return php_jobq_seconds(seconds, name, &out->integer);
 }
 
@@ -65,56 +68,73 @@ static zend_result reject_type(uint32_t position, const char *expected, const zv
     return FAILURE;
 }
 
-static zend_result read_argument(call *c, const jobq_parameter *p, uint32_t position, zval *value,
-                                 jobq_argument *out)
+static zend_result read_argument(operation_call *call, const jobq_parameter *parameter,
+                                 uint32_t position, zval *value, jobq_argument *out)
 {
     out->is_set = true;
-    switch (p->type) {
+    switch (parameter->type) {
     case JOBQ_ARGUMENT_STATE:
         if (Z_TYPE_P(value) == IS_OBJECT && Z_OBJCE_P(value) == php_jobq_ce_state) {
             value = zend_enum_fetch_case_value(Z_OBJ_P(value));
         }
-        return read_string(p, position, value, out);
+        return read_string(parameter, position, value, out);
     case JOBQ_ARGUMENT_KEY:
         if (Z_TYPE_P(value) == IS_LONG) {
             convert_to_string(value);
         }
-        return Z_TYPE_P(value) == IS_STRING ? read_string(p, position, value, out)
+        return Z_TYPE_P(value) == IS_STRING ? read_string(parameter, position, value, out)
                                             : reject_type(position, "string|int|null", value);
     case JOBQ_ARGUMENT_IDS:
         if (Z_TYPE_P(value) == IS_ARRAY) {
-            const zend_result result = php_jobq_strings_read(&c->ids, Z_ARRVAL_P(value), "ids");
-            out->ids = c->ids.names;
-            out->id_count = c->ids.count;
+            const zend_result result = php_jobq_strings_read(&call->ids, Z_ARRVAL_P(value), "ids");
+            out->ids = call->ids.names;
+            out->id_count = call->ids.count;
             return result;
         }
         out->ids = &out->string;
         out->id_count = 1;
-        return read_string(p, position, value, out);
+        return read_string(parameter, position, value, out);
     case JOBQ_ARGUMENT_BOOL:
         out->integer = Z_TYPE_P(value) == IS_TRUE;
         return out->integer || Z_TYPE_P(value) == IS_FALSE ? SUCCESS
                                                            : reject_type(position, "bool", value);
     case JOBQ_ARGUMENT_EXACT_INT:
-        return Z_TYPE_P(value) == IS_LONG ? read_int(p, position, value, out)
+        return Z_TYPE_P(value) == IS_LONG ? read_int(parameter, position, value, out)
                                           : reject_type(position, "int", value);
     case JOBQ_ARGUMENT_INT:
-        return read_int(p, position, value, out);
+        return read_int(parameter, position, value, out);
     case JOBQ_ARGUMENT_DURATION:
-        return read_duration(p, position, value, out);
+        return read_duration(parameter, position, value, out);
     default:
-        return read_string(p, position, value, out);
+        return read_string(parameter, position, value, out);
+    }
+}
+
+/* Reads an argument for each parameter of the operation. Stops at the first exception. */
+static void read_arguments(operation_call *call, zend_execute_data *execute_data,
+                           uint32_t first_position)
+{
+    for (uint32_t i = 0; !EG(exception) && jobq_operation_parameter(call->operation, i); i++) {
+        const jobq_parameter *parameter = jobq_operation_parameter(call->operation, i);
+        const uint32_t position = first_position + i;
+        zval *value = position <= ZEND_NUM_ARGS() ? ZEND_CALL_ARG(execute_data, position) : NULL;
+        if (parameter->type == JOBQ_ARGUMENT_OPTIONS) {
+            call->options =
+                php_jobq_conf_new(JOBQ_SCOPE_LIMIT, php_jobq_named_arguments(execute_data), NULL);
+            call->arguments[i] = (jobq_argument){.is_set = true, .options = call->options};
+        } else if (value && !(parameter->is_nullable && Z_TYPE_P(value) == IS_NULL)) {
+            read_argument(call, parameter, position, value, &call->arguments[i]);
+        }
     }
 }
 
 /* Prepares the operation of the running method. Call end_call() even after a failure. */
-static zend_result begin_call(call *c, zend_execute_data *execute_data)
+static zend_result begin_call(operation_call *call, zend_execute_data *execute_data)
 {
     const zend_function *method = EX(func);
     const uint32_t count = ZEND_NUM_ARGS();
-    const jobq_parameter *p;
     zend_string *name = php_jobq_snake(method->common.function_name);
-    *c = (call){.operation = jobq_operation_find(ZSTR_VAL(name))};
+    *call = (operation_call){.operation = jobq_operation_find(ZSTR_VAL(name))};
     zend_string_release(name);
     if (count < method->common.required_num_args || count > method->common.num_args) {
         zend_wrong_parameters_count_error(method->common.required_num_args,
@@ -131,26 +151,16 @@ static zend_result begin_call(call *c, zend_execute_data *execute_data)
         return FAILURE;
     }
 
-    for (uint32_t i = 0; !EG(exception) && (p = jobq_operation_parameter(c->operation, i)); i++) {
-        const uint32_t position = first_position + i;
-        zval *value = position <= count ? ZEND_CALL_ARG(execute_data, position) : NULL;
-        if (p->type == JOBQ_ARGUMENT_OPTIONS) {
-            c->options =
-                php_jobq_conf_new(JOBQ_SCOPE_LIMIT, php_jobq_named_arguments(execute_data), NULL);
-            c->arguments[i] = (jobq_argument){.is_set = true, .options = c->options};
-        } else if (value && !(p->is_nullable && Z_TYPE_P(value) == IS_NULL)) {
-            read_argument(c, p, position, value, &c->arguments[i]);
-        }
-    }
+    read_arguments(call, execute_data, first_position);
     const php_jobq_queue *queue = EG(exception) ? NULL : php_jobq_queue_get(object);
-    c->queue = queue ? queue->queue : NULL;
+    call->queue = queue ? queue->queue : NULL;
     return queue ? SUCCESS : FAILURE;
 }
 
-static void end_call(call *c)
+static void end_call(operation_call *call)
 {
-    php_jobq_names_free(&c->ids);
-    jobq_conf_free(c->options);
+    php_jobq_names_free(&call->ids);
+    jobq_conf_free(call->options);
 }
 
 /* ---- running --------------------------------------------------------------------------------- */
@@ -178,13 +188,13 @@ static void reply(int rc, jobq_document *document, zval *return_value)
 
 ZEND_FUNCTION(jobqueue_administer)
 {
-    call c;
+    operation_call call;
     jobq_document *document;
-    if (begin_call(&c, execute_data) == SUCCESS) {
-        const int rc = jobq_operation_run(c.operation, c.queue, c.arguments, &document);
+    if (begin_call(&call, execute_data) == SUCCESS) {
+        const int rc = jobq_operation_run(call.operation, call.queue, call.arguments, &document);
         reply(rc, document, return_value);
     }
-    end_call(&c);
+    end_call(&call);
 }
 
 /* Runs PHP's pending signal handlers and timeout, which the VM only checks between opcodes. */
@@ -215,21 +225,23 @@ static void set_wait_timeout_message(const char *id, double timeout)
  * interrupt that wait, so its PHP handler would otherwise be delayed until the timeout. */
 ZEND_METHOD(JobQueue_Queue, wait)
 {
-    call c;
+    operation_call call;
     jobq_document *document;
     enum { ARGUMENT_ID, ARGUMENT_TIMEOUT };
-    begin_call(&c, execute_data);
-    int64_t *interval_ms = &c.arguments[ARGUMENT_TIMEOUT].integer;
+    begin_call(&call, execute_data);
+    int64_t *interval_ms = &call.arguments[ARGUMENT_TIMEOUT].integer;
+
     /* A test has no worker to wait for, so its jobs are run now. */
     if (Z_TYPE(JQG(run_test_jobs)) == IS_OBJECT && *interval_ms > 0 && !EG(exception)) {
         php_jobq_call(&JQG(run_test_jobs), 0, NULL, NULL);
         *interval_ms = 0;
     }
+
     const double timeout = (double)*interval_ms / 1000.0, deadline = php_jobq_now() + timeout;
     while (!EG(exception)) {
         const double remaining = deadline - php_jobq_now();
         *interval_ms = remaining <= 0 ? 0 : (int64_t)MIN(remaining * 1000 + 1, 1000);
-        const int rc = jobq_operation_run(c.operation, c.queue, c.arguments, &document);
+        const int rc = jobq_operation_run(call.operation, call.queue, call.arguments, &document);
         if (rc != JOBQ_EPENDING) {
             reply(rc, document, return_value);
             break;
@@ -238,8 +250,8 @@ ZEND_METHOD(JobQueue_Queue, wait)
             run_interrupts(execute_data);
         } else {
             php_jobq_throw_last();
-            set_wait_timeout_message(c.arguments[ARGUMENT_ID].string, timeout);
+            set_wait_timeout_message(call.arguments[ARGUMENT_ID].string, timeout);
         }
     }
-    end_call(&c);
+    end_call(&call);
 }

@@ -119,6 +119,7 @@ ZEND_METHOD(JobQueue_Internal_QueueInternals, setEraser)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(lister, zend_ce_closure)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(on_deleted, zend_ce_closure)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_queue *queue = php_jobq_queue_get(object);
     if (!queue) {
         RETURN_THROWS();

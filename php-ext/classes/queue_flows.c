@@ -132,6 +132,7 @@ static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;
     }
+
     flow_builder builder = {.queue = php_jobq_queue_get_pusher(ZEND_THIS), .kind = kind};
     if (builder.queue && begin_flow(&builder, options) == SUCCESS &&
         set_callbacks(&builder, callbacks) == SUCCESS) {

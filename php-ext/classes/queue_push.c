@@ -198,6 +198,7 @@ ZEND_METHOD(JobQueue_Queue, push)
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;
     }
+
     php_jobq_queue *queue = php_jobq_queue_get_pusher(ZEND_THIS);
     if (!queue) {
         RETURN_THROWS();
@@ -210,6 +211,7 @@ ZEND_METHOD(JobQueue_Queue, push)
         set_parameters(message, execute_data) == FAILURE) {
         RETURN_THROWS();
     }
+
     const int rc = jobq_queue_push(queue->queue, message);
     if (php_jobq_check(rc) == FAILURE) {
         RETURN_THROWS();

@@ -45,6 +45,7 @@ static void report_results(bulk_push *push)
             php_jobq_fire_pushed(push->queue, message, &push->names[position]);
         }
     }
+
     for (uint32_t i = 0; i < push->item_count && !EG(exception); i++) {
         add_next_index_zval(&push->results, &push->outcomes[i]);
         ZVAL_UNDEF(&push->outcomes[i]);
@@ -82,6 +83,7 @@ static void add_item(void *state, zval *key, zval *item)
     if (!php_jobq_check_item(item)) { /* a programming error, which fails the whole call */
         return;
     }
+
     jobq_message *message = jobq_bulk_next(push->chunk);
     if (!message) {
         php_jobq_throw_last();
@@ -99,6 +101,7 @@ static void add_item(void *state, zval *key, zval *item)
         ZVAL_COPY_DEREF(&push->names[push->item_count], name);
         full = jobq_bulk_add(push->chunk, push->item_count);
     }
+
     push->item_count++;
     if (push->item_count == JOBQ_PUSH_CHUNK || full) {
         flush(push);
@@ -138,6 +141,7 @@ ZEND_METHOD(JobQueue_Queue, pushMany)
         Z_PARAM_OPTIONAL
         Z_PARAM_FUNC_OR_NULL(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
+
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;
@@ -146,6 +150,7 @@ ZEND_METHOD(JobQueue_Queue, pushMany)
     if (!queue) {
         RETURN_THROWS();
     }
+
     bulk_push *push = ecalloc(1, sizeof(*push));
     push->queue = queue;
     push->chunk = jobq_bulk_new();
@@ -154,6 +159,7 @@ ZEND_METHOD(JobQueue_Queue, pushMany)
         php_jobq_throw_last();
         RETURN_THROWS();
     }
+
     push->on_chunk = ZEND_FCI_INITIALIZED(fci) ? &fci.function_name : NULL;
     array_init(&push->results);
     php_jobq_each(jobs, add_item, push);

@@ -19,6 +19,7 @@ ZEND_METHOD(JobQueue_Queue, schedule)
         Z_PARAM_OPTIONAL
         Z_PARAM_ZVAL(payload)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
     if (!queue) {
         RETURN_THROWS();
@@ -30,6 +31,7 @@ ZEND_METHOD(JobQueue_Queue, schedule)
         (context && php_jobq_message_option(queue->message, "context", context) == FAILURE)) {
         RETURN_THROWS();
     }
+
     jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_SCHEDULE, options, "context");
     if (!conf) {
         RETURN_THROWS();
@@ -67,6 +69,7 @@ ZEND_METHOD(JobQueue_Queue, previewSchedule)
         Z_PARAM_LONG(count)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(after, php_date_get_interface_ce())
     ZEND_PARSE_PARAMETERS_END();
+
     jobq_conf *conf = php_jobq_conf_of_arguments(JOBQ_SCOPE_SCHEDULE, names, values);
     const int listed = conf ? jobq_schedule_preview(conf, read_after(after), count, runs) : 0;
     php_jobq_check(listed);

@@ -199,6 +199,7 @@ bool php_jobq_view_check_transaction(php_jobq_queue *view)
                                            &autocommits, &attribute);
         }
     }
+
     view->is_executing = false;
     jobq_view_set_in_transaction(view->queue,
                                  Z_TYPE(is_open) != IS_FALSE || !zend_is_true(&autocommits));
@@ -223,6 +224,7 @@ void php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAMETERS)
     if (named) {
         zend_hash_copy(Z_ARRVAL(call[1]), named, zval_add_ref);
     }
+
     ZVAL_COPY_VALUE(&call[2], &view->connection);
     ZVAL_COPY_VALUE(&call[3], &view->in_transaction);
     call_user_function(NULL, &JQG(test_transactions), &method, return_value,
@@ -241,11 +243,13 @@ ZEND_METHOD(JobQueue_Queue, using)
         Z_PARAM_OPTIONAL
         Z_PARAM_FUNC_OR_NULL(in_transaction, unused)
     ZEND_PARSE_PARAMETERS_END();
+
     if (!is_pdo(connection) && !zend_is_callable(connection, 0, NULL)) {
         zend_argument_type_error(1, "must be of type PDO|callable, %s given",
                                  zend_zval_type_name(connection));
         RETURN_THROWS();
     }
+
     php_jobq_queue *parent = php_jobq_queue_get(ZEND_THIS);
     if (!parent) {
         RETURN_THROWS();
@@ -254,6 +258,7 @@ ZEND_METHOD(JobQueue_Queue, using)
     if (in_memory && Z_TYPE(JQG(test_transactions)) != IS_OBJECT) {
         RETURN_OBJ_COPY(&parent->std);
     }
+
     object_init_ex(return_value, php_jobq_ce_queue);
     php_jobq_queue *view = php_jobq_queue_from(Z_OBJ_P(return_value));
     ZVAL_OBJ_COPY(&view->parent, &parent->std);
@@ -264,6 +269,7 @@ ZEND_METHOD(JobQueue_Queue, using)
     if (in_memory) {
         return;
     }
+
     view->message = jobq_message_new();
     if (!view->message || jobq_view_new(parent->queue, JOBQ_PLACEHOLDER_QUESTION, execute, view,
                                         connection_id(parent, connection), &view->queue) < 0) {

@@ -105,6 +105,7 @@ static void call_openssl(const char *name, const char *data, size_t n, const sec
         throw_configuration("Secret: %s() is missing; enable PHP's openssl extension", name);
         return;
     }
+
     array_init(&arguments);
     add_next_index_stringl(&arguments, data, n);
     add_next_index_string(&arguments, "aes-256-gcm");
@@ -149,6 +150,7 @@ ZEND_METHOD(JobQueue_Secret, of)
         !find_key(NULL, &key) || php_random_bytes_throw(nonce, NONCE_SIZE) == FAILURE) {
         RETURN_THROWS();
     }
+
     ZVAL_NEW_REF(&tag, &EG(uninitialized_zval)); /* an output parameter */
     call_openssl("openssl_encrypt", plaintext, n, &key, nonce, &tag, &data);
     if (Z_TYPE(data) == IS_STRING) {
@@ -191,6 +193,7 @@ ZEND_METHOD(JobQueue_Secret, reveal)
     if (!check_ciphertext(text) || !find_key(Z_STRVAL_P(text), &key)) {
         RETURN_THROWS();
     }
+
     zend_string *raw =
         decode_base64(Z_STRVAL_P(text) + PREFIX_SIZE, Z_STRLEN_P(text) - PREFIX_SIZE);
     if (ZSTR_LEN(raw) >= NONCE_SIZE + TAG_SIZE) {
@@ -201,6 +204,7 @@ ZEND_METHOD(JobQueue_Secret, reveal)
         call_openssl("openssl_decrypt", data, n, &key, ZSTR_VAL(raw), &tag, return_value);
         zval_ptr_dtor(&tag);
     }
+
     zend_string_release(raw);
     if (Z_TYPE_P(return_value) == IS_STRING) {
         php_jobq_check(jobq_secret_register(Z_STRVAL_P(return_value), Z_STRLEN_P(return_value)));

@@ -146,6 +146,7 @@ ZEND_METHOD(JobQueue_Internal_Arguments, maskSensitive)
         Z_PARAM_OBJ_OF_CLASS(job, php_jobq_ce_job)
         Z_PARAM_ZVAL(value)
     ZEND_PARSE_PARAMETERS_END();
+
     zend_hash_init(&found, 0, NULL, NULL, false);
     add_container(&found, value);
     for (uint32_t i = 0; i < zend_hash_num_elements(&found); i++) {

@@ -103,6 +103,7 @@ static zend_result end_run(php_jobq_job *job, const char *name)
         jobq_worker_retire(attempt->worker->worker,
                            ZEND_STRL("a job was suspended inside a fiber"));
     }
+
     job->has_unwound = true;
     if (!EG(exception)) {
         zend_throw_graceful_exit();
@@ -127,6 +128,7 @@ ZEND_METHOD(JobQueue_Internal_JobInternals, untilSuspended)
         Z_PARAM_OBJECT_OF_CLASS(object, php_jobq_ce_job)
         Z_PARAM_FUNC(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(object));
     job->boundaries++;
     fci.retval = return_value;
@@ -200,11 +202,13 @@ static zend_result check_can_store(php_jobq_job *job, const char *name)
         return php_jobq_throw_logic("step \"%s\" cannot run: the job's outcome is already set (%s)",
                                     name, jobq_outcome_name(job->decision));
     }
+
     const php_jobq_attempt *attempt = attempt_of(job);
     const char *connection = attempt ? php_jobq_transactions_find_open(attempt->worker) : NULL;
     if (!connection) {
         return EG(exception) ? FAILURE : SUCCESS;
     }
+
     php_jobq_throw_logic("step \"%s\": a transaction is open on the connection \"%s\", and a "
                          "rollback would not undo the stored step; begin and commit the "
                          "transaction inside the step, between its checkpoints",
@@ -306,6 +310,7 @@ static int store_failure(step_object *self, zend_object *thrown)
             self->options, "backoff",
             zend_read_property(thrown->ce, thrown, ZEND_STRL("seconds"), /* silent */ true, &rv));
     }
+
     zend_clear_exception(); /* an unusable code or delay must not hide the failure */
     php_jobq_error_text text = php_jobq_error_text_of(thrown, self->job->job);
     const jobq_step_failure failure = {
@@ -349,11 +354,13 @@ static void handle_failure(step_object *self)
         end_run(job, job->running_step);
         return;
     }
+
     php_jobq_error_take(&thrown);
     if (attempt) { /* an open transaction would block the store */
         zend_tmp_string_release(
             php_jobq_transactions_roll_back(attempt->worker, /* after_job */ true));
     }
+
     const int rc = store_failure(self, Z_OBJ(thrown));
     if (check_step(job, job->running_step, rc, &self->step) == SUCCESS) {
         end_run(job, job->running_step);
@@ -425,6 +432,7 @@ static zend_result call_function(zval *object, step_function *function, zval *re
     if (!EG(exception)) {
         decode(self->job, self->step.value, OBJ_PROP_NUM(&self->std, P_CURSOR));
     }
+
     const uint32_t argument_count = takes_step(function) ? 1 : 0;
     if (EG(exception) ||
         php_jobq_call(&function->fci.function_name, argument_count, object, result) == FAILURE) {
@@ -510,11 +518,13 @@ ZEND_METHOD(JobQueue_Job, step)
         Z_PARAM_ZVAL_OR_NULL(values[OPTION_FAIL_ON_TIMEOUT])
         Z_PARAM_FUNC_OR_NULL(undo.fci, undo.fcc)
     ZEND_PARSE_PARAMETERS_END();
+
     const php_jobq_declared type =
         php_jobq_return_type(function.fcc.function_handler, function.fcc.called_scope);
     if (php_jobq_check_return_type(&type, name) == FAILURE) {
         RETURN_THROWS();
     }
+
     php_jobq_job *job = require_can_begin(ZEND_THIS, name);
     jobq_conf *options =
         job ? php_jobq_conf_of_arguments(JOBQ_SCOPE_HANDLER, option_names, values) : NULL;
@@ -531,6 +541,7 @@ ZEND_METHOD(JobQueue_Job, step)
     } else if (!step.error_class) {
         decode_result(job, name, &type, step.value, return_value);
     }
+
     /* If the result could not be stored, that is an error only if the caller uses it (USED_RET). An
  * arrow function often returns a value that nobody wants. */
     if (step.error_class && !EG(exception) && USED_RET()) {
@@ -564,11 +575,13 @@ ZEND_METHOD(JobQueue_Step, __construct)
         Z_PARAM_STR_OR_NULL(given_key)
         Z_PARAM_ZVAL(result)
     ZEND_PARSE_PARAMETERS_END();
+
     if (given_key) {
         ZVAL_STR_COPY(&key, given_key);
     } else {
         make_unique_key(&key);
     }
+
     zend_update_property_str(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("name"), name);
     zend_update_property(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("cursor"), cursor);
     zend_update_property_long(step_ce, Z_OBJ_P(ZEND_THIS), ZEND_STRL("failures"), failures);
@@ -746,6 +759,7 @@ static const char *wait_for(zval *self, const char *const *names, size_t count, 
     if (!job || read_timeout(timeout, "timeout", &ms) == FAILURE) {
         return NULL;
     }
+
     const int rc = jobq_job_wait_for_any(job->job, names, count, ms, &step, &index);
     if (check_step(job, name, rc, &step) == FAILURE) {
         return NULL;
@@ -783,6 +797,7 @@ ZEND_METHOD(JobQueue_Job, waitForAny)
         Z_PARAM_OPTIONAL
         Z_PARAM_NUMBER_OR_NULL(timeout)
     ZEND_PARSE_PARAMETERS_END();
+
     if (php_jobq_strings_read(&names, list, "names") == FAILURE) {
         RETURN_THROWS();
     }
@@ -904,6 +919,7 @@ static void call_children(zval *self, const char *name, HashTable *items, zval *
         jobq_conf_free(options);
         return;
     }
+
     const size_t n = zend_hash_num_elements(items);
     jobq_step step, *children = ecalloc(n + 1, sizeof(*children));
     zend_string *keys = join_keys(items);
@@ -945,6 +961,7 @@ ZEND_METHOD(JobQueue_Job, call)
         Z_PARAM_NUMBER_OR_NULL(within)
         Z_PARAM_FUNC_OR_NULL(undo.function.fci, undo.function.fcc)
     ZEND_PARSE_PARAMETERS_END();
+
     /* This is callAll() for the single item [$child, $payload, ...$options]. */
     HashTable *item = options ? zend_array_dup(options) : zend_new_array(2);
     Z_TRY_ADDREF_P(child);
@@ -990,6 +1007,7 @@ ZEND_METHOD(JobQueue_Job, callAll)
         Z_PARAM_ZVAL_OR_NULL(undo.options[OPTION_TRIES])
         Z_PARAM_ZVAL_OR_NULL(undo.options[OPTION_BACKOFF])
     ZEND_PARSE_PARAMETERS_END();
+
     array_init(&items);
     php_jobq_each(jobs, collect_item, Z_ARRVAL(items));
     /* The library matches children by position, and a query may return its rows in any order. */
@@ -999,6 +1017,7 @@ ZEND_METHOD(JobQueue_Job, callAll)
     if (!EG(exception)) {
         call_children(ZEND_THIS, name, sorted, within, &undo, &results);
     }
+
     RETVAL_ARR(zend_array_dup(Z_ARRVAL(items))); /* for the order of the keys */
     zend_hash_copy(Z_ARRVAL_P(return_value), Z_ARRVAL(results), zval_add_ref);
     zval_ptr_dtor(&results);
@@ -1020,6 +1039,7 @@ ZEND_METHOD(JobQueue_Queue, signal)
         Z_PARAM_ZVAL(value)
         Z_PARAM_PATH_OR_NULL(key, key_n)
     ZEND_PARSE_PARAMETERS_END();
+
     if (UNEXPECTED(php_jobq_is_view_in_test(ZEND_THIS))) {
         php_jobq_view_push_in_test(INTERNAL_FUNCTION_PARAM_PASSTHRU);
         return;

@@ -30,6 +30,7 @@ static void free_worker(zend_object *object)
     if (worker->handlers) {
         efree(worker->handlers);
     }
+
     php_jobq_connections_free(worker);
     zval_ptr_dtor(&worker->resolver);
     zval_ptr_dtor(&worker->middleware);
@@ -97,11 +98,13 @@ ZEND_METHOD(JobQueue_Worker, __construct)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_OBJECT_OF_CLASS(queue, php_jobq_ce_queue)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_worker *worker = php_jobq_worker_from(Z_OBJ_P(ZEND_THIS));
     php_jobq_queue *handle = php_jobq_queue_get(queue);
     if (worker->worker) {
         zend_throw_error(NULL, "the Worker is already constructed");
     }
+
     jobq_conf *conf = EG(exception) ? NULL : worker_conf_of(options, &output);
     if (!conf) {
         RETURN_THROWS();
@@ -150,6 +153,7 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
                                  zend_zval_type_name(handler));
         return false;
     }
+
     zend_class_entry *ce = zend_lookup_class(Z_STR_P(handler));
     if (EG(exception)) {
         return false;
@@ -218,6 +222,7 @@ static zend_class_entry *handled_class(zend_string *name, zval *handler)
         const bool has_namespace = strchr(ZSTR_VAL(name), '\\') != NULL;
         ce = zend_lookup_class_ex(name, NULL, has_namespace ? 0 : ZEND_FETCH_CLASS_NO_AUTOLOAD);
     }
+
     php_jobq_as_job *attribute = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
     if (!attribute) {
         return NULL;
@@ -256,6 +261,7 @@ ZEND_METHOD(JobQueue_Worker, handle)
         Z_PARAM_OPTIONAL
         Z_PARAM_LONG(version)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
     if (!worker || !check_handler(worker, handler) ||
         read_failure_hook(options, &failed) == FAILURE) {
@@ -265,6 +271,7 @@ ZEND_METHOD(JobQueue_Worker, handle)
         php_jobq_throw_usage("unknown option \"asyncConcurrency\": only Python has async handlers");
         RETURN_THROWS();
     }
+
     zend_class_entry *ce = handled_class(name, handler);
     jobq_conf *conf =
         EG(exception) ? NULL : php_jobq_conf_new(JOBQ_SCOPE_HANDLER, options, "failed");
@@ -278,6 +285,7 @@ ZEND_METHOD(JobQueue_Worker, handle)
         add_handler(worker, attribute ? Z_STR_P(PHP_JOBQ_AS(attribute, NAME)) : name, version,
                     handler, NULL, conf);
     }
+
     jobq_conf_free(conf);
     if (EG(exception)) {
         RETURN_THROWS();
@@ -313,6 +321,7 @@ ZEND_METHOD(JobQueue_Worker, register)
     ZEND_PARSE_PARAMETERS_START(0, -1)
         Z_PARAM_VARIADIC('*', classes, n)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
     for (uint32_t i = 0; worker && i < n; i++) {
         if (Z_TYPE(classes[i]) != IS_STRING) {
@@ -347,6 +356,7 @@ ZEND_METHOD(JobQueue_Worker, resolver)
     if (!worker) {
         RETURN_THROWS();
     }
+
     bool container = Z_TYPE_P(resolver) == IS_OBJECT &&
                      zend_hash_str_exists(&Z_OBJCE_P(resolver)->function_table, ZEND_STRL("has")) &&
                      zend_hash_str_exists(&Z_OBJCE_P(resolver)->function_table, ZEND_STRL("get"));
@@ -356,6 +366,7 @@ ZEND_METHOD(JobQueue_Worker, resolver)
                                  zend_zval_type_name(resolver));
         RETURN_THROWS();
     }
+
     php_jobq_assign(&worker->resolver, resolver);
     jobq_worker_set_resolver(worker->worker, true);
     jobq_worker_expect_resolved_options(worker->worker);
@@ -422,6 +433,7 @@ ZEND_METHOD(JobQueue_Worker, pools)
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_ARRAY_HT(pools)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
     if (!worker) {
         RETURN_THROWS();
@@ -447,6 +459,7 @@ ZEND_METHOD(JobQueue_Worker, run)
         Z_PARAM_OPTIONAL
         Z_PARAM_ARRAY_HT_OR_STR(list, comma_list)
     ZEND_PARSE_PARAMETERS_END();
+
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
     if (!worker || php_jobq_names_read(&names, list, comma_list) == FAILURE) {
         RETURN_THROWS();

@@ -60,11 +60,13 @@ static bool set_zone(zval *date, const char *name, int32_t offset)
     if (Z_TYPE(zone) == IS_OBJECT && Z_PHPDATE_P(date)->time) {
         zend_call_method_with_1_params(Z_OBJ_P(date), NULL, NULL, "settimezone", &moved, &zone);
     }
+
     const bool matches = Z_TYPE(moved) == IS_OBJECT && php_jobq_time_offset(&moved) == offset;
     if (matches) {
         zval_ptr_dtor(date);
         ZVAL_COPY(date, &moved);
     }
+
     zval_ptr_dtor(&moved);
     zval_ptr_dtor(&zone);
     zval_ptr_dtor(&parsed);
@@ -190,6 +192,7 @@ static int read_value(value_decoder *decoder, zval *out)
     if (rc < 0) {
         return rc;
     }
+
     switch (token.kind) {
     case JOBQ_NIL:
         ZVAL_NULL(out);
@@ -231,6 +234,7 @@ int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, z
     if (!JQG(reader)) {
         return JOBQ_ENOMEM;
     }
+
     value_decoder decoder = {JQG(reader), n, maps_as_objects};
     ZVAL_NULL(out);
     jobq_reader_open(decoder.reader, format, p, n);

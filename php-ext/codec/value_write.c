@@ -106,6 +106,7 @@ static zend_result write_items(jobq_writer *writer, HashTable *table, bool is_li
         FAILURE) {
         return FAILURE;
     }
+
     ZEND_HASH_FOREACH_KEY_VAL_IND (table, index, key, value) {
         php_jobq_path inner = php_jobq_subpath(location, key, index);
         if ((!is_list && write_key(writer, key, index, &inner) == FAILURE) ||
@@ -167,6 +168,7 @@ static zend_result write_time(jobq_writer *writer, zval *object, const php_jobq_
     if (!date) {
         return php_jobq_reject_value(location, "cannot serialize an uninitialized date");
     }
+
     jobq_timestamp time = {.seconds = date->sse,
                            .nanoseconds = (uint32_t)date->us * 1000,
                            .offset = php_jobq_time_offset(object),
@@ -195,6 +197,7 @@ static zend_result write_bigint(jobq_writer *writer, zend_object *object,
         return php_jobq_reject_value(location,
                                      "cannot serialize a BigInt that is not a decimal integer");
     }
+
     errno = 0;
     if (*string == '-') {
         long long number = strtoll(string, NULL, 10);
@@ -202,6 +205,7 @@ static zend_result write_bigint(jobq_writer *writer, zend_object *object,
                                              string)
                      : check(jobq_writer_int(writer, number), location);
     }
+
     unsigned long long number = strtoull(string, NULL, 10);
     return errno
                ? php_jobq_reject_value(location, "cannot serialize %s: it is above 2^64-1", string)

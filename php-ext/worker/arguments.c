@@ -105,6 +105,7 @@ static uint32_t choose_arguments(php_jobq_attempt *attempt, const zend_function 
             used[next] = true;
         }
     }
+
     const bool takes_rest = !function || function->type != ZEND_USER_FUNCTION ||
                             (function->common.fn_flags & ZEND_ACC_VARIADIC);
     for (int i = 0; takes_rest && i < STANDARD_COUNT; i++) {

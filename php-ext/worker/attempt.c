@@ -171,6 +171,7 @@ static void end_transactions(php_jobq_attempt *attempt)
                                      jobq_job_id(attempt->job));
         return;
     }
+
     object_init_ex(&exception, php_jobq_ce_uncommitted);
     php_jobq_uncommitted_init(Z_OBJ(exception), connection);
     zend_string_release(connection);
@@ -287,6 +288,7 @@ static void fire_outcome_event(php_jobq_attempt *attempt)
     if (!name || !php_jobq_listeners(&attempt->worker->listeners, name)) {
         return;
     }
+
     array_init(&data);
     if (Z_TYPE(attempt->exception) == IS_OBJECT) {
         Z_ADDREF(attempt->exception);
@@ -462,6 +464,7 @@ static void call_on_interrupt(php_jobq_attempt *attempt, bool timed_out)
                                 timed_out ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED,
                                 PHP_JOBQ_NO_DELAY);
     }
+
     const jobq_trace *trace = jobq_worker_record_trace(attempt->worker->worker);
     ZVAL_COPY_VALUE(&callback, &job->on_interrupt);
     ZVAL_UNDEF(&job->on_interrupt);

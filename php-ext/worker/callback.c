@@ -145,11 +145,13 @@ zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *res
         }
         return FAILURE;
     }
+
     const zend_function *function = fcc.function_handler;
     if (function->type == ZEND_INTERNAL_FUNCTION &&
         !(function->common.fn_flags & ZEND_ACC_VARIADIC) && n > function->common.num_args) {
         n = function->common.num_args;
     }
+
     ZVAL_UNDEF(&unused);
     fci.param_count = n;
     fci.params = arguments;

@@ -114,6 +114,7 @@ static php_jobq_call_status call_all(php_jobq_worker *worker, zval *listeners, z
         }
     }
     ZEND_HASH_FOREACH_END();
+
     /* Freeing these may run destructors, so a listener's exception is set aside. */
     zend_object *pending = EG(exception);
     EG(exception) = NULL;

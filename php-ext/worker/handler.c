@@ -116,11 +116,13 @@ static void use_resolved(php_jobq_attempt *attempt)
         attempt->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
         return;
     }
+
     jobq_conf *conf = attribute ? php_jobq_as_job_options(attribute) : NULL;
     if (EG(exception)) {
         jobq_conf_free(conf);
         return;
     }
+
     int rc = jobq_worker_set_resolved_options(worker, attempt->job, conf);
     if (rc < 0) {
         php_jobq_throw_last();
@@ -145,6 +147,7 @@ void php_jobq_handler_find(void *argument)
         attempt->has_handler = true;
         return;
     }
+
     size_t n;
     const char *name = jobq_job_name(attempt->job, &n);
     zend_string *id = zend_string_init(name, n, 0);
@@ -154,6 +157,7 @@ void php_jobq_handler_find(void *argument)
         zval_ptr_dtor(&attempt->spec);
         ZVAL_NULL(&attempt->spec);
     }
+
     zend_string_release(id);
     if (result == FAILURE || EG(exception)) {
         return;
@@ -218,6 +222,7 @@ zend_result php_jobq_handler_build(php_jobq_attempt *attempt)
             "handler: expected a callable, an object or a class name, got %s",
             zend_zval_type_name(&attempt->spec));
     }
+
     zend_result result = attempt->as_job ? php_jobq_as_job_build(attempt->as_job, &attempt->payload,
                                                                  &object, &attempt->mismatch)
                                          : build_named(attempt, &object);
@@ -243,6 +248,7 @@ zend_result php_jobq_chain_run(php_jobq_attempt *attempt, uint32_t position, zva
     if (!middleware) {
         return php_jobq_call_with_services(attempt, &attempt->handler, arguments, payload, result);
     }
+
     php_jobq_next_make(&arguments[NEXT], attempt, position + 1, payload);
     zend_result rc = php_jobq_call(middleware, ARGUMENT_COUNT, arguments, result);
     /* A middleware that returns nothing passes on the result of $next(). */

@@ -129,12 +129,14 @@ php_jobq_error_text php_jobq_error_text_of(zend_object *exception, jobq_job *job
                                      read_string(exception, "location"),
                                      read_string(exception, "recordedTrace")};
     }
+
     const jobq_slice masked =
         jobq_job_mask_message(job, (jobq_slice){ZSTR_VAL(message), ZSTR_LEN(message)});
     if (masked.p != ZSTR_VAL(message)) {
         zend_string_release(message);
         message = zend_string_init(masked.p, masked.n, false);
     }
+
     append_location(&location, exception);
     append_trace(&trace, exception, NULL);
     append_previous_exceptions(&trace, exception, job);

@@ -42,6 +42,7 @@ zend_result php_jobq_output_read(HashTable *options, zval *out)
     if (!value) {
         return SUCCESS;
     }
+
     ZVAL_DEREF(value);
     if (Z_TYPE_P(value) == IS_NULL || Z_TYPE_P(value) == IS_STRING) {
         return SUCCESS;

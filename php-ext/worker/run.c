@@ -320,6 +320,7 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
         fire_child_stopping(worker);
         EG(exception) = pending;
     }
+
     worker->runs_jobs = false;
     int code = jobq_worker_finish(worker->worker);
     end_if_output_was_fatal(worker);
@@ -344,6 +345,7 @@ bool php_jobq_check_can_run(void)
         php_jobq_throw_logic("a worker is already running in this process");
         return false;
     }
+
     /* A handler could suspend the worker's loop, and a child would then run the caller's code. */
     if (EG(active_fiber)) {
         php_jobq_throw_logic("a worker cannot run inside a Fiber; start it from the main program, "
@@ -390,6 +392,7 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
         JQG(worker_running) = false;
         return rethrow_exit(EG(exit_status));
     }
+
     gc_collect_cycles(); /* closes connections that are no longer reachable */
     php_jobq_queues_disconnect();
     jobq_mask_process_title();
@@ -442,6 +445,7 @@ int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t
         php_jobq_throw_last();
         return -1;
     }
+
     JQG(worker_running) = true;
     const bool saved_ignore_abort = PG(ignore_user_abort);
     PG(ignore_user_abort) = true; /* or PHP aborts a handler whose output pipe is closed */

@@ -70,6 +70,7 @@ void php_jobq_signals_restore(void *signals)
     if (!changed) {
         return;
     }
+
     jobq_worker_reset_signals(saved->worker);
     /* Signals that pcntl has queued must not reach the handlers of a later job. */
     zend_function *dispatch = find_function("pcntl_signal_dispatch");

@@ -196,6 +196,7 @@ zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db)
                                  ZSTR_VAL(Z_OBJCE_P(db)->name));
         return FAILURE;
     }
+
     for (connection *other = worker->connections; other; other = other->next) {
         zend_object *known = acquire(other);
         if (!known) {
@@ -207,6 +208,7 @@ zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db)
             return SUCCESS;
         }
     }
+
     ZVAL_UNDEF(&reference);
     zend_call_method_with_1_params(NULL, zend_ce_weakref, NULL, "create", &reference, db);
     if (EG(exception)) { /* from a timeout or a signal handler */
@@ -218,6 +220,7 @@ zend_result php_jobq_connections_add(php_jobq_worker *worker, zval *db)
         entry->next = worker->connections;
         worker->connections = entry;
     }
+
     zval_ptr_dtor(&entry->reference);
     entry->reference = reference;
     if (worker->runs_jobs) {
@@ -263,6 +266,7 @@ static void visit_all(php_jobq_worker *worker, traversal visitor)
     if (!worker->connections || !worker->runs_jobs) {
         return;
     }
+
     EG(exception) = NULL;
     JQG(attempt) = NULL; /* a JobTimeout would look like a failed rollback */
     for (visitor.current = worker->connections; visitor.current;
@@ -270,6 +274,7 @@ static void visit_all(php_jobq_worker *worker, traversal visitor)
         php_jobq_worker_call(worker, visit_current, &visitor);
         php_jobq_report_exception("a database connection");
     }
+
     JQG(attempt) = attempt;
     if (attempt) { /* deliver an interruption that has arrived meanwhile */
         zend_atomic_bool_store_ex(&EG(vm_interrupt), true);
@@ -334,6 +339,7 @@ static void end_transaction(void *state, connection *entry, zend_object *db)
         entry->ignored = true;
         jobq_worker_abandon_connection(rollback->worker);
     }
+
     /* Without autocommit, any query begins a transaction, so only a failed rollback is reported. */
     if ((entry->autocommit || entry->ignored) && !rollback->uncommitted) {
         rollback->uncommitted = zend_string_init(entry->name, strlen(entry->name), false);

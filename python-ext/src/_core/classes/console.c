@@ -87,6 +87,7 @@ PyObject *core_console(PyObject *module, PyObject *args)
         console.source_help =
             "the Worker or Celery application to run, for example shop.jobs:worker";
     }
+
     console.limits_per_child = limits_per_child;
     console.program = argv.count > 0 && *argv.names[0] ? argv.names[0] : "jobqueue";
     jobq_mask_process_title();

@@ -32,6 +32,7 @@ PyObject *core_queue_dashboard(core_queue *self, PyObject *args)
                           &body_length, &read_only, &hide_payloads, &request.user)) {
         return NULL;
     }
+
     request.body = body;
     request.body_length = (size_t)body_length;
     request.read_only = read_only;
@@ -40,6 +41,7 @@ PyObject *core_queue_dashboard(core_queue *self, PyObject *args)
     if (!core_check(self->state, rc)) {
         return NULL;
     }
+
     PyObject *result = Py_BuildValue("iNy#", reply.status, make_headers(&reply), reply.body,
                                      (Py_ssize_t)reply.length);
     jobq_dashboard_reply_free(&reply);

@@ -47,6 +47,7 @@ static bool add_member(flow_builder *builder, PyObject *member)
             return false;
         }
     }
+
     jobq_message_reset(builder->message);
     if (core_member_fill(builder->queue->state, builder->message, job)) {
         CORE_CALL(builder->queue, rc,
@@ -120,6 +121,7 @@ PyObject *core_queue_store_flow(core_queue *self, PyObject *args)
         !core_queue_check_may_push(self)) {
         return NULL;
     }
+
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_FLOW, options);
     if (!conf) {
         return NULL;
@@ -137,6 +139,7 @@ PyObject *core_queue_store_flow(core_queue *self, PyObject *args)
         }
         id = store_members(&builder, members);
     }
+
     jobq_conf_free(conf);
     end_flow(&builder);
     if (PyErr_Occurred()) {

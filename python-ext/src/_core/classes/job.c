@@ -82,6 +82,7 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
         jobq_job_free(job);
         return NULL;
     }
+
     self->state = state;
     self->module = Py_NewRef(PyType_GetModule(state->job_type));
     self->queue = (core_queue *)Py_NewRef((PyObject *)queue);

@@ -65,6 +65,7 @@ static PyObject *job_set_result(core_job *self, PyObject *args)
         !core_job_check_not_ended(self)) {
         return NULL;
     }
+
     PyObject *stored = encode != Py_None && jobq_job_is_kept(self->job)
                            ? PyObject_CallFunctionObjArgs(encode, value, NULL)
                            : Py_NewRef(value);
@@ -73,6 +74,7 @@ static PyObject *job_set_result(core_job *self, PyObject *args)
     if (ok) {
         Py_RETURN_NONE;
     }
+
     PyObject *error = core_exception_take();
     PyObject *text = error ? PyObject_Str(error) : NULL;
     PyObject *bytes = text ? PyUnicode_AsEncodedString(text, "utf-8", "backslashreplace") : NULL;
@@ -104,6 +106,7 @@ static PyObject *job_set_outcome(core_job *self, PyObject *args)
     } else {
         jobq_job_record_outcome(self->job, (jobq_outcome)outcome, delay_ms);
     }
+
     self->lease_lost = rc == JOBQ_ELEASE;
     if (core_check(self->state, rc)) {
         Py_XDECREF(self->outcome);
@@ -293,6 +296,7 @@ static PyObject *job_add_members(core_job *self, PyObject *items)
     if (!messages) {
         return NULL;
     }
+
     PyObject *get_view = self->queue->current_view;
     PyObject *found = get_view ? PyObject_CallNoArgs(get_view) : Py_NewRef(Py_None);
     core_queue *view = (core_queue *)found;
@@ -306,6 +310,7 @@ static PyObject *job_add_members(core_job *self, PyObject *items)
                  jobq_view_add_members(view->queue, self->job, messages, count));
         core_queue_unlock(view);
     }
+
     PyObject *none = core_none_or_raise(self->state, rc);
     Py_XDECREF(found);
     core_messages_free(messages);
@@ -358,11 +363,13 @@ static PyObject *job_raise_if_interrupted(core_job *self, PyObject *Py_UNUSED(ar
         return core_raise(
             PyObject_CallFunction(core_imported(self->state, CORE_INTERRUPTION), "s", code));
     }
+
     const int kind = self->concurrent ? jobq_job_interrupted(self->job) : JOBQ_INTERRUPT_NONE;
     if (kind != JOBQ_INTERRUPT_NONE) {
         self->interrupt = kind;
         return core_raise_interrupt(self->state, kind, self->job);
     }
+
     const bool is_in_handler = self->state->job == self->job && self->state->protected_depth > 0;
     if (is_in_handler && !core_interrupt_deliver(self->state)) {
         return NULL;

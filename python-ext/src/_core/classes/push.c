@@ -156,6 +156,7 @@ PyObject *core_queue_push_chunk(core_queue *self, PyObject *items)
     if (!ok) {
         PyErr_NoMemory();
     }
+
     for (Py_ssize_t i = 0; ok && i < total; i++) {
         ok = add_item(&chunk, i);
     }

@@ -137,11 +137,13 @@ static PyObject *queue_new(PyTypeObject *type, PyObject *Py_UNUSED(args),
     if (!self) {
         return NULL;
     }
+
     self->state = core_state_of_type(type);
     if (!self->state || !recreate_lock(&self->lock)) {
         Py_DECREF(self);
         return NULL;
     }
+
     self->next = self->state->queues;
     self->link = &self->state->queues;
     if (self->next) {
@@ -206,6 +208,7 @@ static void queue_dealloc(core_queue *self)
             self->next->link = self->link;
         }
     }
+
     queue_clear(self);
     jobq_message_free(self->message);
     if (self->parent) {
@@ -245,6 +248,7 @@ core_queue *core_queue_clone(core_queue *self)
     if (!copy) {
         return NULL;
     }
+
     copy->current_view = Py_XNewRef(self->current_view);
     if (jobq_queue_clone(self->queue, &copy->queue) < 0) {
         core_raise_last(self->state);

@@ -17,6 +17,7 @@ PyObject *core_queue_reserve(core_queue *self, PyObject *args)
         !core_names_read(&names, queues, "queues")) {
         return NULL;
     }
+
     CORE_CALL(self, rc, jobq_queue_reserve(self->queue, names.names, names.count, lease_ms, &job));
     core_names_free(&names);
     if (rc <= 0) {

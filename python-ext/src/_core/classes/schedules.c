@@ -108,12 +108,14 @@ PyObject *core_preview_schedule(PyObject *module, PyObject *args)
         core_reject_type("after", after, "a datetime");
         return NULL;
     }
+
     jobq_conf *conf = core_time_read(state, after, &time)
                           ? core_conf_make(state, JOBQ_SCOPE_SCHEDULE, options)
                           : NULL;
     if (!conf) {
         return NULL;
     }
+
     const int64_t after_ms = time.as.time.seconds * 1000 + time.as.time.nanoseconds / 1000000;
     PyObject *list =
         make_runs(state, runs, jobq_schedule_preview(conf, after_ms, count.value, runs));

@@ -37,12 +37,14 @@ static PyObject *make_step(core_job *self, const jobq_step *step)
         !core_check(self->state, jobq_job_step_key(self->job, step, key))) {
         return NULL;
     }
+
     PyObject *value = make_value(self->state, step->value);
     PyObject *result = value ? make_value(self->state, step->result) : NULL;
     if (!result) {
         Py_XDECREF(value);
         return NULL;
     }
+
     return Py_BuildValue("(snONNNNNNsON)", jobq_step_state_name(step->state),
                          (Py_ssize_t)step->handle, step->value.body ? Py_True : Py_False, value,
                          core_str_or_none(step->error_class), core_str_or_none(step->error_message),
@@ -179,6 +181,7 @@ PyObject *core_job_step_failed(core_job *self, PyObject *args)
                           &options)) {
         return NULL;
     }
+
     PyObject *bytes = core_encode_bytes(self->state, code, "code");
     if (!bytes) {
         return NULL;
@@ -264,6 +267,7 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
     if (!lock_job_for_step(self)) {
         return NULL;
     }
+
     WITHOUT_GIL(rc = jobq_job_call(self->job, name, call, &step, children));
     core_job_copy_numbers(self);
     PyObject *list = core_check(self->state, rc) ? PyList_New(0) : NULL;
@@ -271,6 +275,7 @@ static PyObject *call_children(core_job *self, const char *name, const jobq_call
     for (size_t i = 0; list && has_children && i < call->count; i++) {
         core_list_add(&list, make_step(self, &children[i]));
     }
+
     /* The call's own value and result would only repeat the children's results, so they are not
  * decoded. In an undo, the value is a checkpoint and is needed. */
     step.result = (jobq_step_value){0};
@@ -296,11 +301,13 @@ PyObject *core_job_call(core_job *self, PyObject *args)
         (timeout != Py_None && !core_read_duration(timeout, "within", &ms))) {
         return NULL;
     }
+
     const size_t n = (size_t)PyTuple_Size(items);
     jobq_step *children = PyMem_Calloc(n + 1, sizeof(*children));
     if (!children) {
         return PyErr_NoMemory();
     }
+
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
     jobq_message **messages = conf ? core_messages_new(self->state, items) : NULL;
     const jobq_call call = {.messages = messages,

@@ -43,6 +43,7 @@ static bool execute(void *user_data, const jobq_statement *statement, jobq_rows 
         PyGILState_Release(gil);
         return may_discard;
     }
+
     PyErr_Fetch(&type, &value, &traceback);
     core_queue_unlock(view);
     PyObject *arguments = core_statement_make(statement);
@@ -70,6 +71,7 @@ PyObject *core_queue_view(core_queue *self, PyObject *args)
         !core_queue_check_initialized(self)) {
         return NULL;
     }
+
     core_queue *view = core_queue_alloc(self->state);
     if (!view) {
         return NULL;

@@ -67,6 +67,7 @@ static PyObject *worker_new(PyTypeObject *type, PyObject *args, PyObject *Py_UNU
     if (!core_queue_check_initialized((core_queue *)queue)) {
         return NULL;
     }
+
     jobq_conf *conf = core_conf_make(state, JOBQ_SCOPE_WORKER, options);
     core_worker *self = conf ? (core_worker *)PyType_GenericAlloc(type, 0) : NULL;
     if (self) {
@@ -129,6 +130,7 @@ static PyObject *worker_handle(core_worker *self, PyObject *args)
                           &version, &PyDict_Type, &options, &queue)) {
         return NULL;
     }
+
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
     const int rc =
         conf ? jobq_worker_handle(self->worker, name.p, name.n, version.value, conf) : -1;

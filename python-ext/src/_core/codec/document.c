@@ -57,6 +57,7 @@ static PyObject *read_map(core_state *state, jobq_record_kind kind, const jobq_f
             Py_CLEAR(dict);
         }
     }
+
     ++*next; /* skips the end marker */
     if (!dict || kind == JOBQ_RECORD_PLAIN || kind == JOBQ_RECORD_DATA) {
         return dict;

@@ -107,6 +107,7 @@ static PyObject *read_value(value_decoder *decoder)
         decoder->invalid = rc != JOBQ_ENOMEM;
         return core_raise_last(decoder->state);
     }
+
     switch (token.kind) {
     case JOBQ_NIL:
         Py_RETURN_NONE;
@@ -144,6 +145,7 @@ PyObject *core_decode(core_state *state, int format, const void *p, size_t n, bo
     if (!decoder.reader) {
         return PyErr_NoMemory();
     }
+
     jobq_reader_open(decoder.reader, format, p, n);
     PyObject *value = read_value(&decoder);
     if (value && jobq_reader_next(decoder.reader, &token) != 0) { /* trailing data */

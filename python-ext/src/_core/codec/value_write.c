@@ -131,6 +131,7 @@ static bool write_time(encoder *enc, PyObject *value, const value_path *path)
         PyErr_Clear();
         return reject_value(enc, path, "cannot serialize a naive datetime; add a time zone");
     }
+
     jobq_timestamp *t = &time.as.time;
     PyObject *zone =
         PyObject_CallFunctionObjArgs(core_imported(enc->state, CORE_ZONE_OF), value, NULL);
@@ -248,6 +249,7 @@ static bool write_dict(encoder *enc, PyObject *value, PyObject *source, const va
         !check(enc, jobq_writer_map(enc->writer, (size_t)n), path)) {
         return false;
     }
+
     while (written < n && PyDict_Next(value, &position, &key, &item)) {
         const value_path inner = {
             .parent = path, .container = source, .key = key, .depth = path->depth + 1};

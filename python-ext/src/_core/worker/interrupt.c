@@ -97,16 +97,19 @@ PyObject *core_worker_call(core_worker *self, PyObject *const *args, Py_ssize_t 
     if (count != 2) {
         return PyErr_Format(PyExc_TypeError, "call() takes 2 arguments, got %zd", count);
     }
+
     const int64_t generation = jobq_fork_generation();
     state->protected_depth++;
     if (core_interrupt_deliver(state)) {
         result = PyObject_CallObject(args[0], args[1]);
     }
+
     state->protected_depth--;
     PyObject *exception = result ? NULL : core_exception_take();
     if (jobq_fork_generation() != generation) { /* the function has forked, and this is the copy */
         exit_forked_process(state, exception);
     }
+
     PyObject *value = result ? result : exception;
     PyObject *pair = value ? PyTuple_Pack(2, result ? Py_True : Py_False, value) : NULL;
     Py_XDECREF(value);

@@ -202,6 +202,7 @@ static int start(core_worker *self, const core_names *names, const jobq_conf *ov
         core_queues_disconnect(self->state);
         jobq_mask_process_title();
     }
+
     self->in_pool = self->finishing = self->stop_requested = self->restart_requested = false;
     self->starting = true;
     self->saved_thread = PyEval_SaveThread();
@@ -229,6 +230,7 @@ PyObject *core_worker_start(core_worker *self, PyObject *args)
         !core_names_read(&names, queues, "queues")) {
         return NULL;
     }
+
     const bool borrowed = PyCapsule_IsValid(overrides, CORE_CONF_CAPSULE);
     jobq_conf *conf = borrowed ? PyCapsule_GetPointer(overrides, CORE_CONF_CAPSULE)
                                : core_conf_make(self->state, JOBQ_SCOPE_WORKER, overrides);
@@ -330,6 +332,7 @@ static PyObject *next_step(core_worker *self,
     if (!core_check(self->state, step)) {
         return NULL;
     }
+
     switch (step) {
     case JOBQ_STEP_EVENT:
         return make_event_step(self, event);
@@ -376,6 +379,7 @@ PyObject *core_worker_settle(core_worker *self, PyObject *args)
         !core_job_check_not_ended(job)) {
         return NULL;
     }
+
     /* Even a child must lock the job if another thread may be making a store call for it. */
     if (!job->used_store && !job->concurrent) {
         WORKER_CALL(self, rc, jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms));

@@ -39,6 +39,7 @@ void core_trace_write(jobq_trace *out)
     if (dump_fd < 0) {
         return;
     }
+
     sigemptyset(&signals);
     sigaddset(&signals, dump_signal);
     pthread_sigmask(SIG_UNBLOCK, &signals, NULL);
@@ -46,6 +47,7 @@ void core_trace_write(jobq_trace *out)
     if (read(dump_fd, dump, sizeof(dump) - 1) <= 0) {
         return;
     }
+
     snprintf(out->text, sizeof(out->text), "Traceback (most recent call last):\n");
     /* faulthandler lists the innermost frame first, so its lines are taken from the end. */
     for (char *frame = strrchr(dump, '\n'); frame; frame = strrchr(dump, '\n')) {
