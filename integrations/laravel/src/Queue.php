@@ -525,7 +525,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             try {
                 $target = $store ?? $this->native();
                 if ($options) {
-                    $target->limit(...$selection, ...$options, note: self::LIMIT_NOTE);
+                    $target->limit(...$selection + $options + ['note' => self::LIMIT_NOTE]);
                 } else {
                     $target->removeLimit(...$selection);
                 }
@@ -550,7 +550,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             return;
         }
         $this->checkedQueues[$queue] = true;
-        $configured = collect($this->settings['limits'] ?? [])->where('queue', $queue)->all();
+        $configured = collect($this->settings['limits'] ?? [])
+            ->where('queue', $queue)
+            ->all();
         ConfiguredLimits::removeUnlisted($this->native(), $queue, self::LIMIT_NOTE, $configured);
     }
 

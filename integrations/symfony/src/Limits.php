@@ -95,7 +95,7 @@ final class Limits
             try {
                 $transport = $this->transports->get($limit['transport']);
                 unset($limit['transport']);
-                $transport->store->limit($transport->queue, ...$limit, note: self::NOTE);
+                $transport->store->limit($transport->queue, ...$limit + ['note' => self::NOTE]);
             } catch (\ValueError | InvalidArgumentException $e) {
                 throw new InvalidArgumentException("jobqueue.limits.$index: {$e->getMessage()}");
             }
