@@ -100,6 +100,7 @@ final class Job extends Base implements JobContract
     private ?int $timeoutSeconds = null;
     private int|float|null $stepTimeout = null;
 
+    /** @internal */
     public function __construct(
         Container $container,
         private readonly Queue $driver,

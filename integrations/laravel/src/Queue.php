@@ -90,6 +90,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     private bool $hadTestTime = false;
 
     /**
+     * @internal
      * @param array<string, mixed> $settings the connection's configuration, which Settings has checked
      * @param string|null $database the database connection that the store was taken from
      * @param bool $emulatesDatabase whether a store in memory stands for that database, as it does in tests
@@ -466,6 +467,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     }
 
     /**
+     * @internal
      * @param \DateTimeInterface|\DateInterval|int|null $ttl null pauses indefinitely; a time in the past ends the pause
      */
     public function pauseInStore(string $queue, $ttl): void
@@ -478,6 +480,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         }
     }
 
+    /** @internal */
     public function resumeInStore(string $queue): void
     {
         $this->native()->resume($queue);
