@@ -113,14 +113,14 @@ static const char *scope_name(int scope)
     return "no scope";
 }
 
-static int fail_wrong_scope(const jobq_conf *conf, const jobq__option *o)
+static int fail_wrong_scope(const jobq_conf *conf, const jobq__option *option)
 {
     char styled_name[NAME_SIZE];
 
-    jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
+    jobq__conf_format_name(conf, option->name, styled_name, sizeof(styled_name));
     return jobq__error_set_subject(JOBQ_ECONF, styled_name, strlen(styled_name),
                                    "option \"%s\" belongs to %s, not to %s", styled_name,
-                                   scope_name(o->scopes), scope_name(conf->scope));
+                                   scope_name(option->scopes), scope_name(conf->scope));
 }
 
 struct name_iterator {
@@ -191,21 +191,21 @@ static int fail_unknown_option(jobq_conf *conf, const char *name, const char *sn
 }
 
 /* A binding's value is looked up twice: to check its type and to set it. */
-static void cache_lookup(jobq_conf *conf, const jobq__option *o, const char *name)
+static void cache_lookup(jobq_conf *conf, const jobq__option *option, const char *name)
 {
     const size_t n = strlen(name);
 
     if (n >= sizeof(conf->cached_name))
         return;
     memcpy(conf->cached_name, name, n + 1);
-    conf->cached_option = o;
+    conf->cached_option = option;
 }
 
 /* Finds an option by its name in the conf's style. Sets the error and returns NULL on failure. */
 static const jobq__option *find_option(jobq_conf *conf, const char *name)
 {
     char snake[NAME_SIZE], styled_name[NAME_SIZE];
-    const jobq__option *o;
+    const jobq__option *option;
     const char *bare_name = name;
 
     jobq__error_clear();
@@ -218,55 +218,59 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
     if (conf->style == JOBQ_STYLE_KEBAB && strncmp(bare_name, "--", 2) == 0)
         bare_name += 2;
     to_snake(name, snake);
-    o = jobq__conf_find_option(snake);
-    if (o) {
+    option = jobq__conf_find_option(snake);
+    if (option) {
         const char *expected =
-            jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
+            jobq__conf_format_name(conf, option->name, styled_name, sizeof(styled_name));
 
         if (strcmp(bare_name, expected + (conf->style == JOBQ_STYLE_KEBAB ? strlen("--") : 0)) != 0)
-            o = NULL;
+            option = NULL;
     }
-    if (!o)
+    if (!option)
         fail_unknown_option(conf, name, snake);
-    else if (!(o->scopes & conf->scope))
-        fail_wrong_scope(conf, o);
+    else if (!(option->scopes & conf->scope))
+        fail_wrong_scope(conf, option);
     else {
-        cache_lookup(conf, o, name);
-        return o;
+        cache_lookup(conf, option, name);
+        return option;
     }
     return NULL;
 }
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-static int fail_invalid_value(const jobq_conf *conf, const jobq__option *o, const char *p, size_t n)
+static int fail_invalid_value(const jobq_conf *conf, const jobq__option *option, const char *p,
+                              size_t n)
 {
     char styled_name[NAME_SIZE], printable[80];
     bool truncated = n >= sizeof(printable);
-    const bool suggests_units = o->type == JOBQ__TYPE_SECONDS && conf->style == JOBQ_STYLE_KEBAB;
+    const bool suggests_units =
+        option->type == JOBQ__TYPE_SECONDS && conf->style == JOBQ_STYLE_KEBAB;
 
-    jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
+    jobq__conf_format_name(conf, option->name, styled_name, sizeof(styled_name));
     jobq__str_one_line(printable, sizeof(printable), p, n);
-    return jobq__error_invalid(
-        styled_name, "option \"%s\" must be %s%s%s, got \"%s%s\"", styled_name,
-        o->keywords && o->type == JOBQ__TYPE_INT ? "" : jobq__type_info[o->type].range_prefix,
-        o->range, suggests_units ? ", or " JOBQ__DURATION_FORMAT : "", printable,
-        truncated ? "..." : "");
+    return jobq__error_invalid(styled_name, "option \"%s\" must be %s%s%s, got \"%s%s\"",
+                               styled_name,
+                               option->keywords && option->type == JOBQ__TYPE_INT
+                                   ? ""
+                                   : jobq__type_info[option->type].range_prefix,
+                               option->range, suggests_units ? ", or " JOBQ__DURATION_FORMAT : "",
+                               printable, truncated ? "..." : "");
 }
 
-static void mark_set(jobq_conf *conf, const jobq__option *o)
+static void mark_set(jobq_conf *conf, const jobq__option *option)
 {
-    if (!conf->is_set[o->offset])
-        conf->set_rows[conf->set_count++] = (uint8_t)(o - jobq__options);
-    conf->is_set[o->offset] = 1;
+    if (!conf->is_set[option->offset])
+        conf->set_rows[conf->set_count++] = (uint8_t)(option - jobq__options);
+    conf->is_set[option->offset] = 1;
 }
 
-static int finish_set(jobq_conf *conf, const jobq__option *o, int rc, const char *p, size_t n)
+static int finish_set(jobq_conf *conf, const jobq__option *option, int rc, const char *p, size_t n)
 {
     if (rc == 0)
-        mark_set(conf, o);
+        mark_set(conf, option);
     else if (rc == JOBQ_EINVAL)
-        fail_invalid_value(conf, o, p, n);
+        fail_invalid_value(conf, option, p, n);
     return rc;
 }
 
@@ -277,29 +281,31 @@ int jobq_conf_check(jobq_conf *conf, const char *name)
 
 int jobq_conf_set(jobq_conf *conf, const char *name, const char *value, size_t n)
 {
-    const jobq__option *o = find_option(conf, name);
+    const jobq__option *option = find_option(conf, name);
 
-    if (!o)
+    if (!option)
         return jobq__error_code();
     if (!value)
-        return fail_invalid_value(conf, o, "", 0);
-    return finish_set(conf, o, jobq__option_parse(o, &conf->s, &conf->strings, value, n), value, n);
+        return fail_invalid_value(conf, option, "", 0);
+    return finish_set(conf, option, jobq__option_parse(option, &conf->s, &conf->strings, value, n),
+                      value, n);
 }
 
 /* Numbers are parsed as text, in which a Unix time starts with "@". */
 int jobq_conf_set_double(jobq_conf *conf, const char *name, double value)
 {
-    const jobq__option *o = find_option(conf, name);
+    const jobq__option *option = find_option(conf, name);
     char text[40];
 
-    if (!o)
+    if (!option)
         return jobq__error_code();
-    if (fabs(value) < 1e15 && value == floor(value) && o->type != JOBQ__TYPE_TIME) /* faster */
+    if (fabs(value) < 1e15 && value == floor(value) && option->type != JOBQ__TYPE_TIME) /* faster */
         snprintf(text, sizeof(text), "%lld", (long long)value);
     else
-        jobq__format(text, sizeof(text), "%s%.15g", o->type == JOBQ__TYPE_TIME ? "@" : "", value);
-    if (o->type != JOBQ__TYPE_BOOL && !(jobq__type_info[o->type].kinds & 1 << JOBQ_INT))
-        return fail_invalid_value(conf, o, text, strlen(text));
+        jobq__format(text, sizeof(text), "%s%.15g", option->type == JOBQ__TYPE_TIME ? "@" : "",
+                     value);
+    if (option->type != JOBQ__TYPE_BOOL && !(jobq__type_info[option->type].kinds & 1 << JOBQ_INT))
+        return fail_invalid_value(conf, option, text, strlen(text));
     return jobq_conf_set(conf, name, text, strlen(text));
 }
 
@@ -311,32 +317,32 @@ int jobq_conf_set_int(jobq_conf *conf, const char *name, int64_t value)
 int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value)
 {
     const char *printable = value ? "true" : "false";
-    const jobq__option *o = find_option(conf, name);
+    const jobq__option *option = find_option(conf, name);
 
-    if (!o)
+    if (!option)
         return jobq__error_code();
-    if (o->type != JOBQ__TYPE_BOOL)
-        return fail_invalid_value(conf, o, printable, strlen(printable));
+    if (option->type != JOBQ__TYPE_BOOL)
+        return fail_invalid_value(conf, option, printable, strlen(printable));
     return jobq_conf_set(conf, name, printable, strlen(printable));
 }
 
 int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n)
 {
-    const jobq__option *o = find_option(conf, name);
+    const jobq__option *option = find_option(conf, name);
     jobq__settings before;
     int rc;
 
-    if (!o)
+    if (!option)
         return jobq__error_code();
-    if (!(jobq__type_info[o->type].kinds & 1 << JOBQ_LIST))
-        return fail_invalid_value(conf, o, "a list", strlen("a list"));
+    if (!(jobq__type_info[option->type].kinds & 1 << JOBQ_LIST))
+        return fail_invalid_value(conf, option, "a list", strlen("a list"));
     before = conf->s;
-    if (!conf->is_set[o->offset] && o->type == JOBQ__TYPE_BACKOFF)
+    if (!conf->is_set[option->offset] && option->type == JOBQ__TYPE_BACKOFF)
         conf->s.backoff = (jobq__backoff){0}; /* replace the default list */
-    rc = value ? jobq__option_append(o, &conf->s, &conf->strings, value, n) : JOBQ_EINVAL;
+    rc = value ? jobq__option_append(option, &conf->s, &conf->strings, value, n) : JOBQ_EINVAL;
     if (rc < 0)
         conf->s = before;
-    return finish_set(conf, o, rc, value ? value : "", value ? n : 0);
+    return finish_set(conf, option, rc, value ? value : "", value ? n : 0);
 }
 
 /* ---- values of a binding --------------------------------------------------------------------- */
@@ -367,15 +373,21 @@ int jobq_seconds_to_ms(double seconds, const char *name, int64_t *ms_out)
 int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *value,
                         bool numeric_strings, const char **expected_out)
 {
-    const jobq__option *o = find_option(conf, name);
+    const jobq__option *option = find_option(conf, name);
+    bool is_numeric_string;
 
     *expected_out = NULL;
-    if (!o || value->kind == JOBQ_NIL)
+    if (!option || value->kind == JOBQ_NIL)
         return jobq__error_code();
-    if (!(numeric_strings && value->kind == JOBQ_STR &&
-          jobq__type_info[o->type].kinds & 1 << JOBQ_INT) &&
-        (*expected_out = jobq__option_expects(o, value)))
+
+    /* With numeric_strings, an option that takes a number also takes a string such as "5". */
+    is_numeric_string = numeric_strings && value->kind == JOBQ_STR &&
+                        (jobq__type_info[option->type].kinds & 1 << JOBQ_INT);
+    if (!is_numeric_string)
+        *expected_out = jobq__option_expects(option, value);
+    if (*expected_out)
         return jobq__error_invalid(name, "%s: expected %s", name, *expected_out);
+
     switch (value->kind) {
     case JOBQ_BOOL:
         return jobq_conf_set_bool(conf, name, value->as.boolean);
@@ -387,7 +399,7 @@ int jobq_conf_set_value(jobq_conf *conf, const char *name, const jobq_token *val
         return jobq_conf_set(conf, name, value->as.text.p, value->as.text.n);
     case JOBQ_TIME:
         return set_time(conf, name, value);
-    default:
+    default: /* a list, whose elements follow through jobq_conf_add_value */
         if (value->as.count > 0 || strcmp(name, "tags") == 0 || strcmp(name, "sensitive") == 0)
             return 0;
         return jobq__error_invalid(
@@ -415,10 +427,10 @@ int jobq_conf_add_value(jobq_conf *conf, const char *name, const jobq_token *ele
 
 /* ---- sets ------------------------------------------------------------------------------------ */
 
-static bool owns_strings(const jobq__option *o)
+static bool owns_strings(const jobq__option *option)
 {
-    return o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_KEYWORD ||
-           o->type == JOBQ__TYPE_NAMES;
+    return option->type == JOBQ__TYPE_TEXT || option->type == JOBQ__TYPE_KEYWORD ||
+           option->type == JOBQ__TYPE_NAMES;
 }
 
 static jobq__settings defaults;
@@ -427,10 +439,11 @@ static pthread_once_t defaults_read = PTHREAD_ONCE_INIT;
 static void read_defaults(void)
 {
     for (size_t i = 0; i < jobq__option_count; i++) {
-        const jobq__option *o = &jobq__options[i];
+        const jobq__option *option = &jobq__options[i];
 
-        if (o->default_value && !owns_strings(o))
-            jobq__option_parse(o, &defaults, NULL, o->default_value, strlen(o->default_value));
+        if (option->default_value && !owns_strings(option))
+            jobq__option_parse(option, &defaults, NULL, option->default_value,
+                               strlen(option->default_value));
     }
 }
 
@@ -471,10 +484,10 @@ void jobq_conf_set_style(jobq_conf *conf, int style)
     conf->style = conf->merged_style = style;
 }
 
-static void unset_option(jobq_conf *conf, const jobq__option *o)
+static void unset_option(jobq_conf *conf, const jobq__option *option)
 {
-    conf->is_set[o->offset] = 0;
-    jobq__option_restore(o, &conf->s, &defaults);
+    conf->is_set[option->offset] = 0;
+    jobq__option_restore(option, &conf->s, &defaults);
 }
 
 /* This runs for every push, so it restores only the options that were set. */
@@ -495,13 +508,13 @@ int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides)
     conf->is_work_command |= overrides->is_work_command;
     conf->check_queue_names |= overrides->check_queue_names;
     for (size_t i = 0; i < overrides->set_count; i++) {
-        const jobq__option *o = &jobq__options[overrides->set_rows[i]];
+        const jobq__option *option = &jobq__options[overrides->set_rows[i]];
 
-        if (!(o->scopes & conf->scope))
+        if (!(option->scopes & conf->scope))
             continue;
-        if (jobq__option_copy(o, &conf->s, &conf->strings, &overrides->s) < 0)
+        if (jobq__option_copy(option, &conf->s, &conf->strings, &overrides->s) < 0)
             return jobq__error_nomem();
-        mark_set(conf, o);
+        mark_set(conf, option);
     }
     return 0;
 }

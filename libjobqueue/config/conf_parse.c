@@ -15,22 +15,23 @@
 /* 9999-12-31T23:59:59Z */
 static const int64_t max_timestamp = 253402300799;
 
+/* The option that is being parsed, its field in jobq__settings, and the memory for its strings. */
 typedef struct {
-    const jobq__option *o;
+    const jobq__option *option;
     void *field;
     jobq__arena *strings;
 } target;
 
-static void *field_of(const jobq__option *o, jobq__settings *s)
+static void *field_of(const jobq__option *option, jobq__settings *s)
 {
-    return (char *)s + o->offset;
+    return (char *)s + option->offset;
 }
 
 /* ---- numbers --------------------------------------------------------------------------------- */
 
-static bool in_range(const jobq__option *o, double value)
+static bool in_range(const jobq__option *option, double value)
 {
-    return value >= o->min && value <= o->max;
+    return value >= option->min && value <= option->max;
 }
 
 /* A positive duration is never rounded down to 0, which would disable the option. */
@@ -57,7 +58,7 @@ static int read_bool(const target *t, const char *p, size_t n)
                                            "yes",   "off",  "on", NULL};
     int i = find_keyword(keywords, p, n);
 
-    if (t->o->keywords && find_keyword(t->o->keywords, p, n) == 0) {
+    if (t->option->keywords && find_keyword(t->option->keywords, p, n) == 0) {
         *(int8_t *)t->field = -1;
         return 0;
     }
@@ -71,11 +72,11 @@ static int read_int(const target *t, const char *p, size_t n)
 {
     int64_t value;
 
-    if (t->o->keywords && find_keyword(t->o->keywords, p, n) == 0) {
+    if (t->option->keywords && find_keyword(t->option->keywords, p, n) == 0) {
         *(int64_t *)t->field = -1; /* the keyword, such as "auto" */
         return 0;
     }
-    if (!jobq__str_int(p, n, &value) || !in_range(t->o, (double)value))
+    if (!jobq__str_int(p, n, &value) || !in_range(t->option, (double)value))
         return JOBQ_EINVAL;
     *(int64_t *)t->field = value;
     return 0;
@@ -84,12 +85,13 @@ static int read_int(const target *t, const char *p, size_t n)
 static int read_number(const target *t, const char *p, size_t n)
 {
     double value;
-    const bool is_number = t->o->type == JOBQ__TYPE_SECONDS ? jobq__duration_parse(p, n, 1, &value)
-                                                            : jobq__str_double(p, n, &value);
+    const bool is_number = t->option->type == JOBQ__TYPE_SECONDS
+                               ? jobq__duration_parse(p, n, 1, &value)
+                               : jobq__str_double(p, n, &value);
 
-    if (!is_number || !in_range(t->o, value))
+    if (!is_number || !in_range(t->option, value))
         return JOBQ_EINVAL;
-    if (t->o->type == JOBQ__TYPE_SECONDS)
+    if (t->option->type == JOBQ__TYPE_SECONDS)
         *(int64_t *)t->field = to_ms(value);
     else
         *(double *)t->field = value;
@@ -122,11 +124,11 @@ static char *copy_string(jobq__arena *strings, char *old, const char *p, size_t 
 static int read_string(const target *t, const char *p, size_t n)
 {
     char *text;
-    int rc = t->o->check ? t->o->check(p, n) : 0;
+    int rc = t->option->check ? t->option->check(p, n) : 0;
 
     if (rc < 0)
         return rc;
-    if (t->o->type == JOBQ__TYPE_KEYWORD && find_keyword(t->o->keywords, p, n) < 0)
+    if (t->option->type == JOBQ__TYPE_KEYWORD && find_keyword(t->option->keywords, p, n) < 0)
         return JOBQ_EINVAL;
     text = copy_string(t->strings, *(char **)t->field, p, n);
     if (!text)
@@ -137,7 +139,7 @@ static int read_string(const target *t, const char *p, size_t n)
 
 static int read_enum(const target *t, const char *p, size_t n)
 {
-    int i = find_keyword(t->o->keywords, p, n);
+    int i = find_keyword(t->option->keywords, p, n);
 
     if (i < 0)
         return JOBQ_EINVAL;
@@ -152,8 +154,8 @@ static int append_all(const target *t, jobq__settings *copy, const char *p, size
 {
     for (const char *end = p + n;;) {
         const char *comma = memchr(p, ',', (size_t)(end - p));
-        const int rc =
-            jobq__option_append(t->o, copy, t->strings, p, (size_t)((comma ? comma : end) - p));
+        const int rc = jobq__option_append(t->option, copy, t->strings, p,
+                                           (size_t)((comma ? comma : end) - p));
 
         if (rc < 0 || !comma)
             return rc;
@@ -161,14 +163,14 @@ static int append_all(const target *t, jobq__settings *copy, const char *p, size
     }
 }
 
-static int add_backoff(jobq__backoff *b, const char *p, size_t n)
+static int add_backoff(jobq__backoff *backoff, const char *p, size_t n)
 {
     double value;
 
     if (!jobq__duration_parse(p, n, 1, &value) || !(value >= 0 && value <= JOBQ__TEN_YEARS_S) ||
-        b->count == JOBQ__BACKOFF_MAX)
+        backoff->count == JOBQ__BACKOFF_MAX)
         return JOBQ_EINVAL;
-    b->list_ms[b->count++] = to_ms(value);
+    backoff->list_ms[backoff->count++] = to_ms(value);
     return 0;
 }
 
@@ -178,14 +180,15 @@ static int read_backoff(const target *t, const char *p, size_t n)
     const bool exponential = n > strlen(prefix) && memcmp(p, prefix, strlen(prefix)) == 0;
     const size_t skipped = exponential ? strlen(prefix) : 0;
     jobq__settings copy = {0};
-    jobq__backoff *b = field_of(t->o, &copy);
+    jobq__backoff *backoff = field_of(t->option, &copy);
 
     if (append_all(t, &copy, p + skipped, n - skipped) < 0 ||
-        (exponential && (b->count != 2 || b->list_ms[0] == 0 || b->list_ms[1] < b->list_ms[0])))
+        (exponential && (backoff->count != 2 || backoff->list_ms[0] == 0 ||
+                         backoff->list_ms[1] < backoff->list_ms[0])))
         return JOBQ_EINVAL;
-    b->exponential = exponential;
-    b->count = exponential ? 0 : b->count;
-    *(jobq__backoff *)t->field = *b;
+    backoff->exponential = exponential;
+    backoff->count = exponential ? 0 : backoff->count;
+    *(jobq__backoff *)t->field = *backoff;
     return 0;
 }
 
@@ -206,10 +209,11 @@ static int add_name(jobq__names *list, jobq__arena *strings, const char *p, size
     return 0;
 }
 
-static int add_valid_name(const jobq__option *o, jobq__names *list, jobq__arena *strings,
+static int add_valid_name(const jobq__option *option, jobq__names *list, jobq__arena *strings,
                           const char *p, size_t n)
 {
-    if ((o->max > 0 && (double)list->count >= o->max) || (o->check && o->check(p, n) < 0))
+    if ((option->max > 0 && (double)list->count >= option->max) ||
+        (option->check && option->check(p, n) < 0))
         return JOBQ_EINVAL;
     return add_name(list, strings, p, n);
 }
@@ -233,8 +237,8 @@ static int read_list(const target *t, const char *p, size_t n)
 
     if (rc < 0)
         return rc;
-    memcpy(t->field, field_of(t->o, &copy),
-           t->o->type == JOBQ__TYPE_NAMES ? sizeof(jobq__names) : sizeof(jobq__weight_list));
+    memcpy(t->field, field_of(t->option, &copy),
+           t->option->type == JOBQ__TYPE_NAMES ? sizeof(jobq__names) : sizeof(jobq__weight_list));
     return 0;
 }
 
@@ -277,9 +281,13 @@ static int read_deadline(const target *t, const char *p, size_t n)
     double seconds;
     const bool relative = jobq__duration_parse(p, n, 1, &seconds);
 
-    if (relative ? seconds <= 0 || seconds > JOBQ__TEN_YEARS_S : !parse_time(p, n, &ms))
+    if (relative) {
+        if (seconds <= 0 || seconds > JOBQ__TEN_YEARS_S)
+            return JOBQ_EINVAL;
+        ms = to_ms(seconds);
+    } else if (!parse_time(p, n, &ms)) {
         return JOBQ_EINVAL;
-    ms = relative ? to_ms(seconds) : ms;
+    }
     *(jobq__deadline_option *)t->field =
         (jobq__deadline_option){.set = true, .relative = relative, .ms = ms <= 0 ? 1 : ms};
     return 0;
@@ -307,32 +315,33 @@ static const struct {
     [JOBQ__TYPE_TIME] = {read_time, sizeof(int64_t)},
 };
 
-int jobq__option_parse(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
+int jobq__option_parse(const jobq__option *option, jobq__settings *s, jobq__arena *strings,
                        const char *p, size_t n)
 {
-    target t = {o, field_of(o, s), strings};
+    target t = {option, field_of(option, s), strings};
 
-    return types[o->type].read(&t, p, n);
+    return types[option->type].read(&t, p, n);
 }
 
-int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
+int jobq__option_append(const jobq__option *option, jobq__settings *s, jobq__arena *strings,
                         const char *p, size_t n)
 {
-    if (o->type == JOBQ__TYPE_BACKOFF) {
-        jobq__backoff *b = field_of(o, s);
+    if (option->type == JOBQ__TYPE_BACKOFF) {
+        jobq__backoff *backoff = field_of(option, s);
 
-        return b->exponential ? JOBQ_EINVAL : add_backoff(b, p, n);
+        return backoff->exponential ? JOBQ_EINVAL : add_backoff(backoff, p, n);
     }
-    if (o->type == JOBQ__TYPE_NAMES)
-        return add_valid_name(o, field_of(o, s), strings, p, n);
-    if (o->type == JOBQ__TYPE_WEIGHTS)
-        return add_weight(field_of(o, s), p, n);
+    if (option->type == JOBQ__TYPE_NAMES)
+        return add_valid_name(option, field_of(option, s), strings, p, n);
+    if (option->type == JOBQ__TYPE_WEIGHTS)
+        return add_weight(field_of(option, s), p, n);
     return JOBQ_EINVAL;
 }
 
-void jobq__option_restore(const jobq__option *o, jobq__settings *s, const jobq__settings *defaults)
+void jobq__option_restore(const jobq__option *option, jobq__settings *s,
+                          const jobq__settings *defaults)
 {
-    memcpy(field_of(o, s), (const char *)defaults + o->offset, types[o->type].size);
+    memcpy(field_of(option, s), (const char *)defaults + option->offset, types[option->type].size);
 }
 
 static int copy_names(jobq__names *to, jobq__arena *strings, const jobq__names *from)
@@ -346,15 +355,15 @@ static int copy_names(jobq__names *to, jobq__arena *strings, const jobq__names *
     return 0;
 }
 
-int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *strings,
+int jobq__option_copy(const jobq__option *option, jobq__settings *to, jobq__arena *strings,
                       const jobq__settings *from)
 {
-    const void *source = (const char *)from + o->offset;
-    void *field = field_of(o, to);
+    const void *source = (const char *)from + option->offset;
+    void *field = field_of(option, to);
 
-    if (o->type == JOBQ__TYPE_NAMES)
+    if (option->type == JOBQ__TYPE_NAMES)
         return copy_names(field, strings, source);
-    if (o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_KEYWORD) {
+    if (option->type == JOBQ__TYPE_TEXT || option->type == JOBQ__TYPE_KEYWORD) {
         const char *text = *(char *const *)source;
         char *copy = copy_string(strings, *(char **)field, text, strlen(text));
 
@@ -363,6 +372,6 @@ int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *st
         *(char **)field = copy;
         return 0;
     }
-    memcpy(field, source, types[o->type].size);
+    memcpy(field, source, types[option->type].size);
     return 0;
 }

@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Buffers the activity log by queue (activity.h). Recording a job copies its summary and updates
- * the counters of its name.
+ * Collects a worker's statistics for the dashboard and writes them to the store's activity log, a
+ * table of time series (activity_log.h). metrics.c calls it. It records three things per queue:
+ *
+ *  - A summary of each completed job, without its payload. history.c stores these.
+ *  - Counters for each job name and ten-minute period: outcomes, run time, CPU time and memory.
+ *  - The backlog (the number of waiting and reserved jobs), sampled about once a minute.
+ *
+ * The first two are buffered until the next flush. A flush may also trim the log, which means
+ * deleting a queue's oldest entries. Each entry has a weight, which is what it counts towards that
+ * size limit. The entries that this file builds have the weight 1, or 0 while there is nothing to
+ * write.
  */
 #include "core/activity.h"
 
@@ -23,8 +32,9 @@ enum {
     HEADER_MAX = 8192,
     ARGUMENTS_MAX_BYTES = 2048,
     KEPT_NAMES = (JOBQ_NAMES_PER_QUEUE + 1) * (JOBQ__ACTIVITY_RETENTION_MS / JOBQ__NAME_PERIOD_MS),
-    /* In a process that uses more queues than this, almost every job could cause a first trim. That
-     * of each further queue follows a random number of its attempts instead. */
+    /* A process trims a queue when it first writes to it. With very many queues, that could cost a
+     * trim for almost every job. Beyond this number of queues, the first trim therefore waits for a
+     * random number of attempts. */
     PROMPTLY_TRIMMED_QUEUES = 16,
     FIRST_TRIM_MAX_ATTEMPTS = 200,
     /* A process that ends sooner never counts its queues. */
@@ -71,8 +81,9 @@ struct jobq__queue_activity {
 
 /* ---- summaries ------------------------------------------------------------------------------- */
 
-/* The context is the application's data, and like the payload it must not outlive the job. Only
- * the entries stay by which an erasure finds the summary. */
+/* Returns the encoded header for a summary. The context is the application's data, so it must not
+ * outlive the job. Only the entries are kept that are needed to find the summary when a person's
+ * data is erased (job/origin.h). */
 static jobq_slice strip_context(jobq__activity *activity, const jobq__header *header,
                                 jobq_slice bytes)
 {
@@ -137,8 +148,9 @@ static jobq_slice label_at(const void *entries, size_t i)
 }
 
 /* Returns whether a sorted array has the name. *index_out is where it is or belongs. */
-static bool search(const void *array, size_t count, jobq_slice (*name_at)(const void *, size_t),
-                   jobq_slice name, size_t *index_out)
+static bool binary_search(const void *array, size_t count,
+                          jobq_slice (*name_at)(const void *, size_t), jobq_slice name,
+                          size_t *index_out)
 {
     size_t low = 0, high = count;
 
@@ -165,7 +177,7 @@ static jobq__queue_activity *find_queue(jobq__activity *activity, jobq_slice nam
     jobq__queue_activity **queues, *queue;
     size_t i;
 
-    if (search(activity->queues, activity->count, queue_name_at, name, &i))
+    if (binary_search(activity->queues, activity->count, queue_name_at, name, &i))
         return activity->queues[i];
     queue = jobq__zalloc(sizeof(*queue) + name.n);
     queues = queue ? jobq__realloc(activity->queues, (activity->count + 1) * size) : NULL;
@@ -189,16 +201,17 @@ static void reset_name(name_entries *entries, jobq_slice queue, jobq_slice name)
     entries->usage.kind = JOBQ__ACTIVITY_USAGE;
 }
 
-/* Returns NULL if out of memory. */
+/* Finds or adds the entries of a job name. The names beyond JOBQ_NAMES_PER_QUEUE are counted
+ * together under "". Returns NULL if out of memory. */
 static name_entries *find_name(jobq__queue_activity *queue, jobq_slice name)
 {
     name_entries *names;
     size_t i;
-    bool exists = search(queue->names, queue->name_count, label_at, name, &i);
+    bool exists = binary_search(queue->names, queue->name_count, label_at, name, &i);
 
     if (!exists && queue->name_count >= JOBQ_NAMES_PER_QUEUE) {
         name = jobq__slice("", 0);
-        exists = search(queue->names, queue->name_count, label_at, name, &i);
+        exists = binary_search(queue->names, queue->name_count, label_at, name, &i);
     }
     if (exists)
         return &queue->names[i];
@@ -237,13 +250,15 @@ static void count_name(jobq__queue_activity *queue, const jobq__ended_attempt *a
     entry->sums[JOBQ__SUM_DONE] += is_done;
     if (is_failure)
         note_failure(entries, attempt);
-    if (attempt->run_us < 0)
+
+    if (attempt->run_us < 0) /* the handler never started */
         return;
     entry->sums[JOBQ__SUM_RUNS]++;
     entry->sums[JOBQ__SUM_RUN_US] += attempt->run_us;
     if (entry->peak < attempt->run_us)
         entry->peak = attempt->run_us;
-    if (attempt->usage.cpu_us <= 0)
+
+    if (attempt->usage.cpu_us <= 0) /* not measured */
         return;
     entries->usage.at_ms = entry->at_ms;
     entries->usage.weight = 1;
@@ -370,8 +385,8 @@ static void reset_queues(jobq__activity *activity)
 
 int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
 {
-    static const uint8_t untrimmed[] = {JOBQ_ACTIVITY_METRICS, JOBQ__ACTIVITY_RECENT,
-                                        JOBQ__ACTIVITY_TOTALS, JOBQ__ACTIVITY_FAILURE};
+    static const uint8_t expiring_kinds[] = {JOBQ_ACTIVITY_METRICS, JOBQ__ACTIVITY_RECENT,
+                                             JOBQ__ACTIVITY_TOTALS, JOBQ__ACTIVITY_FAILURE};
     jobq__buf entries = {0};
     int rc;
 
@@ -383,8 +398,8 @@ int jobq__activity_flush(jobq__activity *activity, jobq__store *store)
             rc = trim_queue(activity->queues[i], store, activity->now_ms);
     /* record_backlog does this too, but not in a process that ends within seconds. */
     if (rc == 0 && activity->period != activity->now_ms / JOBQ__NAME_PERIOD_MS)
-        for (size_t i = 0; i < sizeof(untrimmed) && rc == 0; i++)
-            rc = delete_expired(store, untrimmed[i], activity->now_ms);
+        for (size_t i = 0; i < sizeof(expiring_kinds) && rc == 0; i++)
+            rc = delete_expired(store, expiring_kinds[i], activity->now_ms);
     reset_queues(activity);
     return rc;
 }
@@ -446,7 +461,8 @@ static void record_backlog(jobq__store *store, const jobq__queue_activity *queue
         rc = delete_expired(store, (uint8_t)kind, entry.at_ms);
 }
 
-/* A caller that comes late, such as a worker between two long jobs, takes several steps. */
+/* Counts the next page of jobs. A caller that is overdue, such as a worker between two long jobs,
+ * has saved up time and may count several pages. */
 static void continue_sample(jobq__queue_activity *queue, jobq__store *store, int64_t mono_ms)
 {
     const int64_t late_ms = mono_ms > queue->sample.started_ms ? mono_ms - queue->sample_at_ms : 0;
@@ -483,6 +499,7 @@ int64_t jobq__activity_sample_backlog(jobq__activity *activity, jobq__store *sto
         state->sample_at_ms = mono_ms + FIRST_SAMPLE_MS;
     if (mono_ms < state->sample_at_ms)
         return state->sample_at_ms;
+
     start_us = jobq__clock_mono_us();
     jobq__error_save(&saved);
     if (!state->sample.is_counting)
@@ -490,6 +507,7 @@ int64_t jobq__activity_sample_backlog(jobq__activity *activity, jobq__store *sto
     if (state->sample.is_counting)
         continue_sample(state, store, mono_ms);
     jobq__error_restore(&saved);
+
     step_us = jobq__clock_mono_us() - start_us;
     activity->sample_steps++;
     state->sample.spent_us += step_us;
@@ -501,6 +519,6 @@ bool jobq__activity_has_backlog(const jobq__activity *activity, jobq_slice queue
 {
     size_t i;
 
-    return search(activity->queues, activity->count, queue_name_at, queue, &i) &&
+    return binary_search(activity->queues, activity->count, queue_name_at, queue, &i) &&
            activity->queues[i]->sample.count.total > 0;
 }

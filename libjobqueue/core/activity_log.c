@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes entries to the activity log (see activity_log.h).
+ * Writes a worker's buffered statistics to the store's activity log (activity_log.h). The entries
+ * are sorted, those with the same key are merged, and the result is sent in batches of limited
+ * size.
  */
 #include "core/activity_log.h"
 
@@ -15,9 +17,13 @@ static int compare_entries(const void *left, const void *right)
     const jobq_activity *a = left, *b = right;
     int order = a->kind - b->kind;
 
-    order = order ? order : jobq__slice_compare(a->queue, b->queue);
-    order = order ? order : (a->at_ms > b->at_ms) - (a->at_ms < b->at_ms);
-    return order ? order : jobq__slice_compare(a->label, b->label);
+    if (order == 0)
+        order = jobq__slice_compare(a->queue, b->queue);
+    if (order == 0)
+        order = (a->at_ms > b->at_ms) - (a->at_ms < b->at_ms);
+    if (order == 0)
+        order = jobq__slice_compare(a->label, b->label);
+    return order;
 }
 
 void jobq__activity_sort(jobq_activity *entries, size_t count)

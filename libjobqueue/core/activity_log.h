@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The kinds of entries in the store's activity log (jobq_activity in driver/interface.h), and the
- * attempts that they record.
+ * The activity log is the store's table of statistics over time, which workers write and the
+ * dashboard reads. This file defines its kinds of entries.
+ *
+ * An entry (jobq_activity in driver/interface.h) is identified by its kind, queue, time and label.
+ * Its values are a few counters (`sums`), a maximum (`peak`) and some bytes (`data`). When several
+ * workers write the same entry, the store adds the sums and keeps the greatest peak. The kind
+ * determines what the values mean.
  */
 #ifndef JOBQ_CORE_ACTIVITY_LOG_H
 #define JOBQ_CORE_ACTIVITY_LOG_H
@@ -12,7 +17,7 @@
 
 /* The kinds of entries. */
 enum {
-    /* A chunk of the history (history.h). */
+    /* A chunk: the summaries of some completed jobs (history.h). */
     JOBQ__ACTIVITY_RECENT,
     /* The attempts of one job name, which is the label, in the period that starts at the entry's
      * time. The peak is the longest run time in microseconds. An empty label stands for the names

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates, encodes and decodes the attributions of pauses and limits.
+ * An attribution records who set a pause or limit, when, and with what note, so that other
+ * operators can see why jobs are held back. This file validates, encodes and decodes it.
  */
 #include "core/attribution.h"
 

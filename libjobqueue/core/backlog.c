@@ -1,12 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * Counts a queue's waiting and reserved jobs in steps (backlog.h).
+ * Counts a queue's backlog (its waiting and reserved jobs) for the statistics in activity.c.
+ *
+ * One count of a large SQL table would keep the worker from dispatching jobs, so each call counts
+ * at most one full page. The driver divides the backlog into parts (JOBQ_BACKLOG_*), which are
+ * counted in turn. A page continues after the sort key of the previous page's last job, which
+ * consists of `lane`, `rank`, `time` and `seq`. A driver without count_backlog reports its totals
+ * in one call.
  */
 #include "core/backlog.h"
 
 #include <string.h>
 
-/* Returns 1 if the page was full. */
+/* Returns 1 if the current part may have more jobs, 0 if it is complete, or an error code. */
 static int count_page(jobq__backlog_count *count, jobq__store *store, jobq_slice queue)
 {
     jobq_batch batch = {0};
@@ -44,7 +50,10 @@ int jobq__backlog_count_step(jobq__backlog_count *count, jobq__store *store, job
         count->total = counts.ready + counts.delayed + counts.blocked + counts.reserved;
         return rc;
     }
-    while (count->part < JOBQ_BACKLOG_PARTS && (rc = count_page(count, store, queue)) == 0)
-        count->part++;
-    return rc;
+    for (; count->part < JOBQ_BACKLOG_PARTS; count->part++) {
+        rc = count_page(count, store, queue);
+        if (rc != 0)
+            return rc;
+    }
+    return 0;
 }

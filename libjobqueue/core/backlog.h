@@ -13,7 +13,8 @@ enum { JOBQ__BACKLOG_PAGE_JOBS = 2000 };
 typedef struct {
     int64_t total;
     int part; /* JOBQ_BACKLOG_* */
-    /* Where the part continues (jobq_backlog_page): */
+    /* The sort key of the last counted job, after which the next page begins. jobq_backlog_page in
+     * driver/interface.h describes the fields. */
     bool has_position;
     int64_t rank, time, seq;
     char lane[256];

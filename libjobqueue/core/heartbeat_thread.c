@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The thread that renews the leases of a queue handle; see heartbeat_thread.h.
+ * Renews the leases of reserved jobs from a background thread, so that they do not expire while
+ * application code blocks the calling thread.
+ *
+ * A queue handle has a list with one heartbeat per lease. The first heartbeat starts the thread,
+ * which has its own connection and sleeps until the next renewal is due. Removing the last
+ * heartbeat stops it.
  */
 #include "core/heartbeat_thread.h"
 
@@ -121,7 +126,8 @@ static int start_thread(jobq__heartbeat_list *list, const jobq_queue *queue)
     if (!thread)
         return jobq__error_nomem();
     thread->list = list;
-    if ((rc = jobq_queue_clone(queue, &thread->connection)) < 0) {
+    rc = jobq_queue_clone(queue, &thread->connection);
+    if (rc < 0) {
         jobq__free(thread);
         return rc;
     }

@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the history of done jobs (see history.h).
+ * Stores summaries of completed jobs, so that they can be listed after the jobs have been deleted.
+ * It uses two kinds of entries in the activity log (activity_log.h explains their fields):
  *
- * A quiet queue has a chunk per job, so its size is not found by adding them up. Instead, whoever
- * adds or removes summaries also adds their numbers to an entry of totals for the queue and the
- * chunk's day. If a process dies between the two writes, the error expires with that day.
+ *  - A chunk holds the summaries that one process has collected within a second.
+ *  - A totals entry counts the jobs and bytes that were added to and removed from the chunks of
+ *    one queue and day.
+ *
+ * When the totals exceed the option `history_size`, a worker evicts the oldest chunks. Adding up
+ * the chunks instead would be slow, because a quiet queue has one per job. If a process dies
+ * between changing a chunk and its totals, they are inexact until that day expires.
  */
 #include "core/history.h"
 
@@ -46,6 +51,7 @@ typedef struct jobq__chunk {
 
 /* ---- summaries ------------------------------------------------------------------------------- */
 
+/* The fields of a summary in their stored order, shared by the writer and the reader. */
 #define SUMMARY_NUMBERS(a)                                                                 \
     {                                                                                      \
         &(a)->version, &(a)->priority, &(a)->counters.deliveries, &(a)->counters.failures, \
@@ -59,7 +65,7 @@ typedef struct jobq__chunk {
     }
 
 /* Numbers have seven bits per byte, lowest first. The top bit is set in all bytes but the last. */
-static char *put_number(char *out, int64_t number)
+static char *write_varint(char *out, int64_t number)
 {
     uint64_t bits = number > 0 ? (uint64_t)number : 0;
 
@@ -69,7 +75,7 @@ static char *put_number(char *out, int64_t number)
     return out;
 }
 
-static int64_t take_number(jobq__decoder *in)
+static int64_t read_varint(jobq__decoder *in)
 {
     int64_t number = 0;
 
@@ -100,9 +106,9 @@ static bool write_summary(jobq__buf *out, const jobq__ended_attempt *attempt)
     end = out->p + out->n;
 #pragma GCC unroll 16 /* this runs for every job, and then needs no array of pointers */
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
-        end = put_number(end, *numbers[i]);
+        end = write_varint(end, *numbers[i]);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
-        end = put_number(end, (int64_t)strings[i]->n);
+        end = write_varint(end, (int64_t)strings[i]->n);
         if (strings[i]->n > 0)
             memcpy(end, strings[i]->p, strings[i]->n);
         end += strings[i]->n;
@@ -119,9 +125,9 @@ bool jobq__summary_read(jobq_slice *data, jobq__ended_attempt *out)
 
     *out = (jobq__ended_attempt){0};
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(numbers); i++)
-        *numbers[i] = take_number(&in);
+        *numbers[i] = read_varint(&in);
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(strings); i++) {
-        const size_t n = (size_t)take_number(&in);
+        const size_t n = (size_t)read_varint(&in);
 
         if (in.failed || n > in.n)
             return false;
@@ -140,9 +146,10 @@ int64_t jobq__history_start_ms(int64_t now_ms)
     return (now_ms / DAY_MS + 1) * DAY_MS - JOBQ__SUMMARY_RETENTION_MS;
 }
 
-/* Returns empty totals for the day of `at_ms`. The data is the writer's `history_size`. The peak
- * tells where the day's history begins. It is the time of the last evicted job. Before any
- * eviction, it is the time from the first job to the end of the day, which is always less. */
+/* Returns empty totals for the day of `at_ms`. The data is the writer's `history_size`. The peak,
+ * of which the store keeps the maximum, tells where the day's history begins. Until a job is
+ * evicted, it is the duration from the first job to the end of the day, so that the earliest job
+ * wins. Afterwards it is the timestamp of the last evicted job, which exceeds any such duration. */
 static jobq_activity totals_entry(jobq_slice queue, int64_t at_ms, const char *max_text)
 {
     return (jobq_activity){.kind = JOBQ__ACTIVITY_TOTALS,
@@ -181,15 +188,17 @@ static void add_queue(jobq_history *sum, const jobq_activity *days, size_t count
     int64_t jobs = 0, oldest_at_ms = 0, max_mb = 0;
 
     for (const jobq_activity *day = days; day < days + count; day++) {
+        const bool has_evictions = day->peak > DAY_MS; /* see totals_entry */
+
         add_difference(&jobs, day->sums[JOBS], day->sums[REMOVED_JOBS]);
         add_difference(&sum->bytes, day->sums[BYTES], day->sums[REMOVED_BYTES]);
         if (day->label.n > 0 || !jobq__str_int(day->data.p, day->data.n, &max_mb))
             continue;
-        if (day->peak > DAY_MS)
+        if (has_evictions)
             oldest_at_ms = day->peak;
         else if (oldest_at_ms == 0)
             oldest_at_ms = day->at_ms + DAY_MS - day->peak;
-        if (day->peak > DAY_MS && day->peak > sum->evicted_until_ms) {
+        if (has_evictions && day->peak > sum->evicted_until_ms) {
             sum->evicted_until_ms = day->peak;
             jobq__str_one_line(sum->evicted_queue, sizeof(sum->evicted_queue), day->queue.p,
                                day->queue.n);
@@ -357,7 +366,8 @@ static int evict(const jobq__history_buffer *buffer, jobq__store *store, jobq_sl
         totals.peak = chunk->at_ms;
         jobq__buf_add(&entries, &totals, sizeof(totals));
     }
-    rc = rc < 0 ? rc : jobq__activity_write(store, &entries);
+    if (rc >= 0)
+        rc = jobq__activity_write(store, &entries);
     jobq__batch_free(&batch);
     return rc < 0 ? rc : has_any;
 }
@@ -416,9 +426,11 @@ static int read_page(jobq__history_reader *reader, int64_t weight)
     int rc;
 
     jobq__batch_reset(&reader->memory);
-    if ((rc = jobq__store_read_activity(reader->store, &range)) < 0)
+    rc = jobq__store_read_activity(reader->store, &range);
+    if (rc < 0)
         return rc;
-    if (!(reader->chunks = copy_entries(&range, &reader->count)))
+    reader->chunks = copy_entries(&range, &reader->count);
+    if (!reader->chunks)
         return jobq__error_nomem();
     qsort(reader->chunks, reader->count, sizeof(jobq_activity), compare_newest_first);
     for (size_t i = 0; i < reader->count; i++)
@@ -447,12 +459,14 @@ int jobq__history_read(jobq__history_reader *reader)
 static int replace_chunk(jobq__store *store, const jobq_activity *chunk, const jobq__buf *kept,
                          int64_t deleted)
 {
+    enum { CHUNK, TOTALS };
     jobq_activity entries[] = {*chunk, totals_entry(chunk->queue, chunk->at_ms, "")};
 
-    entries[0].data = jobq__slice(kept->p ? kept->p : "", kept->n);
-    entries[1].label = jobq__slice_text("deleted"); /* so that the workers' data stays */
-    entries[1].sums[REMOVED_JOBS] = deleted;
-    memcpy(entries[0].sums, entries[1].sums, sizeof(entries[0].sums));
+    entries[CHUNK].data = jobq__slice(kept->p ? kept->p : "", kept->n);
+    /* A separate label avoids overwriting the `history_size` in the workers' totals. */
+    entries[TOTALS].label = jobq__slice_text("deleted");
+    entries[TOTALS].sums[REMOVED_JOBS] = deleted;
+    memcpy(entries[CHUNK].sums, entries[TOTALS].sums, sizeof(entries[CHUNK].sums));
     return jobq__store_add_activity(store, entries, JOBQ_ARRAY_LENGTH(entries));
 }
 

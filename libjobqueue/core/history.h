@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores the history of done jobs (rule N9) in the activity log. A chunk is an entry with the
- * summaries of jobs that one process has completed within a second, oldest first. Its time is when
- * the last one finished. Functions that return an int return 0 or an error code.
+ * The history lets operators list completed jobs after the jobs themselves have been deleted. It
+ * has a summary of each job: its id, name, times and arguments, but not its payload. The option
+ * `history_size` limits its size per queue.
+ *
+ * Summaries are stored in chunks. A chunk is an entry of the activity log (activity_log.h) with the
+ * jobs that one process has completed within a second, oldest first. Its time is when the last one
+ * finished. Functions that return an int return 0 or an error code.
  */
 #ifndef JOBQ_CORE_HISTORY_H
 #define JOBQ_CORE_HISTORY_H

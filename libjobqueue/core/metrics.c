@@ -163,10 +163,11 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
 {
     const int64_t duration_us = attempt->run_us, wait_ms = attempt->wait_ms;
     const unsigned kind = kind_of(attempt, outcome, disposition);
-    jobq_metrics *cell = kind || duration_us >= 0 ? find_cell(buffer, &buffer->last_outcome_cell,
-                                                              attempt->queue, attempt->ended_at_ms)
-                                                  : NULL;
+    jobq_metrics *cell;
 
+    if (!kind && duration_us < 0)
+        return;
+    cell = find_cell(buffer, &buffer->last_outcome_cell, attempt->queue, attempt->ended_at_ms);
     if (!cell)
         return;
     jobq__activity_add(&buffer->activity, attempt, kind == IS_DONE,
@@ -176,7 +177,8 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, const jobq__ended
     cell->counts[JOBQ_METRIC_CRASHED] += kind == IS_CRASH;
     cell->counts[JOBQ_METRIC_RELEASED] += kind == IS_RELEASE;
     cell->counts[JOBQ_METRIC_TIMED_OUT] += (kind & IS_TIMEOUT) != 0;
-    /* A scheduled retry may turn out to only report the failure to a framework (rule D10). */
+    /* A retry is counted when it has run, because a framework may fail a scheduled retry without
+     * running it (job/cause.c). */
     cell->counts[JOBQ_METRIC_RETRIED] +=
         attempt->counters.failures + attempt->counters.crashes > 0 &&
         (kind & (IS_DONE | IS_FAILURE | IS_CRASH));
@@ -251,7 +253,8 @@ int64_t *jobq__metrics_counter(jobq_metrics *metrics, size_t number)
     return number < JOBQ__METRIC_COUNTERS ? &metrics->waits[number - WAITS] : NULL;
 }
 
-/* Appends the cell's entries to the array in `out`. */
+/* Appends the cell's entries for the activity log to `out`. An entry holds only JOBQ_ACTIVITY_SUMS
+ * counters, so a cell is spread over several, which their labels number. */
 static void collect_entries(jobq__metrics_cell *cell, jobq__buf *out)
 {
     static const uint8_t labels[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14};

@@ -3,6 +3,9 @@
  * Evaluates queue pauses and caches them for jobq_queue_reserve. The cache is valid until the
  * store's control version changes. That number comes back with each fetch and changes with every
  * pause, resume, restart or cancel request.
+ *
+ * A request to pause or stop a worker is stored like the pause of a queue, under a name such as
+ * ",stop,TARGET". No queue name contains a comma. The target is a host or a worker id.
  */
 #include "core/pauses.h"
 
@@ -16,7 +19,9 @@ enum { POLL_MS = 500 /* used when no fetch reports the control version */ };
 /* Returns the later of two expiry times, where 0 means "never". */
 static int64_t later_expiry(int64_t a, int64_t b)
 {
-    return a == 0 || b == 0 ? 0 : a > b ? a : b;
+    if (a == 0 || b == 0)
+        return 0;
+    return a > b ? a : b;
 }
 
 int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool ignore_global)
@@ -77,7 +82,7 @@ int jobq__pause_check(int64_t ttl_ms, jobq_attribution attribution)
 int jobq__pause_store(jobq_queue *queue, jobq_slice name, int64_t ttl_ms,
                       jobq_attribution attribution)
 {
-    jobq_control c = {
+    jobq_control control = {
         .action = JOBQ_CONTROL_PAUSE, .queue = name, .ttl_ms = ttl_ms, .out = &queue->batch};
     jobq__buf encoded = {0};
     int64_t now_ms = 0;
@@ -86,9 +91,9 @@ int jobq__pause_store(jobq_queue *queue, jobq_slice name, int64_t ttl_ms,
     if (rc < 0)
         return jobq__count_if_failed(queue, rc);
     jobq__attribution_encode(&encoded, attribution, now_ms);
-    c.attribution = jobq__slice(encoded.p, encoded.n);
-    jobq__batch_reset(c.out);
-    rc = encoded.failed ? jobq__error_nomem() : jobq__store_control(queue->store, &c);
+    control.attribution = jobq__slice(encoded.p, encoded.n);
+    jobq__batch_reset(control.out);
+    rc = encoded.failed ? jobq__error_nomem() : jobq__store_control(queue->store, &control);
     jobq__buf_free(&encoded);
     return jobq__count_if_failed(queue, rc);
 }
@@ -96,7 +101,7 @@ int jobq__pause_store(jobq_queue *queue, jobq_slice name, int64_t ttl_ms,
 int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version)
 {
     jobq__pause_cache *pauses = &queue->pauses;
-    jobq_control c = {.action = JOBQ_CONTROL_READ, .out = &pauses->batch};
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &pauses->batch};
     const int64_t now = jobq__clock_mono_ms();
     int rc;
 
@@ -105,21 +110,21 @@ int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version)
         return 0;
     pauses->known = false;
     pauses->first = NULL;
-    jobq__batch_reset(c.out);
-    rc = jobq__count_if_failed(queue, jobq__store_control(queue->store, &c));
+    jobq__batch_reset(control.out);
+    rc = jobq__count_if_failed(queue, jobq__store_control(queue->store, &control));
     if (rc < 0)
         return rc;
     *pauses = (jobq__pause_cache){.batch = pauses->batch,
-                                  .first = c.pauses,
-                                  .control_version = c.control_version,
+                                  .first = control.pauses,
+                                  .control_version = control.control_version,
                                   .known = true,
                                   .read_mono_ms = jobq__clock_mono_ms(),
-                                  .store_ms = c.now_ms};
-    if (c.pauses) {
+                                  .store_ms = control.now_ms};
+    if (control.pauses) {
         char id[JOBQ__WORKER_ID_SIZE];
 
         jobq__id_new_worker(id);
-        pauses->caller_until_ms = jobq__worker_requests_of(c.pauses, id).paused_until_ms;
+        pauses->caller_until_ms = jobq__worker_requests_of(control.pauses, id).paused_until_ms;
     }
     return 0;
 }

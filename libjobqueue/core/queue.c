@@ -133,7 +133,8 @@ int jobq_queue_select(jobq_queue *queue, const char *connection)
                                "cannot select another connection: the application created its "
                                "queue with its own connection, %s; create it without a DSN",
                                jobq_queue_dsn(queue));
-    if ((rc = jobq_queue_new(connection, queue->base_conf, &other)) < 0)
+    rc = jobq_queue_new(connection, queue->base_conf, &other);
+    if (rc < 0)
         return rc;
     other->base_conf = queue->base_conf;
     queue->base_conf = NULL;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads a snapshot of the store's live workers.
+ * Lists the live workers for status commands and the dashboard. It combines the record that each
+ * worker's heartbeat stores with the pending requests to pause or stop it. A process that calls
+ * jobq_queue_reserve also has a record, which lists no queues.
  */
 #include "core/workers.h"
 
@@ -19,42 +21,42 @@ struct jobq_workers {
     bool is_out_of_memory;
 };
 
-static char *copy_string(jobq_workers *w, jobq_slice string)
+static char *copy_string(jobq_workers *workers, jobq_slice string)
 {
-    char *copy = string.p ? jobq__arena_copy(&w->batch.arena, string.p, string.n) : NULL;
+    char *copy = string.p ? jobq__arena_copy(&workers->batch.arena, string.p, string.n) : NULL;
 
-    w->is_out_of_memory |= string.p && !copy;
+    workers->is_out_of_memory |= string.p && !copy;
     return copy;
 }
 
 /* Splits a copy of a newline-terminated list, such as "high\ndefault\n", into an array of C
  * strings that ends with NULL. */
-static char **split_lines(jobq_workers *w, jobq_slice string)
+static char **split_lines(jobq_workers *workers, jobq_slice string)
 {
-    char *p = copy_string(w, string), **lines;
+    char *p = copy_string(workers, string), **lines;
     size_t count = 0;
 
     for (size_t i = 0; p && p[i]; i++)
         count += p[i] == '\n';
-    lines = jobq_batch_alloc(&w->batch, (count + 1) * sizeof(*lines));
-    w->is_out_of_memory |= !lines;
+    lines = jobq_batch_alloc(&workers->batch, (count + 1) * sizeof(*lines));
+    workers->is_out_of_memory |= !lines;
     for (size_t i = 0; lines && i < count; i++)
         lines[i] = strsep(&p, "\n");
     return lines;
 }
 
 /* Returns NULL if memory runs out. */
-static jobq__worker_status *read_status(jobq_workers *w, jobq_slice text)
+static jobq__worker_status *read_status(jobq_workers *workers, jobq_slice text)
 {
-    jobq__worker_status *status = jobq_batch_alloc(&w->batch, sizeof(*status));
-    char **lines = split_lines(w, text);
+    jobq__worker_status *status = jobq_batch_alloc(&workers->batch, sizeof(*status));
+    char **lines = split_lines(workers, text);
 
     if (!status || !lines)
         return NULL;
     while (lines[status->child_capacity]) /* any line may name a child */
         status->child_capacity++;
     status->child_pids =
-        jobq_batch_alloc(&w->batch, (status->child_capacity + 1) * sizeof(int64_t));
+        jobq_batch_alloc(&workers->batch, (status->child_capacity + 1) * sizeof(int64_t));
     if (!status->child_pids)
         return NULL;
     for (; *lines; lines++)
@@ -68,12 +70,13 @@ static jobq_slice host_of(const jobq_worker_record *record)
     return record->host.n ? record->host : jobq__slice(record->id.p, strcspn(record->id.p, ":"));
 }
 
-static int read_states(jobq_queue *queue, jobq_workers *w)
+static int read_states(jobq_queue *queue, jobq_workers *workers)
 {
-    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &w->batch};
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &workers->batch};
     const int rc = jobq__store_control(queue->store, &control);
 
-    for (jobq_worker_info *row = w->rows; rc == 0 && row < w->rows + w->count; row++) {
+    for (jobq_worker_info *row = workers->rows; rc == 0 && row < workers->rows + workers->count;
+         row++) {
         const jobq__worker_requests requests = jobq__worker_requests_of(control.pauses, row->id);
 
         if (requests.must_stop && row->queues[0])
@@ -84,55 +87,59 @@ static int read_states(jobq_queue *queue, jobq_workers *w)
     return jobq__count_if_failed(queue, rc);
 }
 
-static int fill_rows(jobq_workers *w)
+static int fill_rows(jobq_workers *workers)
 {
-    w->rows = jobq_batch_alloc(&w->batch, w->batch.count * sizeof(*w->rows));
-    for (const jobq_worker_record *r = w->batch.first_worker; r; r = r->next) {
-        const jobq__worker_status *status = read_status(w, r->status);
+    workers->rows =
+        jobq_batch_alloc(&workers->batch, workers->batch.count * sizeof(*workers->rows));
+    for (const jobq_worker_record *record = workers->batch.first_worker; record;
+         record = record->next) {
+        const jobq__worker_status *status = read_status(workers, record->status);
 
-        if (!w->rows || !status)
+        if (!workers->rows || !status)
             return jobq__error_nomem();
-        w->rows[w->count++] = (jobq_worker_info){
-            .id = copy_string(w, r->id),
-            .host = copy_string(w, host_of(r)),
-            .name = copy_string(w, r->label),
-            .queues = (const char *const *)split_lines(w, r->queues),
-            .handlers = (const char *const *)split_lines(w, r->handlers),
-            .pid = r->pid,
-            .processes = r->processes,
-            .started_at_ms = r->started_at_ms,
-            .lease_ms = r->lease_ms,
-            .lease_expires_at_ms = r->lease_expires_at_ms,
-            .running = r->running,
-            .reserved = r->reserved,
+        workers->rows[workers->count++] = (jobq_worker_info){
+            .id = copy_string(workers, record->id),
+            .host = copy_string(workers, host_of(record)),
+            .name = copy_string(workers, record->label),
+            .queues = (const char *const *)split_lines(workers, record->queues),
+            .handlers = (const char *const *)split_lines(workers, record->handlers),
+            .pid = record->pid,
+            .processes = record->processes,
+            .started_at_ms = record->started_at_ms,
+            .lease_ms = record->lease_ms,
+            .lease_expires_at_ms = record->lease_expires_at_ms,
+            .running = record->running,
+            .reserved = record->reserved,
             .memory_bytes = status->memory_bytes,
             .child_pids = status->child_pids,
             .child_count = status->child_count,
             .is_unresponsive = status->is_unresponsive,
             .jobs = status->jobs,
             /* Without reserved jobs, those of the last heartbeat have ended since. */
-            .job_count = r->reserved ? status->job_count : 0};
+            .job_count = record->reserved ? status->job_count : 0};
     }
-    return w->is_out_of_memory ? jobq__error_nomem() : 0;
+    return workers->is_out_of_memory ? jobq__error_nomem() : 0;
 }
 
 int jobq_queue_workers(jobq_queue *queue, jobq_workers **workers_out)
 {
-    jobq_workers *w;
+    jobq_workers *workers;
     int rc;
 
     jobq__error_clear();
-    w = jobq__zalloc(sizeof(*w));
-    if (!w)
+    workers = jobq__zalloc(sizeof(*workers));
+    if (!workers)
         return jobq__error_nomem();
-    rc = jobq__count_if_failed(queue, jobq__store_workers(queue->store, &w->batch));
-    rc = rc < 0 ? rc : fill_rows(w);
-    rc = rc < 0 || w->count == 0 ? rc : read_states(queue, w);
+    rc = jobq__count_if_failed(queue, jobq__store_workers(queue->store, &workers->batch));
+    if (rc >= 0)
+        rc = fill_rows(workers);
+    if (rc >= 0 && workers->count > 0)
+        rc = read_states(queue, workers);
     if (rc < 0) {
-        jobq_workers_free(w);
+        jobq_workers_free(workers);
         return rc;
     }
-    *workers_out = w;
+    *workers_out = workers;
     return 0;
 }
 

@@ -39,8 +39,11 @@ static int read_room(jobq__store *store, jobq_capacity_params *params, int64_t *
     int rc;
 
     *room_out = INT64_MAX;
-    if ((rc = jobq__store_capacity(store, params)) < 0 || params->capacity == 0 ||
-        (rc = jobq__store_counts(store, params->queue, &counts)) < 0)
+    rc = jobq__store_capacity(store, params);
+    if (rc < 0 || params->capacity == 0)
+        return rc;
+    rc = jobq__store_counts(store, params->queue, &counts);
+    if (rc < 0)
         return rc;
     *room_out = params->capacity - (counts.ready + counts.delayed + counts.blocked +
                                     counts.reserved + counts.dead - counts.cancelled);

@@ -169,7 +169,8 @@ int jobq_message_set_guard(jobq_message *m, int format, const void *p, size_t n)
 
     jobq__arena_reset(&m->guard_arena);
     rc = jobq__statement_decode(&m->guard_arena, "guard", format, jobq__slice(p, n), &m->guard);
-    rc = rc < 0 ? rc : jobq__statement_check("guard", &m->guard);
+    if (rc >= 0)
+        rc = jobq__statement_check("guard", &m->guard);
     m->has_guard = rc == 0;
     return rc;
 }
@@ -227,61 +228,64 @@ static int check_body(int format, const void *p, size_t n, int64_t max)
     return jobq_payload_check(format, p, n);
 }
 
-static void fill_header(const jobq_message *m, int format, jobq__header *h)
+static void fill_header(const jobq_message *m, int format, jobq__header *header)
 {
-    const jobq_conf *o = m->options;
+    const jobq_conf *options = m->options;
 
-    *h = (jobq__header){.format = format, .context = m->context, .context_count = m->context_count};
-    h->flow = m->flow;
-#define COPY(key, option, member)                   \
-    h->has_##option = jobq__conf_is_set(o, member); \
-    h->member = o->s.member;
+    *header =
+        (jobq__header){.format = format, .context = m->context, .context_count = m->context_count};
+    header->flow = m->flow;
+#define COPY(key, option, member)                              \
+    header->has_##option = jobq__conf_is_set(options, member); \
+    header->member = options->s.member;
     JOBQ__HEADER_INTEGERS(COPY)
-    h->has_backoff = jobq__conf_is_set(o, backoff);
-    h->backoff_exponential = o->s.backoff.exponential;
-    h->backoff_count = o->s.backoff.exponential ? 2 /* base and cap */ : o->s.backoff.count;
-    memcpy(h->backoff_ms, o->s.backoff.list_ms, sizeof(h->backoff_ms));
-    h->has_retry_until = jobq__conf_is_set(o, retry_until);
-    h->retry_until_relative = o->s.retry_until.relative;
-    h->retry_until_ms = o->s.retry_until.ms;
-    h->has_expires = jobq__conf_is_set(o, expires);
-    h->expires_relative = o->s.expires.relative;
-    h->expires_ms = o->s.expires.ms;
-    h->drop_expired = o->s.on_expire == JOBQ__ON_EXPIRE_DROP;
-    h->until_started = o->s.unique_scope == JOBQ__UNIQUE_UNTIL_STARTED;
+    header->has_backoff = jobq__conf_is_set(options, backoff);
+    header->backoff_exponential = options->s.backoff.exponential;
+    header->backoff_count =
+        options->s.backoff.exponential ? 2 /* base and cap */ : options->s.backoff.count;
+    memcpy(header->backoff_ms, options->s.backoff.list_ms, sizeof(header->backoff_ms));
+    header->has_retry_until = jobq__conf_is_set(options, retry_until);
+    header->retry_until_relative = options->s.retry_until.relative;
+    header->retry_until_ms = options->s.retry_until.ms;
+    header->has_expires = jobq__conf_is_set(options, expires);
+    header->expires_relative = options->s.expires.relative;
+    header->expires_ms = options->s.expires.ms;
+    header->drop_expired = options->s.on_expire == JOBQ__ON_EXPIRE_DROP;
+    header->until_started = options->s.unique_scope == JOBQ__UNIQUE_UNTIL_STARTED;
 }
 
 /* The store's clock decides when `at` is due. The local clock only checks the ten-year limit. */
-static int check_due(const jobq_conf *o)
+static int check_due(const jobq_conf *options)
 {
-    if (jobq__conf_is_set(o, at_ms) && jobq__conf_is_set(o, delay_ms))
+    if (jobq__conf_is_set(options, at_ms) && jobq__conf_is_set(options, delay_ms))
         return jobq__error_invalid("at", "options \"at\" and \"delay\" cannot both be set");
-    if (o->s.at_ms > 0 && o->s.at_ms - jobq__clock_wall_ms() > JOBQ__TEN_YEARS_MS)
+    if (options->s.at_ms > 0 && options->s.at_ms - jobq__clock_wall_ms() > JOBQ__TEN_YEARS_MS)
         return jobq__error_invalid("at", "option \"at\" must be within ten years from now");
     return 0;
 }
 
-static bool has_dependent_options(const jobq_conf *o)
+static bool has_dependent_options(const jobq_conf *options)
 {
-    return o->s.idempotent || jobq__conf_is_set(o, idempotent_for_ms) ||
-           jobq__conf_is_set(o, unique_scope) || jobq__conf_is_set(o, on_duplicate) ||
-           jobq__conf_is_set(o, max_wait_ms) || jobq__conf_is_set(o, on_expire);
+    return options->s.idempotent || jobq__conf_is_set(options, idempotent_for_ms) ||
+           jobq__conf_is_set(options, unique_scope) || jobq__conf_is_set(options, on_duplicate) ||
+           jobq__conf_is_set(options, max_wait_ms) || jobq__conf_is_set(options, on_expire);
 }
 
-static int check_dependent_options(const jobq_conf *o)
+static int check_dependent_options(const jobq_conf *options)
 {
     const struct {
         bool violated;
         const char *name, *needs;
     } rules[] = {
-        {!o->s.unique && jobq__conf_is_set(o, unique_scope), "unique_scope", "unique"},
-        {!o->s.unique && jobq__conf_is_set(o, on_duplicate), "on_duplicate", "unique"},
-        {!o->s.unique && jobq__conf_is_set(o, max_wait_ms), "max_wait", "unique"},
-        {o->s.max_wait_ms > 0 && o->s.on_duplicate != JOBQ__ON_DUPLICATE_REPLACE, "max_wait",
-         "on_duplicate"},
-        {jobq__conf_is_set(o, on_expire) && !jobq__conf_is_set(o, expires), "on_expire", "expires"},
-        {o->s.idempotent && !o->s.id, "idempotent", "id"},
-        {!o->s.idempotent && jobq__conf_is_set(o, idempotent_for_ms), "idempotent_for",
+        {!options->s.unique && jobq__conf_is_set(options, unique_scope), "unique_scope", "unique"},
+        {!options->s.unique && jobq__conf_is_set(options, on_duplicate), "on_duplicate", "unique"},
+        {!options->s.unique && jobq__conf_is_set(options, max_wait_ms), "max_wait", "unique"},
+        {options->s.max_wait_ms > 0 && options->s.on_duplicate != JOBQ__ON_DUPLICATE_REPLACE,
+         "max_wait", "on_duplicate"},
+        {jobq__conf_is_set(options, on_expire) && !jobq__conf_is_set(options, expires), "on_expire",
+         "expires"},
+        {options->s.idempotent && !options->s.id, "idempotent", "id"},
+        {!options->s.idempotent && jobq__conf_is_set(options, idempotent_for_ms), "idempotent_for",
          "idempotent"},
     };
     char name[JOBQ__OPTION_NAME_SIZE], needs[JOBQ__OPTION_NAME_SIZE];
@@ -289,15 +293,15 @@ static int check_dependent_options(const jobq_conf *o)
     for (size_t i = 0; i < JOBQ_ARRAY_LENGTH(rules); i++) {
         if (!rules[i].violated)
             continue;
-        jobq__conf_format_merged_name(o, rules[i].name, name, sizeof(name));
-        jobq__conf_format_merged_name(o, rules[i].needs, needs, sizeof(needs));
+        jobq__conf_format_merged_name(options, rules[i].name, name, sizeof(name));
+        jobq__conf_format_merged_name(options, rules[i].needs, needs, sizeof(needs));
         return jobq__error_invalid(
             name, "option \"%s\" needs option \"%s\"%s", name, needs,
             strcmp(rules[i].needs, "on_duplicate") == 0 ? " to be \"replace\"" : "");
     }
-    if (o->s.idempotent && o->s.on_duplicate == JOBQ__ON_DUPLICATE_REPLACE) {
-        jobq__conf_format_merged_name(o, "idempotent", name, sizeof(name));
-        jobq__conf_format_merged_name(o, "on_duplicate", needs, sizeof(needs));
+    if (options->s.idempotent && options->s.on_duplicate == JOBQ__ON_DUPLICATE_REPLACE) {
+        jobq__conf_format_merged_name(options, "idempotent", name, sizeof(name));
+        jobq__conf_format_merged_name(options, "on_duplicate", needs, sizeof(needs));
         return jobq__error_invalid(
             name,
             "option \"%s\" cannot be used when option \"%s\" is \"replace\", "

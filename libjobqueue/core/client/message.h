@@ -32,7 +32,7 @@ struct jobq_message {
     struct jobq_error error;
 };
 
-/* Whether this process has tried to push a job or a flow (rule K6). */
+/* Whether this process has tried to push a job or a flow. */
 extern _Atomic bool jobq__has_pushed;
 
 /* Writes the comma-separated list of the message's tags, and returns it. */

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The cache of persistent connections. It keeps stores, not queue handles, so that counters and
- * reservations do not pass from one request to the next.
+ * Keeps store connections open between the requests of a PHP process, like PDO's persistent
+ * connections. A new queue handle takes a cached connection with the same DSN and options, and
+ * returns it when the handle is released.
+ *
+ * Only the connection (jobq__store) is cached, so that a handle's counters and reservations do not
+ * pass from one request to the next.
  */
 #include <jobqueue/sys/persistent.h>
 
@@ -109,7 +113,8 @@ static size_t find_entry(const jobq_connection_cache *cache, jobq_slice key)
     return i;
 }
 
-/* A store that only views use has no connection. Keeping it saves identifying its database. */
+/* A store that only pushes through the application's connection (view.c) has none of its own. It is
+ * still worth keeping, because it remembers the identity of its database. */
 static bool can_persist(const jobq__store *store)
 {
     if (!store->cache.key.p)

@@ -16,7 +16,9 @@ static const char *option_or(const jobq__store *store, const char *name, jobq_sl
 {
     const char *value = jobq__dsn_option(&store->config, name);
 
-    return value ? value : otherwise.n ? otherwise.p : "";
+    if (value)
+        return value;
+    return otherwise.n ? otherwise.p : "";
 }
 
 static const char *host_of(const jobq__store *store)

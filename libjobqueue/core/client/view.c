@@ -1,14 +1,21 @@
 /* SPDX-License-Identifier: MIT
  *
- * Views: handles that push through the application's connection (jobqueue/sys/view.h).
+ * Pushes jobs through the application's own database connection, so that they are committed or
+ * rolled back with its data. This implements using() in PHP and Python.
  *
- * The store of a view has a driver of its own, with only the operations that pushes and new flows
- * need. They execute the real driver's statements (jobq_tx_dialect) through the application's
- * callback. The application may keep its transaction open for long, so the statements insert new
- * rows and take no claim.
+ * A view (jobqueue/sys/view.h; not an SQL view) is a queue handle that is derived from an ordinary
+ * one, its parent. The view has a small driver of its own, which takes its SQL from the real driver
+ * (jobq_tx_dialect) and passes it to the application's callback. Each operation has three stages:
  *
- * On a server, the parent connects only briefly: once to migrate and to identify its database, and
- * to write a missing row that all producers share.
+ *  1. begin_operation checks that the connection leads to the store's database. On SQLite
+ *     (has_single_writer), it also sets a savepoint, takes the write lock and ensures the schema.
+ *  2. The add_* functions collect parameters, and run_sql executes a statement with them. After
+ *     an error, no further statement is executed, so callers need not check each step.
+ *  3. end_operation releases or rolls back the savepoint, and returns the first error.
+ *
+ * The application may keep its transaction open for long, so the statements avoid locking rows that
+ * workers need. On a database server, the parent connects only briefly: to migrate, to identify its
+ * database, and to write a missing row that all producers share.
  */
 #include "core/client/view.h"
 
@@ -63,7 +70,7 @@ typedef struct {
 
 /* ---- statements ------------------------------------------------------------------------------ */
 
-static void fail(operation *op, int rc)
+static void keep_first_error(operation *op, int rc)
 {
     if (op->error == 0 && rc < 0)
         op->error = rc;
@@ -101,14 +108,14 @@ static void add_bytes(operation *op, jobq_slice bytes)
 }
 
 /* Lets the real driver build a statement. */
-static void build(operation *op, jobq_tx_params *params)
+static void build_statement(operation *op, jobq_tx_params *params)
 {
     const jobq__store *store = op->view->queue.parent->store;
 
     params->out = &op->memory;
     params->database = &store->database;
     if (!op->error)
-        fail(op, store->driver->tx_statement(op->view->builder, params));
+        keep_first_error(op, store->driver->tx_statement(op->view->builder, params));
 }
 
 static void execute(operation *op, jobq_statement statement)
@@ -117,15 +124,15 @@ static void execute(operation *op, jobq_statement statement)
 
     jobq__buf_reset(&op->rows.values);
     if (!op->error && (op->text.failed || op->params.failed))
-        fail(op, jobq__error_nomem());
+        keep_first_error(op, jobq__error_nomem());
     if (!op->error)
-        fail(op, jobq__statement_adapt(&op->memory.arena, v->placeholders, &statement));
+        keep_first_error(op, jobq__statement_adapt(&op->memory.arena, v->placeholders, &statement));
     if (!op->error && !v->execute(v->user_data, &statement, &op->rows))
-        fail(op,
-             jobq__error_set(JOBQ_ECALLBACK,
-                             "cannot push: a statement failed on the application's connection"));
+        keep_first_error(
+            op, jobq__error_set(JOBQ_ECALLBACK,
+                                "cannot push: a statement failed on the application's connection"));
     if (!op->error && op->rows.values.failed)
-        fail(op, jobq__error_nomem());
+        keep_first_error(op, jobq__error_nomem());
     jobq__buf_reset(&op->text);
     jobq__buf_reset(&op->params);
     op->bytes = 0;
@@ -138,11 +145,11 @@ static void execute_with_params(operation *op, jobq_slice text)
 }
 
 /* Executes a statement of the dialect with the parameters that have been added. */
-static void run(operation *op, const char *sql)
+static void run_sql(operation *op, const char *sql)
 {
     jobq_tx_params params = {.sql = sql};
 
-    build(op, &params);
+    build_statement(op, &params);
     execute_with_params(op, params.statement.text);
 }
 
@@ -173,7 +180,7 @@ static jobq_slice bytes_of_result(operation *op, jobq_batch *out)
     unsigned char *bytes = hex.p ? jobq_batch_alloc(out, hex.n / 2 + 1) : NULL;
 
     if (hex.p && !bytes)
-        fail(op, jobq__error_nomem());
+        keep_first_error(op, jobq__error_nomem());
     for (size_t i = 0; bytes && i < hex.n / 2; i++) {
         const char *digits = (const char *)hex.p + 2 * i;
 
@@ -182,12 +189,13 @@ static jobq_slice bytes_of_result(operation *op, jobq_batch *out)
     return jobq__slice(bytes, bytes ? hex.n / 2 : 0);
 }
 
-static void fail_result(operation *op)
+static void fail_unexpected_result(operation *op)
 {
     if (!op->error)
-        fail(op, jobq__error_set(JOBQ_EPROTO,
-                                 "cannot push: the application's connection returned an unexpected "
-                                 "result; it must return all rows, each as a list of values"));
+        keep_first_error(
+            op, jobq__error_set(JOBQ_EPROTO,
+                                "cannot push: the application's connection returned an unexpected "
+                                "result; it must return all rows, each as a list of values"));
 }
 
 /* ---- the store's database -------------------------------------------------------------------- */
@@ -211,7 +219,7 @@ static void identify_store(operation *op)
     jobq_queue *parent = op->view->queue.parent;
     const bool was_open = jobq__store_is_open(parent->store);
 
-    fail(op, jobq__store_identify(parent->store, &parent->store->database));
+    keep_first_error(op, jobq__store_identify(parent->store, &parent->store->database));
     release_parent(parent->store, was_open);
 }
 
@@ -244,18 +252,20 @@ static void check_database(operation *op)
 
     if (!op->error && !store->file && !store->database.id)
         identify_store(op);
-    run(op, v->sql->database_get);
-    if (!(name = value_at(op, DATABASE_NAME).p)) {
-        fail_result(op);
+    run_sql(op, v->sql->database_get);
+    name = value_at(op, DATABASE_NAME).p;
+    if (!name) {
+        fail_unexpected_result(op);
         return;
     }
     v->is_checked = store->file ? jobq__is_same_file(name, store->file) : is_on_store_server(op);
     *checked_connection(v) = v->is_checked ? v->connection_id : 0;
     if (!v->is_checked && !op->error)
-        fail(op, jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, store->driver->name, 0,
-                                        "cannot push through a connection to the database %s: the "
-                                        "workers read %s",
-                                        name[0] ? name : ":memory:", store->masked_dsn));
+        keep_first_error(
+            op, jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, store->driver->name, 0,
+                                       "cannot push through a connection to the database %s: the "
+                                       "workers read %s",
+                                       name[0] ? name : ":memory:", store->masked_dsn));
 }
 
 /* ---- the beginning and end of an operation --------------------------------------------------- */
@@ -269,9 +279,9 @@ static void ensure_schema(operation *op)
     jobq__schema schema = {0};
     size_t n;
 
-    run(op, sql->has_schema);
+    run_sql(op, sql->has_schema);
     if (integer_at(op, 0)) {
-        run(op, sql->version_get);
+        run_sql(op, sql->version_get);
         schema = (jobq__schema){integer_at(op, 0), integer_at(op, 1)};
     }
     if (op->error || schema.version == sql->version)
@@ -279,17 +289,18 @@ static void ensure_schema(operation *op)
     if (schema.version != 0 || !store->config.migrate) {
         const int state = jobq__schema_require(schema, store->driver->name, store->masked_dsn);
 
-        fail(op, state < 0 ? state : 0);
+        keep_first_error(op, state < 0 ? state : 0);
         return;
     }
     for (const char *rest = sql->schema; !op->error && strchr(rest, ';'); rest += n) {
-        if ((n = sql->statement_length(rest)) == 0)
-            fail(op, jobq__error_nomem());
+        n = sql->statement_length(rest);
+        if (n == 0)
+            keep_first_error(op, jobq__error_nomem());
         execute_with_params(op, jobq__slice(rest, n));
     }
 }
 
-static void begin(operation *op, view *v)
+static void begin_operation(operation *op, view *v)
 {
     *op = (operation){.view = v, .rows.memory = &op->memory};
     v->is_checked |= v->connection_id && *checked_connection(v) == v->connection_id;
@@ -297,9 +308,9 @@ static void begin(operation *op, view *v)
         check_database(op);
     if (!v->sql->has_single_writer)
         return;
-    run(op, v->sql->savepoint);
+    run_sql(op, v->sql->savepoint);
     op->has_savepoint = op->error == 0;
-    run(op, v->sql->lock);
+    run_sql(op, v->sql->lock);
     op->lacks_lock = op->has_savepoint && op->error == JOBQ_ECALLBACK;
     ensure_schema(op);
 }
@@ -310,10 +321,10 @@ static void begin_checked(operation *op, view *v)
 {
     v->is_checked = false;
     *checked_connection(v) = 0;
-    begin(op, v);
+    begin_operation(op, v);
 }
 
-static int end(operation *op)
+static int end_operation(operation *op)
 {
     struct jobq_error cause;
     const int rc = op->error;
@@ -322,8 +333,8 @@ static int end(operation *op)
         jobq__error_save(&cause);
         op->error = 0;
         if (rc < 0)
-            run(op, op->view->sql->undo);
-        run(op, op->view->sql->release);
+            run_sql(op, op->view->sql->undo);
+        run_sql(op, op->view->sql->release);
         if (rc < 0)
             op->error = jobq__error_restore(&cause);
     }
@@ -340,7 +351,7 @@ static jobq_statement build_push(operation *op, const jobq_push *item)
 {
     jobq_tx_params params = {.push = item};
 
-    build(op, &params);
+    build_statement(op, &params);
     return params.statement;
 }
 
@@ -364,7 +375,7 @@ static void read_push_result(operation *op, size_t column, jobq_push *item)
             return;
         }
     }
-    fail_result(op);
+    fail_unexpected_result(op);
 }
 
 /* Pushes the first items with one statement, and returns their number, or 0 if there is no result.
@@ -404,12 +415,14 @@ static size_t push_some(operation *op, jobq_push *items, size_t n)
 static void push_all(operation *op, jobq_push *items, size_t n)
 {
     for (size_t done = 0, count; done < n && !op->error; done += count) {
-        if ((count = push_some(op, items + done, n - done)) > 0)
+        count = push_some(op, items + done, n - done);
+        if (count > 0)
             continue;
         /* The statement ran in another database than the one that it was built for. */
         check_database(op);
-        if ((count = push_some(op, items + done, n - done)) == 0)
-            fail_result(op);
+        count = push_some(op, items + done, n - done);
+        if (count == 0)
+            fail_unexpected_result(op);
     }
 }
 
@@ -419,9 +432,9 @@ static bool recover_outside_transaction(view *v)
 {
     operation op = {.view = v, .rows.memory = &op.memory};
 
-    run(&op, v->sql->empty_begin);
-    run(&op, v->sql->empty_commit);
-    return end(&op) == 0 && v->execute(v->user_data, NULL, NULL);
+    run_sql(&op, v->sql->empty_begin);
+    run_sql(&op, v->sql->empty_commit);
+    return end_operation(&op) == 0 && v->execute(v->user_data, NULL, NULL);
 }
 
 static int view_push(void *handle, jobq_push *items, size_t n)
@@ -430,9 +443,9 @@ static int view_push(void *handle, jobq_push *items, size_t n)
     operation op;
     int rc;
 
-    begin(&op, v);
+    begin_operation(&op, v);
     push_all(&op, items, n);
-    rc = end(&op);
+    rc = end_operation(&op);
     /* SQLite refuses the lock to a connection whose open cursor is older than a worker's last
      * write. Without a transaction, the parent's connection is as good. */
     if (op.lacks_lock && recover_outside_transaction(v))
@@ -447,7 +460,7 @@ static void add_queue(operation *op, jobq_slice queue)
     if (!op->view->sql->queue_add)
         return;
     add_text(op, queue);
-    run(op, op->view->sql->queue_add);
+    run_sql(op, op->view->sql->queue_add);
 }
 
 /* A view only reads the capacity. */
@@ -458,11 +471,11 @@ static int view_capacity(void *handle, jobq_capacity_params *params)
 
     if (!params->read)
         return jobq__error_set(JOBQ_EINVAL, "a capacity cannot be set through using()");
-    begin(&op, v);
+    begin_operation(&op, v);
     add_text(&op, params->queue);
-    run(&op, v->sql->capacity_get);
+    run_sql(&op, v->sql->capacity_get);
     params->capacity = integer_at(&op, 0);
-    return end(&op);
+    return end_operation(&op);
 }
 
 /* Reports all jobs that occupy capacity as ready. */
@@ -470,11 +483,11 @@ static int view_counts(void *handle, jobq_slice queue, jobq_counts *counts)
 {
     operation op;
 
-    begin(&op, handle);
+    begin_operation(&op, handle);
     add_text(&op, queue);
-    run(&op, op.view->sql->size_get);
+    run_sql(&op, op.view->sql->size_get);
     *counts = (jobq_counts){.ready = integer_at(&op, 0)};
-    return end(&op);
+    return end_operation(&op);
 }
 
 /* ---- the coordinator's keys and journal ------------------------------------------------------ */
@@ -484,21 +497,22 @@ static jobq_slice read_key(operation *op, const char *sql, jobq_slice queue, job
 {
     add_text(op, queue);
     add_bytes(op, key);
-    run(op, sql);
+    run_sql(op, sql);
     return bytes_of_result(op, out);
 }
 
-/* Reads only single keys. */
+/* Flows keep their state in a key-value table, and send messages to the workers through a journal
+ * table. A view reads single keys, but no ranges. */
 static int view_kv_read(void *handle, jobq_kv_read *read)
 {
     operation op;
 
-    begin(&op, handle);
+    begin_operation(&op, handle);
     for (size_t i = 0; i < read->key_count; i++)
         read->keys[i].value =
             read_key(&op, op.view->sql->key_get, read->queue, read->keys[i].key, read->out);
     read->now_ms = jobq__clock_wall_ms();
-    return end(&op);
+    return end_operation(&op);
 }
 
 static void add_key(operation *op, jobq_slice queue, jobq_kv item)
@@ -518,7 +532,7 @@ static void insert_keys(operation *op, const jobq_kv_commit *commit)
             jobq__buf_addf(&op->text, "%s %s", count ? "," : "", op->view->sql->keys_add_row);
             add_key(op, commit->queue, commit->writes[i++]);
         }
-        run(op, jobq__buf_text(&op->text));
+        run_sql(op, jobq__buf_text(&op->text));
     }
 }
 
@@ -544,12 +558,12 @@ static int view_kv_commit(void *handle, jobq_kv_commit *commit)
         add_text(&op, commit->queue);
         add_param(&op, (jobq_param){.type = JOBQ_PARAM_NULL});
         add_bytes(&op, commit->messages[i]);
-        run(&op, op.view->sql->message_add);
+        run_sql(&op, op.view->sql->message_add);
     }
     push_all(&op, commit->pushes, commit->push_count);
     commit->result = 0;
     commit->now_ms = jobq__clock_wall_ms();
-    return end(&op);
+    return end_operation(&op);
 }
 
 int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jobq_slice expected,
@@ -561,11 +575,11 @@ int jobq__view_swap_key(jobq_queue *handle, jobq_slice queue, jobq_kv change, jo
     add_queue(&op, queue);
     add_key(&op, queue, change);
     add_bytes(&op, expected);
-    run(&op, op.view->sql->key_swap);
+    run_sql(&op, op.view->sql->key_swap);
     *current_out = read_key(&op, op.view->sql->key_get_latest, queue, change.key, out);
     if (!current_out->p)
-        fail_result(&op);
-    return end(&op);
+        fail_unexpected_result(&op);
+    return end_operation(&op);
 }
 
 int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message, bool *is_dead_out)
@@ -577,17 +591,17 @@ int jobq__view_add_message(jobq_queue *handle, jobq_slice id, jobq_slice message
     begin_checked(&op, (view *)handle);
     add_text(&op, id);
     add_text(&op, id);
-    run(&op, op.view->sql->job_queue_get);
+    run_sql(&op, op.view->sql->job_queue_get);
     queue = value_at(&op, 0);
     if (queue.p && jobq__is_queue_name(queue)) {
         *is_dead_out = integer_at(&op, 1) != 0;
         add_text(&op, queue);
         add_text(&op, id);
         add_bytes(&op, message);
-        run(&op, op.view->sql->message_add);
-        return end(&op);
+        run_sql(&op, op.view->sql->message_add);
+        return end_operation(&op);
     }
-    rc = end(&op);
+    rc = end_operation(&op);
     return rc < 0 ? rc : JOBQ_ENOTFOUND;
 }
 
@@ -602,8 +616,8 @@ int jobq__view_check_database(jobq_queue *handle)
 {
     operation op;
 
-    begin(&op, (view *)handle);
-    return end(&op);
+    begin_operation(&op, (view *)handle);
+    return end_operation(&op);
 }
 
 int jobq_view_new(jobq_queue *parent, int placeholders, jobq_execute_fn execute_fn, void *user_data,

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * What pushes and flows need to know about views (jobqueue/sys/view.h).
+ * Internal operations of a view: a queue handle that writes through the application's database
+ * connection, inside its transaction (jobqueue/sys/view.h). A view's parent is the ordinary handle
+ * from which it was created.
  */
 #ifndef JOBQ_CORE_CLIENT_VIEW_H
 #define JOBQ_CORE_CLIENT_VIEW_H

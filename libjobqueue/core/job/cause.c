@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the real cause of a failure when the handler chooses the outcome (rule D10). A framework
- * with its own retry rules releases, fails or deletes a job after a timeout or a crash, and that
- * outcome alone would hide what has happened.
+ * Records why a job really failed when a framework applies its own retry rules.
+ *
+ * For example, a Laravel job crashes on its last try. At the next delivery, Laravel fails it for
+ * having too many attempts, without running it. That outcome alone would hide the crash. The
+ * adapter therefore calls jobq_job_mark_not_attempted, and the dead job shows the reason and error
+ * of the crash. jobq_job_mark_timed_out does the same for a timeout that the framework has handled.
+ *
+ * Both only set job->cause. jobq__job_apply_cause uses it when the outcome is recorded.
  */
 #include <jobqueue/sys/worker.h>
 #include <string.h>
@@ -46,7 +51,8 @@ static void read_previous_attempt(jobq_job *job)
     job->cause.reason = find_abort_reason(last.outcome.p);
     if (job->cause.reason == JOBQ__REASON_NONE)
         return;
-    /* The last error has the complete trace, but a rescue leaves that of an older attempt. */
+    /* The job's last error is preferred, because it has the complete trace. A lost lease stores no
+     * error, however, so the last one would then belong to an older attempt. */
     if (strcmp(last.outcome.p, "lease_lost") == 0 ||
         !jobq__job_error_read(found->error, &job->arena, &job->previous_error))
         job->previous_error = (jobq__job_error){.message = last.message};
@@ -63,6 +69,7 @@ void jobq_job_mark_not_attempted(jobq_job *job)
     jobq__error_clear();
 }
 
+/* Replaces the handler's outcome with the one given to jobq__job_force_failure. */
 static void apply_forced_failure(jobq_job *job, jobq_outcome *outcome)
 {
     *outcome = (jobq_outcome)job->forced_outcome;
@@ -76,20 +83,24 @@ void jobq__job_apply_cause(jobq_job *job, jobq_outcome *outcome)
 {
     const bool is_final =
         *outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER || *outcome == JOBQ_OUTCOME_NOT_RETRYABLE;
+    const bool ends_attempt = !job->suspended && (is_final || *outcome == JOBQ_OUTCOME_DONE ||
+                                                  *outcome == JOBQ_OUTCOME_FAILED);
 
     if (job->must_fail) {
         apply_forced_failure(job, outcome);
     } else if (job->cause.kind == JOBQ__CAUSE_OUTCOME) {
-        /* The error class of an interrupted step is the outcome of that run (rule S3). */
+        /* Nothing was marked, but the job may fail because one of its steps was interrupted. The
+         * class of that error is the name of an outcome, such as "timed_out". */
         if (is_final && job->steps)
             job->cause.reason = find_abort_reason(job->job_error.class_name.p);
-    } else if (job->suspended ||
-               (!is_final && *outcome != JOBQ_OUTCOME_DONE && *outcome != JOBQ_OUTCOME_FAILED)) {
+    } else if (!ends_attempt) {
+        /* The job will continue, for example after a release, so the mark is dropped. */
         set_cause(job, JOBQ__CAUSE_OUTCOME, JOBQ__REASON_NONE);
     } else if (job->cause.kind == JOBQ__CAUSE_TIMEOUT) {
         if (*outcome == JOBQ_OUTCOME_FAILED)
             *outcome = JOBQ_OUTCOME_TIMED_OUT;
     } else if (is_final && job->cause.reason != JOBQ__REASON_NONE) {
+        /* The job was not attempted, so the earlier error replaces the framework's. */
         job->job_error = job->previous_error;
     }
 }

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes the description of a job (see description.h).
+ * Adds a description of a job to its stored result: its id, queue, name, tags, flow and arguments.
+ *
+ * A flow (a chain, batch or graph) keeps the results of its jobs after they are deleted. The
+ * description lets a request such as "erase everything tagged user:42" still find those results. It
+ * reuses the encoding of a push, with the arguments in place of the payload.
  */
 #include "core/job/description.h"
 
@@ -10,8 +14,8 @@
 
 enum { MAX_ARGUMENTS_BYTES = 2048 };
 
-static void describe(jobq__buf *out, jobq_push job, const jobq__header *header,
-                     jobq__stored_result result)
+static void write_described_result(jobq__buf *out, jobq_push job, const jobq__header *header,
+                                   jobq__stored_result result)
 {
     jobq__pair context[JOBQ__KEPT_CONTEXT_MAX];
     const jobq__header kept = {.tags = header->tags,
@@ -41,7 +45,7 @@ void jobq__job_describe(jobq__buf *out, const jobq_job *job, jobq__stored_result
     const jobq_push push = {
         .id = jobq__slice_text(job->id), .queue = job->queue, .name = job->name, .body = job->body};
 
-    describe(out, push, &job->header, result);
+    write_described_result(out, push, &job->header, result);
 }
 
 void jobq__record_describe(jobq__buf *out, const jobq_record *job, jobq__stored_result result)
@@ -52,6 +56,6 @@ void jobq__record_describe(jobq__buf *out, const jobq_record *job, jobq__stored_
 
     if (jobq__header_read(job->header, &arena, &header) == 0) /* it says what is sensitive */
         push.body = job->body;
-    describe(out, push, &header, result);
+    write_described_result(out, push, &header, result);
     jobq__arena_free(&arena);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The description of a job: its id, queue, name, tags, flow and arguments, encoded as a push whose
- * payload is the arguments. A flow stores one with whatever it keeps of a job, so that an erasure
- * can still select that data when the job is gone.
+ * A flow (a chain, batch or graph) keeps the results of its jobs after they are deleted. It stores
+ * a description with each: the job's id, queue, name, tags, flow and arguments. A request such as
+ * "erase everything tagged user:42" can then still find the result.
  */
 #ifndef JOBQ_CORE_JOB_DESCRIPTION_H
 #define JOBQ_CORE_JOB_DESCRIPTION_H

@@ -51,11 +51,13 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
     if (!(percent >= 0 && percent <= 100))
         return jobq__error_invalid("percent", "progress must be a number from 0 to 100, got %g",
                                    percent);
-    if ((rc = check_reserved(job)) < 0)
+    rc = check_reserved(job);
+    if (rc < 0)
         return rc;
     if (!job->ops->progress)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "this job does not support progress reports");
-    if ((rc = set_note(job, note, n)) < 0)
+    rc = set_note(job, note, n);
+    if (rc < 0)
         return rc;
     job->percent = percent;
     job->has_percent = job->has_progress_or_result = true;
@@ -101,7 +103,8 @@ int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n)
         return jobq__error_set_subject(JOBQ_ELIMIT, "result", strlen("result"),
                                        "the result has %zu byte%s, max_payload allows %lld", n,
                                        jobq__plural((int64_t)n), (long long)max_size);
-    if ((rc = jobq_payload_check(format, body, n)) < 0)
+    rc = jobq_payload_check(format, body, n);
+    if (rc < 0)
         return rc;
     job->result_format = format;
     return set_result(job, /* is_error */ false, body, n);
@@ -156,7 +159,10 @@ int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     int rc = check_reserved(job);
 
-    if (rc < 0 || (rc = jobq__job_check_uninterrupted(job)) < 0)
+    if (rc < 0)
+        return rc;
+    rc = jobq__job_check_uninterrupted(job);
+    if (rc < 0)
         return rc;
     if (!job->ops->acquire_store)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "this job has no access to the store");
@@ -193,8 +199,11 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
     jobq__error_clear();
     if (!statement)
         return jobq__error_set(JOBQ_EINVAL, "statement must not be NULL");
-    if ((rc = jobq__statement_check("execute_fenced", statement)) < 0 ||
-        (rc = jobq__job_acquire_store(job, &access)) < 0)
+    rc = jobq__statement_check("execute_fenced", statement);
+    if (rc < 0)
+        return rc;
+    rc = jobq__job_acquire_store(job, &access);
+    if (rc < 0)
         return rc;
     params = (jobq_fenced_params){.worker = access.worker,
                                   .id = jobq__slice_text(job->id),
@@ -220,7 +229,8 @@ int jobq_job_execute_encoded(jobq_job *job, int format, const void *p, size_t n,
     jobq_statement statement;
     int rc = jobq__statement_decode(&arena, "statement", format, jobq__slice(p, n), &statement);
 
-    rc = rc < 0 ? rc : jobq_job_execute_fenced(job, &statement, value_out);
+    if (rc >= 0)
+        rc = jobq_job_execute_fenced(job, &statement, value_out);
     jobq__arena_free(&arena);
     return rc;
 }
@@ -258,8 +268,11 @@ static int get_done_statement(jobq_job *job, int placeholders, const jobq_statem
     if (job && job->suspended)
         return jobq__error_set(JOBQ_EINVAL, "job \"%s\" is suspended and cannot be completed",
                                job->id);
-    if ((rc = jobq__placeholders_check(placeholders)) < 0 ||
-        (rc = jobq__job_acquire_store(job, &access)) < 0)
+    rc = jobq__placeholders_check(placeholders);
+    if (rc < 0)
+        return rc;
+    rc = jobq__job_acquire_store(job, &access);
+    if (rc < 0)
         return rc;
     if (!(jobq__store_driver(access.store)->features & JOBQ_FEATURE_SHARED)) {
         *statement_out = &no_op;
@@ -269,7 +282,8 @@ static int get_done_statement(jobq_job *job, int placeholders, const jobq_statem
     params.out = &job->scratch;
     build_done_settlement(job, &s);
     rc = jobq__store_tx_statement(access.store, &params);
-    rc = rc < 0 ? rc : jobq__statement_adapt(&job->scratch.arena, placeholders, &params.statement);
+    if (rc >= 0)
+        rc = jobq__statement_adapt(&job->scratch.arena, placeholders, &params.statement);
     if (rc == 0)
         statement = jobq_batch_copy(&job->scratch, &params.statement, sizeof(*statement)).p;
     if (statement)

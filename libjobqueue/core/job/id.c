@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
+ * Generates job ids and worker ids (HOST:PID:RANDOM; see id.h), and matches the abbreviations of
+ * them that operators type.
+ *
  * A job id is a UUIDv7 with a 48-bit timestamp, a 26-bit counter (RFC 9562 section 6.2, method 1)
  * and 48 random bits. The counter is reseeded each millisecond and after a fork. The ids of one
  * thread increase even if the clock steps back. A push replaces 16 of the random bits with its
@@ -50,6 +53,8 @@ void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
     uint32_t high, low;
 
     advance_counter();
+    /* Bytes 0 to 5 are the time, 6 and 7 have the high 12 bits of the counter, 8 and 9 its low 14
+     * bits, and the rest is random. */
     high = last.counter >> 14;
     low = last.counter & 0x3fff;
     for (int i = 0; i < 6; i++)
@@ -59,6 +64,8 @@ void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
     b[8] = (unsigned char)(0x80 | low >> 8); /* the RFC variant */
     b[9] = (unsigned char)low;
     jobq__rng_bytes(b + 10, 6);
+
+    /* The text has groups of 8, 4, 4, 4 and 12 digits. */
     jobq__put_hex(out, b, 4);
     jobq__put_hex(out + 9, b + 4, 2);
     jobq__put_hex(out + 14, b + 6, 2);

@@ -23,6 +23,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
+/* This enumeration only counts the options that payload/header.h lists. */
 #define INDEX(key, option, member) INDEX_OF_##option,
 #define STRING_INDEX(key, option) INDEX_OF_##option,
 enum { JOBQ__HEADER_INTEGERS(INDEX) JOBQ__HEADER_STRINGS(STRING_INDEX) LISTED_OPTIONS };
@@ -36,26 +37,26 @@ struct jobq__info_option {
 
 /* ---- allocation ------------------------------------------------------------------------------ */
 
-void jobq__page_release(jobq__page *p)
+void jobq__page_release(jobq__page *page)
 {
-    if (!p || --p->refcount > 0)
+    if (!page || --page->refcount > 0)
         return;
-    jobq__batch_free(&p->batch);
-    jobq__free(p);
+    jobq__batch_free(&page->batch);
+    jobq__free(page);
 }
 
 jobq__page *jobq__page_new(void)
 {
-    jobq__page *p = jobq__zalloc(sizeof(*p));
+    jobq__page *page = jobq__zalloc(sizeof(*page));
 
-    if (p)
-        p->refcount = 1;
+    if (page)
+        page->refcount = 1;
     else
         jobq__error_nomem();
-    return p;
+    return page;
 }
 
-jobq_info *jobq__info_new(jobq__page *p, const jobq_record *record)
+jobq_info *jobq__info_new(jobq__page *page, const jobq_record *record)
 {
     const jobq_slice group = jobq__lane_group(record->group);
     jobq_info *info = jobq__zalloc(sizeof(*info) + group.n + 1); /* followed by the group's name */
@@ -64,11 +65,11 @@ jobq_info *jobq__info_new(jobq__page *p, const jobq_record *record)
         jobq__error_nomem();
         return NULL;
     }
-    info->page = p;
+    info->page = page;
     info->record = record;
     if (jobq__group_is_visible(group))
         info->group = jobq__slice(memcpy(info + 1, group.p, group.n), group.n);
-    p->refcount++;
+    page->refcount++;
     return info;
 }
 
@@ -83,28 +84,29 @@ void jobq_info_free(jobq_info *info)
 
 jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state)
 {
-    jobq__page *p = jobq__page_new();
-    jobq_record *r = p ? jobq_batch_alloc(&p->batch, sizeof(*r)) : NULL;
+    jobq__page *page = jobq__page_new();
+    jobq_record *record = page ? jobq_batch_alloc(&page->batch, sizeof(*record)) : NULL;
     jobq_info *info = NULL;
 
-    if (r && jobq__batch_copy_slice(&p->batch, &r->id, push->id) &&
-        jobq__batch_copy_slice(&p->batch, &r->queue, push->queue) &&
-        jobq__batch_copy_slice(&p->batch, &r->name, push->name) &&
-        jobq__batch_copy_slice(&p->batch, &r->header, push->header) &&
-        jobq__batch_copy_slice(&p->batch, &r->body, push->body) &&
-        jobq__batch_copy_slice(&p->batch, &r->group, push->group)) {
-        r->version = push->version;
-        r->priority = push->priority;
-        r->tracked = push->tracked;
-        r->dedup_ms = push->dedup_ms;
-        r->state = (uint8_t)state;
-        r->enqueued_at_ms = r->deadline_base_ms = jobq__clock_wall_ms();
-        r->available_at_ms = push->at_ms ? push->at_ms : r->enqueued_at_ms + push->delay_ms;
-        info = jobq__info_new(p, r);
+    if (record && jobq__batch_copy_slice(&page->batch, &record->id, push->id) &&
+        jobq__batch_copy_slice(&page->batch, &record->queue, push->queue) &&
+        jobq__batch_copy_slice(&page->batch, &record->name, push->name) &&
+        jobq__batch_copy_slice(&page->batch, &record->header, push->header) &&
+        jobq__batch_copy_slice(&page->batch, &record->body, push->body) &&
+        jobq__batch_copy_slice(&page->batch, &record->group, push->group)) {
+        record->version = push->version;
+        record->priority = push->priority;
+        record->tracked = push->tracked;
+        record->dedup_ms = push->dedup_ms;
+        record->state = (uint8_t)state;
+        record->enqueued_at_ms = record->deadline_base_ms = jobq__clock_wall_ms();
+        record->available_at_ms =
+            push->at_ms ? push->at_ms : record->enqueued_at_ms + push->delay_ms;
+        info = jobq__info_new(page, record);
     } else {
         jobq__error_nomem();
     }
-    jobq__page_release(p);
+    jobq__page_release(page);
     return info;
 }
 
@@ -138,16 +140,17 @@ static jobq_slice latest_worker(const jobq_info *info)
 
 const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, size_t *n_out)
 {
-    const jobq_record *r = info->record;
+    const jobq_record *record = info->record;
     const jobq_slice values[] = {
-        [JOBQ_INFO_ID] = r->id,
-        [JOBQ_INFO_NAME] = r->name,
-        [JOBQ_INFO_QUEUE] = r->queue,
-        [JOBQ_INFO_RESERVED_BY] = r->reserved_by,
+        [JOBQ_INFO_ID] = record->id,
+        [JOBQ_INFO_NAME] = record->name,
+        [JOBQ_INFO_QUEUE] = record->queue,
+        [JOBQ_INFO_RESERVED_BY] = record->reserved_by,
         [JOBQ_INFO_WORKER] = which == JOBQ_INFO_WORKER ? latest_worker(info) : (jobq_slice){0},
-        [JOBQ_INFO_REASON] = jobq__slice_text(r->reason ? jobq__reason_name(r->reason) : NULL),
-        [JOBQ_INFO_UNIQUE] = r->unique,
-        [JOBQ_INFO_CURSOR] = info->cursor ? jobq__slice_text(info->cursor) : r->cursor,
+        [JOBQ_INFO_REASON] =
+            jobq__slice_text(record->reason ? jobq__reason_name(record->reason) : NULL),
+        [JOBQ_INFO_UNIQUE] = record->unique,
+        [JOBQ_INFO_CURSOR] = info->cursor ? jobq__slice_text(info->cursor) : record->cursor,
         [JOBQ_INFO_GROUP] = info->group,
         [JOBQ_INFO_BLOCKED_BY] = jobq__slice_text(info->blocked_by),
         [JOBQ_INFO_FLOW_ID] =
@@ -163,30 +166,33 @@ const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, si
 
 int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
 {
-    const jobq_record *r = info->record;
-    const bool is_finished = r->state == JOBQ_DONE || r->state == JOBQ_DEAD;
+    const jobq_record *record = info->record;
+    const bool is_finished = record->state == JOBQ_DONE || record->state == JOBQ_DEAD;
     const int64_t values[] = {
-        [JOBQ_INFO_STATE] = r->state,
-        [JOBQ_INFO_VERSION] = r->version,
-        [JOBQ_INFO_PRIORITY] = r->priority,
-        [JOBQ_INFO_ATTEMPT] = r->counters.failures + r->counters.crashes + (r->state != JOBQ_DEAD),
-        [JOBQ_INFO_DELIVERIES] = r->counters.deliveries,
-        [JOBQ_INFO_FAILURES] = r->counters.failures,
-        [JOBQ_INFO_CRASHES] = r->counters.crashes,
-        [JOBQ_INFO_RELEASES] = r->counters.releases,
-        [JOBQ_INFO_SUSPENSIONS] = r->counters.suspensions,
-        [JOBQ_INFO_STALLS] = r->counters.stalls, /* deliveries lost to an expired lease */
-        [JOBQ_INFO_FENCE] = r->fence,            /* increases with every delivery */
-        [JOBQ_INFO_ENQUEUED_AT_MS] = r->enqueued_at_ms,
-        [JOBQ_INFO_AVAILABLE_AT_MS] = r->available_at_ms,
-        [JOBQ_INFO_RESERVED_UNTIL_MS] = r->reserved_until_ms,
-        [JOBQ_INFO_DIED_AT_MS] = r->died_at_ms,
-        [JOBQ_INFO_KEPT_UNTIL_MS] = is_finished ? r->keep_until_ms : 0,
+        [JOBQ_INFO_STATE] = record->state,
+        [JOBQ_INFO_VERSION] = record->version,
+        [JOBQ_INFO_PRIORITY] = record->priority,
+        [JOBQ_INFO_ATTEMPT] =
+            record->counters.failures + record->counters.crashes + (record->state != JOBQ_DEAD),
+        [JOBQ_INFO_DELIVERIES] = record->counters.deliveries,
+        [JOBQ_INFO_FAILURES] = record->counters.failures,
+        [JOBQ_INFO_CRASHES] = record->counters.crashes,
+        [JOBQ_INFO_RELEASES] = record->counters.releases,
+        [JOBQ_INFO_SUSPENSIONS] = record->counters.suspensions,
+        [JOBQ_INFO_STALLS] = record->counters.stalls, /* deliveries lost to an expired lease */
+        [JOBQ_INFO_FENCE] = record->fence,            /* increases with every delivery */
+        [JOBQ_INFO_ENQUEUED_AT_MS] = record->enqueued_at_ms,
+        [JOBQ_INFO_AVAILABLE_AT_MS] = record->available_at_ms,
+        [JOBQ_INFO_RESERVED_UNTIL_MS] = record->reserved_until_ms,
+        [JOBQ_INFO_DIED_AT_MS] = record->died_at_ms,
+        [JOBQ_INFO_KEPT_UNTIL_MS] = is_finished ? record->keep_until_ms : 0,
         [JOBQ_INFO_BLOCKED_UNTIL_MS] = info->blocked_until_ms,
-        [JOBQ_INFO_SNOOZED] = !is_finished && r->state != JOBQ_RESERVED &&
-                              (r->counters.snoozed_since_ms || r->counters.snoozed_for_ms),
-        [JOBQ_INFO_CANCEL] = r->cancel,
-        [JOBQ_INFO_PAYLOAD_SIZE] = (int64_t)(r->body.n + r->omitted_bytes + r->former_bytes),
+        [JOBQ_INFO_SNOOZED] =
+            !is_finished && record->state != JOBQ_RESERVED &&
+            (record->counters.snoozed_since_ms || record->counters.snoozed_for_ms),
+        [JOBQ_INFO_CANCEL] = record->cancel,
+        [JOBQ_INFO_PAYLOAD_SIZE] =
+            (int64_t)(record->body.n + record->omitted_bytes + record->former_bytes),
     };
 
     return (size_t)which < JOBQ_ARRAY_LENGTH(values) ? values[which] : 0;
@@ -223,7 +229,7 @@ const char *jobq_info_tag(const jobq_info *info, size_t i, size_t *n_out)
 
 int jobq_info_check(const jobq_info *info)
 {
-    const jobq_record *r = info->record;
+    const jobq_record *record = info->record;
     jobq__arena arena = {0};
     jobq__header header;
     int rc;
@@ -232,15 +238,15 @@ int jobq_info_check(const jobq_info *info)
     if (info->deleted)
         return jobq__error_set(JOBQ_EPAYLOAD,
                                "the payload is unavailable because the job was deleted");
-    if (r->omitted_bytes > 0)
+    if (record->omitted_bytes > 0)
         return jobq__error_set(JOBQ_EPAYLOAD, "the job was listed without its payload");
-    if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && r->body.n == 0)
+    if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && record->body.n == 0)
         return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and its payload was not kept");
     /* Decode again to set the error message. */
-    rc = jobq__header_read(r->header, &arena, &header);
+    rc = jobq__header_read(record->header, &arena, &header);
     jobq__arena_free(&arena);
     if (rc == 0)
-        return jobq_payload_check(header.format, r->body.p, r->body.n);
+        return jobq_payload_check(header.format, record->body.p, record->body.n);
     return rc == JOBQ_ENOMEM
                ? rc
                : jobq__error_set(JOBQ_EPAYLOAD, "%s", jobq_error_message(jobq_error_last()));
@@ -403,25 +409,26 @@ static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, b
     format_seconds(out, OPTION_VALUE_SIZE - 1, ms);
 }
 
-static void add_backoff_option(jobq_info *info, const jobq__header *h)
+static void add_backoff_option(jobq_info *info, const jobq__header *header)
 {
     char *out = add_option(info, "backoff");
     size_t used = 0;
 
-    if (h->backoff_exponential)
+    if (header->backoff_exponential)
         used = (size_t)snprintf(out, OPTION_VALUE_SIZE, "exponential:");
-    for (int i = 0; i < (h->backoff_exponential ? 2 /* base and cap */ : h->backoff_count) &&
-                    used + 32 < OPTION_VALUE_SIZE;
+    for (int i = 0;
+         i < (header->backoff_exponential ? 2 /* base and cap */ : header->backoff_count) &&
+         used + 32 < OPTION_VALUE_SIZE;
          i++) {
         if (i)
             out[used++] = ',';
-        used += format_seconds(out + used, OPTION_VALUE_SIZE - used, h->backoff_ms[i]);
+        used += format_seconds(out + used, OPTION_VALUE_SIZE - used, header->backoff_ms[i]);
     }
 }
 
 static void build_options(jobq_info *info)
 {
-    const jobq__header *h = &decode_header(info)->header;
+    const jobq__header *header = &decode_header(info)->header;
 
     if (info->options)
         return;
@@ -429,20 +436,21 @@ static void build_options(jobq_info *info)
     if (!info->options)
         return;
 #define ADD(key, option, member) \
-    if (h->has_##option)         \
-        add_integer_option(info, #option, h->member);
+    if (header->has_##option)    \
+        add_integer_option(info, #option, header->member);
     JOBQ__HEADER_INTEGERS(ADD)
-#define ADD_STRING(key, option) add_string_option(info, #option, h->option.p);
+#define ADD_STRING(key, option) add_string_option(info, #option, header->option.p);
     JOBQ__HEADER_STRINGS(ADD_STRING)
-    if (h->has_backoff)
-        add_backoff_option(info, h);
-    if (h->has_retry_until)
-        add_deadline_option(info, "retry_until", h->retry_until_ms, h->retry_until_relative);
-    if (h->has_expires)
-        add_deadline_option(info, "expires", h->expires_ms, h->expires_relative);
-    if (h->drop_expired)
+    if (header->has_backoff)
+        add_backoff_option(info, header);
+    if (header->has_retry_until)
+        add_deadline_option(info, "retry_until", header->retry_until_ms,
+                            header->retry_until_relative);
+    if (header->has_expires)
+        add_deadline_option(info, "expires", header->expires_ms, header->expires_relative);
+    if (header->drop_expired)
         snprintf(add_option(info, "on_expire"), OPTION_VALUE_SIZE, "drop");
-    if (h->until_started)
+    if (header->until_started)
         snprintf(add_option(info, "unique_scope"), OPTION_VALUE_SIZE, "until_started");
     if (info->record->dedup_ms) {
         snprintf(add_option(info, "idempotent"), OPTION_VALUE_SIZE, "true");

@@ -54,7 +54,7 @@ bool jobq__info_has_argument(const jobq_info *info, const char *selector);
 /* Whether the body was omitted, but is needed to show the arguments, or else to test `selector`
  * unless that is NULL. */
 bool jobq__info_needs_body(const jobq_info *info, const char *selector);
-/* Makes a done job that is kept without its payload (rule B5) show the arguments of its summary. */
+/* Makes a done job that is kept without its payload show the arguments of its summary. */
 void jobq__info_copy_arguments(jobq_info *info, const jobq_info *summary);
 /* Whether the payload consists of the arguments and a framework's envelope. */
 bool jobq__info_has_envelope(const jobq_info *info);

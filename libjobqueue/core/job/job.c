@@ -296,7 +296,8 @@ static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t 
 
     if (!job || !job->ops)
         return jobq__error_set(JOBQ_EINVAL, "cannot settle a job that is attached to an event");
-    if ((rc = jobq__job_check_open(job, JOBQ_EINVAL)) < 0)
+    rc = jobq__job_check_open(job, JOBQ_EINVAL);
+    if (rc < 0)
         return rc;
     if ((unsigned)outcome >= JOBQ_OUTCOMES)
         return jobq__error_set(JOBQ_EINVAL, "outcome must be one of JOBQ_OUTCOME_*, got %d",

@@ -109,7 +109,7 @@ struct jobq_job {
  * and `handler` may be NULL. A bad header only sets header_error. Returns 0 or JOBQ_ENOMEM. */
 int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
                    const jobq_conf *handler, int64_t now_ms);
-/* Has the payload's sensitive strings masked (rule P4). The header must have been read. */
+/* Has the payload's sensitive strings masked. The header must have been read. */
 void jobq__job_add_sensitive_values(jobq_job *job);
 /* Returns 0 for an unsettled job, JOBQ_ELEASE after a rejected settlement, and otherwise `code`. */
 int jobq__job_check_open(const jobq_job *job, int code);

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes errors and history entries. The MessagePack headers are written directly so that encoding
- * cannot fail. Decoding uses the validating payload reader.
+ * Encodes and decodes a job's last error and its history, which has one entry per attempt. Both are
+ * MessagePack lists, whose fields job_error.h gives.
+ *
+ * A failure must be recorded whatever its text contains. The encoder therefore escapes and
+ * truncates strings, and writes the MessagePack type bytes itself. Decoding uses the validating
+ * payload reader.
  */
 #include "core/job/job_error.h"
 
@@ -28,7 +32,7 @@ size_t jobq__job_error_sanitize(char *out, size_t max, jobq_slice text)
 
     if (consumed == text.n)
         return used;
-    if (max <= (size_t)4 * SUFFIX_MAX) {
+    if (max <= (size_t)4 * SUFFIX_MAX) { /* a short field has no room for the long suffix */
         used = jobq__str_escape(out, max - 3 + 1, text.p, text.n, &consumed);
         memcpy(out + used, "...", 4);
         return used + 3;
@@ -181,35 +185,37 @@ void jobq__crash_entry_init(jobq__crash_entry *out, int64_t rescued_at_ms)
 {
     static const char message[] =
         "the worker's lease expired while the job was running or about to run";
+    static const char tail_start[] = "\xaalease_lost\xc0\xd9";
     char *at = out->head;
 
     *at++ = '\x96';
     at = write_int64(write_int64(at, rescued_at_ms), rescued_at_ms);
     *at = '\xd9';
-    memcpy(out->tail, "\xaalease_lost\xc0\xd9", 13);
-    out->tail[13] = (char)(sizeof(message) - 1);
-    memcpy(out->tail + 14, message, sizeof(message) - 1);
-    out->tail_n = 14 + sizeof(message) - 1;
+
+    at = stpcpy(out->tail, tail_start);
+    *at++ = (char)strlen(message);
+    at = stpcpy(at, message);
+    out->tail_n = (size_t)(at - out->tail);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static bool read_int(jobq_reader *r, int64_t *out)
+static bool read_int(jobq_reader *reader, int64_t *out)
 {
     jobq_token token;
 
-    if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_INT)
+    if (jobq_reader_next(reader, &token) != 1 || token.kind != JOBQ_INT)
         return false;
     *out = token.as.integer;
     return true;
 }
 
 /* Leaves *out unchanged for nil. */
-static bool read_string(jobq_reader *r, jobq__arena *arena, jobq_slice *out)
+static bool read_string(jobq_reader *reader, jobq__arena *arena, jobq_slice *out)
 {
     jobq_token token;
 
-    if (jobq_reader_next(r, &token) != 1)
+    if (jobq_reader_next(reader, &token) != 1)
         return false;
     if (token.kind != JOBQ_STR)
         return token.kind == JOBQ_NIL;
@@ -217,60 +223,62 @@ static bool read_string(jobq_reader *r, jobq__arena *arena, jobq_slice *out)
     return out->p != NULL;
 }
 
-static int64_t read_quantity(jobq_reader *r)
+static int64_t read_quantity(jobq_reader *reader)
 {
     int64_t value;
 
-    return read_int(r, &value) && value > 0 && value < INT64_MAX / 1024 ? value : 0;
+    return read_int(reader, &value) && value > 0 && value < INT64_MAX / 1024 ? value : 0;
 }
 
 /* Reads the values after the message. One that is missing or has another type is unknown. */
-static bool read_details(jobq_reader *r, jobq__arena *arena, jobq__history_entry *entry)
+static bool read_details(jobq_reader *reader, jobq__arena *arena, jobq__history_entry *entry)
 {
     jobq_token token;
 
-    if (!read_string(r, arena, &entry->trace))
+    if (!read_string(reader, arena, &entry->trace))
         return false;
-    if (jobq_reader_next(r, &token) == 1)
+    if (jobq_reader_next(reader, &token) == 1)
         entry->had_concurrent_jobs = token.kind == JOBQ_BOOL && token.as.boolean;
-    entry->usage.cpu_us = read_quantity(r);
-    entry->usage.peak_kb = read_quantity(r);
-    if (read_string(r, arena, &entry->log.text))
-        read_int(r, &entry->log.dropped);
+    entry->usage.cpu_us = read_quantity(reader);
+    entry->usage.peak_kb = read_quantity(reader);
+    if (read_string(reader, arena, &entry->log.text))
+        read_int(reader, &entry->log.dropped);
     return true;
 }
 
 /* Initializes the reader. Returns the length of the list, or 0 if the bytes are not a list. */
-static size_t open_list(jobq_reader *r, jobq_slice bytes)
+static size_t open_list(jobq_reader *reader, jobq_slice bytes)
 {
     jobq_token token;
 
-    jobq__reader_init(r);
-    jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
-    return bytes.p && jobq_reader_next(r, &token) == 1 && token.kind == JOBQ_LIST ? token.as.count
-                                                                                  : 0;
+    jobq__reader_init(reader);
+    jobq_reader_open(reader, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
+    return bytes.p && jobq_reader_next(reader, &token) == 1 && token.kind == JOBQ_LIST
+               ? token.as.count
+               : 0;
 }
 
 /* Skips the values of a later version. Returns whether the whole list was valid. */
-static bool close_list(jobq_reader *r, bool is_valid)
+static bool close_list(jobq_reader *reader, bool is_valid)
 {
     int rc = 1;
 
     while (is_valid && rc == 1)
-        rc = jobq_reader_next(r, &(jobq_token){0});
-    jobq__reader_fini(r);
+        rc = jobq_reader_next(reader, &(jobq_token){0});
+    jobq__reader_fini(reader);
     return rc == 0;
 }
 
 bool jobq__job_error_read(jobq_slice bytes, jobq__arena *arena, jobq__job_error *out)
 {
     jobq__job_error error = {0};
-    jobq_reader r;
-    bool ok = open_list(&r, bytes) > 0 && read_string(&r, arena, &error.class_name) &&
-              read_string(&r, arena, &error.message) && read_string(&r, arena, &error.where) &&
-              read_string(&r, arena, &error.trace);
+    jobq_reader reader;
+    bool ok = open_list(&reader, bytes) > 0 && read_string(&reader, arena, &error.class_name) &&
+              read_string(&reader, arena, &error.message) &&
+              read_string(&reader, arena, &error.where) &&
+              read_string(&reader, arena, &error.trace);
 
-    ok = close_list(&r, ok);
+    ok = close_list(&reader, ok);
     *out = ok ? error : (jobq__job_error){0};
     return ok;
 }
@@ -279,14 +287,16 @@ bool jobq__history_entry_read(jobq_slice bytes, jobq__arena *arena, jobq__histor
 {
     enum { REQUIRED_VALUES = 6 };
     jobq__history_entry entry = {0};
-    jobq_reader r;
-    const size_t count = open_list(&r, bytes);
-    bool ok = count > 0 && read_int(&r, &entry.started_at_ms) && read_int(&r, &entry.ended_at_ms) &&
-              read_string(&r, arena, &entry.worker) && read_string(&r, arena, &entry.outcome) &&
-              read_string(&r, arena, &entry.class_name) && read_string(&r, arena, &entry.message) &&
-              (count == REQUIRED_VALUES || read_details(&r, arena, &entry));
+    jobq_reader reader;
+    const size_t count = open_list(&reader, bytes);
+    bool ok = count > 0 && read_int(&reader, &entry.started_at_ms) &&
+              read_int(&reader, &entry.ended_at_ms) && read_string(&reader, arena, &entry.worker) &&
+              read_string(&reader, arena, &entry.outcome) &&
+              read_string(&reader, arena, &entry.class_name) &&
+              read_string(&reader, arena, &entry.message) &&
+              (count == REQUIRED_VALUES || read_details(&reader, arena, &entry));
 
-    ok = close_list(&r, ok);
+    ok = close_list(&reader, ok);
     *out = ok ? entry : (jobq__history_entry){0};
     return ok;
 }

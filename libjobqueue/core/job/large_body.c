@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Copies the arguments of a large body into its header (see large_body.h).
+ * Writes a job's header (its encoded options), adding a copy of the job's arguments if the payload
+ * is large. Job listings do not fetch large payloads, but must still show and filter by arguments
+ * such as order_id=42.
  */
 #include "core/job/large_body.h"
 
@@ -13,7 +15,7 @@ static int write_with_copy(jobq__buf *out, jobq__header header, jobq_slice body)
     jobq__buf sensitive = {0}, copy = {0};
     int rc;
 
-    if (header.sensitive.p) { /* it is terminated only in a decoded header */
+    if (header.sensitive.p) { /* jobq__arguments_encode needs a NUL-terminated list */
         jobq__buf_add(&sensitive, header.sensitive.p, header.sensitive.n);
         header.sensitive.p = jobq__buf_text(&sensitive);
     }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * A list does not read bodies above JOBQ_LARGE_BYTES. The header of such a job has a copy of its
- * arguments, so that the list can still show them and select by them.
+ * Job listings do not fetch a body (an encoded payload) above JOBQ_LARGE_BYTES. The header of such
+ * a job has a copy of its arguments, such as order_id=42, so that a listing can still show them and
+ * filter by them.
  */
 #ifndef JOBQ_CORE_JOB_LARGE_BODY_H
 #define JOBQ_CORE_JOB_LARGE_BODY_H

@@ -1,6 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes and reads the ring buffer of a job's log.
+ * Keeps the last lines that a handler has logged, so that they can be stored with the job.
+ *
+ * The handler appends to a ring buffer, which another process of the worker may read through shared
+ * memory. There is no lock, because the handler's process can be killed at any moment. Instead:
+ *
+ *  - The writer copies a message into the ring, and only then advances byte_count. A reader
+ *    therefore never sees half a message.
+ *  - The reader copies the bytes before byte_count, and then loads byte_count again. If the
+ *    writer has advanced so far that it may have overwritten them, the copy is discarded.
+ *
+ * A position counts the bytes since the start of the run, and wraps only when it indexes the ring.
  */
 #include "core/job/log.h"
 
@@ -8,6 +18,11 @@
 #include "core/job/secrets.h"
 #include "util/alloc.h"
 
+/* The ring has JOBQ__JOB_LOG_MAX spare bytes. The writer may use half of them during a read, which
+ * leaves room for a message that byte_count does not include yet. */
+enum { MAX_ADVANCE_DURING_READ = JOBQ__JOB_LOG_MAX / 2 };
+
+/* Returns NULL if the job keeps no log, or if memory runs out. */
 static jobq__log_ring *open_ring(jobq_job *job)
 {
     if (!job || !job->ops || job->settled || !job->policy.keeps_log)
@@ -34,6 +49,7 @@ void jobq_job_log(jobq_job *job, const char *message, size_t n)
     jobq__arena_free(&arena);
     if (n == 0 || text[n - 1] != '\n')
         text[n++] = '\n';
+
     end = atomic_load(&ring->byte_count);
     for (size_t i = 0; i < n; i++) {
         ring->bytes[(end + i) % sizeof(ring->bytes)] = text[i];
@@ -43,21 +59,51 @@ void jobq_job_log(jobq_job *job, const char *message, size_t n)
     atomic_store(&ring->byte_count, end + n);
 }
 
+static char byte_at(const jobq__log_ring *ring, uint64_t position)
+{
+    return ring->bytes[position % sizeof(ring->bytes)];
+}
+
+/* Returns the position of the first whole line in the JOBQ__JOB_LOG_MAX bytes before `end`. */
+static uint64_t find_first_line(const jobq__log_ring *ring, uint64_t end)
+{
+    uint64_t position;
+
+    if (end <= JOBQ__JOB_LOG_MAX)
+        return 0;
+    position = end - JOBQ__JOB_LOG_MAX;
+    while (position < end && byte_at(ring, position - 1) != '\n')
+        position++;
+    return position;
+}
+
 jobq__job_log jobq__log_ring_read(const jobq__log_ring *ring, char out[JOBQ__JOB_LOG_MAX])
 {
-    const uint64_t end = ring ? atomic_load(&ring->byte_count) : 0;
-    uint64_t at = end > JOBQ__JOB_LOG_MAX ? end - JOBQ__JOB_LOG_MAX : 0;
-    uint64_t dropped = ring ? atomic_load(&ring->line_count) : 0;
-    size_t n = 0;
+    const jobq__job_log empty = {0};
+    uint64_t end, total_lines, copied_lines = 0;
+    size_t length = 0;
 
-    while (at > 0 && at < end && ring->bytes[(at - 1) % sizeof(ring->bytes)] != '\n')
-        at++;
-    for (; at < end; at++) {
-        out[n] = ring->bytes[at % sizeof(ring->bytes)];
-        dropped -= out[n++] == '\n';
+    if (!ring)
+        return empty;
+
+    end = atomic_load(&ring->byte_count);
+    total_lines = atomic_load(&ring->line_count);
+    for (uint64_t position = find_first_line(ring, end); position < end; position++) {
+        const char byte = byte_at(ring, position);
+
+        out[length++] = byte;
+        if (byte == '\n')
+            copied_lines++;
     }
+
+    /* The fence ensures that the bytes have been read before byte_count is loaded again. */
     atomic_thread_fence(memory_order_acquire);
-    if (n < 2 || atomic_load(&ring->byte_count) - end > JOBQ__JOB_LOG_MAX / 2)
-        return (jobq__job_log){0};
-    return (jobq__job_log){{out, n - 1}, (int64_t)dropped};
+    if (atomic_load(&ring->byte_count) - end > MAX_ADVANCE_DURING_READ)
+        return empty;
+
+    /* The text leaves out the final newline. */
+    if (length <= 1)
+        return empty;
+    return (jobq__job_log){.text = {out, length - 1},
+                           .dropped = (int64_t)(total_lines - copied_lines)};
 }

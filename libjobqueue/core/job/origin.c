@@ -1,6 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Writes and reads the origin of a job (see origin.h).
+ * Lets a request to erase the jobs with an argument, such as user_id=42, also find the jobs that
+ * derive from them, such as the later jobs of a Laravel chain.
+ *
+ * A derived job has the context entry "$origin", with the id of the job that it derives from and a
+ * hash of each of that job's own and inherited arguments:
+ *
+ *     ID HASH HASH ...
+ *
+ * A HASH has 8 hexadecimal digits for the argument's name, and then 16 for its value. Hashes are
+ * used so that personal data is not copied. A job's own argument overrides an inherited one of the
+ * same name.
  */
 #include "core/job/origin.h"
 

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * The context entries by which an erasure finds related jobs (see "Reserved context entries" in
- * doc/reference/payload.md).
+ * An erasure deletes all jobs with a tag or argument, such as user_id=42, and the jobs related to
+ * them. It finds the latter by reserved entries in their context, the map of strings that is stored
+ * with a job. "Reserved context entries" in doc/reference/payload.md describes each key.
  *
  * A job's origin is the job that it derives from, such as the previous job of a Laravel chain. The
- * origin may be gone long before an erasure, so the entry also has a hash of each of its arguments,
- * and of those that it has inherited. A copy would leave one person's data in another person's job.
+ * origin may be gone long before an erasure, so "$origin" also has hashes of its own and inherited
+ * arguments. Copying the values would leave one person's data in another person's job.
  */
 #ifndef JOBQ_CORE_JOB_ORIGIN_H
 #define JOBQ_CORE_JOB_ORIGIN_H

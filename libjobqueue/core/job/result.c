@@ -46,10 +46,15 @@ static void put_percent(jobq__buf *out, const jobq__stored_result *result)
 
 void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result)
 {
+    int field_count = FIELD_COUNT;
+
+    if (result->name.p)
+        field_count = FLOW_FIELD_COUNT;
+    else if (result->log.p)
+        field_count++;
+
     jobq__buf_reset(out);
-    jobq__buf_addc(out,
-                   (char)(FIXARRAY | (result->name.p ? FLOW_FIELD_COUNT
-                                                     : FIELD_COUNT + (result->log.p != NULL))));
+    jobq__buf_addc(out, (char)(FIXARRAY | field_count));
     put_percent(out, result);
     put_slice(out, STR_32, result->note);
     jobq__buf_addc(out, (char)result->format);
@@ -72,27 +77,27 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
 /* Where the strings are copied. */
 typedef struct {
     jobq__arena *arena;
-    bool is_full; /* memory ran out */
+    bool is_out_of_memory;
 } string_store;
 
 static jobq_slice copy_text(string_store *strings, const jobq_token *token)
 {
     const jobq_slice copy = jobq__arena_slice(strings->arena, token->as.text.p, token->as.text.n);
 
-    strings->is_full |= !copy.p;
+    strings->is_out_of_memory |= !copy.p;
     return copy;
 }
 
-static bool read_value(jobq_reader *r, jobq_kind kind, jobq_token *token)
+static bool read_value(jobq_reader *reader, jobq_kind kind, jobq_token *token)
 {
-    return jobq_reader_next(r, token) == 1 && (token->kind == kind || token->kind == JOBQ_NIL);
+    return jobq_reader_next(reader, token) == 1 && (token->kind == kind || token->kind == JOBQ_NIL);
 }
 
-static bool read_slice(jobq_reader *r, jobq_kind kind, string_store *strings, jobq_slice *out)
+static bool read_slice(jobq_reader *reader, jobq_kind kind, string_store *strings, jobq_slice *out)
 {
     jobq_token token;
 
-    if (!read_value(r, kind, &token))
+    if (!read_value(reader, kind, &token))
         return false;
     if (token.kind == JOBQ_NIL)
         return true;
@@ -101,59 +106,63 @@ static bool read_slice(jobq_reader *r, jobq_kind kind, string_store *strings, jo
 }
 
 /* Reads the remaining values, and ignores those that it does not know. */
-static bool read_appended(jobq_reader *r, string_store *strings, jobq__stored_result *out)
+static bool read_appended(jobq_reader *reader, string_store *strings, jobq__stored_result *out)
 {
+    enum { NAME_OR_LOG, RUN_MS, DESCRIPTION };
     jobq_token token;
     int rc;
 
-    for (size_t i = 0; (rc = jobq_reader_next(r, &token)) == 1; i++)
-        if (i == 0 && token.kind == JOBQ_STR)
+    for (size_t i = 0; (rc = jobq_reader_next(reader, &token)) == 1; i++)
+        if (i == NAME_OR_LOG && token.kind == JOBQ_STR)
             out->name = copy_text(strings, &token);
-        else if (i == 0 && token.kind == JOBQ_BYTES)
+        else if (i == NAME_OR_LOG && token.kind == JOBQ_BYTES)
             out->log = copy_text(strings, &token);
-        else if (i == 1 && token.kind == JOBQ_INT && out->name.p)
+        else if (i == RUN_MS && token.kind == JOBQ_INT && out->name.p)
             out->run_ms = token.as.integer;
-        else if (i == 2 && token.kind == JOBQ_BYTES && out->name.p)
+        else if (i == DESCRIPTION && token.kind == JOBQ_BYTES && out->name.p)
             out->description = copy_text(strings, &token);
     return rc == 0;
 }
 
-static bool read_fields(jobq_reader *r, string_store *strings, jobq__stored_result *out)
+static bool read_fields(jobq_reader *reader, string_store *strings, jobq__stored_result *out)
 {
     jobq_token token;
 
-    if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_LIST || token.as.count < FIELD_COUNT)
+    if (jobq_reader_next(reader, &token) != 1 || token.kind != JOBQ_LIST ||
+        token.as.count < FIELD_COUNT)
         return false;
-    if (!read_value(r, JOBQ_DOUBLE, &token))
+    if (!read_value(reader, JOBQ_DOUBLE, &token))
         return false;
     out->has_percent = token.kind == JOBQ_DOUBLE;
     out->percent = out->has_percent ? token.as.number : 0;
-    if (!read_slice(r, JOBQ_STR, strings, &out->note) || jobq_reader_next(r, &token) != 1 ||
-        token.kind != JOBQ_INT || token.as.integer < JOBQ_FORMAT_MSGPACK ||
-        token.as.integer > JOBQ_FORMAT_JSON)
+    if (!read_slice(reader, JOBQ_STR, strings, &out->note) ||
+        jobq_reader_next(reader, &token) != 1 || token.kind != JOBQ_INT ||
+        token.as.integer < JOBQ_FORMAT_MSGPACK || token.as.integer > JOBQ_FORMAT_JSON)
         return false;
     out->format = (int)token.as.integer;
-    if (!read_slice(r, JOBQ_BYTES, strings, &out->body) ||
-        !read_slice(r, JOBQ_STR, strings, &out->error))
+    if (!read_slice(reader, JOBQ_BYTES, strings, &out->body) ||
+        !read_slice(reader, JOBQ_STR, strings, &out->error))
         return false;
-    return read_appended(r, strings, out);
+    return read_appended(reader, strings, out);
 }
 
 int jobq__stored_result_decode(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)
 {
-    jobq_reader *r = bytes.p ? jobq_reader_new() : NULL;
-    string_store strings = {.arena = arena, .is_full = bytes.p && !r};
+    jobq_reader *reader = bytes.p ? jobq_reader_new() : NULL;
+    string_store strings = {.arena = arena, .is_out_of_memory = bytes.p && !reader};
     jobq__stored_result result = {0};
     bool ok;
 
-    if (r)
-        jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
-    ok = r && read_fields(r, &strings, &result);
-    if (r && !ok) /* a reader repeats its error */
-        strings.is_full |= jobq_reader_next(r, &(jobq_token){0}) == JOBQ_ENOMEM;
-    jobq_reader_free(r);
+    if (reader)
+        jobq_reader_open(reader, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
+    ok = reader && read_fields(reader, &strings, &result);
+    if (reader && !ok) /* a reader repeats its error */
+        strings.is_out_of_memory |= jobq_reader_next(reader, &(jobq_token){0}) == JOBQ_ENOMEM;
+    jobq_reader_free(reader);
     *out = ok ? result : (jobq__stored_result){0};
-    return strings.is_full ? JOBQ_ENOMEM : ok ? 0 : JOBQ_EPAYLOAD;
+    if (strings.is_out_of_memory)
+        return JOBQ_ENOMEM;
+    return ok ? 0 : JOBQ_EPAYLOAD;
 }
 
 bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)

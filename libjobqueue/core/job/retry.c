@@ -3,9 +3,13 @@
  * The retry policy: effective options, limits, retention, and one decision function for each
  * outcome. The delay before a retry is computed in backoff.c.
  *
- * An outcome says how an attempt ended; the disposition is the decision that follows from it. To
- * bury a job is to mark it dead, and to snooze it is to postpone it for lack of a handler. A stall
- * is a delivery whose worker lost its lease before the job was known to have started.
+ *     outcome      how an attempt ended, such as "timed out"
+ *     disposition  the decision that follows from it, such as "retry in 10 s"
+ *     snooze       postponing a job because this worker has no handler for it
+ *     stall        a delivery whose lease was lost before the job was known to have started
+ *     suspension   a job with steps (jobqueue/steps.h) stops to wait, and continues in a later run
+ *
+ * A job with steps also uses `stalls` to tell its next run that a step was interrupted.
  */
 #include "core/job/retry.h"
 
@@ -71,25 +75,25 @@ static const jobq_conf *select_conf(const jobq_conf *worker, const jobq_conf *ha
 }
 
 /* Uses the handler's value if it was set explicitly, and otherwise the worker's. */
-#define PICK(field) select_conf(worker, handler, offsetof(jobq__settings, field))->s.field
+#define EFFECTIVE(field) select_conf(worker, handler, offsetof(jobq__settings, field))->s.field
 
 static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
                                  const jobq_conf *handler)
 {
-    policy->tries = PICK(tries);
+    policy->tries = EFFECTIVE(tries);
     policy->tries_given =
         jobq__conf_is_set(worker, tries) || (handler && jobq__conf_is_set(handler, tries));
-    policy->timeout_ms = PICK(timeout_ms);
-    policy->backoff = PICK(backoff);
-    policy->max_crashes = PICK(max_crashes);
-    policy->max_releases = PICK(max_releases);
-    policy->keep_done_ms = PICK(keep_done_ms);
-    policy->keep_dead_ms = PICK(keep_dead_ms);
-    policy->fail_on_timeout = PICK(fail_on_timeout);
+    policy->timeout_ms = EFFECTIVE(timeout_ms);
+    policy->backoff = EFFECTIVE(backoff);
+    policy->max_crashes = EFFECTIVE(max_crashes);
+    policy->max_releases = EFFECTIVE(max_releases);
+    policy->keep_done_ms = EFFECTIVE(keep_done_ms);
+    policy->keep_dead_ms = EFFECTIVE(keep_dead_ms);
+    policy->fail_on_timeout = EFFECTIVE(fail_on_timeout);
     policy->timeout_grace_ms = worker->s.timeout_grace_ms;
     policy->unknown_handler_timeout_ms = worker->s.unknown_handler_timeout_ms;
     policy->record_starts_from = worker->s.record_starts_from;
-    policy->jitter = PICK(jitter);
+    policy->jitter = EFFECTIVE(jitter);
     policy->error_class_only = worker->s.errors == JOBQ__ERRORS_CLASS;
     policy->keeps_log = worker->s.job_log && !policy->error_class_only;
 }
@@ -194,13 +198,13 @@ static bool is_past(int64_t at_ms, int64_t now_ms)
 
 /* Returns the reason why the job is dead, or 0 if no limit is reached. A crash or timeout in the
  * last attempt determines the reason, whichever limit was reached. */
-static int reached_limit(const jobq__policy *policy, const jobq_counters *c, jobq_outcome last,
-                         int64_t now_ms)
+static int reached_limit(const jobq__policy *policy, const jobq_counters *counters,
+                         jobq_outcome last, int64_t now_ms)
 {
-    bool out_of_tries = reached(policy->tries, c->failures + c->crashes),
+    bool out_of_tries = reached(policy->tries, counters->failures + counters->crashes),
          past_deadline = is_past(policy->retry_until_at_ms, now_ms);
 
-    if (!out_of_tries && !past_deadline && !reached(policy->max_crashes, c->crashes))
+    if (!out_of_tries && !past_deadline && !reached(policy->max_crashes, counters->crashes))
         return JOBQ__REASON_NONE;
     if (last == JOBQ_OUTCOME_CRASHED || last == JOBQ_OUTCOME_LEASE_LOST)
         return JOBQ__REASON_CRASHED;
@@ -308,7 +312,7 @@ typedef struct {
     jobq__disposition *out; /* its counters start as a copy of the job's */
 } decision;
 
-static void bury(decision *d, int reason)
+static void mark_dead(decision *d, int reason)
 {
     set_dead(d->policy, reason, d->out);
 }
@@ -316,13 +320,13 @@ static void bury(decision *d, int reason)
 static void schedule_retry(decision *d, int64_t delay_ms)
 {
     d->out->op = JOBQ_OP_RETRY;
-    d->out->delay_ms = delay_ms < 0                    ? 0
-                       : delay_ms < JOBQ__TEN_YEARS_MS ? delay_ms
-                                                       : JOBQ__TEN_YEARS_MS;
+    if (delay_ms < 0)
+        delay_ms = 0;
+    d->out->delay_ms = delay_ms < JOBQ__TEN_YEARS_MS ? delay_ms : JOBQ__TEN_YEARS_MS;
 }
 
 /* A run that was released or suspended may not have reached the step that a stall interrupted. */
-static void reset_streaks(decision *d)
+static void reset_stalls_and_snoozes(decision *d)
 {
     if (!jobq__outcome_is_release(d->end->outcome) && d->end->outcome != JOBQ_OUTCOME_SUSPENDED)
         d->out->counters.stalls = 0;
@@ -330,12 +334,12 @@ static void reset_streaks(decision *d)
     d->out->counters.snoozed_since_ms = d->out->counters.snoozed_for_ms = 0;
 }
 
-static void retry_or_bury(decision *d, int64_t failures)
+static void retry_or_mark_dead(decision *d, int64_t failures)
 {
     int reason = reached_limit(d->policy, &d->out->counters, d->end->outcome, d->now_ms);
 
     if (reason && !d->end->is_revised) /* a revision adds a try */
-        bury(d, reason);
+        mark_dead(d, reason);
     else if (d->end->delay_ms >= 0)
         schedule_retry(d, d->end->delay_ms);
     else
@@ -350,34 +354,35 @@ static bool was_attempted(const decision *d)
 
 static void decide_done(decision *d)
 {
-    reset_streaks(d);
+    reset_stalls_and_snoozes(d);
     set_done(d->policy, d->out);
 }
 
-/* A stall is the only evidence of a step's first try whose end was not stored. The run may have
- * failed in such a try, or before it reached the step that an earlier run left. */
+/* Nothing is stored when a step begins its first try, so only `stalls` tells the next run that this
+ * try was used. It is set if this run failed inside a step. It stays set if the run may have failed
+ * before it reached the step in which an earlier run was interrupted. */
 static void decide_failure(decision *d)
 {
     const jobq_counters before = d->out->counters;
 
-    reset_streaks(d);
+    reset_stalls_and_snoozes(d);
     d->out->counters.stalls = d->end->in_step || (before.stalls > 0 && before.suspensions > 0);
     d->out->counters.failures += was_attempted(d);
-    retry_or_bury(d, d->out->counters.failures);
+    retry_or_mark_dead(d, d->out->counters.failures);
 }
 
 static void decide_timeout(decision *d)
 {
     decide_failure(d);
     if (d->policy->fail_on_timeout && !d->end->is_revised)
-        bury(d, JOBQ__REASON_TIMED_OUT);
+        mark_dead(d, JOBQ__REASON_TIMED_OUT);
 }
 
 static void decide_crash(decision *d)
 {
-    reset_streaks(d);
+    reset_stalls_and_snoozes(d);
     d->out->counters.crashes++;
-    retry_or_bury(d, d->out->counters.failures + d->out->counters.crashes);
+    retry_or_mark_dead(d, d->out->counters.failures + d->out->counters.crashes);
 }
 
 /* A lost lease is retried immediately without using a try, until consecutive stalls add up to a
@@ -393,17 +398,17 @@ static void decide_stall(decision *d)
 
 static void decide_release(decision *d)
 {
-    reset_streaks(d);
+    reset_stalls_and_snoozes(d);
     d->out->counters.releases += d->end->outcome == JOBQ_OUTCOME_RELEASED;
     if (d->policy->max_releases > 0 && d->out->counters.releases > d->policy->max_releases)
-        bury(d, JOBQ__REASON_RELEASED_TOO_OFTEN);
+        mark_dead(d, JOBQ__REASON_RELEASED_TOO_OFTEN);
     else
         schedule_retry(d, d->end->delay_ms);
 }
 
 static void decide_suspension(decision *d)
 {
-    reset_streaks(d);
+    reset_stalls_and_snoozes(d);
     d->out->counters.suspensions++;
     d->out->awaits = true;
     schedule_retry(d, d->end->delay_ms);
@@ -411,7 +416,7 @@ static void decide_suspension(decision *d)
 
 static void decide_interrupted_step(decision *d)
 {
-    reset_streaks(d);
+    reset_stalls_and_snoozes(d);
     jobq__retry_count_interrupted_step(&d->out->counters);
     schedule_retry(d, d->end->outcome == JOBQ_OUTCOME_STOPPED ? 0 : d->end->delay_ms);
 }
@@ -421,11 +426,14 @@ static void decide_interrupted_step(decision *d)
 static void enforce_deadline(decision *d)
 {
     const jobq__disposition *out = d->out;
+    const bool is_retry = out->op == JOBQ_OP_RETRY && !out->awaits;
 
-    if (out->counters.suspensions && out->op == JOBQ_OP_RETRY && !out->awaits &&
-        jobq__outcome_was_started(d->end->outcome) && d->end->outcome != JOBQ_OUTCOME_LEASE_LOST &&
-        is_past(d->policy->retry_until_at_ms, d->now_ms + out->delay_ms))
-        bury(d, JOBQ__REASON_DEADLINE_PASSED);
+    if (!out->counters.suspensions || !is_retry)
+        return;
+    if (!jobq__outcome_was_started(d->end->outcome) || d->end->outcome == JOBQ_OUTCOME_LEASE_LOST)
+        return;
+    if (is_past(d->policy->retry_until_at_ms, d->now_ms + out->delay_ms))
+        mark_dead(d, JOBQ__REASON_DEADLINE_PASSED);
 }
 
 static void decide_requeue(decision *d)
@@ -442,35 +450,39 @@ static void decide_final(decision *d)
         [JOBQ_OUTCOME_UNDECODABLE] = JOBQ__REASON_UNDECODABLE,
     };
 
-    reset_streaks(d);
+    reset_stalls_and_snoozes(d);
     d->out->counters.failures += d->end->outcome != JOBQ_OUTCOME_UNDECODABLE && was_attempted(d);
     d->out->omits_failure_hook = d->end->cause.kind != JOBQ__CAUSE_OUTCOME;
-    bury(d, d->end->cause.reason ? d->end->cause.reason : reason[d->end->outcome]);
+    mark_dead(d, d->end->cause.reason ? d->end->cause.reason : reason[d->end->outcome]);
 }
 
 /* Snoozes a job that this worker has no handler for, and marks it dead once it has waited for
  * unknown_handler_timeout. That timeout does not run while another live worker has the handler. */
 static void decide_unknown(decision *d)
 {
-    jobq_counters *c = &d->out->counters;
+    jobq_counters *counters = &d->out->counters;
     const int64_t elapsed =
-        c->snoozed_for_ms + (c->snoozed_since_ms ? d->now_ms - c->snoozed_since_ms : 0);
+        counters->snoozed_for_ms +
+        (counters->snoozed_since_ms ? d->now_ms - counters->snoozed_since_ms : 0);
 
     if (d->end->handler_exists_elsewhere) {
-        c->snoozed_since_ms = 0;
-        c->snoozed_for_ms = elapsed > 0 ? elapsed : 1; /* so that the job is shown as snoozed */
+        counters->snoozed_since_ms = 0;
+        counters->snoozed_for_ms =
+            elapsed > 0 ? elapsed : 1; /* so that the job is shown as snoozed */
         schedule_retry(d, SNOOZE_HANDOVER_MS);
         return;
     }
     if (d->policy->unknown_handler_timeout_ms >= 0 &&
         elapsed >= d->policy->unknown_handler_timeout_ms) {
-        bury(d, d->end->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ? JOBQ__REASON_UNKNOWN_NAME
-                                                             : JOBQ__REASON_UNSUPPORTED_VERSION);
+        mark_dead(d, d->end->outcome == JOBQ_OUTCOME_UNKNOWN_NAME
+                         ? JOBQ__REASON_UNKNOWN_NAME
+                         : JOBQ__REASON_UNSUPPORTED_VERSION);
         return;
     }
-    c->snoozed_since_ms = c->snoozed_since_ms ? c->snoozed_since_ms : d->now_ms;
-    schedule_retry(d, jobq__backoff_ms(&snooze_backoff, c->snoozes + 1));
-    c->snoozes++;
+    counters->snoozed_since_ms =
+        counters->snoozed_since_ms ? counters->snoozed_since_ms : d->now_ms;
+    schedule_retry(d, jobq__backoff_ms(&snooze_backoff, counters->snoozes + 1));
+    counters->snoozes++;
 }
 
 static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {
@@ -512,5 +524,5 @@ void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counter
     /* Only a retry stores a revision. The store then delivers a cancelled job again at once, and
      * it is cancelled before it starts. */
     if (end->cancelled && out->op != JOBQ_OP_DONE && !end->is_revised)
-        bury(&d, JOBQ__REASON_CANCELLED);
+        mark_dead(&d, JOBQ__REASON_CANCELLED);
 }

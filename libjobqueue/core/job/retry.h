@@ -145,9 +145,9 @@ static inline bool jobq__outcome_is_release(jobq_outcome outcome)
 }
 /* Whether a run of the job has ended since it was pushed or retried manually. */
 bool jobq__job_was_attempted(const jobq_counters *counters);
-/* Forgets the runs before the job's latest stored step or checkpoint (rule S15). */
+/* Forgets the runs before the job's latest stored step or checkpoint. */
 void jobq__retry_reset_counters(jobq_counters *counters);
-/* Whether a run that ends like this inside a step uses a try of that step (rule S3). */
+/* Whether a run that ends like this inside a step uses a try of that step. */
 bool jobq__outcome_interrupts_step(jobq_outcome outcome);
 /* Counts such a run as a suspension, so that no limit of the job ends it, and as a stall, which
  * tells the next run that the step has used a try. */

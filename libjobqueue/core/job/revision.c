@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes a revision (see revision.h).
+ * A revision is a new payload and new options that a framework gives to the retry of a job. The
+ * process that ran the handler encodes it, and the process that writes the outcome to the store
+ * decodes it into that write (the settlement).
  */
 #include "core/job/revision.h"
 

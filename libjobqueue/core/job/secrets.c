@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Keeps the list of revealed secrets, and masks them in text.
+ * Replaces secrets with "***" in a job's errors and log before they are stored.
+ *
+ * When a handler reveals (decrypts) a secret, jobq_secret_register adds the plaintext to a bounded
+ * list that belongs to the process, newest first. Each attempt increments a counter, the epoch. A
+ * text is searched only for the secrets that were revealed since its attempt began.
  */
 #include "core/job/secrets.h"
 
@@ -74,7 +78,8 @@ int jobq_secret_register(const char *plaintext, size_t n)
     /* A process that runs no jobs, such as a web server, keeps no plaintext. */
     if (n == 0 || atomic_load(&current_epoch) == 0)
         return 0;
-    if (!(s = jobq__alloc(sizeof(*s) + n)))
+    s = jobq__alloc(sizeof(*s) + n);
+    if (!s)
         return jobq__error_nomem();
     s->n = n;
     memcpy(s->bytes, plaintext, n);
@@ -117,12 +122,17 @@ jobq_slice jobq__secrets_mask(uint64_t epoch, jobq_slice text, jobq__arena *aren
 
     if (!p || atomic_load(&newest_epoch) < epoch)
         return text;
-    if (!(is_secret = jobq__arena_alloc(arena, text.n + 1)))
+    is_secret = jobq__arena_alloc(arena, text.n + 1);
+    if (!is_secret)
         return mask;
-    if ((count = mark_secrets(epoch, p, text.n, is_secret)) == 0)
+    count = mark_secrets(epoch, p, text.n, is_secret);
+    if (count == 0)
         return text;
-    if (!(out = masked = jobq__arena_alloc(arena, text.n + count * mask.n + 1)))
+
+    masked = jobq__arena_alloc(arena, text.n + count * mask.n + 1);
+    if (!masked)
         return mask;
+    out = masked;
     for (size_t i = 0; i < text.n; i++) {
         if (!is_secret[i])
             *out++ = p[i];

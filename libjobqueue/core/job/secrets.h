@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Masks the secrets that this process has revealed since an attempt began (rule P3).
+ * Masks the secrets that this process has revealed since an attempt began.
  *
  * The secrets belong to the process, because the code that reveals one need not know its job: it
  * may run in another thread, or for several reserved jobs. All functions are thread-safe.

@@ -123,12 +123,14 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
                              .stored_result = select_result(ended, disposition)};
     if (ended->revision.n > 0 && out->op == JOBQ_OP_RETRY)
         jobq__revision_apply(ended->revision, out);
+
     if (ended->error.n > 0)
         jobq__job_error_read(ended->error, arena, &error);
     if (ended->class_only)
         error = (jobq__job_error){.class_name = error.class_name};
     if (ended->failure_hook && out->op == JOBQ_OP_DEAD)
         out->failure_hook = build_failure_hook(ended, out->reason, &error, arena);
+
     if (jobq__history_is_recorded(outcome, out)) {
         encode_history(ended, outcome, out, &error, scratch);
         out->history = copy_to_arena(arena, scratch);
@@ -136,8 +138,9 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
         out->awaits = false; /* a plain delay, which an operator can end */
     } else if (out->op != JOBQ_OP_DEAD && ended->outcome != JOBQ_OUTCOME_FAILED &&
                !disposition->begins_undos) {
-        return; /* only these store their error without having been an attempt */
+        return; /* the job keeps its previous error */
     }
+
     if (ended->error.n > 0 && ended->class_only) {
         jobq__job_error_write(scratch, &error);
         out->error = copy_to_arena(arena, scratch);

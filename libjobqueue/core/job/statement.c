@@ -73,7 +73,9 @@ static int read_params(jobq__arena *arena, jobq_reader *reader, jobq_statement *
     if (rc < 0 || token.kind != JOBQ_LIST || token.as.count > PARAMS_MAX)
         return rc < 0 ? rc : JOBQ_EINVAL;
     out->param_count = token.as.count;
-    if (!(out->params = params = jobq__arena_alloc(arena, (token.as.count + 1) * sizeof(*params))))
+    params = jobq__arena_alloc(arena, (token.as.count + 1) * sizeof(*params));
+    out->params = params;
+    if (!params)
         return jobq__error_nomem();
     for (size_t i = 0; i < out->param_count && rc >= 0; i++)
         if ((rc = jobq_reader_next(reader, &token)) >= 0)
@@ -87,8 +89,11 @@ static int read_statement(jobq__arena *arena, jobq_reader *reader, jobq_statemen
     size_t parts = 1;
     int rc = jobq_reader_next(reader, &token);
 
-    if (rc > 0 && token.kind == JOBQ_LIST && (parts = token.as.count) > 0)
-        rc = jobq_reader_next(reader, &token);
+    if (rc > 0 && token.kind == JOBQ_LIST) { /* [script] or [script, parameters] */
+        parts = token.as.count;
+        if (parts > 0)
+            rc = jobq_reader_next(reader, &token);
+    }
     if (rc < 0 || token.kind != JOBQ_STR || parts > 2)
         return rc < 0 ? rc : JOBQ_EINVAL;
     *out = (jobq_statement){.text = jobq__arena_slice(arena, token.as.text.p, token.as.text.n)};
@@ -103,8 +108,11 @@ int jobq__statement_decode(jobq__arena *arena, const char *subject, int format, 
     jobq_reader *reader;
     int rc = jobq_payload_check(format, encoded.p, encoded.n);
 
-    if (rc < 0 || !(reader = jobq_reader_new()))
-        return rc < 0 ? rc : JOBQ_ENOMEM;
+    if (rc < 0)
+        return rc;
+    reader = jobq_reader_new();
+    if (!reader)
+        return JOBQ_ENOMEM;
     jobq_reader_open(reader, format, encoded.p, encoded.n);
     rc = read_statement(arena, reader, out);
     jobq_reader_free(reader);

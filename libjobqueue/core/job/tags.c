@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Combines lists of tags (see tags.h).
+ * Passes the tags of a job or flow on to the jobs that derive from it, so that a search for a tag
+ * finds those too. A list of tags is a comma-separated string, such as "customer:42,urgent". The
+ * kind of the tag "customer:42" is "customer:".
  */
 #include "core/job/tags.h"
 

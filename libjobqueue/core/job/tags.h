@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Passes tags on to the jobs that derive from a job (rule F9). The lists are comma-separated, as in
+ * Passes tags on to the jobs that derive from a job. The lists are comma-separated, as in
  * the header, and may be absent.
  */
 #ifndef JOBQ_CORE_JOB_TAGS_H
